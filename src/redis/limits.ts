@@ -39,8 +39,8 @@ export interface ServerLimits {
   readonly softOutputBytes: number;
   readonly maxOutputBytes: number;
   /**
-   * A connection is closed if the client exceeds one of these times. They limit the wait for its first complete
-   * command, for the rest of a started command, and for it to read a reply.
+   * A connection is closed if the client exceeds one of these times. They limit the wait for the first complete
+   * command of a client that must log in, for the rest of a started command, and for it to read a reply.
    */
   readonly handshakeMs: number;
   readonly partialCommandMs: number;

@@ -17,11 +17,13 @@ import { clockUntil } from "./common/timers.js";
 import { ClusterKeys } from "./keys/cluster-keys.js";
 import { Flush } from "./keys/flush.js";
 import { ClusterQueries } from "./monitoring/cluster-queries.js";
+import { SteadyCopies } from "./monitoring/steady-copies.js";
 import { watchHealth } from "./monitoring/health-watch.js";
 import { nodeReport } from "./monitoring/node-report.js";
 import type { ReportedNode, Vitals } from "./monitoring/vitals.js";
 import type { ChangeFeed } from "./notifications/change-feed.js";
 import { CommandEvents, type CommandEventsHost } from "./notifications/command-events.js";
+import { MessageStreams } from "./notifications/message-streams.js";
 import { Publisher } from "./notifications/publisher.js";
 import { type RemoteChangesHost, RemoteChanges } from "./notifications/remote-changes.js";
 import { Orders } from "./orders/orders.js";
@@ -55,6 +57,8 @@ export interface Services extends ReachedParts, ReportedNode {
   readonly service: ServedNode["service"];
   readonly config: ServiceSettings["config"];
   readonly clock: Clock;
+  /** Its timers end with the services. */
+  readonly background: Clock;
   readonly calls: NodeCalls;
   /** All other nodes of the cluster. */
   readonly others: () => readonly string[];
@@ -66,6 +70,7 @@ export interface Services extends ReachedParts, ReportedNode {
   readonly flush: Flush;
   readonly clusterKeys: ClusterKeys;
   readonly queries: ClusterQueries;
+  readonly steadyCopies: SteadyCopies;
   readonly orders: Orders;
   readonly backups: BackupCalls;
   readonly slotSizes: SlotSizes;
@@ -88,9 +93,16 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
   // A machine that was replaced can still have subscribers.
   const others = (): readonly string[] => layout.nodeIds.filter((id) => id !== nodeId);
-  connectFeed({ ...background, feed, executor, others });
   const changeStreams = new ChangeStreams({ ...background, others, random });
   feed.onVersion = (key, version) => changeStreams.onChange(key, version);
+  const messaging = {
+    ...{ ...background, random, others, soon: vitals.platform.soon },
+    isReachable: (id: string) => service.isReachable(id),
+    inTurn: (deliver: () => void) => changeStreams.afterChanges(deliver, feed.subscriptions.isEmpty ? "none" : "all"),
+    onLost: (sentTick: number) => feed.onMessagesLost(sentTick),
+  };
+  const streams = new MessageStreams(messaging);
+  connectFeed({ ...background, streams, feed, executor, others });
   const { hotKeys, load } = vitals;
   const queries = new ClusterQueries({
     ...background,
@@ -112,13 +124,15 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
     ...{ config, clock, calls, others, spares, executor, commits, pages },
     ...{ queries, slotSizes, flush, clusterKeys, orders },
     changeStreams,
+    background: background.clock,
+    steadyCopies: new SteadyCopies({ ...background, steadyMs: () => changeStreams.source.steadyMs() }),
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),
-    publisher: new Publisher(feed, { ...background, random, others, isReachable: (id) => service.isReachable(id) }),
+    publisher: new Publisher(feed, streams, messaging),
     backups: new BackupCalls({ ...background, commits, pages, mapVersion: () => map.map.version }),
     close() {
       health.cancel();
       closed.abort();
-      for (const part of [flush, clusterKeys, orders, calls]) part.close();
+      for (const part of [flush, clusterKeys, orders, streams, calls]) part.close();
     },
   };
 }
@@ -136,6 +150,7 @@ function connectFeed(host: RemoteChangesHost & CommandEventsHost): void {
   feed.isCommitting = (key) => executor.isBusy(key);
   feed.onChange = changes.onChange.bind(changes);
   layout.onChange(() => feed.waits?.onLayout());
+  layout.onChange(() => host.streams.onLayout());
 }
 
 /**

@@ -3,7 +3,6 @@
 // library.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openNode } from "../../src/api/node.js";
-import { MAX_SUBSCRIPTIONS } from "../../src/services/notifications/subscriptions.js";
 import { freePort } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -144,7 +143,7 @@ describe("keyspace notifications", () => {
     expect(await client.ask("PUBSUB", "NUMPAT")).toBe(0);
   });
 
-  it("count subscribers, forget closed connections, and bound subscriptions", async () => {
+  it("count subscribers, forget closed connections, and take any number of subscriptions", async () => {
     const { connect } = await startHttpNode();
     const [one, other, asker] = [connect(), connect(), connect()];
     for (const client of [one, other]) await client.ask("SUBSCRIBE", "x");
@@ -161,11 +160,10 @@ describe("keyspace notifications", () => {
     one.close();
     while (((await asker.ask("PUBSUB", "CHANNELS")) as Reply[]).length > 1)
       await new Promise((resolve) => setTimeout(resolve, 5));
-    const names = Array.from({ length: MAX_SUBSCRIPTIONS }, (_, i) => `c${i}`);
+    const names = Array.from({ length: 20_000 }, (_, i) => `c${i}`);
     other.send(["SUBSCRIBE", ...names]);
     const confirmed = await other.receiveMany(names.length);
-    expect(confirmed.at(-2)).toEqual([...bulks("subscribe", `c${MAX_SUBSCRIPTIONS - 2}`), MAX_SUBSCRIPTIONS]);
-    expect(confirmed.at(-1)).toEqual(errorLike(/at most 1024 subscriptions/));
+    expect(confirmed.at(-1)).toEqual([...bulks("subscribe", "c19999"), 20_001]);
   });
 });
 

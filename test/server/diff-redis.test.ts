@@ -1,8 +1,10 @@
 // Goal: the differential test can fail. Method: its runner against two plogdb servers over services in memory, first
 // equal, then one with a fault. The runner must find the fault, and the shortened episode must still show it.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { episode } from "../../scripts/diff-redis/generator.mjs";
+import { compareMessages, messageEpisode } from "../../scripts/diff-redis/messages.mjs";
 import { runEpisode, shrink } from "../../scripts/diff-redis/runner.mjs";
+import { Connection } from "../../src/server/connection/connection.js";
 import { startTestServer } from "./harness.js";
 import { plainRead } from "../support/read-outcome.js";
 
@@ -26,6 +28,16 @@ describe("the differential test", () => {
     for (let number = 0; number < 12; number++) {
       expect(await runEpisode(episode(5, number, 2 + (number % 2)), ports), `seed 5, episode ${number}`).toBeNull();
     }
+  });
+
+  it("finds a message that is missing", async () => {
+    const { ports } = await twoServers();
+    const commands = [["PUBLISH", "messages:0:a", "x"]];
+    const one = { ...messageEpisode(1, 0, 3), steps: [{ reads: [], commands }] };
+    expect(await compareMessages(one, { ...ports, ours: [ports.ours] })).toBeNull();
+    vi.spyOn(Connection.prototype, "deliver").mockImplementationOnce(() => undefined);
+    expect((await compareMessages(one, { ...ports, ours: [ports.ours] }))?.where).toBe("step 0, near");
+    vi.restoreAllMocks();
   });
 
   it("finds a different reply, and reduces the episode to the necessary commands", async () => {

@@ -90,13 +90,12 @@ describe("MONITOR", () => {
     expect(textOf(replies[3])).toContain("monitor_clients:0\r\n");
   });
 
-  it("is refused to more than eight at once", async () => {
+  it("takes any number of monitors", async () => {
     const { connect } = await startTestServer();
     const all = Array.from({ length: 9 }, connect);
     const replies: (Reply | undefined)[] = [];
     for (const one of all) replies.push(await one.ask("MONITOR"));
-    expect(replies.slice(0, 8)).toEqual(Array.from({ length: 8 }, () => OK));
-    expect(replies[8]).toEqual({ error: "ERR there are 8 monitors already" });
+    expect(replies).toEqual(all.map(() => OK));
   });
 });
 

@@ -6,6 +6,7 @@
  * plans of commands on data are in redis/plans/data-plan.ts.
  */
 import type { Key } from "../../base/key.js";
+import { runTask, type Task } from "../../base/task.js";
 import type { ScriptCall } from "../../redis/calls/script-call.js";
 import { entries } from "../../redis/plans/command-entry.js";
 import {
@@ -37,9 +38,13 @@ export interface ServerFacts extends DataFacts {
   /** For commands whose plan depends on the other nodes. */
   readonly cluster: ClusterFacts;
   readonly scripts: { readonly cache: Pick<ScriptCache, "isFull" | "find"> };
-  readonly users: Pick<Users, "areConfigured" | "all" | "find" | "firstRules" | "initial" | "isStored" | "mayRun">;
+  readonly users: Pick<
+    Users,
+    "areKnown" | "areConfigured" | "all" | "find" | "firstRules" | "initial" | "isStored" | "mayRun"
+  >;
   readonly commands: ServerContext["commands"];
   readonly redisVersion: string;
+  readonly node: { readonly publisher: { readonly streams: { readonly isCongested: boolean } } } | null;
   /** The index of the keys that this node holds; null during recovery. */
   readonly service: (KeyLists & NodeReports) | null;
 }
@@ -192,7 +197,25 @@ export function awaiting<Result>(
   };
 }
 
+/** The same for a task, which also runs within a seed of the simulator. */
+export function tasked<Result>(
+  work: (server: ServerState, node: Services) => Task<Result>,
+  render: Renderer<Result>,
+): AskPlan {
+  let write: Renderer<string> = (out) => out.error(LOADING.text);
+  return {
+    kind: "ask",
+    begin: (answer, node, server) =>
+      runTask(node.clock, work(server, node), (result) => {
+        write = (out, _text, state, client) => render(out, result, state, client);
+        answer("");
+      }),
+    render: (...all) => write(...all),
+  };
+}
+
 export const LOADING = failure("LOADING the node is recovering its data");
+export const NO_USERS = failure("LOADING the node has a new disk, and waits for the other nodes");
 export const NO_GROUPS = failure(
   "LOADING the node has joined the cluster and waits for the cluster map, which names the holders of all keys",
 );

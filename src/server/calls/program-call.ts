@@ -94,6 +94,7 @@ export class ProgramCall implements Call<Results> {
    */
   onConfirmed(results: Results, hasStaleLooks: boolean, between: (at: number) => void, done: () => void): void {
     const { counters } = this.#context;
+    const sent = this.#context.node?.publisher.streams.sent;
     for (let at = 0; at < results.length; at++) {
       const { traces, hits, replies } = results[at] as ProgramResult;
       const plan = this.#plans[at];
@@ -105,8 +106,11 @@ export class ProgramCall implements Call<Results> {
       counters.readMisses += plan.counted.length - hits;
       plan.onExecuted?.();
     }
-    if (this.needsThread) this.#shareScripts(results, done);
-    else done();
+    // A connection that publishes faster than the other nodes take its messages must slow down.
+    const streams = this.#context.node?.publisher.streams;
+    const end = streams === undefined || streams.sent === sent ? done : (): void => streams.whenRoom(done);
+    if (this.needsThread) this.#shareScripts(results, end);
+    else end();
   }
 
   /** Only scripts that compile reach the other nodes. SCRIPT LOAD waits for that. */

@@ -1,13 +1,15 @@
 /** The subcommands of CLIENT for caches in clients. state/tracking.ts invalidates them. */
+import { type Task, waitFor } from "../../base/task.js";
 import { digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { FILTERED, flags } from "../../redis/plans/command-entry.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import { setOf, writeData } from "../../redis/plans/reply-data.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { awaiting, change, type Handler, keylessEntries, reply, type ServerState } from "../calls/plan.js";
+import { change, type Handler, keylessEntries, reply, type ServerState, tasked } from "../calls/plan.js";
 import { redirectOf } from "../state/client-lines.js";
 import type { Client } from "../state/client.js";
+import type { ClientAnswers } from "../state/cluster-clients.js";
 import type { TrackingOptions } from "../state/tracker.js";
 
 const MAX_PREFIXES = 256;
@@ -89,10 +91,13 @@ function targetHere({ id }: Request, { clusterClients }: ServerState): Target {
   return found && { node: null, user: found.user };
 }
 
-async function findTarget(request: Request, server: ServerState): Promise<Target> {
+function* findTarget(request: Request, server: ServerState): Task<Target> {
   const here = targetHere(request, server);
-  if (here !== undefined || request.id === null) return here;
-  const answers = await server.clusterClients.ask({ call: "list", id: request.id });
+  const { id } = request;
+  if (here !== undefined || id === null) return here;
+  const answers = yield* waitFor<ClientAnswers>(
+    (done) => void server.clusterClients.ask({ call: "list", id }).then(done),
+  );
   return [...answers].flatMap(([node, { clients = [] }]) => clients.map(({ user }) => ({ node, user })))[0];
 }
 
@@ -115,9 +120,9 @@ const tracking: Handler = (args, { lastCommand }) => {
   };
   // The reads of a transaction are over before its other commands run.
   if (lastCommand === "exec") return error("ERR CLIENT TRACKING ON is not allowed inside a transaction");
-  return awaiting<Target>(async (server) => {
-    await new Promise<void>((resolve) => server.tracking.begin(resolve));
-    return findTarget(request, server);
+  return tasked<Target>(function* (server) {
+    yield (resume) => server.tracking.begin(resume);
+    return yield* findTarget(request, server);
   }, switchOn);
 };
 

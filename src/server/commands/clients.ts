@@ -4,8 +4,19 @@ import type { Client, ClientFacts } from "../state/client.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { change, type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
-import { describeClient, userNameOf } from "../state/client-lines.js";
+import {
+  awaiting,
+  change,
+  type Handler,
+  OK,
+  reply,
+  type ServerFacts,
+  type ServerState,
+  keylessEntries,
+} from "../calls/plan.js";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { describeClient } from "../state/client-lines.js";
+import { type KillFilter, matchesAll } from "../state/cluster-clients.js";
 import { PAUSE_ENTRIES } from "./client-pause.js";
 import { TRACKING_ENTRIES } from "./client-tracking.js";
 
@@ -71,10 +82,10 @@ type Filter = (one: ClientFacts) => boolean;
 /** Client types as Redis names them. A client here is a subscriber ("pubsub") or "normal". */
 const TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);
 
-function typeFilter(name: string): Filter | ErrorPlan {
+function typeFilter(name: string): KillFilter | ErrorPlan {
   const type = name.toLowerCase();
   if (!TYPES.has(type)) return error(`ERR Unknown client type '${cString(name)}'`);
-  return ({ subscriptions }) => type === (subscriptions > 0 ? "pubsub" : "normal");
+  return ["type", type];
 }
 
 /** CLIENT LIST [TYPE type | ID id ...]. */
@@ -86,7 +97,10 @@ const list: Handler = (args) => {
 
 function listFilter(args: Arguments): Filter | ErrorPlan {
   if (args.argc === 2) return () => true;
-  if (args.argc === 4 && args.is(2, "type")) return typeFilter(args.latin1(3));
+  if (args.argc === 4 && args.is(2, "type")) {
+    const type = typeFilter(args.latin1(3));
+    return "kind" in type ? type : (one) => matchesAll(one, [type]);
+  }
   if (args.argc === 3 || !args.is(2, "id")) return SYNTAX_ERROR;
   const ids = new Set<number>();
   for (let at = 3; at < args.argc; at++) {
@@ -108,25 +122,36 @@ const kill: Handler = (args, self, server) => {
       closeAll(found, client);
     });
   }
-  const filters = killFilters(args, self, server);
-  if ("kind" in filters) return filters;
-  return change((out, client, { clients }) => {
-    const found = [...clients].filter((one) => filters.every((matches) => matches(one)));
-    out.integer(found.length);
-    closeAll(found, client);
-  });
+  const parsed = killFilters(args, server);
+  if ("kind" in parsed) return parsed;
+  const { filters, skipsSelf } = parsed;
+  const closeHere = ({ clients }: ServerState): number => {
+    const found = [...clients].filter((one) => !(skipsSelf && one === self) && matchesAll(one, filters));
+    closeAll(found, self);
+    return found.length;
+  };
+  // Users belong to the cluster. The other filters alone select at this node, as its CLIENT LIST shows them.
+  const isShared = filters.some(([field]) => field === "user") && server.service !== null;
+  if (!isShared) return change((out, _client, state) => out.integer(closeHere(state)));
+  const atOnce = (out: ReplyWriter, state: ServerState): void => {
+    void state.clusterClients.killElsewhere(filters);
+    out.integer(closeHere(state));
+  };
+  const everywhere = async (state: ServerState): Promise<number> =>
+    closeHere(state) + (await state.clusterClients.killElsewhere(filters));
+  return { ...awaiting(everywhere, (out, closed) => out.integer(closed)), atOnce };
 };
 
 /** If the client that sent the command is among `found`, it gets its reply before its connection closes. */
-function closeAll(found: readonly Client[], self: Client): void {
+function closeAll(found: readonly Client[], self: ClientFacts): void {
   for (const client of found) {
     if (client === self) client.quit();
     else client.destroy();
   }
 }
 
-function killFilters(args: Arguments, self: ClientFacts, server: ServerFacts): readonly Filter[] | ErrorPlan {
-  const filters: Filter[] = [];
+function killFilters(args: Arguments, server: ServerFacts): { filters: KillFilter[]; skipsSelf: boolean } | ErrorPlan {
+  const filters: KillFilter[] = [];
   let skipsSelf = true;
   for (let at = 2; at < args.argc; at += 2) {
     if (at + 1 >= args.argc) return SYNTAX_ERROR;
@@ -135,27 +160,21 @@ function killFilters(args: Arguments, self: ClientFacts, server: ServerFacts): r
       continue;
     }
     const filter = killFilter(args, at, server);
-    if (typeof filter !== "function") return filter;
+    if ("kind" in filter) return filter;
     filters.push(filter);
   }
-  if (skipsSelf) filters.push(({ id }) => id !== self.id);
-  return filters;
+  return { filters, skipsSelf };
 }
 
-function killFilter(args: Arguments, at: number, { users }: ServerFacts): Filter | ErrorPlan {
+function killFilter(args: Arguments, at: number, { users }: ServerFacts): KillFilter | ErrorPlan {
   const value = args.latin1(at + 1);
-  if (args.is(at, "id")) {
-    const id = Number(digitsAt(args, at + 1) ?? 0);
-    return id >= 1 ? (one) => one.id === id : error("ERR client-id should be greater than 0");
-  }
-  if (args.is(at, "addr")) return ({ remoteAddress }) => remoteAddress === value;
-  if (args.is(at, "laddr")) return ({ localAddress }) => localAddress === value;
+  if (args.is(at, "id"))
+    return Number(digitsAt(args, at + 1) ?? 0) >= 1 ? ["id", value] : error("ERR client-id should be greater than 0");
+  if (args.is(at, "addr")) return ["addr", value];
+  if (args.is(at, "laddr")) return ["laddr", value];
   if (args.is(at, "type")) return typeFilter(value);
-  if (args.is(at, "user")) {
-    if (users.find(value) === null) return error(`ERR No such user '${cString(value)}'`);
-    return (one) => userNameOf(one) === value;
-  }
-  return SYNTAX_ERROR;
+  if (!args.is(at, "user")) return SYNTAX_ERROR;
+  return users.find(value) === null ? error(`ERR No such user '${cString(value)}'`) : ["user", value];
 }
 
 /** CLIENT UNBLOCK id [TIMEOUT | ERROR]. */

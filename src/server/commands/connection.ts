@@ -22,6 +22,7 @@ import {
   type Plan,
   reply,
   LOADING,
+  NO_USERS,
   type ServerFacts,
   keylessEntries,
 } from "../calls/plan.js";
@@ -60,15 +61,17 @@ const echo: Handler = (args) => reply((out) => out.bulk(args.bytes(1)));
 const auth: Handler = (args, client, server) => {
   if (args.argc > 3) return SYNTAX_ERROR;
   if (args.argc === 2 && server.users.find("default")?.rules.passwords === null)
-    return server.service === null ? LOADING : NO_PASSWORD;
+    return server.users.areKnown ? NO_PASSWORD : notYet(server);
   const name = args.argc === 3 ? args.latin1(1) : "default";
-  if (isAlready(client, name)) return OK;
+  if (isAlready(client, name, server)) return OK;
   return authenticate(name, args.latin1(args.argc - 1), server, (out) => out.simple("OK"));
 };
 
+const notYet = ({ service }: ServerFacts): Plan => (service === null ? LOADING : NO_USERS);
+
 /** Such a login changes nothing, so it also works in a transaction. */
-function isAlready({ user }: ClientFacts, name: string): boolean {
-  return user?.name === name && user.rules.isOn && user.rules.passwords === null;
+function isAlready({ user }: ClientFacts, name: string, { users }: ServerFacts): boolean {
+  return users.areKnown && user?.name === name && user.rules.isOn && user.rules.passwords === null;
 }
 
 /** `welcome` replies when the password is right. */
@@ -80,7 +83,7 @@ function authenticate(
 ): Plan {
   const known = server.users.find(name);
   // The stored users are not known yet, and clients give up after WRONGPASS.
-  if (server.service === null && known?.rules.isOn !== true) return LOADING;
+  if (!server.users.areKnown && (known?.entry ?? null) === null) return notYet(server);
   let verdict: User | "wrong" | "busy" = "wrong";
   return {
     kind: "authenticate",
@@ -119,7 +122,7 @@ const hello: Handler = (args, client, server) => {
     greet(out, greeted, server.redisVersion);
   };
   if (refused !== null) return refused;
-  if (user !== null && password !== null && !isAlready(client, user))
+  if (user !== null && password !== null && !isAlready(client, user, server))
     return authenticate(user, password, server, welcome);
   return client.user === null ? HELLO_FIRST : change(welcome);
 };

@@ -11,6 +11,7 @@ import {
   ADMIN,
   ANY_TIME,
   FILTERED,
+  ORDERED,
   flags,
   type Flags,
   help,
@@ -23,8 +24,6 @@ import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
 
 const USUAL_ENTRIES = 10;
 const USUAL_HOT_KEYS = 16;
-/** Further monitors are refused. */
-const MAX_MONITORS = 8;
 
 const getSlowLog: Handler = (args, { user }) => {
   if (args.argc > 3) {
@@ -89,10 +88,6 @@ const hotkeys: Handler = (args, { user }) => {
 };
 
 const monitor = change((out, client, { monitors }) => {
-  if (!client.isMonitor && monitors.size >= MAX_MONITORS) {
-    out.error(`ERR there are ${MAX_MONITORS} monitors already`);
-    return;
-  }
   monitors.add(client);
   out.simple("OK");
 });
@@ -131,6 +126,6 @@ export const DIAGNOSTIC_COMMANDS = [
     ["hotkeys", -1, "0.1.0", "Returns the most used keys of this node, with approximate counts.", hotkeys, HOT],
   ]),
   ...keylessEntries("server", flags(...ADMIN, "no_multi"), [
-    ["monitor", 1, "1.0.0", "Streams the received commands.", () => monitor, FILTERED],
+    ["monitor", 1, "1.0.0", "Streams the received commands.", () => monitor, { ...FILTERED, ...ORDERED }],
   ]),
 ];

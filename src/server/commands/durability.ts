@@ -1,23 +1,24 @@
 /**
  * WAIT, WAITAOF, ROLE and LASTSAVE. The cluster counts as one server, so the first copy of a key is the "master" and the
- * others are its "replicas". Counts are never higher than what is proven. An acknowledged write proves a majority.
+ * others are its "replicas". An acknowledged write proves a majority, and further copies count only with evidence.
  */
 import type { Key } from "../../base/key.js";
-import { readKey } from "../../node/promises.js";
+import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { digitsAt, NOT_INTEGER, timeoutAt } from "../../redis/plans/arguments.js";
 import { AS_CONNECTION, flags, tips } from "../../redis/plans/command-entry.js";
 import { error } from "../../redis/plans/data-plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import type { Services } from "../../services/services.js";
-import { awaiting, type Handler, keylessEntries, reply } from "../calls/plan.js";
+import { IGNORE_REPLIES } from "../../values/keys.js";
+import type { ReadOutcome } from "../../values/operation.js";
+import { type Handler, keylessEntries, reply, tasked } from "../calls/plan.js";
 import type { ClientFacts } from "../state/client.js";
+import type { WrittenKeys } from "../state/written-keys.js";
 
 /** Pauses between the questions to the replicas. */
 const [FIRST_PAUSE_MS, LAST_PAUSE_MS] = [2, 200];
 const KEYS_AT_ONCE = 64;
-
-const TOO_MANY = "ERR a majority has the writes, but they are too many to ask the other replicas; send WAIT more often";
 
 /** The least count of any group, without its first copy. */
 function leastOf({ layout }: Pick<Services, "layout">, count: (members: readonly string[]) => number): number {
@@ -26,15 +27,25 @@ function leastOf({ layout }: Pick<Services, "layout">, count: (members: readonly
 
 const inMajority = (node: Pick<Services, "layout">): number => leastOf(node, ({ length }) => majorityOf(length));
 
+interface Known {
+  position: number | null;
+  replicas: number;
+}
+
 /** What the replicas have reported about the writes of one connection. */
 class Copies {
   /** The keys that some replica may lack, with a position that includes the connection's write. */
-  readonly lacking: Map<Key, { position: number | null; replicas: number }>;
+  readonly lacking: Map<Key, Known>;
+  readonly #written: WrittenKeys;
+  /** The replicas have the writes whose keys are forgotten. */
+  #hasAll: boolean;
   readonly #node: Services;
 
-  constructor(keys: readonly Key[], node: Services) {
+  constructor(written: WrittenKeys, node: Services) {
     const replicas = inMajority(node);
-    this.lacking = new Map(keys.map((key) => [key, { position: null, replicas }]));
+    this.lacking = new Map(written.take().map((key) => [key, { position: null, replicas }]));
+    this.#written = written;
+    this.#hasAll = !written.hasForgotten;
     this.#node = node;
   }
 
@@ -45,50 +56,71 @@ class Copies {
       (members) => members.filter((id) => id === config.nodeId || service.isReachable(id)).length,
     );
     for (const { replicas } of this.lacking.values()) least = Math.min(least, replicas);
-    return least;
+    return this.#hasAll ? least : Math.min(least, inMajority(this.#node));
   }
 
-  /** Asks about the first keys. They go to the end if a replica lacks them. Resolves with true if none does. */
-  async askSome(): Promise<boolean> {
+  /** Asks about the first keys. They go to the end if a replica lacks them. True if none does. */
+  *askSome(): Task<boolean> {
+    const { clock, steadyCopies } = this.#node;
+    if (this.lacking.size === 0 && !this.#hasAll)
+      return (this.#hasAll = yield* steadyCopies.haveAllSince(this.#written.sinceTick));
+    const asked = [...this.lacking].slice(0, KEYS_AT_ONCE);
+    const results = yield* waitForAll<boolean>(asked.map((one) => (done) => runTask(clock, this.#ask(...one), done)));
+    return asked.length > 0 && results.every(Boolean);
+  }
+
+  *#ask(key: Key, known: Known): Task<boolean> {
     const { service, queries } = this.#node;
-    const asked = [...this.lacking].slice(0, KEYS_AT_ONCE).map(async ([key, known]) => {
-      const read = known.position === null ? await readKey(service, key) : null;
-      if (read?.status === "ok") known.position = read.position;
-      const all = (await queries.plog(key))?.replicas ?? [];
-      const having = all.filter(
-        ({ chosenIndex }) => (chosenIndex ?? -1) >= (known.position ?? Number.POSITIVE_INFINITY),
+    if (known.position === null) {
+      const read = yield* waitFor<ReadOutcome>((done) =>
+        service.read(key, { ...IGNORE_REPLIES, onRead: (_tag, outcome) => done(outcome) }, 0),
       );
-      known.replicas = Math.max(known.replicas, having.length - 1);
-      this.lacking.delete(key);
-      if (all.length === 0 || having.length < all.length) this.lacking.set(key, known);
-      return !this.lacking.has(key);
-    });
-    return asked.length > 0 && (await Promise.all(asked)).every(Boolean);
+      if (read.status === "ok") known.position = read.position;
+    }
+    const all = (yield* queries.inspect(key))?.replicas ?? [];
+    const having = all.filter(({ chosenIndex }) => (chosenIndex ?? -1) >= (known.position ?? Number.POSITIVE_INFINITY));
+    known.replicas = Math.max(known.replicas, having.length - 1);
+    this.lacking.delete(key);
+    if (all.length === 0 || having.length < all.length) this.lacking.set(key, known);
+    return !this.lacking.has(key);
+  }
+
+  /** Leaves to the next WAIT what this one has not confirmed. */
+  end(): void {
+    const written = this.#written;
+    written.hasForgotten = !this.#hasAll;
+    if (this.#hasAll && this.lacking.size === 0) written.sinceTick = this.#node.clock.tick();
+    for (const key of this.lacking.keys()) written.add(key);
   }
 }
 
-async function awaitReplicas(
-  wanted: number,
-  timeoutMs: number,
-  client: ClientFacts,
-  node: Services,
-): Promise<number | string> {
-  const keys = client.writtenKeys.take();
-  if (keys === null) return timeoutMs === 0 ? TOO_MANY : inMajority(node);
+function* awaitReplicas(wanted: number, timeoutMs: number, client: ClientFacts, node: Services): Task<number> {
   const { clock } = node;
-  const copies = new Copies(keys, node);
+  const copies = new Copies(client.writtenKeys, node);
   const endTick = timeoutMs === 0 ? Number.POSITIVE_INFINITY : clock.tick() + timeoutMs;
-  const sleep = (ms: number) =>
-    new Promise<null>((resolve) => clock.after(Math.max(1, Math.min(ms, endTick - clock.tick())), () => resolve(null)));
-  let asking: Promise<boolean> | null = null;
-  for (let pauseMs = FIRST_PAUSE_MS; copies.replicas < wanted && clock.tick() < endTick && !client.isEnding; ) {
-    const hasAdvanced: boolean | null = await Promise.race([(asking ??= copies.askSome()), sleep(LAST_PAUSE_MS)]);
-    if (hasAdvanced !== null) asking = null;
-    if (hasAdvanced !== false || copies.replicas >= wanted) continue;
-    await sleep(pauseMs);
-    pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS);
+  let hasEnded = false;
+  const isOver = (): boolean => (hasEnded ||= copies.replicas >= wanted || clock.tick() >= endTick || client.isEnding);
+  let wake = (): void => undefined;
+  function* ask(): Task<void> {
+    for (let pauseMs = FIRST_PAUSE_MS; !isOver(); ) {
+      if ((yield* copies.askSome()) || isOver()) continue;
+      yield (resume) => node.background.after(pauseMs, resume);
+      pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS);
+    }
   }
-  for (const key of copies.lacking.keys()) client.writtenKeys.add(key);
+  runTask(clock, ask(), () => wake());
+  // A question can take longer than the client waits.
+  while (!isOver()) {
+    yield (resume) => {
+      const timer = clock.after(Math.min(LAST_PAUSE_MS, endTick - clock.tick()), () => wake());
+      wake = () => {
+        wake = () => undefined;
+        timer.cancel();
+        resume();
+      };
+    };
+  }
+  copies.end();
   return copies.replicas;
 }
 
@@ -99,7 +131,7 @@ const wait: Handler = (args, client, { cluster }) => {
   const proven = inMajority(cluster);
   if (Number(wanted) <= proven) return reply((out) => out.integer(proven));
   return {
-    ...awaiting(
+    ...tasked(
       (_server, node) => awaitReplicas(Number(wanted), timeoutMs, client, node),
       (out, replicas) => out.integer(replicas),
     ),

@@ -29,8 +29,11 @@ const info: Handler = (args, { mode }) => {
   return reply((out, context) => out.verbatim(infoText(context, sections, mode)));
 };
 
-const time = reply((out) => {
-  const nowUs = Math.floor((performance.timeOrigin + performance.now()) * 1000);
+/** The time that decides expiry, in whole milliseconds. Later replies within one of them count the microseconds since the first. */
+const time = reply((out, server) => {
+  const [wallMs, fineUs, { lastTime }] = [Math.floor(server.now().wallMs), server.nowUs(), server];
+  if (wallMs !== lastTime.wallMs) Object.assign(lastTime, { wallMs, fineUs });
+  const nowUs = wallMs * 1000 + Math.min(999, Math.floor(fineUs - lastTime.fineUs));
   writeData(out, [String(Math.floor(nowUs / 1_000_000)), String(nowUs % 1_000_000)]);
 });
 

@@ -12,11 +12,7 @@ import {
   MAX_NAME_BYTES,
   type Question,
 } from "../../services/notifications/subscriber-counts.js";
-import {
-  type ChannelKind,
-  MAX_SUBSCRIPTIONS,
-  type SubscriptionKind,
-} from "../../services/notifications/subscriptions.js";
+import type { ChannelKind, SubscriptionKind } from "../../services/notifications/subscriptions.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import {
   cString,
@@ -55,10 +51,10 @@ function confirm(out: ReplyWriter, client: Client, kind: SubscriptionKind, word:
 
 function subscribe(kind: SubscriptionKind, word: string): Handler {
   return (args) =>
-    pushing((out, client, { feed: { subscriptions } }) => {
+    pushing((out, client, { feed: { subscriptions }, clock }) => {
       for (const name of wordsFrom(args, 1)) {
-        if (subscriptions.add(client, kind, name)) confirm(out, client, kind, word, name);
-        else out.error(`ERR a connection has at most ${MAX_SUBSCRIPTIONS} subscriptions`);
+        subscriptions.add(client, kind, name, clock.tick());
+        confirm(out, client, kind, word, name);
       }
     });
 }
@@ -88,7 +84,7 @@ function publishing(kind: ChannelKind): Handler {
     const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
     return {
       kind: "ask",
-      overlaps: true,
+      overlaps: server.node?.publisher.streams.isCongested !== true,
       begin: (answer, { publisher }) =>
         publisher.publish(channel, message, (receivers) => answer(String(receivers)), kind),
       atOnce: (out, { node }) => {

@@ -1,13 +1,13 @@
 /** Lists, counts and flushes of keys outside of transactions and scripts. They work in steps, beside other clients. */
 import { clientBytes } from "../../base/key.js";
-import { runTask, type Task } from "../../base/task.js";
+import { type Task } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { listCall, listCommands, type ListRequest, writeKey, writePage } from "../../redis/commands/key-lists.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { ALL_SLOTS, type Slots } from "../../replica/group-names.js";
 import type { ClusterKeys } from "../../services/keys/cluster-keys.js";
 import type { KeyFilter, KeyPage } from "../../values/key-lists.js";
-import { type AskPlan, type Handler, LOADING, type ServerFacts, type ServerState } from "../calls/plan.js";
+import { type AskPlan, type Handler, type ServerFacts, type ServerState, tasked } from "../calls/plan.js";
 import type { ClientFacts } from "../state/client.js";
 import { listedIntervals } from "../state/cluster-view.js";
 
@@ -22,16 +22,10 @@ function ask<Result>(
   find: (keys: ClusterKeys, server: ServerState) => Task<Result | ListProblem>,
   write: (out: ReplyWriter, result: Result) => void,
 ): AskPlan {
-  let render = (out: ReplyWriter): void => out.error(LOADING.text);
-  return {
-    kind: "ask",
-    begin: (answer, { clock, clusterKeys }, server) =>
-      runTask(clock, find(clusterKeys, server), (result) => {
-        render = (out) => (isProblem(result) ? out.error(`${result.code} ${result.message}`) : write(out, result));
-        answer("");
-      }),
-    render: (out) => render(out),
-  };
+  return tasked(
+    (server, { clusterKeys }) => find(clusterKeys, server),
+    (out, result) => (isProblem(result) ? out.error(`${result.code} ${result.message}`) : write(out, result)),
+  );
 }
 
 export function countPlan(filter: KeyFilter, slots: Slots): AskPlan {
@@ -70,7 +64,7 @@ function flushPlan(databases: readonly number[]): AskPlan {
     begin: (answer, { flush }) => flush.begin(databases, (problem) => answer(problem ?? "")),
     render: (out, problem, { tracking }, { writtenKeys }) => {
       tracking.onFlushed();
-      writtenKeys.addUnknown();
+      writtenKeys.hasForgotten = true;
       if (problem === "") out.simple("OK");
       else out.error(`UNKNOWN some keys may not be removed; repeat the command (${problem})`);
     },

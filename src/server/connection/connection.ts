@@ -4,8 +4,8 @@
  *
  * The connection pauses the socket in three cases: a command must wait, too many replies are pending, or the client
  * does not read its replies. Before that, it reads a bounded
- * amount ahead. Further input shows that the client sends without waiting for replies. If the unread replies exceed
- * their limit, the connection closes. Acknowledged writes are not affected.
+ * amount ahead. Further input shows that the client sends without waiting for replies. If the unread replies and
+ * messages exceed their limit, the connection closes. Acknowledged writes are not affected.
  *
  * If the client goes away, the commands that have arrived are still carried out, and their replies are dropped.
  */
@@ -26,7 +26,7 @@ import type { User } from "../state/users.js";
 import { Backlog } from "./backlog.js";
 import type { RedisMode, ReplyMode, Watch } from "../state/client.js";
 import type { HeldConnection } from "../state/input-share.js";
-import { encodeMessage } from "./messages.js";
+import { encodeMessage, MessageQueue } from "./messages.js";
 import { Pipeline, type PipelineOwner } from "./pipeline.js";
 import type { CommandOrderName } from "../../config/server-config.js";
 import { FailurePause, type PauseOwner } from "./failure-pause.js";
@@ -53,6 +53,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   readonly mode: RedisMode;
   readonly remoteAddress: string;
   readonly connectedAtMs = Date.now();
+  readonly connectedTick: number;
   resp3 = false;
   replyMode: ReplyMode = "on";
   chosenOrder: CommandOrderName | null = null;
@@ -68,11 +69,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   command: Command | null = null;
   knowsCluster: boolean;
   tracker: Tracker | null = null;
-  readonly writtenKeys = new WrittenKeys();
+  readonly writtenKeys: WrittenKeys;
   /** The rights under which the client has filled its cache. */
   #cachedUnder: User["rights"] | undefined;
-  /** The messages of `pushAhead`. */
-  readonly #ahead: Uint8Array[] = [];
+  readonly #messages: MessageQueue;
   readonly #context: ServerContext;
   readonly #dispatcher: Dispatcher;
   readonly #stream: ByteStream;
@@ -128,6 +128,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     this.#context = context;
     this.#lastInputUs = context.nowUs();
     this.#dispatcher = dispatcher;
+    this.connectedTick = context.clock.tick();
+    this.writtenKeys = new WrittenKeys(this.connectedTick);
     const { socket } = stream;
     this.#stream = stream;
     this.#socket = socket;
@@ -138,6 +140,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     const { parser, unauthenticatedParser } = context.limits;
     this.#parser = new RespParser(this.user === null ? unauthenticatedParser : parser);
     this.#pipeline = new Pipeline(context, this, this.#parser);
+    this.#messages = new MessageQueue(context.clock, () => this.#schedule());
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
     stream.onEnd = () => this.end();
@@ -161,7 +164,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   get pendingOutputBytes(): number {
-    return this.#pipeline.heldBytes + this.#stream.waitingBytes;
+    return this.#pipeline.heldBytes + this.#messages.bytes + this.#stream.waitingBytes;
   }
 
   get pendingReplies(): number {
@@ -190,11 +193,11 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   get patterns(): number {
-    return this.#context.feed.subscriptions.namesOf(this, "pattern").length;
+    return this.#context.feed.subscriptions.countOf(this, "pattern");
   }
 
   get shardChannels(): number {
-    return this.#context.feed.subscriptions.namesOf(this, "shard").length;
+    return this.#context.feed.subscriptions.countOf(this, "shard");
   }
 
   get visibleKeys(): readonly string[] | undefined {
@@ -271,16 +274,10 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   push(bytes: Uint8Array): boolean {
-    const { softOutputBytes } = this.#context.limits;
-    if (this.#phase !== "open" || this.#pipeline.isFull || this.pendingOutputBytes > softOutputBytes) return false;
-    this.#pipeline.appendReady(bytes);
-    this.#schedule();
-    return true;
-  }
-
-  pushAhead(bytes: Uint8Array): void {
-    this.#ahead.push(bytes);
+    if (this.#isDestroyed || this.#phase === "ended" || this.#phase === "closed") return false;
+    this.#messages.add(bytes);
     this.onReady();
+    return !this.#isDestroyed;
   }
 
   wake(): void {
@@ -288,7 +285,12 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   deliver(delivery: Delivery): void {
-    if (!this.push(encodeMessage(delivery, this))) this.#context.counters.notificationsMissed++;
+    if (!this.#isDestroyed && !this.push(encodeMessage(delivery, this)) && this.#phase === "open") this.onMissed();
+  }
+
+  onMissed(): void {
+    this.#context.counters.notificationsMissed++;
+    this.destroy();
   }
 
   // ---- input
@@ -396,6 +398,8 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   #run(): void {
     const context = this.#context;
     const pipeline = this.#pipeline;
+    // A message must not follow the reply of an UNSUBSCRIBE.
+    if (this.#messages.bytes > 0 && pipeline.isEmpty) this.#messages.writeTo(context.out);
     const isSilent = this.replyMode === "off" || this.replyMode === "skipping";
     const plan = this.#plan ?? this.#dispatcher.plan(this, this.#parser, pipeline.isEmpty);
     const { command } = this;
@@ -449,7 +453,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   }
 
   onReady(): void {
-    if (this.pendingOutputBytes > this.#context.limits.maxOutputBytes) {
+    if (this.pendingOutputBytes > this.#context.limits.maxOutputBytes && !this.#isDestroyed) {
       this.#context.counters.outputOverruns++;
       this.destroy();
     }
@@ -465,16 +469,30 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
   flush(nowUs = this.#context.nowUs()): void {
     this.#isScheduled = false;
     if (this.#phase === "closed") return;
-    this.#pipeline.render(this.#context.out, this.#context.limits.softOutputBytes - this.#stream.waitingBytes, nowUs);
+    const { out, limits } = this.#context;
+    const maxBytes = limits.softOutputBytes - this.#stream.waitingBytes;
+    if (this.tracker === null && this.#messages.bytes === 0) this.#pipeline.render(out, maxBytes, nowUs);
+    else this.#renderWithMessages(maxBytes, nowUs);
     if (this.#phase === "open" && (this.#isStopped || this.#isInputOver) && !this.#isHeld) this.#pump();
     this.#send();
+  }
+
+  /** The client may act on a reply before it reads the next one, so each is followed by the invalidations that are due. */
+  #renderWithMessages(maxBytes: number, nowUs: number): void {
+    const { out, tracking } = this.#context;
+    if (this.tracker !== null) tracking.beforeReplies(this.tracker);
+    while (this.#pipeline.isReady && out.length < maxBytes) {
+      this.#pipeline.render(out, out.length + 1, nowUs);
+      this.tracker?.release();
+      this.#messages.writeTo(out);
+    }
   }
 
   #send(): void {
     const { out, counters } = this.#context;
     const pipeline = this.#pipeline;
     this.tracker?.release();
-    if (this.#ahead.length > 0) for (const bytes of this.#ahead.splice(0)) if (this.#phase !== "ended") out.raw(bytes);
+    if (this.#messages.bytes > 0 && !(pipeline.mayCauseMessages && this.#messages.wait())) this.#messages.writeTo(out);
     counters.outputBytes += out.length;
     if (pipeline.order.hasFailed && this.#phase === "open")
       this.#failurePause ??= new FailurePause(this.#context.clock, this, this.#context.limits.maxOutputBytes / 2);
@@ -590,7 +608,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#phase === "ended") return nowMs - Math.max(this.#endedMs, this.#sendingMs) > lingerMs;
     if (this.#phase !== "open" || this.#isStopped || !this.#pipeline.isEmpty) return false;
     const quietMs = nowMs - Math.max(this.lastInputMs, this.#sendingMs);
-    if (this.#commands === 0 && quietMs > limits.handshakeMs) return true;
+    if (this.#commands === 0 && this.user === null && quietMs > limits.handshakeMs) return true;
     if (this.#parser.hasIncompleteCommand && quietMs > limits.partialCommandMs) return true;
     const { idleSeconds } = this.#context.settings;
     if (idleSeconds === 0 || quietMs <= idleSeconds * 1000) return false;
@@ -601,6 +619,7 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     if (this.#phase === "closed") return;
     this.#phase = "closed";
     this.#pipeline.close();
+    this.#messages.writeTo(null);
     this.#context.tracking.disable(this);
     this.#context.pause.held.delete(this);
     this.endTransaction();

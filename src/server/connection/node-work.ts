@@ -176,7 +176,7 @@ export class NodeWork implements ReplySink, RouteFacts {
 
   #onWritten(key: Key, version: number): void {
     this.#client.writtenKeys.add(key);
-    this.#context.tracking.onChange(key, version, this.#client);
+    this.#context.tracking.onWritten(key, version, this.#client);
   }
 
   readonly #onChanged = (changes: readonly (readonly [Key, number])[]): void => {

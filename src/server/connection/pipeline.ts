@@ -98,6 +98,11 @@ export class Pipeline implements OrderOwner, WorkOwner {
     return this.#head?.isDone === true;
   }
 
+  /** The next reply is that of a command under way that may write or publish. */
+  get mayCauseMessages(): boolean {
+    return this.#head?.command?.spec.flags.includes("readonly") === false && !this.work.isBlocked;
+  }
+
   /** Too many replies are pending, or the replies of the pending commands are likely to exceed the output bound. */
   get isFull(): boolean {
     const { limits, rounds } = this.#context;

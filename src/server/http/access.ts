@@ -39,18 +39,18 @@ export function checkHost({ config }: Pick<ServerContext, "config">, { host }: P
 
 /** The user of the request's Basic credentials. Rejects with an HttpError. */
 export async function userOf(
-  { users, counters, refusedClients, node }: ServerContext,
+  { users, counters, refusedClients }: ServerContext,
   { headers, socket }: IncomingMessage,
 ): Promise<User> {
   const [, encoded = ""] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(headers.authorization ?? "") ?? [];
   const credentials = Buffer.from(encoded, "base64").toString("latin1");
   const colon = credentials.indexOf(":");
   const name = credentials.slice(0, colon);
-  const isKnown = colon >= 0 && users.find(name) !== null;
+  const isKnown = colon >= 0 && (users.areKnown || Boolean(users.find(name)?.entry));
   // While there are no users, credentials are ignored. A proxy may pass its own on.
   if (users.initial !== null && (colon < 0 || users.all.length === 1)) return users.initial;
   if (colon < 0) throw new HttpError(401, "NOAUTH", "Authentication required");
-  if (node === null && !isKnown) throw recovering();
+  if (!isKnown) throw recovering();
   const verdict = await users.verify(name, credentials.slice(colon + 1));
   if (verdict === "busy") throw new HttpError(503, "BUSY", "too many passwords are being checked; try again later");
   if (verdict !== "wrong") return verdict;
@@ -75,6 +75,7 @@ export async function accessOf(
     const args = new TextArguments(words);
     const command = commands.resolve(args);
     assert(command !== null, "a route names a command that exists");
+    if (!users.mayRunYet(user, command)) throw recovering();
     const denial = user.rights.denial(command.rule, args, database);
     const { mode } = context.pause;
     if (denial === null && mode !== null && (command.role === "write" || (command.role === "read" && mode === "all")))

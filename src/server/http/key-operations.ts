@@ -2,7 +2,7 @@
  * Reads and writes of the HTTP port, as promises. They count towards the same limits and statistics as those of the
  * Redis port.
  */
-import type { Key } from "../../base/key.js";
+import { isUserKey, type Key } from "../../base/key.js";
 import { type Call, type CallOutcome, NeedsUpgrade } from "../../executor/call.js";
 import { LimitError, WrongKind } from "../../values/errors.js";
 import { DamagedStructure } from "../../values/structures/tree.js";
@@ -43,13 +43,18 @@ export class KeyOperations {
     const outcome = await this.#run([key], bytes, writeLatency, (service) => writeKey(service, key, operation));
     if (outcome.status === "unknown") throw new HttpError(504, "UNKNOWN", outcome.message, "unknown");
     if (outcome.status === "not-applied") throw refused(outcome);
+    if (outcome.status === "ok") this.#context.tracking.onWritten(key, outcome.version, null);
     return outcome;
   }
 
   /** Runs a call at the executor. Rejects with an HttpError. */
   async call<Result>(call: Call<Result>): Promise<Result> {
-    const { node, vitals } = this.#context;
-    const submit = () => new Promise<CallOutcome<Result>>((resolve) => node?.executor.submit(call, resolve));
+    const { node, vitals, tracking } = this.#context;
+    const onChanged: Call["onChanged"] = (changes) => {
+      for (const [key, stamp] of changes) if (isUserKey(key)) tracking.onWritten(key, stamp, null);
+    };
+    const submit = () =>
+      new Promise<CallOutcome<Result>>((resolve) => node?.executor.submit(Object.assign(call, { onChanged }), resolve));
     const outcome = await this.#run(
       call.keys,
       call.bytes ?? 0,

@@ -133,7 +133,7 @@ function memoryFields(context: ServerContext): Fields {
 
 function persistenceFields(context: ServerContext): Fields {
   return [
-    ["loading", context.service === null || context.restoreHold.isHeld ? 1 : 0],
+    ["loading", context.service === null || !context.users.areKnown || context.restoreHold.isHeld ? 1 : 0],
     ["async_loading", 0],
     ["rdb_changes_since_last_save", 0],
     ["rdb_bgsave_in_progress", 0],

@@ -65,6 +65,7 @@ export interface ClientFacts {
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly connectedAtMs: number;
+  readonly connectedTick: number;
   readonly lastInputMs: number;
   /** Bytes of commands that are not complete. */
   readonly pendingInputBytes: number;
@@ -91,10 +92,10 @@ export interface Client extends ClientFacts, Subscriber {
   beginTransaction(): void;
   /** Drops the queued commands and the watched keys. */
   endTransaction(): void;
-  /** Sends a message that is not a reply. False: too much output is pending, and the message was dropped. */
+  /** Sends a message that is not a reply. False: the connection ends instead, for example because too much is unread. */
   push(bytes: Uint8Array): boolean;
-  /** Sends a message before the pending replies. If too much output is pending, the connection closes. */
-  pushAhead(bytes: Uint8Array): void;
+  /** Sends what is ready. No reply of another connection may be half written. */
+  flush(): void;
   /** Tries the command again that had to wait. */
   wake(): void;
   /** Ends a blocking command as its timeout does, or with an error. */

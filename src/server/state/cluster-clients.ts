@@ -1,20 +1,39 @@
 /** Questions about the clients of all nodes. A node that does not answer is left out. */
 import { z } from "zod";
-import { encodeMessage } from "../../services/common/node-message.js";
+import { decodeMessage, encodeMessage } from "../../services/common/node-message.js";
 import type { Services } from "../../services/services.js";
 import { type AccessLog, accessEntryShape } from "./access-log.js";
-import type { Client } from "./client.js";
+import type { Client, ClientFacts } from "./client.js";
+import { userNameOf } from "./client-lines.js";
 import type { SlowLog } from "./slow-log.js";
 
 const SILENCE_MS = 3000;
+const [KILL_SILENCE_MS, KILL_PAUSE_MS] = [1000, 100];
+/** The clocks of two nodes differ in speed. */
+const SLOWEST_RATE = 0.99;
 /** Of each node. */
 const MAX_LISTED = 200;
 const MAX_SLOW = 100;
 const MAX_TEXT = 128;
 
+/** What CLIENT KILL can select by, each with its value for a client. */
+const KILL_FIELDS = ["id", "addr", "laddr", "type", "user"] as const;
+export type KillFilter = [field: (typeof KILL_FIELDS)[number], value: string];
+
+export function matchesAll(client: ClientFacts, filters: readonly KillFilter[]): boolean {
+  const [id, type] = [String(client.id), client.subscriptions > 0 ? "pubsub" : "normal"];
+  const values = { id, type, addr: client.remoteAddress, laddr: client.localAddress, user: userNameOf(client) };
+  return filters.every(([field, value]) => values[field] === value);
+}
+
 const requestShape = z.discriminatedUnion("call", [
   z.object({ call: z.literal(["log", "reset-log", "slow"]) }),
   z.object({ call: z.literal("list"), id: z.number().optional() }),
+  z.object({
+    call: z.literal("kill"),
+    filters: z.array(z.tuple([z.enum(KILL_FIELDS), z.string()])),
+    ageMs: z.number(),
+  }),
 ]);
 type Request = z.infer<typeof requestShape>;
 
@@ -31,6 +50,7 @@ const answerShape = z
   .object({ log: z.array(accessEntryShape), clients: z.array(clientShape), total: whole, slow: z.array(slowShape) })
   .partial();
 type Answer = z.infer<typeof answerShape>;
+export type ClientAnswers = ReadonlyMap<string, Answer>;
 
 interface Server {
   readonly config: { readonly nodeId: string };
@@ -39,9 +59,20 @@ interface Server {
   readonly slowLog: SlowLog;
 }
 
+type Peers = Pick<Services, "calls" | "others" | "clock" | "background">;
+
+interface KillOrder {
+  readonly node: string;
+  readonly filters: KillFilter[];
+  /** Later connections are spared. */
+  readonly tick: number;
+}
+
 export class ClusterClients {
   readonly #server: Server;
-  #peers: Pick<Services, "calls" | "others"> | null = null;
+  #peers: Peers | null = null;
+  /** The orders that their nodes have not confirmed. A later one replaces an equal one. */
+  readonly #kills = new Map<string, KillOrder>();
 
   constructor(server: Server) {
     this.#server = server;
@@ -53,16 +84,53 @@ export class ClusterClients {
   }
 
   /** By node, beginning with this one. */
-  async ask(request: Request): Promise<ReadonlyMap<string, Answer>> {
+  async ask(request: Request): Promise<ClientAnswers> {
     const own = this.serve(request);
     const peers = this.#peers;
     const others = await peers?.calls.query("clients", peers.others(), encodeMessage(request), answerShape, SILENCE_MS);
     return new Map([[this.#server.config.nodeId, own], ...(others ?? [])]);
   }
 
+  /** Closes connections at the other nodes, and counts them. A node that does not answer is asked again until it does. */
+  async killElsewhere(filters: KillFilter[]): Promise<number> {
+    const peers = this.#peers;
+    if (peers === null) return 0;
+    const tick = peers.clock.tick();
+    const counts = peers.others().map(
+      (node) =>
+        new Promise<number>((resolve) => {
+          const order = { node, filters, tick };
+          this.#kills.set(JSON.stringify([node, filters]), order);
+          this.#sendKill(peers, order, resolve);
+        }),
+    );
+    return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
+  }
+
+  #sendKill(peers: Peers, order: KillOrder, onCount: (closed: number) => void): void {
+    const { node, filters, tick } = order;
+    const name = JSON.stringify([node, filters]);
+    const request: Request = { call: "kill", filters, ageMs: peers.clock.tick() - tick };
+    peers.calls.ask("clients", [node], encodeMessage(request), KILL_SILENCE_MS, (answers) => {
+      const answer = answers.get(node);
+      onCount((answer && decodeMessage(answerShape, answer)?.total) ?? 0);
+      if (this.#kills.get(name) !== order) return;
+      if (answer !== undefined || !peers.others().includes(node)) this.#kills.delete(name);
+      else peers.background.after(KILL_PAUSE_MS, () => this.#sendKill(peers, order, () => undefined));
+    });
+  }
+
   serve(request: Request): Answer {
     const { accessLog, clients, slowLog } = this.#server;
     if (request.call === "slow") return { slow: slowLog.entries.slice(0, MAX_SLOW) };
+    if (request.call === "kill") {
+      const tick = (this.#peers?.clock.tick() ?? 0) - request.ageMs * SLOWEST_RATE + 1;
+      const found = [...clients].filter(
+        (client) => client.connectedTick <= tick && matchesAll(client, request.filters),
+      );
+      for (const client of found) client.destroy();
+      return { total: found.length };
+    }
     if (request.call === "reset-log") accessLog.entries = [];
     if (request.call !== "list") return { log: accessLog.entries };
     const wanted = [...clients].filter(({ id }) => id === (request.id ?? id));

@@ -8,6 +8,7 @@ import type { KeyService } from "../../replica/service.js";
 import type { Command } from "../../redis/plans/command-table.js";
 import type { ClientFacts } from "./client.js";
 import type { ClientPause } from "./client-pause.js";
+import type { Users } from "./users.js";
 
 const START_CHECK_MS = 10;
 const SETTLE_CHECK_MS = 1;
@@ -22,6 +23,7 @@ interface Server {
   readonly service: KeyService | null;
   readonly clients: ReadonlySet<ClientFacts>;
   readonly pause: ClientPause;
+  readonly users: Users;
 }
 
 export class CommandHold {
@@ -59,7 +61,9 @@ export class CommandHold {
   }
 
   /** `isSettled`: the connection has no command under way. */
-  holds(client: ClientFacts, { runsDuringRecovery, spec }: Command, isSettled: boolean): boolean {
+  holds(client: ClientFacts, command: Command, isSettled: boolean): boolean {
+    const { spec } = command;
+    const runsDuringRecovery = command.runsDuringRecovery && this.#server.users.mayRunYet(client.user, command);
     if (client.user === null) return false;
     // PING is how tools ask whether the start is over.
     if (spec.name === "ping" || (runsDuringRecovery && spec.name !== "select" && spec.name !== "publish")) return false;

@@ -19,7 +19,7 @@ function push(client: Client, ...parts: readonly (string | number | Invalidation
   out.resp3 = client.resp3;
   out.push(parts.length);
   for (const part of parts) writeData(out, part, "latin1");
-  client.pushAhead(out.take());
+  client.push(out.take());
 }
 
 export class Invalidations {
@@ -39,6 +39,12 @@ export class Invalidations {
 
   forget({ id }: Client): void {
     this.#targets.delete(id);
+  }
+
+  /** Sends what waits for this connection of REDIRECT. No reply may be half written. */
+  hurry(id: number): void {
+    const target = this.#targets.get(id);
+    if (target?.tracker === null && target.pendingOutputBytes > 0) target.flush();
   }
 
   send(client: Client, tracker: Tracker, names: Invalidation): void {

@@ -21,7 +21,7 @@ export function showMonitors(client: ClientFacts, args: Arguments, command: Comm
   sendToMonitors(server, client.database, client.remoteAddress, monitorText(args), isFor);
 }
 
-/** A monitor that reads too slowly misses lines, which are counted. `isFor` decides for users who may not read everything. */
+/** A monitor that reads too slowly is closed. `isFor` decides for users who may not read everything. */
 export function sendToMonitors(
   { monitors, counters }: Monitored,
   database: number,

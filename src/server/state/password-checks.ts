@@ -2,7 +2,7 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { type PasswordHash, verifyPassword } from "../../config/password.js";
 
-/** This many checks run at once, and MAX_WAITING more wait. Further ones are rejected. */
+/** This many checks run at once, and MAX_WAITING more wait. Further ones are rejected. Equal logins share one check. */
 const MAX_RUNNING = 2;
 const MAX_WAITING = 64;
 /**
@@ -16,21 +16,32 @@ export type Verdict = "ok" | "wrong" | "busy";
 export class PasswordChecks {
   readonly #secret = randomBytes(32);
   readonly #cached = new Set<string>();
+  readonly #underWay = new Map<string, Promise<Verdict>>();
   readonly #waiting: (() => void)[] = [];
   #running = 0;
 
-  async verify(password: string, hashes: readonly PasswordHash[]): Promise<Verdict> {
-    const keyed = ({ hash }: PasswordHash): string =>
-      createHmac("sha256", this.#secret).update(hash).update(password).digest("base64");
-    if (hashes.some((hash) => this.#cached.has(keyed(hash)))) return "ok";
+  /** The name separates the checks of unknown users, whose time must not show that they have the same decoy. */
+  verify(name: string, password: string, hashes: readonly PasswordHash[]): Promise<Verdict> {
+    const keyed = hashes.map(({ hash }) =>
+      createHmac("sha256", this.#secret).update(hash).update(password).digest("base64"),
+    );
+    if (keyed.some((one) => this.#cached.has(one))) return Promise.resolve("ok");
+    const login = `${keyed.join()} ${name}`;
+    const check =
+      this.#underWay.get(login) ?? this.#check(password, hashes, keyed).finally(() => this.#underWay.delete(login));
+    this.#underWay.set(login, check);
+    return check;
+  }
+
+  async #check(password: string, hashes: readonly PasswordHash[], keyed: readonly string[]): Promise<Verdict> {
     if (this.#waiting.length >= MAX_WAITING) return "busy";
     if (this.#running < MAX_RUNNING) this.#running++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
     try {
-      for (const hash of hashes) {
+      for (const [at, hash] of hashes.entries()) {
         if (!(await verifyPassword(password, hash))) continue;
         if (this.#cached.size >= MAX_CACHED) this.#cached.clear();
-        this.#cached.add(keyed(hash));
+        this.#cached.add(keyed[at] ?? "");
         return "ok";
       }
       return "wrong";

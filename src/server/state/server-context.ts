@@ -69,6 +69,8 @@ export class ServerContext {
   readonly restoreHold: RestoreHold;
   /** The most memory that was seen in use. */
   peakBytes = 0;
+  /** The millisecond of the last TIME, and when it was first asked for. */
+  readonly lastTime = { wallMs: 0, fineUs: 0 };
   /** Runs on SHUTDOWN and REPLICA RESTART; the server sets it. */
   shutdown: (command: "SHUTDOWN" | "REPLICA RESTART") => void = () => undefined;
   /** Writes the replies of the connection that is being served. */

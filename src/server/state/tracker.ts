@@ -1,6 +1,6 @@
 /**
- * CLIENT TRACKING of one connection: its options, and the invalidations that wait for it. An invalidation follows the replies
- * that were pending when it arose, because one of them can have the old value. If they take long, it also goes ahead of them.
+ * CLIENT TRACKING of one connection: its options, and the invalidations that wait for it. An invalidation is sent at once. If a
+ * pending reply can have the old value, the invalidation is repeated behind that reply.
  */
 import type { Key } from "../../base/key.js";
 
@@ -25,16 +25,14 @@ export interface ReplyCounts {
   readonly pendingReplies: number;
 }
 
-interface Waiting {
-  readonly names: Invalidation;
-  readonly afterReply: number;
-  readonly bytes: number;
-  beats: number;
-}
+const bytesOf = (names: Invalidation): number => names?.reduce((sum, name) => sum + name.length + NAME_BYTES, 0) ?? 0;
 
 export class Tracker {
   options: TrackingOptions;
-  readonly keys = new Set<Key>();
+  /** Each with the number of the last reply that can have its value. */
+  readonly keys = new Map<Key, number>();
+  /** The same for BCAST, which remembers no keys. */
+  lastRead = 0;
   /** The keys that the open transaction will read. */
   queued: Key[] = [];
   /** CLIENT CACHING has made an exception for the next command or transaction. */
@@ -42,7 +40,10 @@ export class Tracker {
   isRedirectBroken = false;
   readonly #replies: ReplyCounts;
   readonly #send: (names: Invalidation) => void;
-  #waiting: Waiting[] = [];
+  /** By the reply that they must follow. */
+  readonly #waiting = new Map<number, Invalidation[]>();
+  /** None waits for this reply or an earlier one. */
+  #released = 0;
   #bytes = 0;
 
   constructor(options: TrackingOptions, replies: ReplyCounts, send: (names: Invalidation) => void) {
@@ -57,31 +58,35 @@ export class Tracker {
     return mode === "default" || mode === (this.hasException ? "optin" : "optout");
   }
 
-  invalidate(given: Invalidation): void {
-    const bytes = given?.reduce((sum, name) => sum + name.length + NAME_BYTES, 0) ?? 0;
-    const afterReply = this.#replies.queuedReplies;
-    if (given !== null && (this.options.mode !== "bcast" || this.#bytes + bytes <= MAX_WAITING_BYTES)) {
-      this.#waiting.push({ names: given, afterReply, bytes, beats: 0 });
-      this.#bytes += bytes;
-    } else {
-      // It replaces the others, and must not be later than they would have been.
-      this.#waiting = [{ names: null, afterReply, bytes: 0, beats: Math.min(1, this.#waiting.length) }];
-      this.#bytes = 0;
-    }
-    this.release();
+  /** `afterReply`: the last reply that can have an old value. */
+  invalidate(names: Invalidation, afterReply: number): void {
+    this.#send(names);
+    if (afterReply <= this.#written) return;
+    if (this.#waiting.size === 0) [this.#released, this.#bytes] = [this.#written, 0];
+    this.#bytes += bytesOf(names);
+    const isTooMuch = this.options.mode === "bcast" && this.#bytes > MAX_WAITING_BYTES;
+    const waiting = this.#waiting.get(afterReply);
+    if (waiting === undefined || isTooMuch) {
+      for (const replaced of waiting ?? []) this.#bytes -= bytesOf(replaced);
+      if (isTooMuch) this.#bytes -= bytesOf(names);
+      this.#waiting.set(afterReply, [isTooMuch ? null : names]);
+    } else if (waiting[0] === null) this.#bytes -= bytesOf(names);
+    else waiting.push(names);
+  }
+
+  get #written(): number {
+    return this.#replies.queuedReplies - this.#replies.pendingReplies;
   }
 
   /** Sends the invalidations whose replies are written. */
   release(): void {
-    const written = this.#replies.queuedReplies - this.#replies.pendingReplies;
-    for (let first = this.#waiting[0]; first !== undefined && first.afterReply <= written; first = this.#waiting[0]) {
-      this.#waiting.shift();
-      this.#bytes -= first.bytes;
-      this.#send(first.names);
+    while (this.#waiting.size > 0 && this.#released < this.#written) {
+      const due = this.#waiting.get(++this.#released) ?? [];
+      this.#waiting.delete(this.#released);
+      for (const names of due) {
+        this.#bytes -= bytesOf(names);
+        this.#send(names);
+      }
     }
-  }
-
-  onBeat(): void {
-    for (const waiting of this.#waiting) if (++waiting.beats === 2) this.#send(waiting.names);
   }
 }

@@ -34,7 +34,9 @@ interface Server {
 }
 
 interface Change {
+  /** The highest one that was reported. */
   version: number;
+  isSingle: boolean;
   /** Null: another node has made it, or several clients have. */
   by: Client | null;
   atUs: number;
@@ -69,6 +71,10 @@ export class Tracking implements ChangeReceiver {
     this.#invalidations.attach(calls);
   }
 
+  get hasClients(): boolean {
+    return this.clients.size > 0;
+  }
+
   get totals(): { keys: number; items: number; prefixes: number } {
     const items = [...this.clients].reduce((sum, { tracker }) => sum + (tracker?.keys.size ?? 0), 0);
     return { keys: this.#readers.size, items, prefixes: this.#byPrefix.size };
@@ -89,7 +95,6 @@ export class Tracking implements ChangeReceiver {
 
   #onBeat(): void {
     this.#oldest = null;
-    for (const { tracker } of this.clients) tracker?.onBeat();
     if (this.clients.size === 0 && ++this.#idleBeats > IDLE_BEATS) this.close();
   }
 
@@ -106,7 +111,7 @@ export class Tracking implements ChangeReceiver {
   disable(client: Client): void {
     this.#invalidations.forget(client);
     if (client.tracker === null) return;
-    for (const key of client.tracker.keys) this.#forget(client, key);
+    for (const key of client.tracker.keys.keys()) this.#forget(client, key);
     for (const prefix of client.tracker.options.prefixes) leave(this.#byPrefix, prefix, client);
     this.clients.delete(client);
     client.tracker = null;
@@ -117,6 +122,8 @@ export class Tracking implements ChangeReceiver {
   /** The reply of the command has its place, and its read has not ended. */
   onCommand(client: Client, tracker: Tracker, command: Command | null, args: Arguments): void {
     if (client.queuedCommands !== null) return;
+    if (command !== null && tracker.options.mode === "bcast" && mayShowValues(command))
+      tracker.lastRead = client.queuedReplies;
     if (command !== null && tracker.isCaching) {
       const keys = command.spec.name === "exec" ? tracker.queued : keysReadBy(command, args, client.database);
       for (const key of keys) this.#remember(client, key);
@@ -129,14 +136,15 @@ export class Tracking implements ChangeReceiver {
   onScript(client: Client, keys: Iterable<Key>, sinceUs: number): void {
     for (const key of keys) {
       const changedUs = Math.max(this.#knownSinceUs, this.#lastChange(key)?.atUs ?? 0);
-      if (changedUs >= sinceUs) client.tracker?.invalidate([clientBytes(key)]);
+      if (changedUs >= sinceUs) client.tracker?.invalidate([clientBytes(key)], client.queuedReplies);
       else this.#remember(client, key);
     }
   }
 
   #remember(client: Client, key: Key): void {
-    if (client.tracker?.keys.has(key) !== false) return;
-    client.tracker.keys.add(key);
+    const isKnown = client.tracker?.keys.has(key);
+    client.tracker?.keys.set(key, client.queuedReplies);
+    if (isKnown !== false) return;
     this.#readers.set(key, (this.#readers.get(key) ?? new Set<Client>()).add(client));
     this.#bytes += key.length + ITEM_BYTES;
     this.trim();
@@ -158,17 +166,32 @@ export class Tracking implements ChangeReceiver {
 
   // ---- changes
 
+  /** This node is about to acknowledge the write. */
+  onWritten(key: Key, version: number, by: Client | null): void {
+    this.#streams?.source.onWritten(key, version);
+    this.onChange(key, version, by);
+  }
+
+  /** The invalidations for a client's own writes must not be later than their replies. */
+  beforeReplies({ options: { redirect } }: Tracker): void {
+    this.flush();
+    if (redirect?.node === null) this.#invalidations.hurry(redirect.id);
+  }
+
   onChange(key: Key, version: number, by: Client | null = null): void {
     if (this.clients.size === 0) return;
+    // Several nodes report a change, and a late report can follow that of a later change.
+    if (version !== 0 && version <= (this.#lastChange(key)?.version ?? 0)) return;
     const fresh = this.#fresh.get(key);
     if (fresh !== undefined) {
-      const isSame = fresh.version === version && version !== 0 && (fresh.by === null || by === null);
+      const isSame = fresh.isSingle && fresh.version === version && version !== 0 && (fresh.by === null || by === null);
       fresh.by = isSame ? (fresh.by ?? by) : fresh.by === by ? by : null;
       // After two different changes, no client may count as the only writer.
-      fresh.version = isSame ? version : 0;
-    } else if (version === 0 || this.#lastChange(key)?.version !== version) {
+      fresh.isSingle &&= isSame;
+      fresh.version = Math.max(fresh.version, version);
+    } else {
       if (this.#fresh.size === 0) this.#server.schedule(this);
-      this.#fresh.set(key, { version, by, atUs: 0 });
+      this.#fresh.set(key, { version, by, isSingle: true, atUs: 0 });
     }
   }
 
@@ -177,10 +200,12 @@ export class Tracking implements ChangeReceiver {
   }
 
   flush(): void {
+    if (this.#fresh.size === 0) return;
     const [changes, nowUs] = [[...this.#fresh], this.#server.clock.microseconds()];
     this.#fresh = new Map();
     for (const [key, change] of changes) {
       change.atUs = nowUs;
+      change.version ||= this.#lastChange(key)?.version ?? 0;
       this.#recent.changes.set(key, change);
       this.#recent.bytes += key.length + ITEM_BYTES;
       this.#invalidate(key, change.by);
@@ -189,7 +214,11 @@ export class Tracking implements ChangeReceiver {
       const matching = changes.filter(([key]) => key.startsWith(prefix, 1));
       for (const client of matching.length === 0 ? [] : clients) {
         const own = matching.filter(([key, { by }]) => !isSpared(client, by) && client.user?.rights.mayRead(key));
-        if (own.length > 0) client.tracker?.invalidate(own.map(([key]) => clientBytes(key)));
+        if (own.length > 0)
+          client.tracker?.invalidate(
+            own.map(([key]) => clientBytes(key)),
+            client.tracker.lastRead,
+          );
       }
     }
     if (this.#recent.bytes <= MAX_RECENT_BYTES) return;
@@ -202,13 +231,16 @@ export class Tracking implements ChangeReceiver {
   #invalidate(key: Key, by: Client | null): void {
     for (const client of this.#readers.get(key) ?? []) {
       if (isSpared(client, by)) continue;
+      client.tracker?.invalidate([clientBytes(key)], client.tracker.keys.get(key) ?? 0);
       this.#forget(client, key);
-      client.tracker?.invalidate([clientBytes(key)]);
     }
   }
 
   onGap(): void {
     this.#knownSinceUs = this.#server.clock.microseconds();
+    // Versions can fall when an operator accepts a loss.
+    this.#recent = { changes: new Map(), bytes: 0, sinceUs: this.#knownSinceUs };
+    this.#older = new Map();
     if (this.clients.size > 0) this.#server.counters.trackingGaps++;
     for (const client of this.clients) this.invalidateAll(client);
   }
@@ -218,8 +250,8 @@ export class Tracking implements ChangeReceiver {
     for (const client of this.clients) {
       const { tracker } = client;
       if (tracker === null || tracker.options.mode === "bcast" || client.pendingReplies > 0) continue;
-      for (const key of tracker.keys) this.#forget(client, key);
-      tracker.invalidate(null);
+      for (const key of tracker.keys.keys()) this.#forget(client, key);
+      tracker.invalidate(null, 0);
     }
     this.#streams?.source.reportGap();
   }
@@ -228,10 +260,11 @@ export class Tracking implements ChangeReceiver {
   invalidateAll(client: Client): void {
     const { tracker } = client;
     if (tracker === null) return;
-    if (tracker.options.mode === "bcast") tracker.invalidate(null);
-    const keys = [...tracker.keys];
+    if (tracker.options.mode === "bcast") tracker.invalidate(null, tracker.lastRead);
+    const keys = [...tracker.keys.keys()];
+    const afterReply = keys.reduce((last, key) => Math.max(last, tracker.keys.get(key) ?? 0), 0);
     for (const key of keys) this.#forget(client, key);
-    while (keys.length > 0) tracker.invalidate(keys.splice(-NAMES_PER_MESSAGE).map(clientBytes));
+    while (keys.length > 0) tracker.invalidate(keys.splice(-NAMES_PER_MESSAGE).map(clientBytes), afterReply);
   }
 }
 
@@ -239,6 +272,10 @@ export function keysReadBy(command: Command, args: Arguments, database: number):
   return command.rule.categories.includes("@read")
     ? command.keyIndexes(args).map((at) => keyAt(args, at, { database }))
     : [];
+}
+
+function mayShowValues({ rule, spec }: Command): boolean {
+  return spec.name === "exec" || rule.categories.includes("@read") || rule.categories.includes("@scripting");
 }
 
 function isSpared(client: Client, writer: Client | null): boolean {

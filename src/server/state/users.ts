@@ -11,7 +11,7 @@ import type { Role, UserEntry } from "../../config/index.js";
 import type { PasswordHash } from "../../config/password.js";
 import { Rights } from "../../redis/access/rights.js";
 import { applyRules, hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
-import type { CommandTable } from "../../redis/plans/command-table.js";
+import type { Command, CommandTable } from "../../redis/plans/command-table.js";
 import { OpenError } from "../../services/common/open-error.js";
 import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
 import { PasswordChecks } from "./password-checks.js";
@@ -26,6 +26,12 @@ export interface User {
   /** Null: it is not in the configuration. */
   readonly entry: UserEntry | null;
 }
+
+/** These prepare a connection, or show why the node waits. So does SENTINEL. */
+const BEFORE_USERS: ReadonlySet<string> = new Set([
+  ...["auth", "hello", "quit", "reset", "ping", "echo", "select", "client|setname", "client|setinfo"],
+  ...["multi", "discard", "info", "replica|status", "replica|map", "replica|verify"],
+]);
 
 export class Users {
   /** Called after users were changed or removed. */
@@ -57,6 +63,16 @@ export class Users {
       this.#rebuild();
     });
     return this.#setting.open();
+  }
+
+  /** False during recovery, and on a new disk until other nodes have answered. Only the configuration counts then. */
+  get areKnown(): boolean {
+    return this.#setting?.isKnown === true;
+  }
+
+  /** False if the stored users might forbid the command. It is "default" who has come in without a password then. */
+  mayRunYet(user: User | null, { spec }: Pick<Command, "spec">): boolean {
+    return user?.entry !== null || this.areKnown || BEFORE_USERS.has(spec.name) || spec.name.startsWith("sentinel|");
   }
 
   close(): void {
@@ -145,7 +161,7 @@ export class Users {
     if (any === undefined) return "wrong";
     const entry = user?.rules.isOn === true ? user.entry : null;
     const decoy = { ...any, hash: Buffer.alloc(any.hash.length) };
-    const verdict = await this.#checks.verify(password, entry === null ? [decoy] : hashesOf(entry));
+    const verdict = await this.#checks.verify(name, password, entry === null ? [decoy] : hashesOf(entry));
     if (verdict !== "ok") return verdict;
     // The configuration can have changed in the meantime.
     return user !== null && this.find(name) === user ? user : "wrong";

@@ -6,30 +6,28 @@ const [FIRST_BYTES, LATER_BYTES] = [16 << 10, 1 << 20];
 const KEY_BYTES = 32;
 
 export class WrittenKeys {
-  #keys: Key[] | null = [];
-  #freeBytes = FIRST_BYTES;
+  /** There were further writes, whose keys are forgotten. */
+  hasForgotten = false;
+  /** All replicas have the writes before this tick. */
+  sinceTick: number;
+  #keys: Key[] = [];
+  #bytes = 0;
+  #maxBytes = FIRST_BYTES;
 
-  /** WAIT has reported that the keys are unknown. They stay so until the next write, because programs repeat WAIT. */
-  #isReported = false;
+  constructor(tick: number) {
+    this.sinceTick = tick;
+  }
 
   add(key: Key): void {
-    if (this.#isReported) [this.#keys, this.#isReported] = [[], false];
-    if (this.#keys === null || this.#keys.at(-1) === key) return;
-    this.#freeBytes -= key.length + KEY_BYTES;
-    if (this.#freeBytes < 0) this.addUnknown();
-    else this.#keys.push(key);
+    if (this.#keys.at(-1) === key) return;
+    if (this.#bytes > this.#maxBytes) [this.#keys, this.#bytes, this.hasForgotten] = [[], 0, true];
+    this.#bytes += key.length + KEY_BYTES;
+    this.#keys.push(key);
   }
 
-  addUnknown(): void {
-    [this.#keys, this.#isReported] = [null, false];
-  }
-
-  /** Null: they were too many. */
-  take(): readonly Key[] | null {
+  take(): readonly Key[] {
     const keys = this.#keys;
-    if (keys === null) this.#isReported = true;
-    else this.#keys = [];
-    this.#freeBytes = LATER_BYTES;
+    [this.#keys, this.#bytes, this.#maxBytes] = [[], 0, LATER_BYTES];
     return keys;
   }
 }

@@ -37,6 +37,8 @@ const KINDS = [
   "invalidate",
   "availability",
   "restore",
+  "catch-up",
+  "steadiness",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -38,12 +38,15 @@ interface Copy<Value> {
   readonly generation: number;
   /** Missing in a message if its receiver does not need it. */
   readonly value?: Value | undefined;
+  /** In an answer: the node does not know the value itself. */
+  readonly isBlank?: boolean | undefined;
 }
 
 /** `isLate`: the node was out of touch, so it may have served with an outdated value. */
 type Listener<Value> = (value: Value, isLate: boolean) => void;
 
-const copyShape = <Value>(shape: z.ZodType<Value>) => z.object({ generation: z.int().min(0), value: shape.optional() });
+const copyShape = <Value>(shape: z.ZodType<Value>) =>
+  z.object({ generation: z.int().min(0), value: shape.optional(), isBlank: z.boolean().optional() });
 
 /** A strong read of a setting. Resolves with undefined if it was never set, or with an error that begins with its code. */
 export async function readSetting<Value extends object>(
@@ -71,6 +74,9 @@ export class SharedSetting<Value extends object> {
   #timer: TimerHandle | null = null;
   #isClosed = false;
   #hasAnswer = false;
+  #isOpen = false;
+  #isKnown = false;
+  #isReading = false;
   /** The key may have a change that no node has adopted, because its writer died or got no outcome. */
   #isInDoubt = false;
 
@@ -81,21 +87,31 @@ export class SharedSetting<Value extends object> {
     this.#onChange = onChange;
   }
 
+  /** False while a new disk has no copy, and no other node has shown that there is none. */
+  get isKnown(): boolean {
+    if (this.#isKnown || !this.#isOpen) return this.#isKnown && this.#isOpen;
+    const { state, mode } = this.#host.service.stats();
+    return (this.#isKnown = state === "serving" && mode !== "learner");
+  }
+
   /** Resolves when this node has its stored copy, or a newer one of the nodes that answer. */
   async open(): Promise<void> {
-    const { notes, calls, others } = this.#host;
+    const { notes, calls, others, service } = this.#host;
     const note = await new Promise<Uint8Array | null>((resolve) =>
       notes ? notes.read(this.#name, resolve) : resolve(null),
     );
     this.#copy = (note && decodeMessage(this.#shape, note)) ?? this.#copy;
     if (this.#copy.value !== undefined) this.#onChange(this.#copy.value, true);
     this.#isInDoubt = this.#copy.generation > 0;
+    // A disk that has served before would have the note.
+    this.#isKnown = this.#isInDoubt || service.stats().state === "serving";
     calls.serve(this.#name, this.#shape, async (copy) => {
       this.#adopt(copy);
       await this.#saved;
-      return this.#copyFor(copy.generation);
+      return this.isKnown ? this.#copyFor(copy.generation) : { ...this.#copyFor(copy.generation), isBlank: true };
     });
     await Promise.all(others().map((node) => this.#exchange(node, START_MS)));
+    this.#isOpen = true;
     this.#check();
   }
 
@@ -156,7 +172,8 @@ export class SharedSetting<Value extends object> {
 
   #adopt(copy: Copy<Value> | null, isLate = 2 * this.#known.size < this.#host.others().length): void {
     if (copy?.value === undefined || copy.generation <= this.#copy.generation || this.#isClosed) return;
-    this.#copy = copy;
+    this.#copy = { generation: copy.generation, value: copy.value };
+    this.#isKnown = true;
     this.#onChange(copy.value, isLate);
     this.#saved = this.#saved.then(() => this.#save());
   }
@@ -184,8 +201,9 @@ export class SharedSetting<Value extends object> {
       this.#host.calls.ask(this.#name, [node], encodeMessage(copy), silenceMs, (answers) => {
         const bytes = answers.get(node);
         // A node inside a program answers with no bytes. So does one that starts, which then asks by itself.
-        const answer = bytes === undefined ? null : (decodeMessage(this.#shape, bytes) ?? copy);
+        const answer = bytes === undefined ? null : (decodeMessage(this.#shape, bytes) ?? { ...copy, isBlank: true });
         this.#adopt(answer);
+        this.#isKnown ||= answer !== null && answer.isBlank !== true;
         if (answer !== null) this.#known.set(node, answer.generation);
         this.#asked.delete(node);
         this.#hasAnswer ||= answer !== null;
@@ -201,14 +219,17 @@ export class SharedSetting<Value extends object> {
     for (const node of this.#known.keys()) if (!service.isReachable(node)) this.#known.delete(node);
     for (const node of this.#lacking()) if (!this.#asked.has(node)) void this.#exchange(node, SILENCE_MS);
     this.#saved = this.#saved.then((isSaved) => isSaved || this.#save());
-    if (this.#isInDoubt && !isAlone) void this.#readAgain();
+    if ((this.#isInDoubt && !isAlone) || (!this.isKnown && !this.#isReading && service.stats().state === "serving"))
+      void this.#readAgain();
     this.#timer = clock.after(isAlone ? FIRST_CHECK_MS : CHECK_MS, () => this.#check());
   }
 
   async #readAgain(): Promise<void> {
-    this.#isInDoubt = false;
+    [this.#isInDoubt, this.#isReading] = [false, true];
     const read = await readKey(this.#host.service, settingKey(this.#name));
+    this.#isReading = false;
     if (read.status === "ok") this.#adopt(decodeMessage(this.#shape, read.value));
-    else this.#isInDoubt = true;
+    else this.#isInDoubt = this.#isKnown;
+    this.#isKnown ||= read.status === "ok";
   }
 }

@@ -8,8 +8,9 @@ import { clientBytes, databaseOf, isUserKey, type Key, rawKey } from "../../base
 import type { KnownMap } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
 import { slotOfName } from "../../map/index.js";
-import type { CallKind, NodeCalls } from "../common/node-calls.js";
-import { encodeMessage, keyShape } from "../common/node-message.js";
+import { runTask, type Task, waitFor } from "../../base/task.js";
+import type { Answers, CallKind, NodeCalls } from "../common/node-calls.js";
+import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
 import type { LoadSample, NodeReport, PlogReport, RecentEvent } from "./cluster-report.js";
 import { versionOf } from "./problems.js";
 import type { HotKey, HotKeys } from "./hot-keys.js";
@@ -126,16 +127,23 @@ export class ClusterQueries {
   }
 
   /** Every replica's state of a key. Null: no node that holds the key answers. */
-  async plog(key: Key): Promise<PlogReport | null> {
+  plog(key: Key): Promise<PlogReport | null> {
+    return new Promise((resolve) => runTask(this.#host.clock, this.inspect(key), resolve));
+  }
+
+  /** The same as a task. */
+  *inspect(key: Key): Task<PlogReport | null> {
     const { calls, layout, nodeId, service } = this.#host;
     const members = layout.bySlot[slotOfName(key)]?.members ?? [];
-    if (members.includes(nodeId)) {
-      return new Promise((resolve) => service.inspect(key, (views) => resolve(plogReport(views))));
-    }
+    if (members.includes(nodeId))
+      return yield* waitFor<PlogReport>((done) => service.inspect(key, (views) => done(plogReport(views))));
     const request = Buffer.from(key, "latin1");
     for (const member of members) {
-      const [report] = (await calls.query("plog", [member], request, plogShape, INSPECT_SILENCE_MS)).values();
-      if (report !== undefined) return report;
+      const [bytes] = (yield* waitFor<Answers>((done) =>
+        calls.ask("plog", [member], request, INSPECT_SILENCE_MS, done),
+      )).values();
+      const report = bytes === undefined ? null : decodeMessage(plogShape, bytes);
+      if (report !== null) return report;
     }
     return null;
   }

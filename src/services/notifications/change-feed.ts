@@ -21,9 +21,24 @@ import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/lo
 import type { ServedKeys } from "../../replica/service.js";
 import type { KeyEvent } from "../../executor/workspace.js";
 import { KeyWaits } from "./key-waits.js";
-import { type ChannelKind, Subscriptions, type Delivery, type Subscriber } from "./subscriptions.js";
+import {
+  type ChannelKind,
+  Subscriptions,
+  type Delivery,
+  type Subscriber,
+  type SubscriptionKind,
+} from "./subscriptions.js";
 
 type Receives = (client: Subscriber) => boolean;
+
+const [ALL, NOW]: [Receives, number] = [() => true, Number.POSITIVE_INFINITY];
+const NOTIFYING = "__key";
+
+/** False if no channel of notifications can match. */
+function mayNotify(kind: SubscriptionKind, name: string): boolean {
+  const fixed = kind === "pattern" ? name.replace(/[*?[\\].*/s, "") : name;
+  return kind !== "shard" && (fixed.startsWith(NOTIFYING) || (fixed !== name && NOTIFYING.startsWith(fixed)));
+}
 
 export class ChangeFeed {
   readonly subscriptions = new Subscriptions(() => this.onInterest());
@@ -102,6 +117,18 @@ export class ChangeFeed {
     this.#notify(key, live, expired, details, ({ audience }) => audience === "single");
   }
 
+  /** Messages of any kind were lost, none of them sent after this tick. */
+  onMessagesLost(sentTick: number): void {
+    for (const client of this.subscriptions.subscribedAt(sentTick, () => true)) client.onMissed();
+  }
+
+  /** Notifications may have been lost. "remote": only those that `onRemoteChange` reports. */
+  onEventsLost(which: "remote" | "any"): void {
+    if (!this.wantsEvents) return;
+    for (const client of this.subscriptions.subscribedAt(NOW, mayNotify))
+      if (which === "any" || client.audience === "single") client.onMissed();
+  }
+
   /** Ends all waits as if they had timed out, and allows no new ones. */
   close(): void {
     this.waits?.close();
@@ -124,15 +151,20 @@ export class ChangeFeed {
     const isFor: Receives = (client) => isAtPort(client) && client.mayRead?.(key) !== false;
     const name = clientBytes(key);
     const database = databaseOf(key);
-    if (classes.includes("K")) this.publish(`__keyspace@${database}__:${name}`, Buffer.from(event, "latin1"), isFor);
-    if (classes.includes("E")) this.publish(`__keyevent@${database}__:${event}`, Buffer.from(name, "latin1"), isFor);
+    const send = (channel: string, text: string): number =>
+      this.publish("channel", channel, Buffer.from(text, "latin1"), NOW, isFor);
+    if (classes.includes("K")) send(`__keyspace@${database}__:${name}`, event);
+    if (classes.includes("E")) send(`__keyevent@${database}__:${event}`, name);
   }
 
-  /** Sends a message to the subscribers at this node. Returns their number. Names have one character per byte. */
-  publish(channel: string, message: Uint8Array, isFor: Receives = () => true, to: ChannelKind = "channel"): number {
+  /**
+   * Sends a message to the subscribers that this node had at `sentTick`. Returns their number. Names have one character
+   * per byte.
+   */
+  publish(to: ChannelKind, channel: string, message: Uint8Array, sentTick: number, isFor = ALL): number {
     let receivers = 0;
     let delivery: Delivery | undefined;
-    this.subscriptions.forEachReceiver(to, channel, (client, pattern) => {
+    this.subscriptions.forEachReceiver(to, channel, sentTick, (client, pattern) => {
       if (!isFor(client)) return;
       if (delivery?.pattern !== pattern) delivery = { kind: to, pattern, channel, message, encodings: [] };
       receivers++;

@@ -1,6 +1,7 @@
 /**
  * Serves the changes that this node learns of to other nodes, which poll for them (change-streams.ts). Unlike notifications,
- * none is lost in silence: an answer either continues the one before it, or reports a *gap*.
+ * none is lost in silence: an answer either continues the one before it, or reports a *gap*. The writes that this node
+ * acknowledges go to all followers, so a follower that has caught up with every node knows all acknowledged writes.
  */
 import { z } from "zod";
 import type { Clock, TimerHandle } from "../../base/clock.js";
@@ -31,6 +32,8 @@ export const changesShape = z.object({
   /** The groups in which the node votes, and those of them in which it hears from every member. */
   voting: z.array(z.int()),
   whole: z.array(z.int()),
+  /** The last poll that the node has answered. Missing before version 0.5.0, whose nodes do not know "catch-up". */
+  answered: z.int().optional(),
 });
 export type Changes = z.infer<typeof changesShape>;
 export type Standing = Pick<Changes, "voting" | "whole">;
@@ -45,6 +48,7 @@ export interface StreamsHost {
 interface Follower extends Pick<Changes, "isGap" | "changes"> {
   readonly groups: readonly number[];
   number: number;
+  answered: number;
   bytes: number;
   polledTick: number;
   answer: ((bytes: Uint8Array) => void) | null;
@@ -57,28 +61,46 @@ export class ChangeSource {
   readonly #followers = new Map<number, Follower>();
   /** It differs after each event that can have cost a replica some commit notices. */
   #condition = "";
+  #conditionTick = 0;
+  #isWhole = false;
   #beat: TimerHandle | null = null;
   #gathering: TimerHandle | null = null;
 
   constructor(host: StreamsHost) {
     this.#host = host;
-    host.layout.onChange(() => this.reportGap());
+    host.layout.onChange(() => {
+      this.#conditionTick = host.clock.tick();
+      this.reportGap();
+    });
     host.calls.handle("change-stream", (request, { answer }) => {
       const poll = decodeMessage(pollShape, request);
       if (poll !== null) this.#onPoll(poll, answer);
     });
+    host.calls.handle("catch-up", (request, { answer }) => {
+      const follower = this.#followers.get(decodeMessage(z.number(), request) ?? -1);
+      answer(follower === undefined ? encodeMessage(null) : this.#takeNews(follower));
+    });
   }
 
+  /** A replica of this node has learned of a change. */
   onChange(key: Key, version: number): void {
     if (this.#followers.size === 0) return;
     const group = this.#host.layout.groupOf(key);
-    for (const follower of this.#followers.values()) {
-      if (follower.isGap || !follower.groups.includes(group)) continue;
-      follower.changes.push([key, version]);
-      follower.bytes += key.length + CHANGE_BYTES;
-      follower.isGap = follower.bytes > MAX_WAITING_BYTES;
-      this.#sendSoon();
-    }
+    for (const follower of this.#followers.values())
+      if (follower.groups.includes(group)) this.#add(follower, key, version);
+  }
+
+  /** This node is about to acknowledge a write. */
+  onWritten(key: Key, version: number): void {
+    if (this.#followers.size > 0) for (const follower of this.#followers.values()) this.#add(follower, key, version);
+  }
+
+  #add(follower: Follower, key: Key, version: number): void {
+    if (follower.isGap) return;
+    follower.changes.push([key, version]);
+    follower.bytes += key.length + CHANGE_BYTES;
+    follower.isGap = follower.bytes > MAX_WAITING_BYTES;
+    this.#sendSoon();
   }
 
   /** Keys may have changed without a report. */
@@ -86,6 +108,12 @@ export class ChangeSource {
     for (const follower of this.#followers.values()) follower.isGap = true;
     if (this.#followers.size > 0) this.#sendSoon();
     this.onGap();
+  }
+
+  /** For how long no replica of this node has lost a message or missed a peer, at least. Null: one misses a peer. */
+  steadyMs(): number | null {
+    this.examine();
+    return this.#isWhole ? this.#host.clock.tick() - this.#conditionTick : null;
   }
 
   /** Renews `standing`. */
@@ -99,6 +127,8 @@ export class ChangeSource {
     const condition = JSON.stringify(groups);
     if (condition === this.#condition) return;
     this.#condition = condition;
+    this.#conditionTick = this.#host.clock.tick();
+    this.#isWhole = groups.every(({ isWhole }) => isWhole);
     this.standing = {
       voting: groups.flatMap(({ group, votes }) => (votes ? group : [])),
       whole: groups.flatMap(({ group, isWhole }) => (isWhole ? group : [])),
@@ -108,7 +138,7 @@ export class ChangeSource {
 
   #onPoll({ stream, number, groups }: Poll, answer: Follower["answer"]): void {
     if (this.#beat === null) this.#onBeat();
-    const fresh = { groups, number, isGap: true, changes: [], bytes: 0, polledTick: 0, answer };
+    const fresh = { groups, number, answered: -1, isGap: true, changes: [], bytes: 0, polledTick: 0, answer };
     const follower: Follower = this.#followers.get(stream) ?? fresh;
     this.#followers.set(stream, follower);
     follower.isGap ||= number !== follower.number + 1;
@@ -137,9 +167,15 @@ export class ChangeSource {
   };
 
   #send(follower: Follower): void {
-    const { answer, isGap, changes } = follower;
+    const { answer, number } = follower;
     if (answer === null) return;
-    Object.assign(follower, { answer: null, isGap: false, changes: [], bytes: 0 });
-    answer(encodeMessage({ isGap, changes: isGap ? [] : changes, ...this.standing } satisfies Changes));
+    Object.assign(follower, { answer: null, answered: number });
+    answer(this.#takeNews(follower));
+  }
+
+  #takeNews(follower: Follower): Uint8Array {
+    const { isGap, changes, answered } = follower;
+    Object.assign(follower, { isGap: false, changes: [], bytes: 0 });
+    return encodeMessage({ isGap, changes: isGap ? [] : changes, answered, ...this.standing } satisfies Changes);
   }
 }

@@ -12,11 +12,17 @@ import { decodeMessage, encodeMessage } from "../common/node-message.js";
 import { BEAT_MS, ChangeSource, changesShape, type Poll, type Standing, type StreamsHost } from "./change-source.js";
 
 const SILENCE_MS = 1000;
+/** Messages wait at most so long for the changes of a node. */
+const CATCH_UP_MS = 250;
 
 export interface ChangeReceiver {
   /** A change can be reported several times. `version` is 0 if it is unknown. */
   onChange(key: Key, version: number): void;
   onGap(): void;
+  /** Some client has a cache. */
+  readonly hasClients: boolean;
+  /** Invalidates what has been reported so far. */
+  flush(): void;
 }
 
 interface Host extends StreamsHost {
@@ -33,6 +39,10 @@ export class ChangeStreams {
   readonly #polls = new Map<string, Poll>();
   /** Null: the node has not answered its last poll. */
   readonly #standings = new Map<string, Standing | null>();
+  /** The nodes that have answered their last poll and their last call to catch up, and know that call. */
+  readonly #prompt = new Set<string>();
+  /** What waits for the next calls to catch up. Null: none are under way. */
+  #behind: (() => void)[] | null = null;
   #starting: (() => void)[] = [];
   #timer: TimerHandle | null = null;
 
@@ -63,7 +73,46 @@ export class ChangeStreams {
     this.#timer?.cancel();
     this.#polls.clear();
     this.#standings.clear();
+    this.#prompt.clear();
     this.#checkBegun();
+  }
+
+  /**
+   * Runs its arguments in their order, each after the invalidations for all writes that were acknowledged before (C35). A
+   * node that does not answer causes a gap, and is left out until it answers a poll. "none": only the order matters.
+   */
+  afterChanges(run: () => void, which: "all" | "none"): void {
+    if (this.#behind !== null) this.#behind.push(run);
+    else if (which === "all" && this.#receiver?.hasClients === true) this.#catchUp([run]);
+    else run();
+  }
+
+  #catchUp(waiting: readonly (() => void)[]): void {
+    const polls = [...this.#polls].filter(([node]) => this.#prompt.has(node));
+    let left = polls.length + 1;
+    const onDone = (): void => {
+      if (--left > 0) return;
+      this.#receiver?.flush();
+      for (const run of waiting) run();
+      const behind = this.#behind ?? [];
+      this.#behind = null;
+      if (behind.length > 0) this.#catchUp(behind);
+    };
+    this.#behind = [];
+    for (const [node, { stream }] of polls) {
+      this.#host.calls.ask("catch-up", [node], encodeMessage(stream), CATCH_UP_MS, (answers) => {
+        const bytes = answers.get(node);
+        const answer = bytes === undefined ? null : decodeMessage(changesShape, bytes);
+        const poll = this.#polls.get(node);
+        if (answer === null) this.#prompt.delete(node);
+        // Otherwise the answer to a poll is still under way, or lost.
+        const isWhole = poll?.stream === stream && (answer?.answered ?? poll.number) < poll.number;
+        if (!isWhole || answer?.isGap === true) this.#receiver?.onGap();
+        for (const [key, version] of answer?.changes ?? []) this.#receiver?.onChange(key, version);
+        onDone();
+      });
+    }
+    onDone();
   }
 
   #checkBegun(): void {
@@ -117,6 +166,8 @@ export class ChangeStreams {
       const answer = bytes === undefined ? null : decodeMessage(changesShape, bytes);
       const isGap = answer?.isGap ?? this.#standings.get(node) !== null;
       this.#standings.set(node, answer);
+      if (answer?.answered === undefined) this.#prompt.delete(node);
+      else this.#prompt.add(node);
       if (isGap) this.#receiver?.onGap();
       for (const [key, version] of answer?.changes ?? []) this.#receiver?.onChange(key, version);
       if (answer === null) this.#polls.delete(node);

@@ -1,6 +1,7 @@
 /**
  * Keyspace events that name their command, such as "hset". Only the node that ran the command knows them, so it sends them
- * to the nodes that have asked for them. Such a request expires unless it is renewed.
+ * to the nodes that have asked for them. Such a request expires unless it is renewed. A node whose request has expired
+ * may have missed events.
  */
 import { z } from "zod";
 import type { Clock, TimerHandle } from "../../base/clock.js";
@@ -9,15 +10,26 @@ import type { KeyEvent } from "../../executor/workspace.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
 import type { ChangeFeed } from "./change-feed.js";
+import type { MessageStreams } from "./message-streams.js";
 
 const RENEW_MS = 1000;
-const REQUEST_MS = 3000;
+const REQUEST_MS = 10_000;
 const EVENTS_PER_MESSAGE = 64;
+
+/** The answer to a request: "new" if none was in force. Nodes before version 0.5.0 always answer `true`. */
+export function renewalAnswer(wasInForce: boolean): Uint8Array {
+  return encodeMessage(wasInForce || "new");
+}
+
+export function isNewRequest(answer: Uint8Array): boolean {
+  return decodeMessage(z.literal("new"), answer) !== null;
+}
 
 const eventsShape = z.array(z.tuple([keyShape, z.string(), z.string()]));
 
 export interface CommandEventsHost {
   readonly calls: NodeCalls;
+  readonly streams: MessageStreams;
   readonly clock: Clock;
   readonly feed: ChangeFeed;
   readonly executor: Executor;
@@ -29,6 +41,8 @@ export class CommandEvents {
   readonly #host: CommandEventsHost;
   /** The nodes that want events, each with the end of its request. */
   readonly #receivers = new Map<string, number>();
+  /** The nodes that have taken a request of this one, since it has had subscribers. */
+  readonly #senders = new Set<string>();
   #timer: TimerHandle | null = null;
 
   constructor(host: CommandEventsHost) {
@@ -36,43 +50,48 @@ export class CommandEvents {
     host.calls.handle("watch-events", (request, { answer }) => {
       const node = decodeMessage(z.string(), request);
       if (node === null || !host.others().includes(node)) return;
-      this.#receivers.set(node, this.#host.clock.tick() + REQUEST_MS);
+      const tick = host.clock.tick();
+      answer(renewalAnswer(tick <= (this.#receivers.get(node) ?? 0)));
+      this.#receivers.set(node, tick + REQUEST_MS);
       host.executor.onEvents = this.#send;
-      answer(encodeMessage(true));
     });
-    host.calls.handle("events", (request, { answer }) => {
+    host.streams.handle("events", (request) => {
       host.feed.onCommandEvents(decodeMessage(eventsShape, request) ?? []);
-      answer(encodeMessage(true));
+      return 0;
     });
   }
 
   /** Asks the other nodes for their events, and repeats that while this node has subscribers for them. */
   onInterest(): void {
-    const { calls, feed, executor, nodeId, others } = this.#host;
-    if (!feed.wantsEvents) return;
+    const { feed, executor, others } = this.#host;
+    if (!feed.wantsEvents) return this.#senders.clear();
     executor.onEvents = this.#send;
     if (this.#timer !== null) return;
-    if (executor.isEnabled) calls.ask("watch-events", others(), encodeMessage(nodeId), RENEW_MS, () => undefined);
+    if (executor.isEnabled) for (const node of others()) this.#request(node);
     this.#timer = this.#host.clock.after(RENEW_MS, () => {
       this.#timer = null;
       this.onInterest();
     });
   }
 
+  #request(node: string): void {
+    const { calls, feed, nodeId } = this.#host;
+    calls.ask("watch-events", [node], encodeMessage(nodeId), REQUEST_MS, (answers) => {
+      const answer = answers.get(node);
+      if (answer === undefined) return;
+      if (this.#senders.has(node) && isNewRequest(answer)) feed.onEventsLost("any");
+      this.#senders.add(node);
+    });
+  }
+
   readonly #send = (events: readonly KeyEvent[]): void => {
-    const { calls, feed, executor } = this.#host;
+    const { streams, feed, executor } = this.#host;
     feed.onCommandEvents(events);
     for (const [node, untilMs] of this.#receivers) if (this.#host.clock.tick() > untilMs) this.#receivers.delete(node);
     const nodes = [...this.#receivers.keys()];
     if (nodes.length === 0 && !feed.wantsEvents) executor.onEvents = null;
     for (let from = 0; nodes.length > 0 && from < events.length; from += EVENTS_PER_MESSAGE) {
-      calls.ask(
-        "events",
-        nodes,
-        encodeMessage(events.slice(from, from + EVENTS_PER_MESSAGE)),
-        RENEW_MS,
-        () => undefined,
-      );
+      streams.send("events", nodes, encodeMessage(events.slice(from, from + EVENTS_PER_MESSAGE)));
     }
   };
 }

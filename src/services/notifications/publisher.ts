@@ -1,79 +1,65 @@
-/**
- * PUBLISH and SPUBLISH: sends a message to the subscribers of all nodes. Delivery is not guaranteed: a subscriber or
- * node that reads too slowly misses messages.
- */
-import type { NodeCalls } from "../common/node-calls.js";
+/** PUBLISH and SPUBLISH: sends a message to the subscribers of all nodes, and counts them. */
 import type { ChangeFeed } from "./change-feed.js";
+import { KnownReceivers, type ReceiversHost } from "./known-receivers.js";
+import type { MessagesHost, MessageStreams } from "./message-streams.js";
 import { SubscriberCounts } from "./subscriber-counts.js";
 import type { ChannelKind } from "./subscriptions.js";
-import { KnownReceivers, type ReceiversHost } from "./known-receivers.js";
 
-/** A node that does not answer in this time is left out of the number of receivers. */
-const COUNT_MS = 1000;
 const LENGTH_BYTES = 4;
-const CALLS = { channel: "publish", shard: "shard-publish" } as const;
+const KINDS = { channel: "publish", shard: "shard-publish" } as const;
+
+type Host = ReceiversHost & Pick<MessagesHost, "inTurn">;
 
 export class Publisher {
   /** Counts the subscribers that `publish` reaches. */
   readonly subscribers: SubscriberCounts;
   readonly receivers: KnownReceivers;
+  readonly streams: MessageStreams;
   readonly #feed: ChangeFeed;
-  readonly #calls: NodeCalls;
-  readonly #host: ReceiversHost;
-  /** The nodes that have not answered their last message. */
-  readonly #silent = new Set<string>();
+  readonly #host: Host;
 
-  constructor(feed: ChangeFeed, host: ReceiversHost) {
-    const { calls, others } = host;
+  constructor(feed: ChangeFeed, streams: MessageStreams, host: Host) {
     this.receivers = new KnownReceivers(host, feed.subscriptions);
-    this.subscribers = new SubscriberCounts(feed.subscriptions, calls, others);
+    this.subscribers = new SubscriberCounts(feed.subscriptions, host.calls, host.others);
+    this.streams = streams;
     this.#feed = feed;
-    this.#calls = calls;
     this.#host = host;
     this.#serve("channel");
     this.#serve("shard");
   }
 
   #serve(kind: ChannelKind): void {
-    this.#calls.handle(CALLS[kind], (request, { answer }) => {
+    this.streams.handle(KINDS[kind], (request, sentTick) => {
       const view = Buffer.from(request.buffer, request.byteOffset, request.length);
       const end = LENGTH_BYTES + (view.length < LENGTH_BYTES ? view.length : view.readUInt32LE(0));
-      if (end > view.length) return; // malformed
-      const channel = view.toString("latin1", LENGTH_BYTES, end);
-      const receivers = this.#feed.publish(channel, request.subarray(end), undefined, kind);
-      const count = Buffer.alloc(LENGTH_BYTES);
-      count.writeUInt32LE(receivers);
-      answer(count);
+      if (end > view.length) return 0; // malformed
+      return this.#feed.publish(kind, view.toString("latin1", LENGTH_BYTES, end), request.subarray(end), sentTick);
     });
   }
 
-  /** `counted` is called once with the receivers at all nodes that answered. */
+  /**
+   * The messages of one node keep their order, and those of one callback travel together. `counted` is called once, when all
+   * nodes that answer have delivered the message. A caller that does not wait for that should wait for `streams.whenRoom`.
+   */
   publish(
     channel: string,
     message: Uint8Array,
     counted: (receivers: number) => void,
     kind: ChannelKind = "channel",
   ): void {
-    const here = this.#feed.publish(channel, message, undefined, kind);
+    const { others, inTurn, clock } = this.#host;
     const request = Buffer.allocUnsafe(LENGTH_BYTES + channel.length + message.length);
     request.writeUInt32LE(channel.length);
     request.write(channel, LENGTH_BYTES, "latin1");
     request.set(message, LENGTH_BYTES + channel.length);
-    // The later commands of the publisher wait for the count, so it waits only once for a node that is down.
-    const { others, isReachable } = this.#host;
-    const [awaited, doubted]: [string[], string[]] = [[], []];
-    for (const node of others()) (this.#silent.has(node) && !isReachable(node) ? doubted : awaited).push(node);
-    if (doubted.length > 0) this.#calls.ask(CALLS[kind], doubted, request, 0, () => undefined);
-    this.#calls.ask(CALLS[kind], awaited, request, COUNT_MS, (answers) => {
-      for (const node of awaited) {
-        if (answers.has(node)) this.#silent.delete(node);
-        else this.#silent.add(node);
-      }
-      let receivers = here;
-      for (const bytes of answers.values()) {
-        if (bytes.length === LENGTH_BYTES) receivers += Buffer.from(bytes).readUInt32LE(0);
-      }
-      counted(doubted.length === 0 ? receivers : Math.max(receivers, this.receivers.reported(kind, channel)));
-    });
+    let [parts, sum, least] = [2, 0, 0];
+    const add = (receivers: number, isExact: boolean): void => {
+      sum += receivers;
+      if (!isExact) least = this.receivers.reported(kind, channel);
+      if (--parts === 0) counted(Math.max(sum, least));
+    };
+    const tick = clock.tick();
+    this.streams.send(KINDS[kind], others(), request, add);
+    inTurn(() => add(this.#feed.publish(kind, channel, message, tick), true));
   }
 }

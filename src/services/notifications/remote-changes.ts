@@ -1,8 +1,8 @@
 /**
  * Changes of keys that this node does not hold, for subscribers that know a single address. While this node has such
  * subscribers, it asks one member of each other group to send the changes of that group's keys. This request is a
- * *watch*. A watch expires unless it is renewed, so a node that dies or loses its subscribers costs nothing. As with
- * all notifications, changes can be missed when nodes or connections fail, but none is reported twice.
+ * *watch*. A watch expires unless it is renewed, so a node that dies or loses its subscribers costs nothing. If a
+ * watch has expired or moves to another member, changes may have been missed. None is reported twice.
  *
  * For blocked clients, a watch names only the keys that they wait for (C22).
  */
@@ -15,13 +15,15 @@ import type { Executor } from "../../executor/executor.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
 import type { ChangeFeed } from "./change-feed.js";
+import { isNewRequest, renewalAnswer } from "./command-events.js";
+import type { MessageStreams } from "./message-streams.js";
 
 const RENEW_MS = 1000;
-const WATCH_MS = 3000;
+const WATCH_MS = 10_000;
 const KEYS_PER_WATCH = 64;
 const SILENCE_MS = 1000;
-/** Limit for the bytes of key names that wait to be sent to one node. Further changes are dropped. */
-const MAX_WAITING_BYTES = 1 << 20;
+/** A report is sent before the end of the turn when its names have this size. */
+const REPORT_BYTES = 256 << 10;
 
 /** `live` and `expired` as in ChangeListener. */
 const changeShape = z.tuple([/* key */ keyShape, /* live */ z.boolean(), /* expired */ z.boolean()]);
@@ -44,6 +46,7 @@ interface Watcher {
 
 export interface RemoteChangesHost {
   readonly calls: NodeCalls;
+  readonly streams: MessageStreams;
   readonly clock: Clock;
   readonly feed: ChangeFeed;
   readonly executor: Pick<Executor, "onWatched" | "watchedKeys" | "check">;
@@ -61,12 +64,14 @@ export class RemoteChanges {
   readonly #watchers = new Map<number, Map<string, Watcher>>();
   /** The keys that were named in a watch since the last renewal. */
   readonly #named = new Set<Key>();
+  /** For each group, the member that has last taken a watch of all its keys. */
+  readonly #watched = new Map<number, string>();
   #timer: TimerHandle | null = null;
   #isScheduled = false;
 
   constructor(host: RemoteChangesHost) {
     this.#host = host;
-    const { calls, feed, layout, executor } = host;
+    const { calls, streams, feed, layout, executor } = host;
     this.#findSources();
     layout.onChange(() => {
       this.#findSources();
@@ -75,16 +80,17 @@ export class RemoteChanges {
     calls.handle("watch", (request, { answer }) => {
       const watch = decodeMessage(watchShape, request);
       if (watch === null) return;
+      const untilMs = this.#watchers.get(watch.group)?.get(watch.node)?.untilMs ?? 0;
+      answer(renewalAnswer(host.clock.tick() <= untilMs));
       this.#addWatcher(watch);
-      answer(encodeMessage(true));
     });
-    calls.handle("changes", (request, { answer }) => {
+    streams.handle("changes", (request) => {
       const report = decodeMessage(reportShape, request);
       if (report !== null && this.#sources.get(report.group)?.[0] === report.node) {
         for (const [at, change] of report.changes.entries()) feed.onRemoteChange(...change, report.details?.[at] ?? 0);
       }
       for (const [key] of report?.changes ?? []) executor.check(key);
-      answer(encodeMessage(true));
+      return 0;
     });
     executor.onWatched = (key) => this.#watchKeys([key], () => executor.check(key));
   }
@@ -93,7 +99,10 @@ export class RemoteChanges {
     const { layout, nodeId, distanceTo } = this.#host;
     this.#sources.clear();
     for (const { number, members } of layout.groups) {
-      if (members.includes(nodeId)) continue;
+      if (members.includes(nodeId)) {
+        this.#watched.delete(number);
+        continue;
+      }
       this.#sources.set(
         number,
         members.toSorted((a, b) => distanceTo(a) - distanceTo(b)),
@@ -107,11 +116,12 @@ export class RemoteChanges {
     const nowMs = this.#host.clock.tick();
     for (const watcher of this.#watchers.get(this.#groupOf(key))?.values() ?? []) {
       const isWatched = nowMs <= watcher.untilMs || nowMs <= (watcher.keys.get(key) ?? 0);
-      if (!isWatched || watcher.waitingBytes > MAX_WAITING_BYTES) continue;
+      if (!isWatched) continue;
       watcher.changes.push([key, live, expired]);
       watcher.details.push(details);
       watcher.waitingBytes += key.length;
-      this.#sendSoon();
+      if (watcher.waitingBytes > REPORT_BYTES) this.#send();
+      else this.#sendSoon();
     }
   }
 
@@ -123,6 +133,7 @@ export class RemoteChanges {
     this.#dropExpired();
     const { feed, executor } = this.#host;
     if (feed.wantsAllChanges) for (const group of this.#sources.keys()) this.#watch({ group }, () => undefined);
+    else this.#watched.clear();
     this.#watchKeys(executor.watchedKeys, () => undefined);
     if (this.#watchers.size > 0) this.#renewLater();
   }
@@ -152,13 +163,23 @@ export class RemoteChanges {
     const { calls, nodeId } = this.#host;
     this.#renewLater();
     calls.ask("watch", [member], encodeMessage({ node: nodeId, ...what }), SILENCE_MS, (answers) => {
-      if ((answers.get(member)?.length ?? 0) > 0) onBegun();
-      else {
+      const answer = answers.get(member);
+      if (answer !== undefined && answer.length > 0) {
+        if (what.keys === undefined) this.#onWatching(what.group, member, answer);
+        onBegun();
+      } else {
         // Another watch may have moved on already.
         if (members[0] === member) members.push(...members.splice(0, 1));
+        if (this.#watched.delete(what.group)) this.#host.feed.onEventsLost("remote");
         this.#watch(what, onBegun, tries + 1);
       }
     });
+  }
+
+  #onWatching(group: number, member: string, answer: Uint8Array): void {
+    const earlier = this.#watched.get(group);
+    if (earlier !== undefined && (earlier !== member || isNewRequest(answer))) this.#host.feed.onEventsLost("remote");
+    this.#watched.set(group, member);
   }
 
   #addWatcher({ node, group, keys }: z.infer<typeof watchShape>): void {
@@ -198,12 +219,12 @@ export class RemoteChanges {
   }
 
   #send(): void {
-    const { calls, nodeId } = this.#host;
+    const { streams, nodeId } = this.#host;
     for (const [group, watchers] of this.#watchers) {
       for (const [node, watcher] of watchers) {
         if (watcher.changes.length > 0) {
           const report: ChangeReport = { node: nodeId, group, changes: watcher.changes, details: watcher.details };
-          calls.ask("changes", [node], encodeMessage(report), SILENCE_MS, () => undefined);
+          streams.send("changes", [node], encodeMessage(report));
         }
         watcher.changes = [];
         watcher.details = [];

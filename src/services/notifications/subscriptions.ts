@@ -3,9 +3,6 @@ import { globMatches } from "../../base/glob.js";
 import type { Key } from "../../base/key.js";
 import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.js";
 
-/** Most channels and patterns of one client. */
-export const MAX_SUBSCRIPTIONS = 1024;
-
 /** Sharded channels are separate from other channels of the same name, and no pattern matches them. */
 export type ChannelKind = "channel" | "shard";
 export type SubscriptionKind = ChannelKind | "pattern";
@@ -33,6 +30,8 @@ export interface Subscriber {
   /** Notifications name only such keys. Absent: all. */
   mayRead?(key: Key): boolean;
   deliver(delivery: Delivery): void;
+  /** It may have missed a message. Closing its connection is the only way to tell the client. */
+  onMissed(): void;
 }
 
 type CountListener = (kind: SubscriptionKind, name: string, subscribers: number) => void;
@@ -41,7 +40,8 @@ type Names = Readonly<Record<SubscriptionKind, Set<string>>>;
 
 export class Subscriptions {
   readonly #names = new Map<Subscriber, Names>();
-  readonly #clients: Readonly<Record<SubscriptionKind, Map<string, Set<Subscriber>>>> = {
+  /** For each name, its subscribers with the ticks at which they have subscribed. */
+  readonly #clients: Readonly<Record<SubscriptionKind, Map<string, Map<Subscriber, number>>>> = {
     channel: new Map(),
     shard: new Map(),
     pattern: new Map(),
@@ -82,23 +82,25 @@ export class Subscriptions {
     return names === undefined ? 0 : names.channel.size + names.shard.size + names.pattern.size;
   }
 
+  countOf(client: Subscriber, kind: SubscriptionKind): number {
+    return this.#names.get(client)?.[kind].size ?? 0;
+  }
+
   namesOf(client: Subscriber, kind: SubscriptionKind): readonly string[] {
     return [...(this.#names.get(client)?.[kind] ?? [])];
   }
 
-  /** False: the client has reached MAX_SUBSCRIPTIONS. */
-  add(client: Subscriber, kind: SubscriptionKind, name: string): boolean {
+  add(client: Subscriber, kind: SubscriptionKind, name: string, tick: number): void {
     const names: Names = this.#names.get(client) ?? { channel: new Set(), shard: new Set(), pattern: new Set() };
-    if (names[kind].has(name)) return true;
-    if (this.count(client) >= MAX_SUBSCRIPTIONS) return false;
+    if (names[kind].has(name)) return;
+    const isNew = !this.#names.has(client);
     this.#names.set(client, names);
     names[kind].add(name);
     const all = this.#clients[kind];
-    const clients = all.get(name) ?? new Set<Subscriber>();
-    all.set(name, clients.add(client));
+    const clients = all.get(name) ?? new Map<Subscriber, number>();
+    all.set(name, clients.set(client, tick));
     this.#onCount(kind, name, clients.size);
-    this.#onAdded();
-    return true;
+    if (isNew) this.#onAdded();
   }
 
   remove(client: Subscriber, kind: SubscriptionKind, name: string): void {
@@ -127,18 +129,35 @@ export class Subscriptions {
     return this.#clients[kind].get(name)?.size ?? 0;
   }
 
-  /** Calls `send` for each subscriber of the channel, and again for each pattern of theirs that matches it. */
+  /** The clients that had one of the chosen subscriptions at that tick. */
+  subscribedAt(tick: number, isChosen: (kind: SubscriptionKind, name: string) => boolean): ReadonlySet<Subscriber> {
+    const found = new Set<Subscriber>();
+    for (const kind of ["channel", "shard", "pattern"] as const) {
+      for (const [name, clients] of this.#clients[kind])
+        if (isChosen(kind, name) && !SENTINEL_CHANNELS.has(name))
+          for (const [client, since] of clients) if (since <= tick && client.audience !== "sentinel") found.add(client);
+    }
+    return found;
+  }
+
+  /**
+   * Calls `send` for each subscriber of the channel, and again for each pattern of theirs that matches it. Subscriptions
+   * after `sentTick` are left out.
+   */
   forEachReceiver(
     kind: ChannelKind,
     channel: string,
+    sentTick: number,
     send: (client: Subscriber, pattern: string | null) => void,
   ): void {
     const named = SENTINEL_CHANNELS.has(channel) ? undefined : this.#clients[kind].get(channel);
-    for (const client of named ?? []) if (client.audience !== "sentinel") send(client, null);
+    for (const [client, since] of named ?? [])
+      if (since <= sentTick && client.audience !== "sentinel") send(client, null);
     if (kind === "shard") return;
     for (const [pattern, clients] of this.#clients.pattern) {
       if (!globMatches(pattern, channel) || SENTINEL_CHANNELS.has(pattern)) continue;
-      for (const client of clients) if (client.audience !== "sentinel") send(client, pattern);
+      for (const [client, since] of clients)
+        if (since <= sentTick && client.audience !== "sentinel") send(client, pattern);
     }
   }
 }

@@ -413,9 +413,12 @@ describe("bounds", () => {
     await expect.poll(async () => JSON.stringify(await other.ask("INFO", "plogdb"))).toContain("requests_in_flight:0");
   });
 
-  it("a connection without a first command is closed after the timeout", async () => {
-    const { connect } = await startTestServer({}, { handshakeMs: 1 });
-    await connect().untilEnded();
+  it("a connection without a first command is closed only if it has to log in", async () => {
+    const open = await startTestServer({}, { handshakeMs: 1 });
+    const spare = open.connect();
+    const guarded = await startTestServer({ users: [await userEntry("app", "write", "secret")] }, { handshakeMs: 1 });
+    await guarded.connect().untilEnded();
+    expect(await spare.ask("PING")).toEqual({ simple: "PONG" });
   });
 });
 

@@ -110,3 +110,61 @@ it("the file overrides a stored default user without a password, and wrong rules
   await refuses(connect(), "PING", /^NOAUTH/);
   await refuses(connect(), "AUTH default x", /^WRONGPASS/);
 });
+
+it("CLIENT KILL USER ends the connections of a user at all nodes, and counts them", async () => {
+  const cluster = await TestCluster.start(3);
+  const admin = await connected(cluster, 0, "ACL SETUSER shop on >secret ~* +@all");
+  const clients = await Promise.all([0, 1, 2].map((node) => connected(cluster, node, "AUTH shop secret")));
+  const other = await connected(cluster, 1, "PING");
+  expect(await run(admin, "CLIENT KILL USER shop")).toBe(3);
+  for (const client of clients) await client.untilEnded();
+  expect(await run(other, "PING")).toBe("PONG");
+});
+
+it("a node on a new disk lets nobody in until it knows the users", async () => {
+  const cluster = await TestCluster.start(3);
+  await connected(cluster, 0, "ACL SETUSER shop on >secret ~* +@all");
+  await cluster.stopAll();
+  await cluster.openAnew(2);
+  const client = cluster.connect(2);
+  for (const command of [
+    "AUTH shop secret",
+    "AUTH secret",
+    "SUBSCRIBE c",
+    "MONITOR",
+    "CONFIG SET timeout 1",
+    "SHUTDOWN",
+  ])
+    await refuses(client, command, /^LOADING/);
+  expect(await run(client, "INFO persistence")).toContain("loading:1");
+  await Promise.all([cluster.open(0), cluster.open(1)]);
+  await until("the user arrives", async () =>
+    JSON.stringify(await client.ask("AUTH", "shop", "secret")).includes('"OK"'),
+  );
+});
+
+it("a user with several patterns lists and counts its keys without examining others", async () => {
+  const cluster = await TestCluster.start(1);
+  const own = Array.from({ length: 60 }, (_, at) => `${["shop:", "prices:", "shop:x"][at % 3]}${at}`);
+  await cluster.fill(
+    0,
+    [...own, ...Array.from({ length: 500 }, (_, at) => `other:${at}`)].map((key) => [key, "v"]),
+  );
+  const shop = await connected(
+    cluster,
+    0,
+    "ACL SETUSER shop on nopass ~shop:* ~shop:x* %R~prices:* +@all",
+    "AUTH shop x",
+  );
+  expect(await run(shop, "DBSIZE")).toBe(own.length);
+  expect(await run(shop, "KEYS other*")).toEqual([]);
+  const found: string[] = [];
+  let [cursor, pages] = ["0", 0];
+  do {
+    const [next, keys] = (await run(shop, `SCAN ${cursor} COUNT 10`)) as [string, string[]];
+    [cursor, pages] = [next, pages + 1];
+    found.push(...keys);
+  } while (cursor !== "0");
+  expect(found.sort()).toEqual(own.sort());
+  expect(pages).toBeLessThan(20);
+});

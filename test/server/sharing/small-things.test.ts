@@ -4,9 +4,10 @@ import { existsSync, linkSync, readFileSync, renameSync, writeFileSync } from "n
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { PasswordChecks } from "../../../src/server/state/password-checks.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { TestCluster } from "../../support/test-cluster.js";
-import { startTestServer } from "../harness.js";
+import { startTestServer, userEntry } from "../harness.js";
 import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
 
 it("WAIT counts a replica only when it has the writes", async () => {
@@ -16,14 +17,18 @@ it("WAIT counts a replica only when it has the writes", async () => {
   expect(await run(client, "WAITAOF 1 1 0")).toEqual([1, 1]);
   await refuses(client, "WAITAOF 1 2 0", /at most 1/);
   expect(await run(client, "LASTSAVE")).toBeGreaterThan(1.7e9);
-  expect(await run(client, "FLUSHDB", "WAIT 2 50", "WAIT 2 50")).toBe(1);
+  expect(await run(client, "FLUSHDB", "WAIT 2 0")).toBe(2);
   await cluster.stop(2);
-  expect(await run(client, "SET a 2", "WAIT 2 50")).toBe(1);
+  // So many bytes of names that the connection forgets the first ones.
+  const [first, ...more] = ["1", "2", "3", "4"].map((name) => name.repeat(9000));
+  expect(await run(client, ...[first, ...more].map((key) => `SET ${key} 1`), "SET a 2", "WAIT 2 50")).toBe(1);
   const waiting = run(client, "WAIT 2 0");
   await cluster.open(2);
   expect(await waiting).toBe(2);
-  const replicas = (await run(client, "PLOG a")) as unknown[][];
-  expect(new Set(replicas.map((fields) => fields[fields.indexOf("chosen-index") + 1])).size).toBe(1);
+  for (const key of [first, "a"]) {
+    const replicas = (await run(client, `PLOG ${key}`)) as unknown[][];
+    expect(new Set(replicas.map((fields) => fields[fields.indexOf("chosen-index") + 1])).size).toBe(1);
+  }
 });
 
 it("a single node without durability claims no copy and no flush", async () => {
@@ -68,4 +73,29 @@ it("a Unix socket serves, and replaces only a socket that nobody listens on", as
   renameSync(`${unixSocket}2`, unixSocket);
   await startTestServer({ unixSocket });
   expect(String(await once(connect(unixSocket).end("SET k v\r\n"), "data"))).toBe("+OK\r\n");
+});
+
+it("takes every expiry time that Redis takes", async () => {
+  const client = (await TestCluster.start(1)).connect(0);
+  const never = Number.MAX_SAFE_INTEGER;
+  for (const command of [`SET a 1 EX ${never}`, `PEXPIRE a ${never}`, `GETEX a PXAT ${2n ** 63n - 1n}`])
+    expect(await run(client, command, "PEXPIRETIME a")).toBe(never);
+  expect(await run(client, "HSET h f v", `EXPIRE h ${never} NX`, "PEXPIRETIME h")).toBe(never);
+  await refuses(client, `EXPIRE a ${2n ** 62n}`, /invalid expire time/);
+});
+
+it("TIME is the time that decides expiry, and does not fall", async () => {
+  const { client, service } = await startTestServer();
+  service.now = () => ({ wallMs: 1_234_567, refusal: null });
+  const [first, second] = [await run(client, "TIME"), await run(client, "TIME")] as string[][];
+  expect(first).toEqual(["1234", "567000"]);
+  expect(Number(second?.[1])).toBeGreaterThan(567_000);
+  expect(Number(second?.[1])).toBeLessThan(568_000);
+});
+
+it("a pool of 1,000 connections logs in at once", async () => {
+  const checks = new PasswordChecks();
+  const { password } = await userEntry("app", "write");
+  const logins = Array.from({ length: 1000 }, (_, at) => checks.verify("app", at % 10 > 0 ? "app" : "old", [password]));
+  expect(await Promise.all(logins)).toEqual(logins.map((_, at) => (at % 10 > 0 ? "ok" : "wrong")));
 });

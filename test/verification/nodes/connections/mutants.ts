@@ -9,6 +9,13 @@ import { Dispatcher } from "../../../../src/server/commands/dispatch.js";
 import { CommandOrder } from "../../../../src/server/connection/command-order.js";
 import { Connection } from "../../../../src/server/connection/connection.js";
 import { SharedScripts } from "../../../../src/server/state/shared-scripts.js";
+import { Rights } from "../../../../src/redis/access/rights.js";
+import { Invalidations } from "../../../../src/server/state/invalidations.js";
+import { Tracker } from "../../../../src/server/state/tracker.js";
+import { ChangeStreams } from "../../../../src/services/notifications/change-streams.js";
+import { decodeBatch } from "../../../../src/services/notifications/message-batch.js";
+import { NodeCalls } from "../../../../src/services/common/node-calls.js";
+import { encodeMessage } from "../../../../src/services/common/node-message.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
@@ -114,6 +121,44 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     apply: around(SharedScripts, "attach", () => undefined),
   },
   { name: "scripts-count-no-receivers", rule: "C33", plan: CALM, apply: around(ReceiverCounts, "of", () => 0) },
+  {
+    name: "invalidation-is-dropped",
+    rule: "C35",
+    plan: CALM,
+    apply: around(Invalidations, "send", (send, all) =>
+      all[2]?.includes("cached:2") === true ? undefined : send(...all),
+    ),
+  },
+  {
+    name: "invalidation-precedes-old-value",
+    rule: "C35",
+    plan: CALM,
+    apply: around(Tracker, "invalidate", (invalidate, [names]) => invalidate(names, 0)),
+  },
+  {
+    name: "message-overtakes-invalidation",
+    rule: "C35",
+    plan: CALM,
+    apply: around(ChangeStreams, "afterChanges", (_afterChanges, [run]) => run()),
+  },
+  {
+    name: "lost-messages-are-not-repeated",
+    rule: "C34",
+    plan: { ...OUTAGES, faults: ["partition"], tuning: {} },
+    apply: around(NodeCalls, "ask", (ask, [kind, to, request, silenceMs, done]) =>
+      ask(kind, to, request, silenceMs, (answers) => {
+        const batch = kind === "changes" && answers.size === 0 ? decodeBatch(request) : null;
+        const taken = batch && encodeMessage({ next: batch.head.first + batch.items.length, receivers: [] });
+        done(taken === null ? answers : new Map(to.map((node) => [node, taken])));
+      }),
+    ),
+  },
+  {
+    name: "rules-miss-a-command",
+    rule: "access rules",
+    plan: CALM,
+    apply: around(Rights, "denial", (denial, all) => (all[0].name === "incr" ? null : denial(...all))),
+  },
   {
     name: "any-load-is-joint",
     rule: "T12",

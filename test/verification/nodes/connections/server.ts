@@ -25,6 +25,13 @@ import type { World } from "../profile.js";
 export type Words = readonly string[];
 export const MAX_VALUE_BYTES = 16 << 10;
 
+/** A login needs promises, which do not run within a seed. So connections begin with their user. */
+const password = { hash: Buffer.alloc(1) };
+const USERS = [
+  { name: "app", role: "admin", password },
+  { name: "tenant", role: "write", rules: "~tenant:* &tenant:*", password },
+];
+
 const log = pino({ level: "silent" });
 
 /** The client's end of a connection. */
@@ -36,6 +43,8 @@ export interface Line {
 }
 
 export class SimulatedServer {
+  readonly nodeId: string;
+  readonly node: OpenedGroups["node"];
   readonly #world: World;
   readonly #process: NodeProcess;
   readonly #context: ServerContext;
@@ -49,7 +58,7 @@ export class SimulatedServer {
     // The ports and the disks of a configuration are not used here.
     const config = {
       ...world.cluster.configured,
-      ...{ clusterId: "sim", nodeId: id, peer: self.peer, users: [], mode: "standalone" },
+      ...{ clusterId: "sim", nodeId: id, peer: self.peer, users: USERS, mode: "standalone" },
       storage: { maxValueBytes: MAX_VALUE_BYTES },
       timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS },
       limits: { maxClients: 100, maxPending: oneOf(random, [2, 4096, 4096]), maxOutputBytes: 1 << 20 },
@@ -68,6 +77,8 @@ export class SimulatedServer {
     }
     context.rounds = { ...context.rounds, lingerShare: oneOf(random, [context.rounds.lingerShare, 2]) };
     context.scripts.newWorker = (settings) => this.#newWorker(settings);
+    this.nodeId = id;
+    this.node = opened.node;
     this.#world = world;
     this.#process = process;
     this.#context = context;
@@ -79,6 +90,10 @@ export class SimulatedServer {
       opened.map.whyNeeded = whyNeeded;
       onAttached();
     });
+  }
+
+  get isRunning(): boolean {
+    return this.#world.cluster.host(this.nodeId).process === this.#process;
   }
 
   #after(us: number, run: () => void): void {
@@ -101,7 +116,25 @@ export class SimulatedServer {
     }) as unknown as Worker;
   }
 
-  connect(onReply: (reply: RespValue) => void, onClosed: () => void = () => undefined): Line {
+  /** Sends each list of commands when the one before is answered. They are part of no history. */
+  talk(turns: readonly (readonly Words[])[], done: (replies: readonly RespValue[]) => void, user?: string): void {
+    const replies: RespValue[] = [];
+    let [turn, awaited] = [0, 0];
+    const next = (): void => {
+      const commands = turns[turn++];
+      awaited += commands?.length ?? 0;
+      if (commands !== undefined) return line.send(commands);
+      line.close();
+      done(replies);
+    };
+    const onReply = (reply: RespValue): void => {
+      if (replies.push(reply) === awaited) next();
+    };
+    const line = this.connect(onReply, undefined, user);
+    next();
+  }
+
+  connect(onReply: (reply: RespValue) => void, onClosed: () => void = () => undefined, user = "app"): Line {
     const [context, random] = [this.#context, this.#random];
     const stream = new SimulatedStream(onReply, (run) => this.#after(1, run));
     const connection = new Connection(
@@ -117,6 +150,7 @@ export class SimulatedServer {
       },
     );
     context.clients.add(connection);
+    connection.authenticateAs(context.users.find(user));
     let lastUs = 0;
     const arrive = (run: () => void): void => {
       lastUs = Math.max(lastUs, this.#world.nowUs()) + 1 + random.below(oneOf(random, [20, 2000]));

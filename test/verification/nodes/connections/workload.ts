@@ -7,7 +7,8 @@ import type { Client, Workload, World } from "../profile.js";
 import { fillDisks } from "./ballast.js";
 import { isError, judgePipelines, type SentPipeline } from "./history.js";
 import { CHANNEL, get, multi, type Request, Requests } from "./requests.js";
-import { type Line, SimulatedServer, type Words } from "./server.js";
+import { type Line, SimulatedServer } from "./server.js";
+import { Sharing } from "./sharing.js";
 import { Disturbance } from "../transactions/disturbance.js";
 
 /** Then clients turn to new keys, so that the calls of unknown outcome in one history stay few. */
@@ -30,12 +31,14 @@ export class ConnectionWorkload implements Workload {
   /** Scripts that return their name, with the process that has loaded them. */
   readonly #scripts: { readonly name: string; readonly sha: string; readonly process: NodeProcess | null }[] = [];
   readonly #disturbance: Disturbance;
+  readonly #sharing: Sharing;
   #begun = 0;
 
   constructor(world: World) {
     this.#world = world;
     this.#requests = new Requests(world.random);
     this.#disturbance = new Disturbance(world);
+    this.#sharing = new Sharing(world, (host) => this.#serverOf(host));
     this.#watch();
   }
 
@@ -86,7 +89,8 @@ export class ConnectionWorkload implements Workload {
     if (this.#histories.length % 2 === 0)
       client.node.executor.hosts.routes.hot.mark(userKey(oneOf(random, keys)), tick);
     const kind = random.below(23);
-    if (kind === 0) this.#load(server, client);
+    if (random.chance(0.3)) this.#sharing.next(server, client);
+    else if (kind === 0) this.#load(server, client);
     else if (kind < 3) this.#watchKey(server, client);
     else if (kind < 6) this.#timed(server, client);
     else if (kind === 6) this.#race(server, client);
@@ -145,30 +149,9 @@ export class ConnectionWorkload implements Workload {
     return line;
   }
 
-  /** Sends each list of commands when the one before is answered. They are part of no history. */
-  #talk(
-    server: SimulatedServer,
-    turns: readonly (readonly Words[])[],
-    done: (replies: readonly RespValue[]) => void,
-  ): void {
-    const replies: RespValue[] = [];
-    let [turn, awaited] = [0, 0];
-    const next = (): void => {
-      const commands = turns[turn++];
-      awaited += commands?.length ?? 0;
-      if (commands !== undefined) return line.send(commands);
-      line.close();
-      done(replies);
-    };
-    const line = server.connect((reply) => {
-      if (replies.push(reply) === awaited) next();
-    });
-    next();
-  }
-
   #load(server: SimulatedServer, client: Client): void {
     const name = this.#requests.value();
-    this.#talk(server, [[["SCRIPT", "LOAD", `return '${name}'`]]], ([sha]) => {
+    server.talk([[["SCRIPT", "LOAD", `return '${name}'`]]], ([sha]) => {
       if (typeof sha === "string")
         this.#scripts.push({ name, sha, process: this.#world.cluster.host(client.nodeId).process });
       client.done(typeof sha === "string");
@@ -179,7 +162,7 @@ export class ConnectionWorkload implements Workload {
   #watchKey(server: SimulatedServer, client: Client): void {
     const tooLong = this.#world.random.chance(0.2) ? ["k".repeat(20_000)] : [];
     const turns = [[["WATCH", "watched", ...tooLong]], [["PING"]], [["INCR", "watched"]], multi(["INCR", "watched"])];
-    this.#talk(server, turns, ([watch, , change, ...rest]) => {
+    server.talk(turns, ([watch, , change, ...rest]) => {
       if (isError(watch)) this.#world.count("refused WATCH");
       if ((isError(watch) || !isError(change)) && Array.isArray(rest.at(-1)))
         this.#world.report("watch", `EXEC has ignored its WATCH, which got ${isError(watch) ? watch.message : "OK"}`);
@@ -239,7 +222,7 @@ export class ConnectionWorkload implements Workload {
     leaving.close();
     const questions = [["LLEN", list], ["EVAL", PUBLISHING, "0"], ...scripts.map(({ sha }) => ["EVALSHA", sha, "0"])];
     host.process?.clock.after(60, () => {
-      this.#talk(server, [questions], ([length, receivers, ...names]) => {
+      server.talk([questions], ([length, receivers, ...names]) => {
         this.#world.log(`last questions at ${host.id}: ${JSON.stringify([length, receivers, names])}`);
         this.#world.count("shared scripts", names.length);
         const isRight =
@@ -250,6 +233,10 @@ export class ConnectionWorkload implements Workload {
         else client.done(false);
       });
     });
+  }
+
+  waitsFor(): string | null {
+    return this.#sharing.waitsFor();
   }
 
   check(): void {

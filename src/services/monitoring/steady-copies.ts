@@ -1,0 +1,74 @@
+/**
+ * Evidence for WAIT that all replicas have writes whose keys nobody remembers. A replica is sent every change while no member
+ * of its group loses a message. After an interruption, a pass of anti-entropy at every node brings what was lost.
+ */
+import { z } from "zod";
+import type { Clock } from "../../base/clock.js";
+import { runTask, type Task, waitForAll } from "../../base/task.js";
+import type { KnownMap } from "../../node/index.js";
+import type { KeyService } from "../../replica/service.js";
+import type { Answers, NodeCalls } from "../common/node-calls.js";
+import { decodeMessage, encodeMessage } from "../common/node-message.js";
+
+const SILENCE_MS = 1000;
+
+/** "compare": the node answers after a pass of anti-entropy. */
+const requestShape = z.enum(["report", "compare"]);
+type Request = z.infer<typeof requestShape>;
+
+interface Host {
+  readonly calls: NodeCalls;
+  readonly clock: Clock;
+  readonly layout: KnownMap;
+  readonly nodeId: string;
+  readonly service: Pick<KeyService, "verifyNow">;
+  /** For how long this node has exchanged all messages with all members of its groups. Null: it does not now. */
+  readonly steadyMs: () => number | null;
+}
+
+export class SteadyCopies {
+  readonly #host: Host;
+  /** When the last comparison began that all nodes have completed. */
+  #comparedTick = 0;
+  #isComparing = false;
+
+  constructor(host: Host) {
+    this.#host = host;
+    host.calls.serveTask("steadiness", requestShape, (request) => this.#serve(request));
+  }
+
+  /** True if every replica has been sent all writes from that tick until now. After false, a later call can succeed. */
+  *haveAllSince(tick: number): Task<boolean> {
+    const steadyTick = yield* this.#ask("report");
+    if (steadyTick === null) return false;
+    if (steadyTick <= Math.max(tick, this.#comparedTick)) return true;
+    if (!this.#isComparing) runTask(this.#host.clock, this.#compare());
+    this.#isComparing = true;
+    return false;
+  }
+
+  *#compare(): Task<void> {
+    const tick = this.#host.clock.tick();
+    if ((yield* this.#ask("compare")) !== null) this.#comparedTick = tick;
+    this.#isComparing = false;
+  }
+
+  /** A tick since which all nodes are steady, or null. */
+  *#ask(request: Request): Task<number | null> {
+    const { calls, clock, layout, nodeId } = this.#host;
+    const times = yield* waitForAll<number | null>(
+      layout.memberIds.map((node) => (done) => {
+        const onAnswers = (answers: Answers): void =>
+          done(decodeMessage(z.number(), answers.get(node) ?? new Uint8Array(0)));
+        if (node === nodeId) runTask(clock, this.#serve(request), done);
+        else calls.ask("steadiness", [node], encodeMessage(request), SILENCE_MS, onAnswers);
+      }),
+    );
+    return times.includes(null) ? null : clock.tick() - Math.min(...times.map(Number));
+  }
+
+  *#serve(request: Request): Task<number | null> {
+    if (request === "compare") yield (resume) => this.#host.service.verifyNow(resume);
+    return this.#host.steadyMs();
+  }
+}
