@@ -1,5 +1,6 @@
 // `npm run diff:redis`: sends the same random commands to a redis-server and to a cluster of three nodes, and compares
-// the replies byte by byte. diff-redis/rules.mjs lists the intended differences. Any other difference is shortened, and
+// the replies byte by byte, and the messages that subscribers and tracking clients get.
+// diff-redis/rules.mjs lists the intended differences. Any other difference is shortened, and
 // printed with the command that repeats it.
 //
 // The last line of the output is one JSON object. Exit code 1 means a difference, and 3 means that there is no
@@ -7,12 +8,15 @@
 import { Option } from "commander";
 import { episode as commandEpisode } from "./diff-redis/generator.mjs";
 import { libraryEpisode } from "./diff-redis/lua-library.mjs";
+import { compareMessages, messageEpisode } from "./diff-redis/messages.mjs";
 import { runEpisode, shrink } from "./diff-redis/runner.mjs";
 import { redisVersion, startServers } from "./diff-redis/servers.mjs";
 import { npmScript, printer, wholeNumber } from "./options.mjs";
 import { secondsSince } from "./steps.mjs";
 
 const PARALLEL = 16;
+/** The topic "all" has an episode of messages for so many commands. */
+const COMMANDS_PER_MESSAGE_EPISODE = 5000;
 const MAX_PRINTED = 10;
 /** Arguments of one command. */
 const MAX_SHOWN = 30;
@@ -30,6 +34,7 @@ const options = npmScript(
       "structures",
       "streams",
       "long",
+      "messages",
     ]),
   )
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))
@@ -45,7 +50,7 @@ const version = redisVersion(program);
 const isReference = version?.startsWith("7.2.") === true;
 const topic = options.topic ?? (isReference ? "all" : "strings");
 const episode = options.lua ? libraryEpisode : (...which) => commandEpisode(...which, topic);
-if ((options.lua || topic !== "strings") && !isReference) {
+if ((options.lua || !["strings", "messages"].includes(topic)) && !isReference) {
   console.error("Lua's libraries and structures need Redis 7.2: set PLOGDB_REDIS_72 to the path of its redis-server");
   process.exit(3);
 }
@@ -106,8 +111,29 @@ async function work() {
   }
 }
 
+let messageEpisodes = 0;
+
+async function compareAllMessages() {
+  const ports = { redis: servers.redis, ours: servers.ours };
+  const first = only ?? 0;
+  for (
+    let number = first;
+    number < first + (only === undefined ? wanted / COMMANDS_PER_MESSAGE_EPISODE : 1);
+    number++
+  ) {
+    const made = messageEpisode(seed, number, respOf(number));
+    const difference = await compareMessages(made, ports);
+    commands += made.commands;
+    messageEpisodes++;
+    if (difference === null || ++differences > MAX_PRINTED) continue;
+    print(`--- npm run diff:redis -- --topic messages --seed ${seed} --resp ${made.resp} --episode ${number}`);
+    print(`  at     ${difference.where}\n  ours   ${difference.ours}\n  theirs ${difference.theirs}`);
+  }
+}
+
 try {
-  await Promise.all(Array.from({ length: only === undefined ? PARALLEL : 1 }, work));
+  if (topic !== "messages") await Promise.all(Array.from({ length: only === undefined ? PARALLEL : 1 }, work));
+  if (topic === "messages" || (topic === "all" && only === undefined && !options.lua)) await compareAllMessages();
 } finally {
   await servers.stop();
 }
@@ -115,6 +141,7 @@ console.log(
   JSON.stringify({
     commands,
     topic: options.lua ? "lua" : topic,
+    messageEpisodes,
     differences,
     intended: Object.fromEntries(intended),
     seed,

@@ -5,7 +5,7 @@ import { spawn } from "node:child_process";
 import { createWriteStream, mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
-import { printTable, root, secondsSince } from "./steps.mjs";
+import { buildVerification, fromVerification, printTable, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("nightly", "Runs every long search, with a log of each in build/nightly.")
   .option("--scale <n>", "multiply the work; 0.001 tries the list itself", positiveNumber, 1)
@@ -17,19 +17,16 @@ const print = printer(json);
 const scaled = (count) => String(Math.max(1, Math.round(count * scale)));
 const today = String(Math.floor(Date.now() / 86_400_000));
 
+buildVerification();
+/** @type {typeof import("../test/verification/nodes/profiles.js")} */
+const { NODE_PROFILES } = await fromVerification("nodes/profiles.js");
+
 /** @type {[step: string, script: string, ...options: string[]][]} */
 const STEPS = [
   ["debug build", "build", "--debug"], // the next step builds the product again
   ["long tests", "test"],
   ["explore", "explore", "--states", scaled(50_000_000)],
-  [
-    "sim of nodes",
-    "sim",
-    "--profile",
-    "nodes,moves,replacement,zones,transactions,structures,tasks,logs,mixed,connections",
-    "--seeds",
-    scaled(2000),
-  ],
+  ["sim of nodes", "sim", "--profile", NODE_PROFILES.map(({ name }) => name).join(), "--seeds", scaled(2000)],
   ["sim", "sim", "--profile", "swarm", "--seeds", scaled(100_000)],
   ["traces", "sim:versions"],
   ["mutants", "mutants", "--effort", "10"],
