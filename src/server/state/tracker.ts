@@ -1,6 +1,6 @@
 /**
- * CLIENT TRACKING of one connection: its options, and the invalidations that wait for it. An invalidation is sent at once. If a
- * pending reply can have the old value, the invalidation is repeated behind that reply.
+ * CLIENT TRACKING of one connection: its options, and the invalidations that wait for it. If a pending reply can have the old
+ * value, an invalidation must follow it. It is also sent at once, unless that reply is the next one and comes soon.
  */
 import type { Key } from "../../base/key.js";
 
@@ -44,6 +44,9 @@ export class Tracker {
   readonly #waiting = new Map<number, Invalidation[]>();
   /** None waits for this reply or an earlier one. */
   #released = 0;
+  /** Those that wait for the next reply, and were not sent ahead of it. */
+  #unsent: Invalidation[] = [];
+  #beats = 0;
   #bytes = 0;
 
   constructor(options: TrackingOptions, replies: ReplyCounts, send: (names: Invalidation) => void) {
@@ -60,7 +63,8 @@ export class Tracker {
 
   /** `afterReply`: the last reply that can have an old value. */
   invalidate(names: Invalidation, afterReply: number): void {
-    this.#send(names);
+    if (afterReply !== this.#written + 1) this.#send(names);
+    else if (this.#unsent.push(names) === 1) this.#beats = 0;
     if (afterReply <= this.#written) return;
     if (this.#waiting.size === 0) [this.#released, this.#bytes] = [this.#written, 0];
     this.#bytes += bytesOf(names);
@@ -74,6 +78,15 @@ export class Tracker {
     else waiting.push(names);
   }
 
+  /** Sends ahead what waits for the next reply. */
+  hurry(): void {
+    if (this.#unsent.length > 0) for (const names of this.#unsent.splice(0)) this.#send(names);
+  }
+
+  onBeat(): void {
+    if (++this.#beats > 1) this.hurry();
+  }
+
   get #written(): number {
     return this.#replies.queuedReplies - this.#replies.pendingReplies;
   }
@@ -83,6 +96,7 @@ export class Tracker {
     while (this.#waiting.size > 0 && this.#released < this.#written) {
       const due = this.#waiting.get(++this.#released) ?? [];
       this.#waiting.delete(this.#released);
+      this.#unsent = [];
       for (const names of due) {
         this.#bytes -= bytesOf(names);
         this.#send(names);

@@ -95,6 +95,7 @@ export class Tracking implements ChangeReceiver {
 
   #onBeat(): void {
     this.#oldest = null;
+    for (const { tracker } of this.clients) tracker?.onBeat();
     if (this.clients.size === 0 && ++this.#idleBeats > IDLE_BEATS) this.close();
   }
 
@@ -176,6 +177,11 @@ export class Tracking implements ChangeReceiver {
   beforeReplies({ options: { redirect } }: Tracker): void {
     this.flush();
     if (redirect?.node === null) this.#invalidations.hurry(redirect.id);
+  }
+
+  beforeMessages(): void {
+    this.flush();
+    for (const { tracker } of this.clients) tracker?.hurry();
   }
 
   onChange(key: Key, version: number, by: Client | null = null): void {

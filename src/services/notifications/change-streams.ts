@@ -22,7 +22,7 @@ export interface ChangeReceiver {
   /** Some client has a cache. */
   readonly hasClients: boolean;
   /** Invalidates what has been reported so far. */
-  flush(): void;
+  beforeMessages(): void;
 }
 
 interface Host extends StreamsHost {
@@ -92,7 +92,7 @@ export class ChangeStreams {
     let left = polls.length + 1;
     const onDone = (): void => {
       if (--left > 0) return;
-      this.#receiver?.flush();
+      this.#receiver?.beforeMessages();
       for (const run of waiting) run();
       const behind = this.#behind ?? [];
       this.#behind = null;
