@@ -1,6 +1,8 @@
-// What clients notice when a node is killed (outage/kill.mjs), or when a site is cut off and returns (outage/site.mjs).
+// What clients notice when a node is killed (outage/kill.mjs), when the node of an application fails
+// (outage/applications.mjs), or when a site is cut off and returns (outage/site.mjs).
 //
 // npm run bench:outage -- [--seconds 10] [--runs 5] [--clients 32] [--against DIR] [--no-etcd] [--json]
+// npm run bench:outage -- --applications [--seconds 10] [--runs 5] [--faults kill hang cut restart] [--json]
 // npm run bench:outage -- --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
 //                         [--share 0.5 | --rate N] [--zone c] [--chart FILE] [--against DIR] [--no-etcd] [--json]
 //
@@ -10,6 +12,7 @@ import { Option } from "commander";
 import { npmScript, positiveNumber, wholeNumber } from "../scripts/options.mjs";
 import { etcdVersion } from "./lib/clusters/etcd-system.mjs";
 import { shareOfOne } from "./lib/options.mjs";
+import { FAULTS, measureApplications } from "./outage/applications.mjs";
 import { measureKills } from "./outage/kill.mjs";
 import { measureSiteOutage } from "./outage/site.mjs";
 import { ZONES } from "./outage/site-systems.mjs";
@@ -26,6 +29,13 @@ const options = npmScript("bench:outage", "What clients notice when a node is ki
   .option("--no-etcd", "leave etcd out")
   .addOption(ofKill("--runs <number>", "kills for each system", 5))
   .addOption(ofKill("--clients <number>", "clients during a kill", 32))
+  .addOption(new Option("--applications", "Sentinel clients, beside Redis with Sentinel").conflicts("site"))
+  .addOption(
+    new Option("--faults <name...>", "what happens to their node; cut needs root")
+      .choices(Object.keys(FAULTS))
+      .default(Object.keys(FAULTS))
+      .implies({ applications: true }),
+  )
   .option("--site", "cut one of three sites off; needs root. The options below imply it")
   .addOption(ofSite("--zone <name>", "the site of plogdb that is cut off").choices(ZONES).default("c"))
   .addOption(siteNumber("--before <seconds>", "measured time before the outage", wholeNumber(), 20))
@@ -39,7 +49,10 @@ const options = npmScript("bench:outage", "What clients notice when a node is ki
   .parse()
   .opts();
 
-const etcd = options.etcd ? etcdVersion() : null;
-if (options.etcd && etcd === null)
-  console.error("bench:outage: etcd is not installed (Debian: apt-get install etcd-server)");
-await (options.site ? measureSiteOutage : measureKills)(options, etcd);
+if (options.applications) await measureApplications(options);
+else {
+  const etcd = options.etcd ? etcdVersion() : null;
+  if (options.etcd && etcd === null)
+    console.error("bench:outage: etcd is not installed (Debian: apt-get install etcd-server)");
+  await (options.site ? measureSiteOutage : measureKills)(options, etcd);
+}

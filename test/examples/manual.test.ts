@@ -13,7 +13,7 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { projectPaths } from "../tidy/project.js";
 
 /** Their programs need servers, and run in the tests of these pages. */
-const TESTED_ELSEWHERE = ["docs/use/applications.md", "docs/operate/deploy.md"];
+const TESTED_ELSEWHERE = ["docs/use/ioredis.md", "docs/use/node-redis.md", "docs/operate/deploy.md"];
 const BLOCKS = projectPaths()
   .filter((page) => /^docs.*\.md$/.test(page) && !TESTED_ELSEWHERE.includes(page))
   .flatMap((page) => blocksOf(page).flatMap(({ language, text }) => (language === "js" ? text : [])));

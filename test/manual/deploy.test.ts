@@ -1,13 +1,13 @@
 // Goal: the Deploy page leads to a cluster with passwords and TLS that survives a killed node, and so do the programs of
-// the page for applications. Method: their blocks run as printed, with other addresses and folders (machines.sh).
+// the recipes for applications. Method: their blocks run as printed, with other addresses and folders (machines.sh).
 // @module-tag slow
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { hasCommand, root } from "../../scripts/steps.mjs";
-import "../support/built.mjs";
+import { LONG } from "../support/cluster.mjs";
 import { blocksOf } from "../support/manual.js";
 import { freePorts, until } from "../support/processes.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
@@ -16,7 +16,7 @@ const HOSTS = ["127.0.1.1", "127.0.2.1", "127.0.3.1"] as const;
 const IDS = Array.from({ length: 40 }, (_, i) => i + 1);
 const work = directoryOfFile();
 const setup = join(work, "plogdb-setup");
-const ports = await freePorts(3);
+const ports = await freePorts(4);
 
 function withLocalAddresses(text: string): string {
   return text
@@ -69,45 +69,90 @@ async function deploy(): Promise<void> {
   expect(withoutPassword.all).toContain("NOAUTH");
 }
 
-async function runApplications(): Promise<void> {
-  for (const name of ["ioredis", "bullmq"])
+/** Runs the commands of the recipes, and writes their programs. The first line of a program has its name. */
+async function followRecipes(): Promise<void> {
+  for (const name of ["ioredis", "bullmq", "redis", "connect-redis", "express", "express-session"])
     symlinkSync(join(root, "node_modules", name), join(setup, "node_modules", name));
-  for (const { text } of blocksOf("docs/use/applications.md")) {
-    writeFileSync(join(setup, text.slice("// ".length, text.indexOf("\n"))), withLocalAddresses(text));
+  const pages = ["applications", "ioredis", "node-redis", "python", "sidekiq"];
+  let script = "set -euo pipefail\n";
+  for (const { language, text } of pages.flatMap((page) => blocksOf(`docs/use/${page}.md`))) {
+    const local = withLocalAddresses(text).replace("listen(3000,", `listen(${ports[3]},`);
+    if (language === "sh") script += local;
+    else writeFileSync(join(setup, text.slice(text.indexOf(" ") + 1, text.indexOf("\n"))), local);
   }
-  const program = (name: string) => start(process.execPath, [`${name}.mjs`], setup);
-  const [credit, producer, worker] = [program("credit"), program("producer"), program("worker")];
-  const printed = (what: string, isMet: () => boolean) =>
-    until(what, isMet, undefined, () => credit.all + producer.all + worker.all);
-  const send = (ids: readonly number[]): void => {
-    for (const { stdin } of [credit, producer]) stdin.write(`${ids.join("\n")}\n`);
+  const shell = start("bash", ["-c", script], setup);
+  expect(await shell.code, shell.all).toBe(0);
+}
+
+/** A producer and a worker of each framework. Those that npm does not install run only in the long tests. */
+function queues(): (readonly [producer: string[], worker: string[]])[] {
+  const python = ["python3", "/usr/bin/python3"].find((one) => LONG && spawnSync(one, ["-c", "import celery, redis"]).status === 0);
+  const hasSidekiq = LONG && spawnSync("ruby", ["-rsidekiq", "-e", ""]).status === 0;
+  if (LONG && python === undefined) console.warn("Celery is left out. Debian: apt-get install python3-celery python3-redis");
+  if (LONG && !hasSidekiq) console.warn("Sidekiq is left out. Debian: apt-get install ruby-sidekiq");
+  const node = (name: string): string[] => [process.execPath, name];
+  const all: [string[], string[]][] = [[node("producer.mjs"), node("worker.mjs")]];
+  if (python !== undefined) all.push([[python, "send.py"], [python, "-m", "celery", "--app", "shop", "worker"]]);
+  if (hasSidekiq) all.push([["ruby", "send.rb"], ["sidekiq", "--require", "./jobs.rb"]]);
+  return all;
+}
+
+/** A visitor with a session. Each call returns the number of its visits. */
+function visitor(): () => Promise<unknown> {
+  let cookie = "";
+  return async () => {
+    const response = await fetch(`http://127.0.0.1:${ports[3]}/`, { headers: { cookie } });
+    cookie = response.headers.getSetCookie()[0]?.split(";")[0] ?? cookie;
+    return response.json();
   };
+}
+
+async function runApplications(): Promise<void> {
+  const program = ([command = "", ...words]: readonly string[]) => start(command, words, setup);
+  const [credit, web] = [program([process.execPath, "credit.mjs"]), program([process.execPath, "web.mjs"])];
+  const commands = queues();
+  const producers = commands.map(([producer]) => program(producer));
+  const workers = commands.map(([, worker]) => program(worker));
+  const printed = (what: string, isMet: () => boolean) =>
+    until(what, isMet, undefined, () => [credit, web, ...producers, ...workers].map(({ all }) => all).join("\n---\n"));
+  const confirmed = (ids: readonly number[], some = workers) =>
+    printed("the jobs have run", () => some.every(({ all }) => ids.every((id) => all.includes(`confirmed ${id}\n`))));
+  const send = (ids: readonly number[], to = [credit, ...producers]): void => {
+    for (const { stdin } of to) stdin.write(`${ids.join("\n")}\n`);
+  };
+  const visit = visitor();
 
   send([1]);
-  await printed("all programs work", () => [credit, producer, worker].every(({ stdout }) => stdout !== ""));
-  send(IDS.slice(1, -5));
+  await confirmed([1]);
+  await printed("all programs work", () => credit.stdout !== "" && web.stdout !== "");
+  expect([await visit(), await visit()]).toEqual([1, 2]);
+  // Only these two recipes lose nothing that is under way.
+  send(IDS.slice(1, -5), [credit, ...producers.slice(0, 1)]);
   await printed("requests are under way", () => credit.stdout.includes("payment 3:"));
   process.kill(Number(readFileSync(join(work, HOSTS[0], "pid"), "utf8")), "SIGKILL"); // all are connected to n1
+  expect(await visit()).toBe(3);
   send([...IDS.slice(-5), 1]);
-  for (const one of [credit, producer]) {
+  for (const one of [credit, ...producers]) {
     one.stdin.end();
     expect(await one.code, one.all).toBe(0);
   }
   expect(credit.stdout).toBe([...IDS, 1].map((id) => `payment ${id}: balance ${10 * id}\n`).join(""));
-  await printed("every job has run", () => IDS.every((id) => worker.stdout.includes(`confirmed ${id}\n`)));
+  await confirmed(IDS, workers.slice(0, 1));
+  await confirmed(IDS.slice(-5));
 
   // Programs also start while the first node of their list is dead.
-  for (const late of [program("credit"), program("producer")]) {
+  for (const late of [[process.execPath, "credit.mjs"], ...commands.map(([producer]) => producer)].map(program)) {
     late.stdin.end("99\n");
     expect(await late.code, late.all).toBe(0);
   }
-  await printed("the late job has run", () => worker.stdout.includes("confirmed 99\n"));
+  await confirmed([99]);
 }
 
 it.runIf(["bash", "openssl", "curl", "redis-cli"].every(hasCommand))(
-  "the cluster of the Deploy page serves the programs for applications while a node is killed",
+  "the cluster of the Deploy page serves the programs of the recipes while their node is killed",
   async () => {
     await deploy();
+    await followRecipes();
     await runApplications();
   },
 );
