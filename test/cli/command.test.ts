@@ -137,6 +137,23 @@ describe("cluster up", () => {
     expect(await command.ended).toMatchObject({ code: 0 });
   });
 
+  it("starts the nodes again that `cluster restart` ends, which halts after a failure", { tags: "slow" }, async () => {
+    const base = await freeBasePort();
+    const command = up(3, base);
+    await command.event("up");
+    const [config] = command.events().flatMap((one) => (typeof one.config === "string" ? one.config : []));
+    const restart = ["cluster", "restart", "--config", config ?? ""];
+    const failed = await runCommand([...restart, "--with", 'echo "$RESTART_NODE at $RESTART_HOST"; exit 7']);
+    expect(failed.code).toBe(1);
+    expect(failed.stderr).toMatch(/^n1 at 127.0.0.1\n.*halted at n1: the command ended with code 7/);
+    expect(await reply(base + 1, ["SET", "k", "v"])).toBe("OK");
+    expect(await runCommand(restart)).toMatchObject({ code: 0 });
+    const restarted = command.events().filter(({ event }) => event === "node-restarted");
+    expect(restarted.map(({ node }) => node)).toEqual(["n1", "n2", "n3"]);
+    expect(pidsOf(command).filter(isAlive)).toEqual([]);
+    expect(await reply(base + 3, ["GET", "k"])).toBe("v");
+  });
+
   it("names the port in use, starts nothing, and exits with 2", async () => {
     const base = await freeBasePort();
     const server = createServer();

@@ -53,6 +53,15 @@ describe("machines with workers", { tags: "slow", timeout: 600_000 }, () => {
     await until("all keys are counted", async () => Number(await node.insist(["DBSIZE"])) === KEYS.length);
   });
 
+  it("name their common port to Sentinel clients", async () => {
+    const machine = cluster.node(1);
+    for (const { node } of await machine.workers()) {
+      const named = async () => JSON.stringify(await node.ask(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "test"]));
+      await until("it names its machine", async () => (await named()) === `["127.0.0.1","${machine.plan.clientPort}"]`);
+      expect(await node.ask(["SENTINEL", "SENTINELS", "test"])).toHaveLength(2);
+    }
+  });
+
   it("are ready only while all workers are", async () => {
     const status = async (): Promise<number> => (await fetch(`http://127.0.0.1:${probes}/readyz`)).status;
     for (const { pid } of await cluster.node(0).workers()) {

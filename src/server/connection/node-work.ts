@@ -343,7 +343,9 @@ export class NodeWork implements ReplySink, RouteFacts {
     const call = new ProgramCall(round.map(programOf), this.#client.resp3, this.#context);
     call.onChanged = this.#onChanged;
     admission.begin(call.operations);
+    const startUs = round.length > 1 ? this.#context.nowUs() : 0;
     const handle = executor.submit(call, (outcome) => {
+      if (round.length > 1) this.#context.roundSize.onRound(round.length, this.#context.nowUs() - startUs);
       const ending = this.#blocking?.ending;
       admission.end(call.operations);
       this.#blocking = null;

@@ -229,6 +229,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
       this.#startedReplies = this.queuedReplies;
       if (first.sequence !== null && first.successor !== null) first.sequence.startedUs = this.#context.nowUs();
       else if (first.sequence !== null) first.sequence.startedUs = Math.max(first.sinceUs, this.#endedUs);
+      first.maxRound = Math.min(first.maxRound, this.#context.roundSize.commands);
       this.work.start(first);
       return;
     }

@@ -32,6 +32,7 @@ import { ClusterClients } from "./cluster-clients.js";
 import { RestoreHold } from "./restore-hold.js";
 import { ClientPause } from "./client-pause.js";
 import { CommandHold } from "./command-hold.js";
+import { RoundSize } from "./round-size.js";
 import { Sentinel } from "./sentinel.js";
 import { Tracking } from "./tracking.js";
 
@@ -84,6 +85,7 @@ export class ServerContext {
   /** The port in use. The configuration can contain 0. */
   port = 0;
   readonly admission: Admission;
+  readonly roundSize: RoundSize;
   readonly feed: ChangeFeed;
   readonly scripts: ScriptThread;
   readonly sharedScripts: SharedScripts;
@@ -126,6 +128,7 @@ export class ServerContext {
       clock: this.clock,
       soon: platform.soon,
     });
+    this.roundSize = new RoundSize(limits.firstInFlight, config.timeouts.requestMs);
     this.users.onChange = () => {
       for (const client of this.clients) client.onUsersChanged();
     };

@@ -1,0 +1,24 @@
+// Goal: a slow node gets rounds that it can complete in time, and any other one gets full rounds. Method: models of their time.
+import { expect, it } from "vitest";
+import { RoundSize } from "../../src/server/state/round-size.js";
+
+const [FULL, REQUEST_MS] = [256, 3000];
+
+/** The sizes of ten rounds in a row. */
+function sizes(size: RoundSize, msOf: (commands: number) => number): number[] {
+  return Array.from({ length: 10 }, () => {
+    const commands = Math.min(FULL, size.commands);
+    size.onRound(commands, 1000 * msOf(commands));
+    return commands;
+  });
+}
+
+it("keeps the rounds of a starved node within the timeout, and enlarges them when it recovers", () => {
+  const size = new RoundSize(32, REQUEST_MS);
+  expect(50 * Math.max(...sizes(size, (commands) => 50 * commands))).toBeLessThan(REQUEST_MS);
+  expect(sizes(size, (commands) => commands / 10)[4]).toBe(FULL);
+});
+
+it("reaches full rounds if their time comes from distance", () => {
+  expect(sizes(new RoundSize(32, REQUEST_MS), () => 0.3 * REQUEST_MS).at(-1)).toBe(FULL);
+});
