@@ -11,21 +11,21 @@ import { startSentinels } from "../lib/clusters/sentinel-system.mjs";
 import { withHome } from "../lib/home.mjs";
 import { longestGap, medianRow } from "../lib/table.mjs";
 
-const PERIOD_MS = 20;
+const PERIOD_MS = 50;
 const WARMUP_MS = 5000;
 const AFTER_MS = 5000;
 const SLOW_MS = 500;
 /** A request without a reply by this time after the load counts as failed. */
 const LAST_REPLY_MS = 15_000;
-const READ_KEYS = 500;
+const READ_KEYS = 100;
 
 const CLIENTS = {
   defaults: {},
   // The options of docs/use/ioredis.md.
   recipe: {
     retryStrategy: (attempts) => Math.min(10 * (attempts - 1), 1000),
-    failoverDetector: true,
-    sentinelCommandTimeout: 1000,
+    socketTimeout: 4000,
+    sentinelCommandTimeout: 2000,
     connectTimeout: 3000,
   },
 };
@@ -82,11 +82,13 @@ class Application {
 
   #send(key) {
     const request = { key, startMs: performance.now(), endMs: null, ok: false };
-    const end = (ok) => Object.assign(request, { endMs: performance.now(), ok });
+    const end = (error) => {
+      if (request.endMs === null) Object.assign(request, { endMs: performance.now(), ok: error === null, error });
+    };
     this.requests.push(request);
     this.#client.incr(key).then(
-      () => end(true),
-      () => end(false),
+      () => end(null),
+      ({ message }) => end(message.split(" ")[0]),
     );
   }
 
@@ -104,7 +106,9 @@ async function readCounts(requests, { name, sentinels }) {
   try {
     for (let at = 0; at < requests.length; at += READ_KEYS) {
       const some = requests.slice(at, at + READ_KEYS);
-      const counts = await client.mget(some.map(({ key }) => key));
+      let counts = null;
+      const read = () => client.mget(some.map(({ key }) => key)).catch(() => null);
+      await until("the keys are read", async () => (counts = await read()) !== null);
       for (const [i, request] of some.entries()) request.count = Number(counts[i]);
     }
   } finally {
@@ -126,6 +130,7 @@ function figuresOf(applications, faultMs, endMs) {
     slow: since.filter((one) => one.endMs - one.startMs > SLOW_MS).length,
     lost: all.filter(({ ok, count }) => ok && count === 0).length,
     doubled: all.filter(({ count }) => count > 1).length,
+    errors: [...new Set(since.filter(({ ok }) => !ok).map(({ error }) => error ?? "no reply"))].join(),
   };
 }
 
@@ -133,7 +138,9 @@ async function once(system, network, fault, seconds) {
   const [connection] = system.connections;
   const kinds = Object.keys(CLIENTS);
   const applications = kinds.flatMap((kind) => [0, 1, 2].map((number) => new Application(kind, number, connection)));
-  await sleep(WARMUP_MS);
+  // New processes are slow. The fault begins when all applications get their replies promptly.
+  const keepsUp = ({ requests }) => requests.length * PERIOD_MS > WARMUP_MS && requests.at(-3).ok;
+  await until("the system keeps up with the applications", () => applications.every(keepsUp));
   const faultMs = performance.now();
   const endFault = await FAULTS[fault](system, network);
   if (fault !== "restart") await sleep(seconds * 1000);

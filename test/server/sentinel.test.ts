@@ -33,7 +33,7 @@ async function listenerAt(client: RespClient, ...words: readonly string[]): Prom
 }
 
 describe("a node as a Sentinel", () => {
-  it("names itself, and another one while it is drained or starts", async () => {
+  it("names itself, and another one while it is drained", async () => {
     const cluster = await TestCluster.start(3);
     await allReady(cluster);
     const [first, second] = addressesOf(cluster);
@@ -43,6 +43,9 @@ describe("a node as a Sentinel", () => {
     expect(await client.must("SENTINEL", "SENTINELS", "test")).toHaveLength(2);
 
     const [own, other] = [await listenerAt(cluster.connect(0)), await listenerAt(cluster.connect(1))];
+    const ioredis = cluster.connect(1);
+    await ioredis.must("CLIENT", "SETINFO", "LIB-NAME", "ioredis");
+    await listenerAt(ioredis);
     const application = await listenerAt(cluster.connect(0), "PSUBSCRIBE", "*");
     await client.must("PUBLISH", "+switch-master", "test a 1 b 2");
     await client.must("REPLICA", "DRAIN", "n1", "ON");
@@ -50,7 +53,7 @@ describe("a node as a Sentinel", () => {
       expect(await listener.next()).toEqual(["message", "+switch-master", `test ${first} ${second}`]);
     expect(await named(client)).toBe(second);
     expect(await application.next()).toEqual(["pmessage", "*", "+switch-master", "test a 1 b 2"]);
-    expect(await application.must("PING")).toEqual(["pong", ""]);
+    for (const untold of [application, ioredis]) expect(await untold.must("PING")).toEqual(["pong", ""]);
     await client.must("REPLICA", "DRAIN", "n1", "OFF");
     await until("it names itself again", async () => (await named(client)) === first);
   });

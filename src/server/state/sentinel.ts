@@ -161,7 +161,14 @@ export class Sentinel {
   #announceOthers(): void {
     const before = this.#usable;
     this.#usable = this.machines().filter((machine) => !this.isSelf(machine) && isUsable(machine.state));
-    for (const gone of before) if (!this.#usable.some(({ name }) => name === gone.name)) this.#announce(gone);
+    for (const gone of before.filter(({ name }) => !this.#usable.some((machine) => machine.name === name))) {
+      const peers = this.#node?.service.stats().peers ?? [];
+      const hangs = peers.some(({ nodeId, state, role }) => {
+        return machineOf(nodeId) === gone.name && role === "silent" && state === "suspected";
+      });
+      // ioredis gives up permanently if an announcement arrives while it reconnects. It needs one only if nothing closes.
+      this.#announce(gone, ({ libName }) => hangs || !libName.startsWith("ioredis"));
+    }
   }
 
   /** Some clients follow an announcement by closing a connection in use, and send its commands again. None may be running. */
@@ -176,18 +183,18 @@ export class Sentinel {
     return this.machines().find((machine) => this.isSelf(machine));
   }
 
-  #announce(from: Machine | undefined): void {
-    for (const tell of this.#listeners(from)) tell();
+  #announce(from: Machine | undefined, isMeant?: (client: Client) => boolean): void {
+    for (const tell of this.#listeners(from, isMeant)) tell();
   }
 
   /** For each subscription that should learn of a better machine than `from`, the function that tells it. */
-  #listeners(from: Machine | undefined): (() => void)[] {
+  #listeners(from: Machine | undefined, isMeant: (client: Client) => boolean = () => true): (() => void)[] {
     if (from === undefined) return [];
     const { clients, config, feed } = this.#server;
     const [agreed, preferred] = [this.named({ mode: "sentinel" }), this.named({ mode: "standalone" })];
     return [...clients].flatMap((client) => {
       const to = client.mode === "sentinel" ? agreed : preferred;
-      if (client.subscriptions === 0 || to === null || to.name === from.name) return [];
+      if (client.subscriptions === 0 || to === null || to.name === from.name || !isMeant(client)) return [];
       const words = [config.clusterId, from.client.host, from.client.port, to.client.host, to.client.port];
       const message = { kind: "channel", channel: SWITCH_CHANNEL, message: Buffer.from(words.join(" ")) } as const;
       const isNamed = feed.subscriptions.namesOf(client, "channel").includes(SWITCH_CHANNEL);
