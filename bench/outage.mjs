@@ -2,7 +2,7 @@
 // (outage/applications.mjs), or when a site is cut off and returns (outage/site.mjs).
 //
 // npm run bench:outage -- [--seconds 10] [--runs 5] [--clients 32] [--against DIR] [--no-etcd] [--json]
-// npm run bench:outage -- --applications [--seconds 10] [--runs 5] [--faults kill hang cut restart] [--json]
+// npm run bench:outage -- --applications [--seconds 10] [--runs 5] [--each 50] [--faults kill hang cut restart] [--json]
 // npm run bench:outage -- --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
 //                         [--share 0.5 | --rate N] [--zone c] [--chart FILE] [--against DIR] [--no-etcd] [--json]
 //
@@ -36,6 +36,7 @@ const options = npmScript("bench:outage", "What clients notice when a node is ki
       .default(Object.keys(FAULTS))
       .implies({ applications: true }),
   )
+  .addOption(ofKill("--each <number>", "requests per second of each application", 50).implies({ applications: true }))
   .option("--site", "cut one of three sites off; needs root. The options below imply it")
   .addOption(ofSite("--zone <name>", "the site of plogdb that is cut off").choices(ZONES).default("c"))
   .addOption(siteNumber("--before <seconds>", "measured time before the outage", wholeNumber(), 20))

@@ -11,7 +11,7 @@ import { startSentinels } from "../lib/clusters/sentinel-system.mjs";
 import { withHome } from "../lib/home.mjs";
 import { longestGap, medianRow } from "../lib/table.mjs";
 
-const PERIOD_MS = 50;
+const POLL_MS = 20;
 const WARMUP_MS = 5000;
 const AFTER_MS = 5000;
 const SLOW_MS = 500;
@@ -69,15 +69,15 @@ class Application {
   #timer;
 
   /** Each application begins its list of Sentinels with another one. */
-  constructor(kind, number, { name, sentinels }) {
+  constructor(kind, number, { name, sentinels }, periodMs) {
     this.kind = kind;
     const order = [...sentinels.slice(number), ...sentinels.slice(0, number)];
     this.#client = new Redis({ name, sentinels: order, ...CLIENTS[kind] }).on("error", () => undefined);
     const beginMs = performance.now();
     this.#timer = setInterval(() => {
-      while (beginMs + this.requests.length * PERIOD_MS < performance.now())
+      while (beginMs + this.requests.length * periodMs < performance.now())
         this.#send(`${kind}:${number}:${this.requests.length}`);
-    }, PERIOD_MS);
+    }, periodMs);
   }
 
   #send(key) {
@@ -95,7 +95,7 @@ class Application {
   async stop() {
     clearInterval(this.#timer);
     const untilMs = performance.now() + LAST_REPLY_MS;
-    while (performance.now() < untilMs && this.requests.some(({ endMs }) => endMs === null)) await sleep(PERIOD_MS);
+    while (performance.now() < untilMs && this.requests.some(({ endMs }) => endMs === null)) await sleep(POLL_MS);
     for (const request of this.requests) request.endMs ??= performance.now();
     this.#client.disconnect();
   }
@@ -134,12 +134,15 @@ function figuresOf(applications, faultMs, endMs) {
   };
 }
 
-async function once(system, network, fault, seconds) {
+async function once(system, network, fault, { seconds, each }) {
+  const periodMs = 1000 / each;
   const [connection] = system.connections;
   const kinds = Object.keys(CLIENTS);
-  const applications = kinds.flatMap((kind) => [0, 1, 2].map((number) => new Application(kind, number, connection)));
+  const applications = kinds.flatMap((kind) =>
+    [0, 1, 2].map((number) => new Application(kind, number, connection, periodMs)),
+  );
   // New processes are slow. The fault begins when all applications get their replies promptly.
-  const keepsUp = ({ requests }) => requests.length * PERIOD_MS > WARMUP_MS && requests.at(-3).ok;
+  const keepsUp = ({ requests }) => requests.length * periodMs > WARMUP_MS && requests.at(-3)?.ok;
   await until("the system keeps up with the applications", () => applications.every(keepsUp));
   const faultMs = performance.now();
   const endFault = await FAULTS[fault](system, network);
@@ -159,7 +162,8 @@ async function once(system, network, fault, seconds) {
 }
 
 /** The exit code is 1 if plogdb loses a write, or if its planned restart fails or doubles one. */
-export async function measureApplications({ runs, dir, seconds, faults, json }) {
+export async function measureApplications(options) {
+  const { runs, dir, faults, json } = options;
   const noNetwork = whyNoNetwork();
   if (noNetwork !== "" && faults.includes("cut")) console.error(`bench:outage: no host is cut off: ${noNetwork}`);
   const rows = [];
@@ -167,7 +171,7 @@ export async function measureApplications({ runs, dir, seconds, faults, json }) 
     for (const fault of faults.filter((one) => one !== "cut" || noNetwork === "")) {
       for (const [name, start] of Object.entries(SYSTEMS)) {
         const network = fault === "cut" ? Network.create(3) : undefined;
-        const measure = async (home) => once(await start(home, network?.hosts), network, fault, seconds);
+        const measure = async (home) => once(await start(home, network?.hosts), network, fault, options);
         for (const figures of await withHome(dir, measure, () => network?.destroy())) {
           rows.push({ fault, system: name, ...figures });
           (json ? console.log : console.error)(JSON.stringify(rows.at(-1)));

@@ -86,14 +86,25 @@ async function followRecipes(): Promise<void> {
 
 /** A producer and a worker of each framework. Those that npm does not install run only in the long tests. */
 function queues(): (readonly [producer: string[], worker: string[]])[] {
-  const python = ["python3", "/usr/bin/python3"].find((one) => LONG && spawnSync(one, ["-c", "import celery, redis"]).status === 0);
+  const python = ["python3", "/usr/bin/python3"].find(
+    (one) => LONG && spawnSync(one, ["-c", "import celery, redis"]).status === 0,
+  );
   const hasSidekiq = LONG && spawnSync("ruby", ["-rsidekiq", "-e", ""]).status === 0;
-  if (LONG && python === undefined) console.warn("Celery is left out. Debian: apt-get install python3-celery python3-redis");
+  if (LONG && python === undefined)
+    console.warn("Celery is left out. Debian: apt-get install python3-celery python3-redis");
   if (LONG && !hasSidekiq) console.warn("Sidekiq is left out. Debian: apt-get install ruby-sidekiq");
   const node = (name: string): string[] => [process.execPath, name];
   const all: [string[], string[]][] = [[node("producer.mjs"), node("worker.mjs")]];
-  if (python !== undefined) all.push([[python, "send.py"], [python, "-m", "celery", "--app", "shop", "worker"]]);
-  if (hasSidekiq) all.push([["ruby", "send.rb"], ["sidekiq", "--require", "./jobs.rb"]]);
+  if (python !== undefined)
+    all.push([
+      [python, "send.py"],
+      [python, "-m", "celery", "--app", "shop", "worker"],
+    ]);
+  if (hasSidekiq)
+    all.push([
+      ["ruby", "send.rb"],
+      ["sidekiq", "--require", "./jobs.rb"],
+    ]);
   return all;
 }
 

@@ -30,7 +30,8 @@ export async function startSentinels(home, hosts = [LOOPBACK, LOOPBACK, LOOPBACK
     const [, port] = await ask(sentinels[2], "SENTINEL", "GET-MASTER-ADDR-BY-NAME", NAME);
     return servers.find((server) => server.port === Number(port));
   };
-  const failedOver = (from) => until("the Sentinels have chosen another primary", async () => (await primary()) !== from);
+  const failedOver = (from) =>
+    until("the Sentinels have chosen another primary", async () => (await primary()) !== from);
   const connection = { name: NAME, sentinels: sentinels.map(({ host, port }) => ({ host, port })) };
   let ended;
   return {
