@@ -61,14 +61,19 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
 /**
  * Few young objects of a node survive, so helper threads save its garbage collector no time. On a busy machine, the event
  * loop would wait until they get a core.
+ *
+ * The objects of a long pipeline are all alive at once. V8 would conclude that they live long, and make all later ones in the old
+ * generation. There they keep what they refer to alive after their own death, which takes a third of the time of a read.
  */
-function collectYoungObjectsAlone(): void {
+function tuneGarbageCollector(): void {
   if ("bun" in process.versions) return; // it has no V8
-  if (!process.execArgv.some((flag) => /parallel[-_]scavenge/.test(flag))) setFlagsFromString("--no-parallel-scavenge");
+  const given = process.execArgv.join(" ").replaceAll("_", "-");
+  for (const flag of ["parallel-scavenge", "allocation-site-pretenuring"])
+    if (!given.includes(flag)) setFlagsFromString(`--no-${flag}`);
 }
 
 async function runNode(config: ServerConfig, options: ServerOptions, log: Logger): Promise<ExitCode> {
-  collectYoungObjectsAlone();
+  tuneGarbageCollector();
   const read = (): ServerConfig => readConfig(options);
   let running: RunningServer | null = null;
   let isReloadWaiting = false;
