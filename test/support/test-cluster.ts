@@ -122,6 +122,12 @@ export class TestCluster {
     await this.open(node);
   }
 
+  /** Opens the node on an empty disk, with its old configuration. */
+  openEmptied(node: number): Promise<RunningServer> {
+    this.#member(node).disk = freshDisk(++this.#disks);
+    return this.open(node);
+  }
+
   async stop(node: number): Promise<void> {
     const member = this.#member(node);
     const { server } = member;

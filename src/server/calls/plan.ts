@@ -215,10 +215,18 @@ export function tasked<Result>(
 }
 
 export const LOADING = failure("LOADING the node is recovering its data");
-export const NO_USERS = failure("LOADING the node has a new disk, and waits for the other nodes");
 export const NO_GROUPS = failure(
   "LOADING the node has joined the cluster and waits for the cluster map, which names the holders of all keys",
 );
+
+/** The refusal of a node that does not know the stored users yet. */
+export function usersUnknown({ service, cluster }: Pick<ServerFacts, "service" | "cluster">): ErrorPlan {
+  if (service === null) return LOADING;
+  if (cluster.layout.groups.length === 0) return NO_GROUPS;
+  const missing = service.stats().waitingFor.join(", ");
+  const reason = "its data and users are incomplete, so it waits for all other nodes";
+  return failure(`LOADING the node has a new disk: ${reason}${missing === "" ? "" : `; missing: ${missing}`}`);
+}
 
 export const OK = reply((out) => out.simple("OK"));
 

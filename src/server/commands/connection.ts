@@ -22,7 +22,7 @@ import {
   type Plan,
   reply,
   LOADING,
-  NO_USERS,
+  usersUnknown,
   type ServerFacts,
   keylessEntries,
 } from "../calls/plan.js";
@@ -61,13 +61,11 @@ const echo: Handler = (args) => reply((out) => out.bulk(args.bytes(1)));
 const auth: Handler = (args, client, server) => {
   if (args.argc > 3) return SYNTAX_ERROR;
   if (args.argc === 2 && server.users.find("default")?.rules.passwords === null)
-    return server.users.areKnown ? NO_PASSWORD : notYet(server);
+    return server.users.areKnown ? NO_PASSWORD : usersUnknown(server);
   const name = args.argc === 3 ? args.latin1(1) : "default";
   if (isAlready(client, name, server)) return OK;
   return authenticate(name, args.latin1(args.argc - 1), server, (out) => out.simple("OK"));
 };
-
-const notYet = ({ service }: ServerFacts): Plan => (service === null ? LOADING : NO_USERS);
 
 /** Such a login changes nothing, so it also works in a transaction. */
 function isAlready({ user }: ClientFacts, name: string, { users }: ServerFacts): boolean {
@@ -83,7 +81,7 @@ function authenticate(
 ): Plan {
   const known = server.users.find(name);
   // The stored users are not known yet, and clients give up after WRONGPASS.
-  if (!server.users.areKnown && (known?.entry ?? null) === null) return notYet(server);
+  if (!server.users.areKnown && (known?.entry ?? null) === null) return usersUnknown(server);
   let verdict: User | "wrong" | "busy" = "wrong";
   return {
     kind: "authenticate",

@@ -13,7 +13,7 @@ import { cString, wrongArity } from "../../redis/plans/arguments.js";
 import { Routing } from "../state/cluster-view.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
 import { firstKey, lastKey } from "../../redis/plans/key-places.js";
-import { change, type Handler, LOADING, NO_GROUPS, NO_USERS, type Plan } from "../calls/plan.js";
+import { change, type Handler, LOADING, NO_GROUPS, type Plan, usersUnknown } from "../calls/plan.js";
 import { planExec } from "./exec.js";
 import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
 import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
@@ -100,7 +100,7 @@ export class Dispatcher {
     const { limits, service, layout } = this.#context;
     const { spec } = command;
     if (command.needsUser && client.user === null) return NO_AUTH;
-    if (!this.#context.users.mayRunYet(client.user, command)) return service === null ? LOADING : NO_USERS;
+    if (!this.#context.users.mayRunYet(client.user, command)) return usersUnknown(this.#context);
     if (args.oversized > 0) return tooLarge(args, client, limits);
     if (client.mode === "sentinel" && !OF_SENTINEL_PORT.has(spec.name.split("|")[0] ?? "")) return ONLY_SENTINEL;
     if (!command.takes(args.argc)) return wrongArity(spec.name);

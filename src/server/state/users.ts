@@ -30,7 +30,7 @@ export interface User {
 /** These prepare a connection, or show why the node waits. So does SENTINEL. */
 const BEFORE_USERS: ReadonlySet<string> = new Set([
   ...["auth", "hello", "quit", "reset", "ping", "echo", "select", "client|setname", "client|setinfo"],
-  ...["multi", "discard", "info", "replica|status", "replica|map", "replica|verify"],
+  ...["multi", "discard", "info", "cluster|info", "replica|status", "replica|map", "replica|verify"],
 ]);
 
 export class Users {

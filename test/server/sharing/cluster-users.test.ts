@@ -121,11 +121,11 @@ it("CLIENT KILL USER ends the connections of a user at all nodes, and counts the
   expect(await run(other, "PING")).toBe("PONG");
 });
 
-it("a node on a new disk lets nobody in until it knows the users", async () => {
+it("a node on a new disk lets nobody in until it knows the users", { tags: "slow" }, async () => {
   const cluster = await TestCluster.start(3);
   await connected(cluster, 0, "ACL SETUSER shop on >secret ~* +@all");
   await cluster.stopAll();
-  await cluster.openAnew(2);
+  await cluster.openEmptied(2);
   const client = cluster.connect(2);
   for (const command of [
     "AUTH shop secret",
