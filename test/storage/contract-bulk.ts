@@ -42,6 +42,16 @@ export function bulkContract(scene: () => Scene): void {
       expect(seen).toEqual(KEYS);
     });
 
+    it("leaves out the keys whose newest record lies before an LSN", async () => {
+      const session = await filled();
+      const { store } = session;
+      for (const at of [9, 3]) await put(session, keyAt(at), 2, 2, bytes(10, 1));
+      const seen: Key[] = [];
+      const order = new DiskOrder(store, store.beginIteration(), 0, load(store, keyAt(9)).slot[0].lsn);
+      while (!order.done) order.step(7, (key) => seen.push(key));
+      expect(seen).toEqual([keyAt(9), keyAt(3)]);
+    });
+
     it("reads as many values as fit, and caches none", async () => {
       const { store } = await scene().restart(await filled());
       expect(inHex(await readAll(store))).toEqual(inHex(VALUES));

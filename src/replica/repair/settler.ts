@@ -30,6 +30,8 @@ export class Settler {
   readonly #watermark: number;
   #counting: Cursor | null;
   #undecided = 0;
+  /** A crash loses only the latest flags, so most keys lie before the first undecided record. */
+  #leastLsn = Number.MAX_SAFE_INTEGER;
   #order: DiskOrder | null = null;
   #stepKeys = 0;
   #reads = 0;
@@ -69,9 +71,13 @@ export class Settler {
 
   #count(cursor: Cursor): void {
     const { store } = this.#host;
-    for (const lsn of store.bulk.listUndecided(cursor, COUNTED_PER_STEP)) if (lsn <= this.#watermark) this.#undecided++;
-    if (this.#undecided > this.#manyKeys) this.#order = new DiskOrder(store);
-    if (this.#order !== null || cursor.done) this.#counting = null;
+    for (const lsn of store.bulk.listUndecided(cursor, COUNTED_PER_STEP)) {
+      if (lsn <= this.#watermark) this.#undecided++;
+      this.#leastLsn = Math.min(this.#leastLsn, lsn);
+    }
+    if (!cursor.done) return;
+    this.#counting = null;
+    if (this.#undecided > this.#manyKeys) this.#order = new DiskOrder(store, store.beginIteration(), 0, this.#leastLsn);
   }
 
   #read(order: DiskOrder): void {
