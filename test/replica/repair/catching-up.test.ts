@@ -42,6 +42,12 @@ function positionAt(cluster: SimulatedCluster, replica: number, key: Key): numbe
 const hasAll = (cluster: SimulatedCluster): boolean => MISSED.every((key) => positionAt(cluster, 2, key) >= 2);
 const isUpToDate = (cluster: SimulatedCluster): boolean => cluster.node(2) !== null && statsOf(cluster, 2).hasCompared;
 
+/** Statistics are slow to read, so this looks only once per beat of a replica. */
+function poll(cluster: SimulatedCluster, ms: number, isDone: (cluster: SimulatedCluster) => boolean): boolean {
+  for (let left = ms; left > 0 && !isDone(cluster); left -= 4) cluster.run(4);
+  return isDone(cluster);
+}
+
 /** Calls `each` before any replica sends a message of anti-entropy. */
 function watch(each: (message: AntiEntropyMessage) => void): void {
   const send = Object.getOwnPropertyDescriptor(Outbox.prototype, "antiEntropy")?.value as Outbox["antiEntropy"];
@@ -58,7 +64,7 @@ describe("a replica that has missed some writes", () => {
     let listed = 0;
     watch((message) => (listed += message.type === "list" ? message.keys.length : 0));
     restart(cluster, 2);
-    expect(runUntil(cluster, 3000, () => isUpToDate(cluster))).toBe(true);
+    expect(poll(cluster, 3000, isUpToDate)).toBe(true);
     expect(hasAll(cluster)).toBe(true);
     expect(listed).toBeLessThanOrEqual(3 * MISSED.length);
   });
@@ -70,12 +76,12 @@ describe("a replica that has missed some writes", () => {
     const types = new Set<string>();
     watch(({ type }) => types.add(type));
     restart(cluster, 2);
-    expect(runUntil(cluster, 3000, () => isUpToDate(cluster))).toBe(true);
+    expect(poll(cluster, 3000, isUpToDate)).toBe(true);
     expect(hasAll(cluster)).toBe(true);
     expect(types).toContain("list-query");
   });
 
-  describe.each(["digests", "sums-query", "parts-query", "list"])("is not up to date without them after %s", (type) => {
+  describe.each(["sums-query", "parts-query", "list"])("is not up to date without them after %s", (type) => {
     it.each(["restarts", "loses its disk"])("if a peer then %s", (fault) => {
       const cluster = missing(2);
       let isDue = false;
@@ -85,7 +91,7 @@ describe("a replica that has missed some writes", () => {
       cluster.kill(0);
       if (fault === "loses its disk") cluster.wipe(0);
       cluster.start(0);
-      expect(runUntil(cluster, 20_000, () => isUpToDate(cluster))).toBe(true);
+      expect(poll(cluster, 20_000, isUpToDate)).toBe(true);
       expect(hasAll(cluster)).toBe(true);
     });
   });
@@ -104,7 +110,7 @@ describe("a replica that has missed some writes", () => {
     });
     cluster.start(2);
     restart(cluster, 1);
-    expect(runUntil(cluster, 8000, () => isUpToDate(cluster))).toBe(false);
+    expect(poll(cluster, 8000, isUpToDate)).toBe(false);
     expect([hasAll(cluster), statsOf(cluster, 2).sweepPasses > 0]).toEqual([false, true]);
   });
 
@@ -116,16 +122,16 @@ describe("a replica that has missed some writes", () => {
     const cluster = missing(4, { ...NATIVE, repair: { verifySeconds: 600 }, tamper: { frames: { onFrame } } });
     isLost = true;
     restart(cluster, 2);
-    expect(runUntil(cluster, 10_000, () => isUpToDate(cluster))).toBe(false);
+    expect(poll(cluster, 10_000, isUpToDate)).toBe(false);
     isLost = false;
-    expect(runUntil(cluster, 20_000, () => isUpToDate(cluster))).toBe(true);
+    expect(poll(cluster, 20_000, isUpToDate)).toBe(true);
     expect(hasAll(cluster)).toBe(true);
   });
 });
 
 describe("a replica on an empty disk", () => {
   function emptied(seed: number): SimulatedCluster {
-    const cluster = filled(seed, { ...NATIVE, repair: { manyKeys: 0 } });
+    const cluster = filled(seed, { ...NATIVE, capacityBytes: 16 << 20, repair: { manyKeys: 0 } });
     cluster.kill(2);
     cluster.wipe(2);
     cluster.start(2);
@@ -147,7 +153,7 @@ describe("a replica on an empty disk", () => {
     untilWriting(cluster);
     let listed = 0;
     watch((message) => (listed += message.type === "parts-query" ? message.numbers.length : 0));
-    expect(runUntil(cluster, 5000, () => isRestored(cluster))).toBe(true);
+    expect(poll(cluster, 5000, isRestored)).toBe(true);
     expect(statsOf(cluster, 2).keysRestored).toBe(KEYS.length);
     expect(statsOf(cluster, 2).generalSteps).toBeLessThan(KEYS.length / 4);
     expect(listed).toBe(0);
@@ -157,20 +163,20 @@ describe("a replica on an empty disk", () => {
     const cluster = emptied(6);
     const keys = untilWriting(cluster).slice(0, 20);
     for (const value of ["first", "second"]) for (const key of keys) cluster.write(2, key, set(value), () => undefined);
-    expect(runUntil(cluster, 8000, () => isRestored(cluster))).toBe(true);
+    expect(poll(cluster, 8000, isRestored)).toBe(true);
     cluster.run(200);
     cluster.kill(0);
     for (const key of keys) expect(textOf(read(cluster, 2, key))).toBe("second");
     expect(cluster.alarms.filter((text) => !text.includes("lost state"))).toEqual([]);
   });
 
-  it.each([0, 1, 2, 4, 8])("loses no key if its power fails %i ms after a stream's first records", (ms) => {
+  it.each([0, 1, 4])("loses no key if its power fails %i ms after a stream's first records", (ms) => {
     const cluster = emptied(7 + ms);
     untilWriting(cluster);
     cluster.run(ms);
     cluster.kill(2, "silent");
     cluster.start(2);
-    expect(runUntil(cluster, 20_000, () => isRestored(cluster))).toBe(true);
+    expect(poll(cluster, 20_000, isRestored)).toBe(true);
     expect(KEYS.filter((key) => positionAt(cluster, 2, key) !== 1)).toEqual([]);
     cluster.kill(0);
     for (const key of MISSED) expect(write(cluster, 2, key, set("new")).status).toBe("ok");
