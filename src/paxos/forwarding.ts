@@ -331,6 +331,8 @@ export function onForwardReply(
   const isIt = (pending: PendingOperation): boolean => sameRequest(pending.request, request);
   const pending = instance.forwarded.find(isIt) ?? instance.operations.find(isIt);
   if (pending === undefined || pending.forwardedTo !== from || pending.forwardSequence !== message.sequence) return;
+  // The entry of this replica may have been chosen, whose result the target cannot know (P14).
+  if (outcome.status === "unknown" && pending.largeResults !== null && !pending.awaitsResult) return;
   const final =
     outcome.status === "ok" ||
     outcome.status === "unknown" ||

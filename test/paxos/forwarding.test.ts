@@ -6,7 +6,7 @@ import { describe, expect, it } from "vitest";
 import { fastBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 import type { ForwardMessage, Message, BehindMessage, ForwardReplyMessage } from "../../src/paxos/message.js";
-import type { WriteOutcome } from "../../src/values/operation.js";
+import type { Operation, WriteOutcome } from "../../src/values/operation.js";
 import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
 import { cutRequests } from "../../src/paxos/pause.js";
 import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
@@ -94,6 +94,20 @@ describe("later writes", () => {
     expect(onlyForwardIn(unit.pass(10 * RETRY_TIMEOUT)).request.counter).toBe(2);
     expect(unit.writes).toMatchObject([{ status: "unknown" }]);
   });
+});
+
+it("a write that was taken back gets its large result, which the target cannot know (P14)", () => {
+  const [unit, old] = [behindBusyLeader(), "x".repeat(58)];
+  const forward = onlyForwardIn(unit.ask({ ...set("b"), returnOld: true } as Operation));
+  unit.receiveAndFlush(0, { type: "learn", key: unit.key, entry: entryAt(1, old) });
+  const sent = [...unit.pass(9 * RETRY_TIMEOUT), ...unit.flush()];
+  const { key, position, ballot } = sent.find((message) => message.type === "prepare") ?? expect.fail();
+  const vote = { key, position, ballot, granted: true, promised: ballot, chosenPosition: 1 };
+  const accepts = unit.receiveAndFlush(2, { type: "promise", ...vote, accepted: NO_BALLOT, entry: null });
+  const { entry } = accepts.find((message) => message.type === "accept") ?? expect.fail();
+  reply(unit, forward, { status: "unknown", message: "too large to keep" });
+  unit.receiveAndFlush(0, { type: "learn", key: unit.key, entry });
+  expect(unit.writes).toMatchObject([{ status: "ok", result: { length: old.length } }]);
 });
 
 describe("a write whose Submits come too late", () => {

@@ -405,7 +405,12 @@ export class NodeWork implements ReplySink, RouteFacts {
 
   #onFailed(first: PendingReply, round: readonly PendingReply[], failure: CallFailure, hasScript: boolean): void {
     const { series } = programOf(first);
-    if (round.length > 1 && (failure.status === "thrown" || concernsSomeKeys(failure))) {
+    if (round.length > 1 && failure.status === "not-applied" && failure.code === "DISKFULL" && hasWriter(round)) {
+      // A full store takes no transaction, but it takes single deletions (T16).
+      for (let next: PendingReply | null = first; next !== null; next = next.successor)
+        if (next.program?.access === "write") next.maxRound = 1;
+      this.#owner.endRound(first, failure.code);
+    } else if (round.length > 1 && (failure.status === "thrown" || concernsSomeKeys(failure))) {
       // Smaller rounds find the command that fails, if any does. Each try of a script can cost its whole time limit.
       for (const pending of round) pending.maxRound = hasScript ? 1 : round.length >> 1;
       this.#owner.endRound(first, failure.status === "thrown" ? null : failure.code);
@@ -462,6 +467,10 @@ function errorOf(outcome: ReadOutcome | WriteOutcome | null): string | null {
 function errorOfCall(outcome: ReadOutcome | WriteOutcome | null): string | null {
   const error = errorOf(outcome);
   return error === "FAILED" ? null : error;
+}
+
+function hasWriter(round: readonly PendingReply[]): boolean {
+  return round.some(({ program }) => program?.access === "write");
 }
 
 function concernsSomeKeys(failure: CallFailure): failure is Extract<CallFailure, { status: "not-applied" }> {

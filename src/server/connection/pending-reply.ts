@@ -51,7 +51,7 @@ export class PendingReply {
   sequence: Sequence | null = null;
   /** The next command of its sequence. */
   successor: PendingReply | null = null;
-  /** Most commands of a round that begins with this one. */
+  /** Most commands of a round that begins with this one. With 1, it joins no round either. */
   maxRound = MAX_PENDING;
   /** A message that waits in a sequence for the commands before it, and is no part of their round. */
   isMessage = false;

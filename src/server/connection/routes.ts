@@ -77,7 +77,7 @@ function roundOf(first: PendingReply, tuning: RoundTuning): PendingReply[] {
   for (let next: PendingReply | null = first; next !== null && round.length < most; next = next.successor) {
     const { program } = next;
     if (next.isMessage) continue;
-    if (program === null || !mayShare(program, tuning)) break;
+    if (program === null || next.maxRound === 1 || !mayShare(program, tuning)) break;
     const isWriter = program.access === "write";
     if (isWriter && writers === 0 && keys >= tuning.manyReads) break;
     // A round raises a version by one, however often it changes the key (C10).

@@ -30,6 +30,18 @@ describe("a failure", () => {
     expect(await client.receiveMany(4)).toEqual([OK, error("DISKFULL full"), 1, [bulk("1"), null]]);
   });
 
+  it("leaves the writes of a pipeline to go one by one on a full disk", async () => {
+    const { client, service } = await startTestServer();
+    let tries = 0;
+    service.forceWrite = () => {
+      tries++;
+      return { status: "not-applied", code: "DISKFULL", message: "full" };
+    };
+    client.send(...Array.from({ length: 128 }, (_, at) => ["SET", `k${at}`, "v"]));
+    expect(await client.receiveMany(128)).toEqual(Array(128).fill(error("DISKFULL full")));
+    expect(tries).toBeLessThanOrEqual(2 * 128);
+  });
+
   it.each(["connection", "key"])("refuses a read behind a write of unknown outcome (order: %s)", async (order) => {
     const { client, service } = await startTestServer();
     await client.ask("CLIENT", "ORDER", order);
