@@ -64,6 +64,7 @@ export class Attempt implements Errand {
   readonly #claims: AttemptClaims;
   readonly #steps: Steps;
   readonly #seed: number;
+  readonly #beganTick: number;
   #run: RunResult | null = null;
   #lists: ListLoads | undefined;
   #tasks: AttemptTasks | null = null;
@@ -84,6 +85,7 @@ export class Attempt implements Errand {
     this.#claims = new AttemptClaims(parts, this.#loads);
     this.#steps = new Steps(parts.clock, parts.requestTicks);
     this.#seed = parts.random.next32();
+    this.#beganTick = parts.clock.tick();
   }
 
   progressTickAt(tick: number): number {
@@ -366,6 +368,9 @@ export class Attempt implements Errand {
     this.#hasEnded = true;
     this.#claims.end();
     this.#tasks?.end();
+    // A confirmed run has ended before these calls.
+    for (const { clock } of states === null ? [] : this.#jobs.slice(this.#run?.calls.length))
+      clock.onWait(this.#parts.clock.tick(), this.#beganTick);
     const outcomes = this.#jobs.map((job, at) => this.#unlessRepeated(job, outcomeOf(at)));
     this.#owner.onEnded({ outcomes, run: this.#run, states });
   }
@@ -377,7 +382,7 @@ export class Attempt implements Errand {
     const triesTasks = isAtLimit && !job.prefersTasks && this.#run?.tasks?.hasShortJobs === true;
     const isLong = triesTasks || this.#tasks !== null || this.#isOverworked || this.#claims.isLarge;
     job.prefersTasks ||= triesTasks;
-    if (isLong && job.longAttempts++ < tuning.FREE_LONG_ATTEMPTS) job.clock.onWait(tick, "all its time");
+    if (isLong && job.longAttempts++ < tuning.FREE_LONG_ATTEMPTS) job.clock.onWait(tick, -Infinity);
     else job.clock.onProgress(this.progressTickAt(tick));
     return triesTasks ? null : outcome;
   }

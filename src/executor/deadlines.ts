@@ -27,8 +27,8 @@ export class JobClock {
   }
 
   /** The call has waited for work that its limit is not meant for, usually that of other calls. */
-  onWait(untilTick: number, since: "its last event" | "all its time" = "its last event"): void {
-    this.#sinceTick += Math.max(0, untilTick - (since === "all its time" ? this.#sinceTick : this.#eventTick));
+  onWait(untilTick: number, fromTick = this.#eventTick): void {
+    this.#sinceTick += Math.max(0, untilTick - Math.max(fromTick, this.#sinceTick));
     this.onProgress(untilTick);
   }
 

@@ -193,6 +193,24 @@ describe("the executor prevents", () => {
     expect([ends, Math.floor((scene.nowMs - sinceMs) / REQUEST_MS)]).toEqual([["not-applied"], 3]);
   });
 
+  it("calls behind others that end their runs early (C31)", () => {
+    // All are in each batch, but a run reaches only the first one. Together they take longer than any of them may.
+    const scene = new Transcript();
+    const ends: string[] = [];
+    const [key, { commits, executor }] = [userKey("a"), scene.node(1)];
+    const commit = commits.commit.bind(commits);
+    commits.commit = (...all) =>
+      void scene.cluster.host("n1").process?.clock.after(REQUEST_MS / 3, () => commit(...all));
+    const run = (keyspace: Keyspace): void => {
+      add(keyspace, key, 1);
+      keyspace.hold(Infinity);
+    };
+    for (let count = 0; count < 15; count++)
+      executor.submit({ keys: [key], access: "write", run }, ({ status }) => ends.push(status));
+    scene.until(() => ends.length === 15, 10);
+    expect(ends).toEqual(Array(15).fill("ok"));
+  });
+
   it("a lost wake-up (C22)", () => {
     // The key changes after the call has read it, but before the call waits. A call that registered only then would sleep on.
     const scene = new Transcript();
