@@ -309,6 +309,14 @@ export function prefixedText(first: string, bytes: Uint8Array, from: number, to:
   return String.fromCharCode(...codes);
 }
 
+/** Up to this length, JavaScript converts between bytes and text faster than a call into Node. */
+export const SHORT_TEXT = 32;
+
+/** One character per byte; null if they are many. */
+export function shortText(bytes: Uint8Array, from: number, to: number): string | null {
+  return to - from <= SHORT_TEXT ? textOf(bytes, from, to) : null;
+}
+
 function textOf(bytes: Uint8Array, from: number, to: number): string {
   let text = "";
   while (from < to) {

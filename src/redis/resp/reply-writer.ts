@@ -5,6 +5,7 @@
  * part of the slab until they are sent.
  */
 import { assert } from "../../base/assert.js";
+import { SHORT_TEXT, shortText } from "../../base/cursor.js";
 import type { ByteStream } from "../../net/byte-stream.js";
 import { LimitError } from "../../values/errors.js";
 import { doubleText } from "./double-text.js";
@@ -197,7 +198,8 @@ export class ReplyWriter {
   /** Encoded bytes, with one character per byte. */
   rawText(text: string): void {
     this.#reserve(text.length);
-    this.#at += this.#slab.write(text, this.#at, "latin1");
+    if (text.length > SHORT_TEXT) this.#at += this.#slab.write(text, this.#at, "latin1");
+    else for (let index = 0; index < text.length; index++) this.#slab[this.#at++] = text.charCodeAt(index);
   }
 
   /** Passes everything to the socket. */
@@ -229,7 +231,7 @@ export class ReplyWriter {
   /** Like `take`, with one character per byte. */
   takeText(): string {
     if (this.#segments.length > 0) return this.take().toString("latin1");
-    const text = this.#slab.toString("latin1", this.#from, this.#at);
+    const text = shortText(this.#slab, this.#from, this.#at) ?? this.#slab.toString("latin1", this.#from, this.#at);
     this.#at = this.#from;
     return text;
   }

@@ -3,7 +3,7 @@
  * bytes, then `next` until it returns "more". The arguments of a command are views of the received chunks, valid until
  * the following `next`. Numbers are strict, and every length has a bound.
  */
-import { prefixedText } from "../../base/cursor.js";
+import { prefixedText, shortText } from "../../base/cursor.js";
 import { ChunkQueue } from "./chunk-queue.js";
 import { splitInline } from "./inline.js";
 import type { Arguments } from "./stored-arguments.js";
@@ -249,7 +249,8 @@ export class RespParser implements Arguments {
 
   /** Argument `index`, one character per byte. */
   latin1(index: number): string {
-    return (this.#buffers[index] ?? EMPTY).toString("latin1", this.#starts[index] ?? 0, this.#ends[index] ?? 0);
+    const [buffer, start, end] = [this.#buffers[index] ?? EMPTY, this.#starts[index] ?? 0, this.#ends[index] ?? 0];
+    return shortText(buffer, start, end) ?? buffer.toString("latin1", start, end);
   }
 
   prefixed(first: string, index: number): string {

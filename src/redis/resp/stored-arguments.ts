@@ -1,4 +1,5 @@
 /** The arguments of a command, and a copy that outlives the received bytes, for commands that wait for EXEC. */
+import { SHORT_TEXT } from "../../base/cursor.js";
 
 export interface Arguments {
   /** Number of arguments, the name of the command included. */
@@ -26,9 +27,12 @@ export class StoredArguments implements Arguments {
     this.#all = all;
   }
 
-  /** Shares the received bytes, and so keeps them in memory. */
-  static viewOf(from: Arguments): StoredArguments {
+  /** Shares the received bytes, and so keeps them in memory. Short words cost less as text. */
+  static viewOf(from: Arguments): Arguments {
     if (from instanceof StoredArguments) return from;
+    const words: string[] = [];
+    while (words.length < from.argc && from.bytesOf(words.length) <= SHORT_TEXT) words.push(from.latin1(words.length));
+    if (words.length === from.argc) return new TextArguments(words);
     const all: Buffer[] = [];
     for (let index = 0; index < from.argc; index++) all.push(from.bytes(index));
     return new StoredArguments(all);

@@ -3,6 +3,7 @@
  * slice, and rewriting a page is a concatenation of a few slices.
  */
 import { assert } from "../../base/assert.js";
+import { shortText } from "../../base/cursor.js";
 
 /** Stored bytes are not a valid root or page, or a page does not fit the reference to it. */
 export class DamagedStructure extends Error {}
@@ -16,7 +17,9 @@ declare const Buffer: {
 const NOT_A_BYTE = /[\u0100-\uffff]/;
 
 export function toByteString(bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+  return (
+    shortText(bytes, 0, bytes.length) ?? Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1")
+  );
 }
 
 /** Writes the text into `bytes`, as far as it fits. */
