@@ -7,7 +7,7 @@ import { resolve } from "node:path";
 import { setFlagsFromString } from "node:v8";
 import { type Logger, stdTimeFunctions } from "pino";
 import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
-import { checkFiles, type RunningServer } from "../server/index.js";
+import { checkConfig, type RunningServer } from "../server/index.js";
 import { openLog } from "../server/log-output.js";
 import { OpenError } from "../services/common/open-error.js";
 import { openRunningNode } from "../services/replica.js";
@@ -21,7 +21,7 @@ import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-s
 
 /** `plogdb server --check`: checks the configuration and its certificates, and opens nothing. */
 export function checkServer(config: string, flags: FlagValues): ExitCode {
-  checkFiles(loadConfig(config, process.env, flags));
+  checkConfig(loadConfig(config, process.env, flags));
   process.stdout.write(`${config} is valid\n`);
   return EXIT.ok;
 }
@@ -54,7 +54,7 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
   process.stdout.on("error", (error: Error) => log.warn(`stdout cannot be written: ${error.message}`));
   process.stderr.on("error", () => undefined);
   if (config.workers === undefined) return runNode(config, options, log);
-  checkFiles(config);
+  checkConfig(config);
   return runMachine(config, { ...options, words: [`--config=${options.config}`, ...wordsOf(options.flags)] }, log);
 }
 

@@ -22,7 +22,7 @@ export type { ConfigSource } from "../services/common/lone-node.js";
 export { OpenError } from "../services/common/open-error.js";
 export type { NodeFacts } from "../services/replica.js";
 export type { RunningServer } from "./server.js";
-export { checkFiles } from "../services/monitoring/certificates.js";
+export { checkConfig } from "./check-config.js";
 
 /**
  * Opens the replica of a configuration and serves it. Rejects with an OpenError; nothing is left open then.

@@ -82,6 +82,14 @@ describe.runIf(canMakeCertificates)("a node with users and TLS", () => {
     expect(text).toMatch(/tls\.cert: .*n1\.crt cannot be read \(ENOENT\)/);
   });
 
+  it("--check refuses the rules that a start refuses", async () => {
+    const file = join(home, "n1.yaml");
+    const user = `{ role: write, rules: "~a:*\u00a0&a:*", password: "${hashOf("secret")}" }`;
+    writeConfig(file, [7001, 7101], `users: { shop: ${user} }\n`);
+    const { code, text } = await run("server", "--check", "--config", file);
+    expect([code, text]).toEqual([2, expect.stringMatching(/users\.shop\.rules: .*use a plain space/)]);
+  });
+
   it("an empty password has no hash", () => {
     const done = spawnSync(process.execPath, [COMMAND, "hash-password"], { input: "\n", encoding: "latin1" });
     expect(done).toMatchObject({ status: 2, stdout: "" });

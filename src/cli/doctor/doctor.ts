@@ -3,7 +3,7 @@
  * judges the machine and a directory with the defaults.
  */
 import { ConfigError, loadConfig, type ServerConfig } from "../../config/index.js";
-import { checkFiles } from "../../server/index.js";
+import { checkConfig } from "../../server/index.js";
 import { OpenError } from "../../services/common/open-error.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { EXIT, type ExitCode } from "../../tools/common/exit.js";
@@ -40,7 +40,7 @@ export async function doctor({ config, dir, ...login }: DoctorOptions, output: O
     try {
       const loaded = loadConfig(config, process.env, {});
       judged = loaded;
-      checkFiles(loaded);
+      checkConfig(loaded);
       findings.push(ok("configuration", `${config} is valid`), ...checkClientPorts(loaded));
       findings.push(...checkCertificates(loaded));
       const access = accessOf({ ...login, config });

@@ -199,6 +199,6 @@ export function configuredRules(
   const result = names(/^([<>#!]|nopass$)/i)
     ? "passwords belong under password, as the output of `plogdb hash-password`"
     : applyRules(newRules(), [...base, ...denied, ...asked, ...words], commands);
-  if (typeof result === "string") throw new OpenError("CONFIG", `users.${name}.rules: ${result}`);
-  return result;
+  if (typeof result !== "string") return result;
+  throw new OpenError("CONFIG", `users.${name}.rules: ${Buffer.from(result, "latin1").toString()}`);
 }
