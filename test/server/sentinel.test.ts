@@ -1,6 +1,6 @@
 // Goal: each node names one that can serve, announces changes, and stops without a doubt about any command. Method: real
 // servers in this process, with plain connections. test/clients/sentinel-clients.test.ts has unmodified clients.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { freePorts, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { TestCluster } from "../support/test-cluster.js";
@@ -109,6 +109,25 @@ describe("a node as a Sentinel", () => {
 });
 
 describe("a node that starts", () => {
+  it("is not named while it fills its cache from a mechanical disk", async () => {
+    const cluster = await TestCluster.start(3);
+    await allReady(cluster);
+    const [first, second] = addressesOf(cluster);
+    const { service } = cluster.node(0);
+    const groups = service.groupStats();
+    const loading = groups.map((one) => ({ ...one, stats: { ...one.stats, diskRotates: 1, cacheLoadRatio: 0.5 } }));
+    const spy = vi.spyOn(service, "groupStats").mockReturnValue(loading);
+    expect(await named(cluster.connect(0))).toBe(second);
+    const other = cluster.connect(2);
+    const preferred = async () => JSON.stringify(await other.must("CLUSTER", "SLOTS")).split('"127.0.0.1",')[1];
+    await until(
+      "cluster clients prefer n2",
+      async () => (await preferred())?.startsWith(`${cluster.servers[1]?.client.port},`) === true,
+    );
+    spy.mockRestore();
+    expect(await named(cluster.connect(0))).toBe(first);
+  });
+
   it("lets commands wait until it has met the others, and names nobody meanwhile", async () => {
     const cluster = await TestCluster.plan(3);
     await cluster.open(0);

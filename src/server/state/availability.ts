@@ -3,7 +3,8 @@
  * nothing is sent. This is advice for clients: no safety rule depends on it.
  */
 import { z } from "zod";
-import { hasMajority } from "../../replica/stats/peer-view.js";
+import type { NodeStats } from "../../replica/service.js";
+import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
 import { decodeMessage, encodeMessage } from "../../services/common/node-message.js";
 import type { Services } from "../../services/services.js";
 
@@ -37,8 +38,11 @@ const SILENCE_MS = 1000;
 /** Suspicion comes and goes with the load. So a node in none of our groups counts as gone only after this time. */
 const UNREACHABLE_MS = 1000;
 
-export function judgeAvailability({ service, map, layout, config }: Services): Availability {
-  const groups = service.groupStats().map(({ stats }) => stats);
+/** `groups`: the statistics of the node's groups. */
+export function judgeAvailability(
+  { service, map, layout, config }: Services,
+  groups: readonly NodeStats[],
+): Availability {
   // A node in no group passes all requests on.
   if (groups.length === 0) return layout.memberIds.some((id) => service.isReachable(id)) ? "drained" : "unavailable";
   const serving = groups.filter(({ state, peers }) => state === "serving" && hasMajority(peers));
@@ -92,10 +96,11 @@ export class PeerAvailability {
   }
 
   /** Forgets the nodes that are gone, and sends `own` to those that lack it. */
-  update(own: AvailabilityReport): void {
+  update(own: AvailabilityReport, peers: readonly PeerView[]): void {
     const { service, clock, others } = this.#node;
     if (own.state !== this.#own.state || own.isAsked !== this.#own.isAsked) this.#own = own;
-    const roles = new Map(service.stats().peers.map(({ nodeId, role }) => [nodeId, role]));
+    const roles = new Map<string, PeerView["role"]>();
+    for (const { nodeId, role } of peers) if (roles.get(nodeId) !== "silent") roles.set(nodeId, role);
     const present = new Set(others());
     for (const id of this.#peers.keys()) if (!present.has(id)) this.#peers.delete(id);
     for (const id of present) {

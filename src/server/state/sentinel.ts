@@ -8,7 +8,7 @@ import { globMatches } from "../../base/glob.js";
 import { SWITCH_CHANNEL } from "../../base/sentinel-channels.js";
 import { machineOf, workerOf } from "../../base/workers.js";
 import { type Address, hasClientPort, type ServerConfig } from "../../config/index.js";
-import type { KnownMap } from "../../node/index.js";
+import type { KnownMap, PeerView } from "../../node/index.js";
 import type { ChangeFeed } from "../../services/notifications/change-feed.js";
 import type { Services } from "../../services/services.js";
 import { type Availability, compareAvailability, judgeAvailability, PeerAvailability } from "./availability.js";
@@ -17,7 +17,7 @@ import type { CommandHold } from "./command-hold.js";
 
 const CHECK_MS = 500;
 /** While Sentinel clients use the cluster. */
-const ASKED_CHECK_MS = 100;
+const ASKED_CHECK_MS = 150;
 /** The others should learn at once that this node serves, because cluster clients expect all to list the same order. */
 const UNAVAILABLE_CHECK_MS = 20;
 /** A majority that is missing for a shorter time is no reason to give up the commands under way. */
@@ -129,12 +129,14 @@ export class Sentinel {
     const [node, peers] = [this.#node, this.#peers];
     if (node === null || peers === null) return;
     const before = this.#own;
-    this.#own = this.#isStopping ? "unavailable" : judgeAvailability(node);
+    const groups = node.service.groupStats().map(({ stats }) => stats);
+    const views = groups.flatMap((group) => group.peers);
+    this.#own = this.#isStopping ? "unavailable" : judgeAvailability(node, groups);
     this.#isAsked ||= peers.isAsked;
-    peers.update({ state: this.#own, isAsked: this.#isAsked, sentinelPort: this.#server.config.sentinelPort });
+    peers.update({ state: this.#own, isAsked: this.#isAsked, sentinelPort: this.#server.config.sentinelPort }, views);
     if (this.#own === "drained" && isUsable(before)) void this.#announceOwnEnd();
     if (!this.#isStopping) this.#checkMajority(before);
-    this.#announceOthers();
+    this.#announceOthers(views);
     this.#timer?.cancel();
     const usualMs = this.#isAsked ? ASKED_CHECK_MS : CHECK_MS;
     this.#timer = node.clock.after(this.#own === "unavailable" ? UNAVAILABLE_CHECK_MS : usualMs, () => this.#check());
@@ -158,11 +160,10 @@ export class Sentinel {
   }
 
   /** A node that is dead or cut off cannot tell its clients, and some of them listen to all Sentinels. */
-  #announceOthers(): void {
+  #announceOthers(peers: readonly PeerView[]): void {
     const before = this.#usable;
     this.#usable = this.machines().filter((machine) => !this.isSelf(machine) && isUsable(machine.state));
     for (const gone of before.filter(({ name }) => !this.#usable.some((machine) => machine.name === name))) {
-      const peers = this.#node?.service.stats().peers ?? [];
       const hangs = peers.some(({ nodeId, state, role }) => {
         return machineOf(nodeId) === gone.name && role === "silent" && state === "suspected";
       });
