@@ -91,7 +91,9 @@ export class SharedSetting<Value extends object> {
   get isKnown(): boolean {
     if (this.#isKnown || !this.#isOpen) return this.#isKnown && this.#isOpen;
     const { state, mode } = this.#host.service.stats();
-    return (this.#isKnown = state === "serving" && mode !== "learner");
+    // If no node has a copy, an operator must still be able to accept the loss.
+    const haveAllAnswered = this.#host.others().every((node) => this.#known.has(node));
+    return (this.#isKnown = state === "serving" && (mode !== "learner" || haveAllAnswered));
   }
 
   /** Resolves when this node has its stored copy, or a newer one of the nodes that answer. */
