@@ -112,6 +112,7 @@ function readOptions() {
     .option("--without <faults>", "kinds of faults to leave out", namesFrom(swarm.FAULT_KINDS))
     .option("--in-namespace", "store records in a namespace of a shared store, as in a cluster of many groups")
     .option("--collects", "collect dead keys at a high rate")
+    .option("--older <folder>", "a built checkout of an earlier release, which some of the whole nodes run")
     .option("--jobs <n>", "processes", wholeNumber(), availableParallelism())
     .option("--log", "print every event; a single seed that fails prints its last events anyway")
     .option("--shrink", "look for the smallest run in which the first failed seed still fails")
@@ -119,8 +120,8 @@ function readOptions() {
   alsoNamed(command, "--in-space", "inNamespace");
   alsoNamed(command, "--story", "log");
   const { seed: first, replicas, ops: operations, ...given } = command.parse().opts();
-  const { engine, clients, keys, faultyMs, distantMs, without, inNamespace, collects } = given;
-  const plan = { engine, operations, clients, keys, faultyMs, distantMs, without, inNamespace, collects };
+  const { engine, clients, keys, faultyMs, distantMs, without, inNamespace, collects, older } = given;
+  const plan = { engine, operations, clients, keys, faultyMs, distantMs, without, inNamespace, collects, older };
   const drawn = Object.entries({ ...plan, replicas: replicas && Number(replicas) }).filter(
     ([, value]) => value !== undefined,
   );
@@ -128,7 +129,7 @@ function readOptions() {
   const wanted = given["profile"] ?? (isForGroup ? ["swarm"] : ["nodes", "swarm"]);
   const searches = SEARCHES.filter(({ name }) => wanted.includes(name));
   if (isForGroup && searches.some(({ runsNodes }) => runsNodes))
-    command.error("error: for whole nodes, only --engine, --clients, --faulty-ms and --without change a run");
+    command.error("error: for whole nodes, only --engine, --clients, --faulty-ms, --older and --without change a run");
   return { ...given, searches, first, plan: Object.fromEntries(drawn) };
 }
 

@@ -63,6 +63,10 @@ export interface NodesOptions extends Partial<Hardware> {
   /** The clock of a new process at `hosts[index]`. Default: its error is within `wallSkewMs`. */
   readonly clockAt?: (index: number) => ClockOptions;
   readonly watch?: NodesWatch;
+  /** An earlier release, and whether a process that starts now is of it. */
+  readonly older?:
+    | { readonly level: number; readonly openGroups: typeof openGroups; runsAt(host: Host): boolean }
+    | undefined;
   /** With it, the trace keeps a log as text. */
   readonly renderer?: Renderer;
 }
@@ -170,9 +174,15 @@ export class SimulatedNodes {
 
   /** True if all members serve, and know the time and the level of the cluster. */
   get isServing(): boolean {
+    const level = this.#options.older?.level ?? NEWEST_LEVEL;
     return this.members.every(({ process }) => {
       const node = process?.opened?.node;
-      return node?.clusterLevel === NEWEST_LEVEL && node.stats().state === "serving" && node.now().refusal === null;
+      return (
+        node !== undefined &&
+        node.clusterLevel >= level &&
+        node.stats().state === "serving" &&
+        node.now().refusal === null
+      );
     });
   }
 
@@ -191,7 +201,7 @@ export class SimulatedNodes {
   start(host: Host): void {
     if (host.process !== null) return;
     const random = this.#random;
-    const { wallSkewMs, clockAt, watch } = this.#options;
+    const { wallSkewMs, clockAt, watch, older } = this.#options;
     this.trace.log(`${host.id} starts`);
     const events = new ProcessSwitch();
     const sockets = this.network.attach(host.id, events);
@@ -210,7 +220,8 @@ export class SimulatedNodes {
       if (store === null) this.kill(host, "silent");
       else clock.defer(() => done(store));
     };
-    openGroups(this.#optionsOf(host, fail), { clock, sockets, openStore, seed: random.next32() }, (opened) => {
+    const open = older?.runsAt(host) === true ? older.openGroups : openGroups;
+    open(this.#optionsOf(host, fail), { clock, sockets, openStore, seed: random.next32() }, (opened) => {
       if (opened instanceof Error) {
         fail(opened);
         return;

@@ -9,6 +9,7 @@ import type { Node } from "../../../src/node/node.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import type { NodeTuning, SimulatedNodes } from "../../../src/sim/nodes.js";
 import type { WallClocks } from "../group/wall-clocks.js";
+import type { OlderRelease } from "./older.js";
 
 export interface Profile {
   readonly name: string;
@@ -59,6 +60,7 @@ export interface World {
   readonly cluster: SimulatedNodes;
   /** The errors of wall clocks that jump or run at a wrong speed. */
   readonly clocks: WallClocks;
+  readonly older?: OlderRelease | undefined;
   nowUs(): number;
   /** Records a violation, which ends the run. So does an exception. */
   report(checker: string, text: string): void;

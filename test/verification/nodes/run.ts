@@ -17,6 +17,7 @@ import { Clients } from "./clients.js";
 import { type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
 import { compareFastSteps } from "../fast/compare.js";
 import { Faults, NODE_FAULTS } from "./faults.js";
+import { OlderRelease } from "./older.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
 
@@ -24,6 +25,8 @@ export interface NodesRunOptions extends Partial<NodesPlan> {
   readonly engine?: EngineName;
   readonly without?: readonly FaultKind[];
   readonly withLog?: boolean;
+  /** The folder of an earlier release, which some nodes run. */
+  readonly older?: string;
 }
 
 /** Faults can keep a change from completing, so they last at most this much longer for each one. */
@@ -86,6 +89,7 @@ class Run implements World {
   readonly plan: NodesPlan;
   readonly cluster: SimulatedNodes;
   readonly clocks: WallClocks;
+  readonly older: OlderRelease | undefined;
   readonly #violations: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #maps = new Map<number, string>();
@@ -102,6 +106,7 @@ class Run implements World {
     const hardware = drawHardware(random, options);
     const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);
     this.clocks = clocks;
+    this.older = options.older === undefined ? undefined : new OlderRelease(options.older, new Random(seed));
     this.cluster = new SimulatedNodes({
       ...hardware,
       ...timing,
@@ -109,6 +114,7 @@ class Run implements World {
       ...this.plan,
       tuning: { ...(this.plan.isCoarse ? { slotsPerMove: SLOTS / 2 } : {}), ...this.plan.tuning },
       seed,
+      older: this.older,
       watch: this.#watch(),
     });
     this.log(`plan: ${JSON.stringify(this.plan)}`);
@@ -124,7 +130,7 @@ class Run implements World {
 
   readonly count = (name: string, times = 1): void => {
     this.#counts[name] = (this.#counts[name] ?? 0) + times;
-    if (this.plan.isHealthy === true && name.toLowerCase() === "unknown" && times > 0)
+    if (this.plan.isHealthy === true && this.older === undefined && name.toLowerCase() === "unknown" && times > 0)
       this.report("doubt", "a healthy cluster has answered that an outcome is unknown");
   };
 
@@ -193,6 +199,8 @@ class Run implements World {
     const { cluster, plan } = this;
     const [clients, operator, workload] = [this.#clients, this.#operator, this.#workload];
     this.#await(() => (cluster.isServing ? null : "the cluster does not start"));
+    this.older?.upgradeSome(cluster);
+    this.#await(() => (cluster.isServing ? null : "the cluster does not serve after an upgrade"));
     clients.start();
     this.#faults.begin();
     operator.carryOut(plan.changes, this.count);

@@ -13,6 +13,8 @@ export type EngineName = "native" | "memory";
 
 /** Parameters that a caller can set. The others are drawn. */
 export interface PlanOptions {
+  /** Only for whole nodes: the folder of an earlier release. */
+  readonly older?: string;
   readonly replicas?: number;
   readonly profile?: ProfileName;
   readonly engine?: EngineName;
@@ -322,6 +324,7 @@ export function planWords(options: PlanOptions): string[] {
   if (options.faultyMs !== undefined) words.push(`--faulty-ms ${options.faultyMs}`);
   if (options.distantMs !== undefined) words.push(`--distant-ms ${options.distantMs}`);
   if (options.inNamespace === true) words.push("--in-namespace");
+  if (options.older !== undefined) words.push(`--older ${options.older}`);
   if (options.collects === true) words.push("--collects");
   if (options.without !== undefined && options.without.length > 0) words.push(`--without ${options.without.join(",")}`);
   return words;

@@ -14,6 +14,7 @@ import { COMMANDS } from "../../../../src/server/commands/commands.js";
 import { Dispatcher } from "../../../../src/server/commands/dispatch.js";
 import { Connection } from "../../../../src/server/connection/connection.js";
 import { connectNode } from "../../../../src/server/server.js";
+import { DEFAULT_ROUNDS } from "../../../../src/server/state/round-tuning.js";
 import { ServerContext } from "../../../../src/server/state/server-context.js";
 import { simulatedPlatform } from "../../../../src/services/common/platform.js";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
@@ -32,7 +33,29 @@ const USERS = [
   { name: "tenant", role: "write", rules: "~tenant:* &tenant:*", password },
 ];
 
+const OWN = {
+  COMMANDS,
+  CommandTable,
+  Connection,
+  connectNode,
+  Dispatcher,
+  limitsFrom,
+  ScriptRuns,
+  ServerContext,
+  simulatedPlatform,
+};
+const MODULES = [
+  ...["server/commands/commands", "redis/plans/command-table", "server/connection/connection", "server/server"],
+  ...["server/commands/dispatch", "redis/limits", "redis/scripts/script-runs", "server/state/server-context"],
+  "services/common/platform",
+];
+
 const log = pino({ level: "silent" });
+
+/** Nodes of an earlier release only vote and host calls, because the checkers know the present rules of a connection. */
+export function hostsForClients({ cluster, older }: World): Host[] {
+  return cluster.hosts.filter(({ id, process }) => process?.opened && older?.has(id) !== true);
+}
 
 /** The client's end of a connection. */
 export interface Line {
@@ -50,11 +73,13 @@ export class SimulatedServer {
   readonly #context: ServerContext;
   readonly #dispatcher: Dispatcher;
   readonly #random: Random;
+  readonly #code: typeof OWN;
   #connections = 0;
 
   /** For a moment it answers as during recovery. Then `onAttached` is called. */
   constructor(world: World, { id, self }: Host, process: NodeProcess, opened: OpenedGroups, onAttached: () => void) {
     const random = (this.#random = new Random(world.random.next32()));
+    const code = (this.#code = world.older?.has(id) === true ? world.older.load<typeof OWN>(...MODULES) : OWN);
     // The ports and the disks of a configuration are not used here.
     const config = {
       ...world.cluster.configured,
@@ -63,30 +88,30 @@ export class SimulatedServer {
       timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS },
       limits: { maxClients: 100, maxPending: oneOf(random, [2, 4096, 4096]), maxOutputBytes: 1 << 20 },
     } as unknown as ServerConfig;
-    const commands = new CommandTable(COMMANDS);
-    const context = new ServerContext(
+    const commands = new code.CommandTable(code.COMMANDS);
+    const context = new code.ServerContext(
       config,
-      limitsFrom(config),
+      code.limitsFrom(config),
       commands,
       null,
-      simulatedPlatform(process.clock, random),
+      code.simulatedPlatform(process.clock, random),
     );
     if (random.chance(0.3)) {
       const few = (): number => 2 + random.below(3);
       context.rounds = { ...context.rounds, pendingReplies: 2 * few(), commands: few(), keys: few(), manyReads: few() };
     }
-    context.rounds = { ...context.rounds, lingerShare: oneOf(random, [context.rounds.lingerShare, 2]) };
+    context.rounds = { ...context.rounds, lingerShare: oneOf(random, [DEFAULT_ROUNDS.lingerShare, 2]) };
     context.scripts.newWorker = (settings) => this.#newWorker(settings);
     this.nodeId = id;
     this.node = opened.node;
     this.#world = world;
     this.#process = process;
     this.#context = context;
-    this.#dispatcher = new Dispatcher(context, commands);
+    this.#dispatcher = new code.Dispatcher(context, commands);
     process.clock.after(random.below(40), () => {
       // The server's own answer needs promises, which do not run within a seed.
       const { whyNeeded } = opened.map;
-      context.node = connectNode(context, { ...opened, service: opened.node }, log);
+      context.node = code.connectNode(context, { ...opened, service: opened.node }, log);
       opened.map.whyNeeded = whyNeeded;
       onAttached();
     });
@@ -102,7 +127,7 @@ export class SimulatedServer {
 
   #newWorker(settings: WorkerSettings): Worker {
     const pageSeed = settings.pageSeed.map(() => this.#random.below(256));
-    const runs = new ScriptRuns({ ...settings, pageSeed }, this.#process.clock);
+    const runs = new this.#code.ScriptRuns({ ...settings, pageSeed }, this.#process.clock);
     const worker = new EventEmitter();
     const answer = (message: unknown): void =>
       this.#after(this.#random.below(500), () => worker.emit("message", message));
@@ -137,7 +162,7 @@ export class SimulatedServer {
   connect(onReply: (reply: RespValue) => void, onClosed: () => void = () => undefined, user = "app"): Line {
     const [context, random] = [this.#context, this.#random];
     const stream = new SimulatedStream(onReply, (run) => this.#after(1, run));
-    const connection = new Connection(
+    const connection = new this.#code.Connection(
       ++this.#connections,
       "single",
       stream as unknown as ByteStream,

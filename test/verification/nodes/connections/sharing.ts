@@ -7,7 +7,7 @@ import type { Client, World } from "../profile.js";
 import { CachingClient, CHANGED, COUNTERS, NUMBERS, type SentMessage } from "./caches.js";
 import { isError } from "./history.js";
 import { multi } from "./requests.js";
-import type { SimulatedServer, Words } from "./server.js";
+import { hostsForClients, type SimulatedServer, type Words } from "./server.js";
 
 const ANNOUNCE = `for i = ARGV[1], ARGV[2] do redis.call('PUBLISH', '${NUMBERS}', ARGV[1] .. ' ' .. i) end return 0`;
 const STEAL = "return redis.call('INCR', ARGV[1])";
@@ -53,7 +53,7 @@ export class Sharing {
 
   /** Changes a counter, and then announces that through any node. */
   #change(server: SimulatedServer, done: (hasSucceeded: boolean) => void): void {
-    const { random, cluster } = this.#world;
+    const { random } = this.#world;
     const key = oneOf(random, COUNTERS);
     const commands = oneOf<Words[]>(random, [
       [["INCR", key]],
@@ -64,8 +64,10 @@ export class Sharing {
       const value = [replies.at(-1)].flat().at(-1);
       if (typeof value !== "number") return done(false);
       this.#reached.set(key, Math.max(value, this.#reached.get(key) ?? 0));
-      const running = cluster.hosts.filter(({ process }) => process?.opened);
-      this.#serverOf(oneOf(random, running)).talk([[["PUBLISH", CHANGED, `${key}=${value}`]]], () => undefined);
+      this.#serverOf(oneOf(random, hostsForClients(this.#world))).talk(
+        [[["PUBLISH", CHANGED, `${key}=${value}`]]],
+        () => undefined,
+      );
       done(true);
     });
   }

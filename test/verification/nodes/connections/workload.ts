@@ -7,7 +7,7 @@ import type { Client, Workload, World } from "../profile.js";
 import { fillDisks } from "./ballast.js";
 import { isError, judgePipelines, type SentPipeline } from "./history.js";
 import { CHANNEL, get, multi, type Request, Requests } from "./requests.js";
-import { type Line, SimulatedServer } from "./server.js";
+import { hostsForClients, type Line, SimulatedServer } from "./server.js";
 import { Sharing } from "./sharing.js";
 import { Disturbance } from "../transactions/disturbance.js";
 
@@ -62,6 +62,7 @@ export class ConnectionWorkload implements Workload {
   }
 
   #subscribe(server: SimulatedServer): void {
+    if (this.#world.older?.has(server.nodeId) === true) return;
     const { random } = this.#world;
     const onMessage = (reply: RespValue): void => {
       const [kind, , message] = [reply].flat();
@@ -76,6 +77,7 @@ export class ConnectionWorkload implements Workload {
   next(client: Client): void {
     const { random, cluster, plan } = this.#world;
     this.#disturbance.attach(client);
+    if (this.#world.older?.has(client.nodeId) === true) return client.done(false);
     if (this.#begun === 0 && plan.capacityBytes !== undefined) fillDisks(this.#world);
     if (this.#begun++ % PIPELINES_PER_HISTORY === 0) {
       this.#histories.push((this.#history = []));
@@ -180,10 +182,7 @@ export class ConnectionWorkload implements Workload {
       get(other),
       requests.set(`${own}-done`),
     ];
-    const rival = oneOf(
-      random,
-      cluster.hosts.filter(({ process }) => process?.opened),
-    );
+    const rival = oneOf(random, hostsForClients(this.#world));
     const [other, its] = [this.#serverOf(rival), raise(y, x).slice(0, 2 + random.below(2))];
     const history = this.#history;
     cluster.time.after(random.below(2000), () => {
@@ -206,6 +205,7 @@ export class ConnectionWorkload implements Workload {
 
   /** Without faults, each node knows all scripts and subscribers, and finishes the commands of a client that has left. */
   finish(client: Client): void {
+    if (this.#world.older?.has(client.nodeId) === true) return client.done(true);
     const { cluster } = this.#world;
     this.#disturbance.chance = 0;
     const host = cluster.host(client.nodeId);
@@ -227,7 +227,7 @@ export class ConnectionWorkload implements Workload {
         this.#world.count("shared scripts", names.length);
         const isRight =
           length === 4 &&
-          Number(receivers) >= cluster.members.length &&
+          Number(receivers) >= cluster.members.filter(({ id }) => this.#world.older?.has(id) !== true).length &&
           scripts.every(({ name }, at) => names[at] === name);
         if (isRight) this.#send(server, this.#keys.map(get), "connection", (hasSucceeded) => client.done(hasSucceeded));
         else client.done(false);

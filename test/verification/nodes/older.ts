@@ -1,0 +1,60 @@
+/** Nodes of an earlier release in a simulated cluster. All begin with that release, and some are upgraded when they start again. */
+import { createRequire } from "node:module";
+import { resolve } from "node:path";
+import type { Random } from "../../../src/base/random.js";
+import type { openGroups } from "../../../src/node/open-groups.js";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
+
+const UPGRADE_CHANCE = 0.3;
+
+export class OlderRelease {
+  readonly level: number;
+  readonly openGroups: typeof openGroups;
+  readonly #folder: string;
+  readonly #random: Random;
+  /** Null until the first upgrade. */
+  #older: Set<string> | null = null;
+
+  /** `folder`: a built checkout or an installed package, of version 0.4.0 or later. */
+  constructor(folder: string, random: Random) {
+    this.#folder = folder;
+    this.#random = random;
+    this.level = this.load<{ NEWEST_LEVEL: number }>("base/levels").NEWEST_LEVEL;
+    const open = this.load<{ openGroups: typeof openGroups }>("node/open-groups").openGroups;
+    this.openGroups = (options, machine, done) => {
+      const openStore: typeof machine.openStore = (sink, onOpened) =>
+        machine.openStore(sink, (store) => {
+          // The stores are those of this version, which index their names by themselves.
+          if (!(store instanceof Error)) Object.assign(store.bulk, { indexNames: () => true });
+          onOpened(store);
+        });
+      open(options, { ...machine, openStore }, done);
+    };
+  }
+
+  /** The exports of these modules together. */
+  load<Exports>(...modules: string[]): Exports {
+    const require = createRequire(import.meta.url);
+    return Object.assign({}, ...modules.map((name) => require(resolve(this.#folder, "dist", `${name}.js`))));
+  }
+
+  has(nodeId: string): boolean {
+    return this.#older?.has(nodeId) ?? true;
+  }
+
+  runsAt({ id }: Host): boolean {
+    if (this.#random.chance(UPGRADE_CHANCE)) this.#older?.delete(id);
+    return this.has(id);
+  }
+
+  /** Upgrades the first node, and others by chance. */
+  upgradeSome(cluster: SimulatedNodes): void {
+    const { hosts } = cluster;
+    const staying = hosts.filter((_, at) => at > 0 && (at === hosts.length - 1 || this.#random.chance(0.4)));
+    this.#older = new Set(staying.map(({ id }) => id));
+    for (const host of hosts.filter((one) => !staying.includes(one))) {
+      cluster.kill(host);
+      cluster.start(host);
+    }
+  }
+}
