@@ -237,6 +237,7 @@ export function takeBackForwards(context: Context, instance: KeyInstance, effect
   // Writes that keep an order come back together, and the others one by one.
   const first = instance.forwarded.find(awaitsInOrder);
   const areOrderedAwaited = first !== undefined && isAwaited(first);
+  endLostResults(context, instance, effects);
   const stays = (pending: PendingOperation): boolean =>
     keepsOrder(pending) ? areOrderedAwaited : pending.awaitsResult || isAwaited(pending);
   if (instance.forwarded.every(stays)) return;
@@ -252,6 +253,17 @@ export function takeBackForwards(context: Context, instance: KeyInstance, effect
   instance.testedPosition = -1;
 }
 
+/** Only the target has the large result of a decided write (P14). The write waits for it while the target seems alive. */
+function endLostResults(context: Context, instance: KeyInstance, effects: Effects): void {
+  for (const pending of instance.forwarded) {
+    if (!pending.awaitsResult || context.tick < pending.forwardUntilTick) continue;
+    pending.forwardUntilTick = context.tick + FORWARD_RETRY_TIMEOUTS * context.retryTimeoutTicks;
+    if (!isSuspected(context, pending.forwardedTo)) continue;
+    finish(context, instance, pending, UNKNOWN_TIME, effects);
+    instance.forwarded = instance.forwarded.filter((other) => other !== pending);
+  }
+}
+
 /** Such a write outlasts a suspicion, which is often wrong under load. A whole batch of calls would end as UNKNOWN. */
 function isHandedDecision({ handsOver, operation }: PendingOperation): boolean {
   const { kind } = operation.kind === "chain" ? operation.change : operation;
@@ -265,8 +277,7 @@ function awaitsInOrder(pending: PendingOperation): boolean {
 /** The tick at which `takeBackForwards` ends the first wait. */
 export function nextTakeBackTick({ forwarded }: KeyInstance): number {
   let tick = forwarded.find(awaitsInOrder)?.forwardUntilTick ?? Number.MAX_SAFE_INTEGER;
-  for (const pending of forwarded)
-    if (!keepsOrder(pending) && !pending.awaitsResult) tick = Math.min(tick, pending.forwardUntilTick);
+  for (const pending of forwarded) if (!keepsOrder(pending)) tick = Math.min(tick, pending.forwardUntilTick);
   return tick;
 }
 

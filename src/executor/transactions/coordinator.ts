@@ -108,6 +108,11 @@ function mayRecheck({ checks }: Attempt): boolean {
   return checks.holdsPrimary && checks !== STAGING;
 }
 
+/** An intent of a staged attempt is on a higher stamp than the roster names, so no other node can commit it (T23). */
+function hasLeftRoster({ held, rebased }: Attempt): boolean {
+  return rebased !== null && held.some(({ key, base }) => (rebased.get(key)?.base.stamp ?? 0) > base.stamp);
+}
+
 function intentOf({ transaction, writer, checks, held, primary, named }: Attempt, branch: Branch): ChangeOperation {
   const { key, base, next } = branch;
   const { stamp, position } = base;
@@ -185,8 +190,9 @@ export class Coordinator {
 
   /** A staged attempt that may have all its intents can be committed by any node, until it is revoked (T25). */
   #giveUp(attempt: Attempt, outcome: CommitOutcome): void {
-    if (attempt.checks !== STAGING || attempt.placed.length < attempt.held.length) this.rollBack(attempt, outcome);
-    else this.revoke(attempt, outcome);
+    const mayBeWhole = attempt.checks === STAGING && attempt.placed.length >= attempt.held.length;
+    if (mayBeWhole && !hasLeftRoster(attempt)) this.revoke(attempt, outcome);
+    else this.rollBack(attempt, outcome);
   }
 
   revoke(attempt: Attempt, ifAborted: CommitOutcome): void {
@@ -408,7 +414,8 @@ export class Coordinator {
       else for (const id of finished) this.#finished.add(primary.key, id);
       if (outcome.status === "ok" || (outcome.status === "failed" && outcome.reason === "committed"))
         follow("committed");
-      else if (attempt.checks === STAGING) this.revoke(attempt, outcome.status === "not-applied" ? outcome : lost);
+      else if (attempt.checks === STAGING && (outcome.status === "unknown" || !hasLeftRoster(attempt)))
+        this.revoke(attempt, outcome.status === "not-applied" ? outcome : lost);
       else if (outcome.status === "not-applied") this.rollBack(attempt, outcome);
       else if (outcome.status === "failed") follow("aborted");
       else if (this.#isLate(attempt)) follow("undecided");

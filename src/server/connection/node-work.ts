@@ -392,7 +392,8 @@ export class NodeWork implements ReplySink, RouteFacts {
       this.#owner.hold(pending, result.replyBytes);
       this.#answer(pending, result.blocked !== null && ending === "error" ? UNBLOCKED : { status: "ok", result });
     }
-    this.#owner.endRound(first, null);
+    const hasFailed = hasStaleLooks && round.slice(0, results.length).some(({ program }) => program?.access === "read");
+    this.#owner.endRound(first, hasFailed ? "BUSY" : null);
   }
 
   #onScript({ denials = [], read }: ScriptTrace, { sinceUs, program }: PendingReply): void {

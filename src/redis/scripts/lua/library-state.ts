@@ -58,6 +58,7 @@ const SHORT_BYTES = 128;
 
 /** The bytes of some tables at one moment. */
 export class TableImages {
+  byteLength = 0;
   readonly #pieces: { readonly at: number; readonly bytes: Buffer }[] = [];
 
   /** Takes the tables of the list on top of the stack. */
@@ -69,6 +70,7 @@ export class TableImages {
       if (table === 0) return;
       const { memory } = lua;
       const keep = (at: number, length: number): void => {
+        this.byteLength += length;
         if (length > 0) this.#pieces.push({ at, bytes: Buffer.from(memory.subarray(at, at + length)) });
       };
       keep(table + SIZE_LOG, END_OF_PARTS - SIZE_LOG);

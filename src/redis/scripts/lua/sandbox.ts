@@ -44,6 +44,8 @@ const [WATCH, REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3, 4];
 /** Beyond one of these, all compiled scripts are dropped. The bytes are those of their texts. */
 const MAX_COMPILED = 1024;
 const MAX_COMPILED_BYTES = 2 * 2 ** 20;
+/** The same for the copies of the tables that functions can reach. */
+const MAX_IMAGE_BYTES = 64 * 2 ** 20;
 /** Lua does not collect when its memory is full. So no script inherits more garbage than this. */
 const MAX_GARBAGE_KIB = 4096;
 /** Lua's default for both settings of its collector. */
@@ -83,6 +85,7 @@ export class Sandbox {
   #items = 0;
   #compiledCount = 0;
   #compiledBytes = 0;
+  #imageBytes = 0;
   #liveKib = 0;
   #isCollectorChanged = false;
 
@@ -187,7 +190,9 @@ export class Sandbox {
     lua.copy(WATCH);
     lua.copy(top);
     if (lua.call(1, 2) && lua.typeOf(-1) === "table") {
-      registered.set(name, { tables: new TableImages(lua), item: ++this.#items });
+      const tables = new TableImages(lua);
+      this.#imageBytes += tables.byteLength;
+      registered.set(name, { tables, item: ++this.#items });
       lua.pop();
       lua.setItem(this.#items, FUNCTIONS);
     }
@@ -238,11 +243,15 @@ export class Sandbox {
     lua.setTop(FUNCTIONS);
     this.#cjson.reset();
     this.#random.reset();
-    if (this.#compiledCount > MAX_COMPILED || this.#compiledBytes > MAX_COMPILED_BYTES) {
+    if (
+      this.#compiledCount > MAX_COMPILED ||
+      this.#compiledBytes > MAX_COMPILED_BYTES ||
+      this.#imageBytes > MAX_IMAGE_BYTES
+    ) {
       lua.pushTable();
       lua.replace(FUNCTIONS);
       this.#compiled.clear();
-      this.#items = this.#compiledCount = this.#compiledBytes = this.#liveKib = 0;
+      this.#items = this.#compiledCount = this.#compiledBytes = this.#imageBytes = this.#liveKib = 0;
     }
     if (this.#isCollectorChanged || lua.collector("kibibytes") > this.#liveKib + MAX_GARBAGE_KIB) this.#collect();
   }
