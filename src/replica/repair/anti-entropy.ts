@@ -29,6 +29,8 @@ const MAX_BACKLOG = 128;
 const ANSWER_TICKS = 2000;
 /** Pause after a pass that was given up or left keys unrestored. It doubles after each pass of the second kind. */
 const RETRY_TICKS = 500;
+/** Pause after a pass with a gap, while the replica is behind. It does not grow, because operators wait. */
+const GAP_TICKS = 2000;
 /** Time for a returned peer to catch up, before the others compare themselves with it. */
 const RETURNED_TICKS = 5000;
 /** Bound for the wait if that peer reports that it needs longer. */
@@ -570,9 +572,10 @@ export class AntiEntropy {
     values.learners = pass.unrestored;
     this.#found = values;
     if (pass.includesLearners) this.#afterLearners(pass);
-    const isDone = !this.#mayHaveLearners && !context.lossOpen && (this.hasCompared || !pass.hasGap);
+    const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
-    const pause = isDone ? jittered : Math.min(this.#retryTicks, jittered);
+    const gapTicks = pass.hasGap && !this.hasCompared ? GAP_TICKS : jittered;
+    const pause = Math.min(isDone ? jittered : this.#retryTicks, jittered, gapTicks);
     this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;
     this.#nextPassTick = Math.min(context.tick + pause, Math.max(context.tick, pass.followedAt));
     for (const done of this.#waiting.splice(0)) done(values);
