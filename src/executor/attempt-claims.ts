@@ -7,7 +7,7 @@ import type { Job } from "./job.js";
 import type { Loads } from "./loads.js";
 import type { RunResult } from "./run.js";
 import type { Commits } from "./transactions/commits.js";
-import { MAX_LARGE_CLAIMS, MAX_LOSSES, MIN_SLICE_CALLS, SLICE_MS } from "./tuning.js";
+import { MAX_LARGE_CLAIMS, MAX_LOSSES } from "./tuning.js";
 
 export interface ClaimParts {
   readonly commits: Commits;
@@ -45,26 +45,15 @@ export class AttemptClaims {
   /** Claims and loads the keys for which the jobs compete with others. Without such keys, it returns false and does nothing. */
   begin(jobs: readonly Job[], all: readonly Key[], done: () => void): boolean {
     const { contention, clock } = this.#parts;
-    // A loss costs a large batch on one key less than a claim. Its node keeps the key until another one claims it.
-    const takesSlices = all.length === 1 && jobs.length >= MIN_SLICE_CALLS;
-    const contended =
-      !takesSlices && jobs.some(({ call }) => call.access === "write" && call.hasClaims !== true)
-        ? contention.among(all, this.#sinceTick)
-        : [];
+    const writes = jobs.some(({ call }) => call.access === "write" && call.hasClaims !== true);
+    const contended = writes ? contention.among(all, this.#sinceTick) : [];
     if (contended.length === 0 && jobs.every(({ contested }) => contested.length === 0)) return false;
     this.keys = [...new Set(jobs.flatMap(({ contested }) => contested).concat(contended))];
-    const claim = (): void => {
-      this.#loads.loadKeys(
-        this.keys,
-        { ageMs: ageOf(jobs, clock.tick()), claimMs: contention.claimMs(this.keys) },
-        () => {
-          this.#sinceTick = clock.tick();
-          done();
-        },
-      );
-    };
-    if (takesSlices && !keepsLosing(jobs)) clock.after(SLICE_MS, claim);
-    else claim();
+    const claim = { ageMs: ageOf(jobs, clock.tick()), claimMs: contention.claimMs(this.keys) };
+    this.#loads.loadKeys(this.keys, claim, () => {
+      this.#sinceTick = clock.tick();
+      done();
+    });
     return true;
   }
 

@@ -62,9 +62,6 @@ export const FRESH_MS = 50;
 
 /** A call claims all its keys after it has lost, or has failed to confirm its reads, this often. */
 export const MAX_LOSSES = 3;
-/** A batch of this many calls that has lost its only key leaves it to the winner for this time. */
-export const MIN_SLICE_CALLS = 4;
-export const SLICE_MS = 24;
 /** A large attempt claims at most this many keys, because it has to renew each claim (T21). */
 export const MAX_LARGE_CLAIMS = 256;
 /** An attempt waits for at most one in so many of its keys. With more conflicts, attempts probably wait for each other (T22). */

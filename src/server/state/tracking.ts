@@ -2,6 +2,7 @@
  * Which clients of this node may have cached which keys. A key is remembered before it is read, so no change can fall between
  * the two. After a gap in the changes of the cluster, all caches are invalidated.
  */
+import { Generations } from "../../base/generations.js";
 import { type Clock, every, type TimerHandle } from "../../base/clock.js";
 import { clientBytes, type Key } from "../../base/key.js";
 import { keyAt } from "../../redis/plans/arguments.js";
@@ -55,8 +56,8 @@ export class Tracking implements ChangeReceiver {
   /** The changes of this turn, so that a replica's report and the outcome of a client's write become one. */
   #fresh = new Map<Key, Change>();
   /** Two generations of earlier changes. They are complete from `#knownSinceUs` on. */
-  #recent = { changes: new Map<Key, Change>(), bytes: 0, sinceUs: 0 };
-  #older = new Map<Key, Change>();
+  readonly #changes = new Generations<Key, Change>();
+  #young = { bytes: 0, sinceUs: 0 };
   #knownSinceUs = 0;
   #timer: TimerHandle | null = null;
   #idleBeats = 0;
@@ -136,7 +137,7 @@ export class Tracking implements ChangeReceiver {
   /** Only its run shows what a script reads. A key that may have changed since the script arrived is invalidated at once. */
   onScript(client: Client, keys: Iterable<Key>, sinceUs: number): void {
     for (const key of keys) {
-      const changedUs = Math.max(this.#knownSinceUs, this.#lastChange(key)?.atUs ?? 0);
+      const changedUs = Math.max(this.#knownSinceUs, this.#changes.get(key)?.atUs ?? 0);
       if (changedUs >= sinceUs) client.tracker?.invalidate([clientBytes(key)], client.queuedReplies);
       else this.#remember(client, key);
     }
@@ -187,7 +188,7 @@ export class Tracking implements ChangeReceiver {
   onChange(key: Key, version: number, by: Client | null = null): void {
     if (this.clients.size === 0) return;
     // Several nodes report a change, and a late report can follow that of a later change.
-    if (version !== 0 && version <= (this.#lastChange(key)?.version ?? 0)) return;
+    if (version !== 0 && version <= (this.#changes.get(key)?.version ?? 0)) return;
     const fresh = this.#fresh.get(key);
     if (fresh !== undefined) {
       const isSame = fresh.isSingle && fresh.version === version && version !== 0 && (fresh.by === null || by === null);
@@ -201,19 +202,15 @@ export class Tracking implements ChangeReceiver {
     }
   }
 
-  #lastChange(key: Key): Change | undefined {
-    return this.#recent.changes.get(key) ?? this.#older.get(key);
-  }
-
   flush(): void {
     if (this.#fresh.size === 0) return;
     const [changes, nowUs] = [[...this.#fresh], this.#server.clock.microseconds()];
     this.#fresh = new Map();
     for (const [key, change] of changes) {
       change.atUs = nowUs;
-      change.version ||= this.#lastChange(key)?.version ?? 0;
-      this.#recent.changes.set(key, change);
-      this.#recent.bytes += key.length + ITEM_BYTES;
+      change.version ||= this.#changes.get(key)?.version ?? 0;
+      this.#changes.set(key, change);
+      this.#young.bytes += key.length + ITEM_BYTES;
       this.#invalidate(key, change.by);
     }
     for (const [prefix, clients] of this.#byPrefix) {
@@ -227,10 +224,10 @@ export class Tracking implements ChangeReceiver {
           );
       }
     }
-    if (this.#recent.bytes <= MAX_RECENT_BYTES) return;
-    this.#knownSinceUs = Math.max(this.#knownSinceUs, this.#recent.sinceUs);
-    this.#older = this.#recent.changes;
-    this.#recent = { changes: new Map(), bytes: 0, sinceUs: nowUs };
+    if (this.#young.bytes <= MAX_RECENT_BYTES) return;
+    this.#knownSinceUs = Math.max(this.#knownSinceUs, this.#young.sinceUs);
+    this.#changes.age();
+    this.#young = { bytes: 0, sinceUs: nowUs };
   }
 
   /** With NOLOOP the writer's key stays tracked, because a read behind the write may have been remembered already. */
@@ -245,8 +242,8 @@ export class Tracking implements ChangeReceiver {
   onGap(): void {
     this.#knownSinceUs = this.#server.clock.microseconds();
     // Versions can fall when an operator accepts a loss.
-    this.#recent = { changes: new Map(), bytes: 0, sinceUs: this.#knownSinceUs };
-    this.#older = new Map();
+    this.#young = { bytes: 0, sinceUs: this.#knownSinceUs };
+    this.#changes.clear();
     if (this.clients.size > 0) this.#server.counters.trackingGaps++;
     for (const client of this.clients) this.invalidateAll(client);
   }
