@@ -49,7 +49,9 @@ it("a cluster is destroyed under BullMQ and web sessions, and restored as the ma
   );
   const configured = await openShop({ port: first.plan.clientPort, username: "app", password: "ops" });
   const stored = await openShop({ port: second.plan.clientPort, username: "shop", password: "secret" });
-  onTestFinished(async () => void (await Promise.all([configured.close(), stored.close()])));
+  onTestFinished(async () => {
+    await Promise.all([configured.close(), stored.close()]);
+  });
   await Promise.all(IDS.flatMap((id) => [configured.addJob(id), stored.logIn(id, `visitor of ${id}`)]));
   expect(await plogdb(["backup", ...LOGIN, "--to", "tuesday"])).toContain("It has 1 user");
 
