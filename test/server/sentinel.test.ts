@@ -71,6 +71,7 @@ describe("a node as a Sentinel", () => {
     await expect(client.must("GET", "key")).rejects.toThrow("the port for Sentinel clients");
     const listener = await listenerAt(openClient(ports[2]), "PSUBSCRIBE", "*");
     await cluster.ask(2, "PUBLISH", "news", "of an application");
+    expect(await cluster.ask(2, "EVAL", "return redis.call('PUBLISH', 'news', '')", "0")).toBe(0);
     await cluster.stop(0);
     expect(await listener.next()).toEqual(["pmessage", "*", "+switch-master", `test ${first} ${second}`]);
     expect(await named(client)).toBe(second);

@@ -155,8 +155,11 @@ export class Sentinel {
     const named = this.named({ mode: "standalone" });
     if (named !== null && named.state === this.#own) return;
     this.#lostTick = null;
-    this.#announce(this.#self());
-    for (const client of [...clients]) if (!client.knowsCluster) client.abandon();
+    // A question can have caused this check. Its connection's replies are still in the buffer that all connections share.
+    clock.defer(() => {
+      this.#announce(this.#self());
+      for (const client of [...clients]) if (!client.knowsCluster) client.abandon();
+    });
   }
 
   /** A node that is dead or cut off cannot tell its clients, and some of them listen to all Sentinels. */

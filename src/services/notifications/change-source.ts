@@ -38,6 +38,8 @@ export const changesShape = z.object({
 export type Changes = z.infer<typeof changesShape>;
 export type Standing = Pick<Changes, "voting" | "whole">;
 
+const WATCH_MS = 100;
+
 export interface StreamsHost {
   readonly calls: NodeCalls;
   readonly clock: Clock;
@@ -80,6 +82,7 @@ export class ChangeSource {
       const follower = this.#followers.get(decodeMessage(z.number(), request) ?? -1);
       answer(follower === undefined ? encodeMessage(null) : this.#takeNews(follower));
     });
+    host.clock.after(WATCH_MS, this.#watch);
   }
 
   /** A replica of this node has learned of a change. */
@@ -115,6 +118,12 @@ export class ChangeSource {
     this.examine();
     return this.#isWhole ? this.#host.clock.tick() - this.#conditionTick : null;
   }
+
+  /** Otherwise the first WAIT would take the start of this node for an interruption that has just ended. */
+  readonly #watch = (): void => {
+    this.examine();
+    if (!this.#isWhole) this.#host.clock.after(WATCH_MS, this.#watch);
+  };
 
   /** Renews `standing`. */
   examine(): void {

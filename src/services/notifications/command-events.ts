@@ -41,8 +41,8 @@ export class CommandEvents {
   readonly #host: CommandEventsHost;
   /** The nodes that want events, each with the end of its request. */
   readonly #receivers = new Map<string, number>();
-  /** The nodes that have taken a request of this one, since it has had subscribers. */
-  readonly #senders = new Set<string>();
+  /** This node has asked the others before, and has had subscribers since. */
+  #hasAsked = false;
   #timer: TimerHandle | null = null;
 
   constructor(host: CommandEventsHost) {
@@ -64,23 +64,23 @@ export class CommandEvents {
   /** Asks the other nodes for their events, and repeats that while this node has subscribers for them. */
   onInterest(): void {
     const { feed, executor, others } = this.#host;
-    if (!feed.wantsEvents) return this.#senders.clear();
+    this.#hasAsked &&= feed.wantsEvents;
+    if (!feed.wantsEvents) return;
     executor.onEvents = this.#send;
     if (this.#timer !== null) return;
-    if (executor.isEnabled) for (const node of others()) this.#request(node);
+    if (executor.isEnabled) for (const node of others()) this.#request(node, this.#hasAsked);
+    this.#hasAsked = executor.isEnabled;
     this.#timer = this.#host.clock.after(RENEW_MS, () => {
       this.#timer = null;
       this.onInterest();
     });
   }
 
-  #request(node: string): void {
+  #request(node: string, isRenewal: boolean): void {
     const { calls, feed, nodeId } = this.#host;
     calls.ask("watch-events", [node], encodeMessage(nodeId), REQUEST_MS, (answers) => {
       const answer = answers.get(node);
-      if (answer === undefined) return;
-      if (this.#senders.has(node) && isNewRequest(answer)) feed.onEventsLost("any");
-      this.#senders.add(node);
+      if (answer !== undefined && isRenewal && isNewRequest(answer)) feed.onEventsLost("any");
     });
   }
 

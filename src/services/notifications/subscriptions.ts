@@ -96,10 +96,13 @@ export class Subscriptions {
     const isNew = !this.#names.has(client);
     this.#names.set(client, names);
     names[kind].add(name);
-    const all = this.#clients[kind];
-    const clients = all.get(name) ?? new Map<Subscriber, number>();
-    all.set(name, clients.set(client, tick));
-    this.#onCount(kind, name, clients.size);
+    // Subscriptions for a Sentinel get only its announcements, so PUBLISH must not count them.
+    if (client.audience !== "sentinel" && !SENTINEL_CHANNELS.has(name)) {
+      const all = this.#clients[kind];
+      const clients = all.get(name) ?? new Map<Subscriber, number>();
+      all.set(name, clients.set(client, tick));
+      this.#onCount(kind, name, clients.size);
+    }
     if (isNew) this.#onAdded();
   }
 
@@ -134,8 +137,7 @@ export class Subscriptions {
     const found = new Set<Subscriber>();
     for (const kind of ["channel", "shard", "pattern"] as const) {
       for (const [name, clients] of this.#clients[kind])
-        if (isChosen(kind, name) && !SENTINEL_CHANNELS.has(name))
-          for (const [client, since] of clients) if (since <= tick && client.audience !== "sentinel") found.add(client);
+        if (isChosen(kind, name)) for (const [client, since] of clients) if (since <= tick) found.add(client);
     }
     return found;
   }
@@ -150,14 +152,11 @@ export class Subscriptions {
     sentTick: number,
     send: (client: Subscriber, pattern: string | null) => void,
   ): void {
-    const named = SENTINEL_CHANNELS.has(channel) ? undefined : this.#clients[kind].get(channel);
-    for (const [client, since] of named ?? [])
-      if (since <= sentTick && client.audience !== "sentinel") send(client, null);
+    for (const [client, since] of this.#clients[kind].get(channel) ?? []) if (since <= sentTick) send(client, null);
     if (kind === "shard") return;
     for (const [pattern, clients] of this.#clients.pattern) {
-      if (!globMatches(pattern, channel) || SENTINEL_CHANNELS.has(pattern)) continue;
-      for (const [client, since] of clients)
-        if (since <= sentTick && client.audience !== "sentinel") send(client, pattern);
+      if (!globMatches(pattern, channel)) continue;
+      for (const [client, since] of clients) if (since <= sentTick) send(client, pattern);
     }
   }
 }
