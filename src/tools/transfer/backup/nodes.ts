@@ -112,6 +112,8 @@ export class Nodes {
   sparesClients = true;
   /** The name of new connections, if the user may set one. */
   clientName = "";
+  /** A node has refused that name. */
+  lacksName = false;
   readonly #access: Access;
   readonly #connections = new ConnectionPool();
   readonly #links = new WeakMap<Connection, MemberLink>();
@@ -138,6 +140,10 @@ export class Nodes {
     throw new CommandError(EXIT.usage, text);
   }
 
+  get hasLogin(): boolean {
+    return this.#access.user !== null;
+  }
+
   /** Each `purpose` has a connection of its own. `prepare` runs on a new connection. */
   connect(id: string, purpose = "", prepare?: (to: Connection) => Promise<unknown>): Promise<Connection> {
     return this.#connections.get(`${id} ${purpose}`, async () => {
@@ -150,7 +156,10 @@ export class Nodes {
         const { client } = entry;
         const to = dial(client, this.#access.tls);
         const connection = await Connection.over(to, formatAddress(client), loginOf(this.#access));
-        if (this.clientName !== "") await connection.call("CLIENT", "SETNAME", this.clientName).catch(acceptRefusal);
+        if (this.clientName !== "") {
+          const reply = await connection.call("CLIENT", "SETNAME", this.clientName).catch(acceptRefusal);
+          this.lacksName ||= reply === undefined;
+        }
         await prepare?.(connection);
         return connection;
       } catch (error) {

@@ -117,12 +117,20 @@ export class RestoreAccess {
       throw refuse(`--exclusive needs plogdb 0.5.0 or later at ${survey.older.join(", ")}`);
     if (this.#request.users.length > 0 && survey.answers.size === 0)
       throw refuse("the backup has users, which need a node of plogdb 0.5.0 or later; --no-users leaves them out");
-    if (this.#manifest.needsLogin === true && survey.some("staysOpen") && !allowOpen) {
+    // A node that cannot say whether it is open has answered this program.
+    const staysOpen = survey.some("staysOpen") || (survey.older.length > 0 && !this.#nodes.hasLogin);
+    if (this.#manifest.needsLogin === true && staysOpen && !allowOpen) {
       const fix = "name users in the configuration of its nodes, or pass --allow-open";
       throw refuse(`the saved cluster needed a login, and this one would let anyone in; ${fix}`);
     }
+    if (survey.some("staysOpen") && !survey.some("isOpen") && !allowOpen)
+      throw refuse("the saved user default would let anyone into this cluster; pass --no-users or --allow-open");
     // If only the backup's users close the cluster, its keys must not be served before these are there.
-    const holds = exclusive || (survey.some("isOpen") && !survey.some("staysOpen"));
+    const holds = exclusive || (survey.some("isOpen") && !survey.some("staysOpen") && survey.older.length === 0);
+    if ((holds || survey.some("isHeld")) && this.#nodes.lacksName)
+      throw refuse(
+        "clients are kept out, and the nodes know a restore by its name; allow +client|setname for this user",
+      );
     if (holds) await survey.order(this.#nodes, { ...NOTHING, step: "hold" });
     this.#isHeld = holds || survey.some("isHeld");
     if (this.#isHeld) this.#output.line("Clients are kept out until this restore has ended without an error.");
@@ -166,9 +174,11 @@ export class RestoreAccess {
 export async function letClientsIn(options: AdminOptions, output: Output): Promise<ExitCode> {
   const nodes = await Nodes.of(options);
   try {
-    await (await Survey.of(nodes, NOTHING)).order(nodes, { ...NOTHING, step: "finish", releases: true });
+    const survey = await Survey.of(nodes, NOTHING);
+    await survey.order(nodes, { ...NOTHING, step: "finish", releases: true });
     output.event("clients", { areKeptOut: false });
     output.line("Clients are let in.");
+    if (survey.some("isOpen")) output.line("This cluster lets anyone in without a login.");
     return EXIT.ok;
   } finally {
     await nodes.close();
