@@ -2,6 +2,7 @@
 #include "background/scheduler.h"
 
 #include <algorithm>
+#include <chrono>
 #include <utility>
 
 namespace plogdb {
@@ -71,8 +72,8 @@ void BackgroundScheduler::IndexNames() {
   has_begun_names_ = true;
   if (!threaded_) return;
   names_thread_ = std::thread([this] {
-    while (!stop_ && !index_->IndexNames(kNamesPerStep)) {
-    }
+    // Without a pause, this thread would take the lock of a shard again before a waiting one has woken up.
+    while (!stop_ && !index_->IndexNames(kNamesPerStep)) std::this_thread::sleep_for(std::chrono::microseconds(20));
     Wake();
   });
 }

@@ -443,18 +443,20 @@ export class Node implements KeyService {
     }
   }
 
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
+  verifyNow(done: (found: Readonly<PassFindings>, isWhole: boolean) => void): void {
     const all = this.#all();
     const findings: Readonly<PassFindings>[] = [];
+    let areWhole = true;
     if (all.length === 0) {
       this.#parts.clock.defer(() => {
-        done(noFindings());
+        done(noFindings(), true);
       });
     }
     for (const replica of all) {
-      replica.verifyNow((found) => {
+      replica.verifyNow((found, isWhole) => {
         findings.push(found);
-        if (findings.length === all.length) done(mergeFindings(findings));
+        areWhole &&= isWhole;
+        if (findings.length === all.length) done(mergeFindings(findings), areWhole);
       });
     }
   }

@@ -405,7 +405,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return [{ group: this.#parts.group, stats: this.stats() }];
   }
 
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
+  verifyNow(done: (found: Readonly<PassFindings>, isWhole: boolean) => void): void {
     this.#repair.antiEntropy.verifyNow(done);
   }
 

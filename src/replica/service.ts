@@ -68,8 +68,11 @@ export interface NodeReports {
 export interface NodeAdmin {
   /** Orders the node to vote or not (P30). `done` is called when the order is durable and in force. */
   setLearner(on: boolean, done: () => void): void;
-  /** Starts a pass of anti-entropy and reports its findings (P28), or those of the last pass if the node stops. */
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void;
+  /**
+   * Starts a pass of anti-entropy and reports its findings (P28), or those of the last pass if the node stops. `isWhole`: all
+   * peers have answered, and this node has fetched all that it lacked.
+   */
+  verifyNow(done: (found: Readonly<PassFindings>, isWhole: boolean) => void): void;
   /**
    * An operator gives up data that this replica and another one lost before either was repaired (P31). This replica
    * votes for them again, and acknowledged writes may be gone permanently. Returns false if no loss waits for this

@@ -144,8 +144,8 @@ export class NaiveService implements KeyService {
     return false;
   }
 
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
-    queueMicrotask(() => done({ ...noFindings(), buckets: 65_536 }));
+  verifyNow(done: (found: Readonly<PassFindings>, isWhole: boolean) => void): void {
+    queueMicrotask(() => done({ ...noFindings(), buckets: 65_536 }, true));
   }
 
   #listener: ChangeListener | null = null;

@@ -135,7 +135,7 @@ export class AntiEntropy {
   #endedTick = -1;
   /** Start tick of the last completed pass without gaps. */
   #comparedTick = -1;
-  #waiting: ((found: Readonly<PassFindings>) => void)[] = [];
+  #waiting: ((found: Readonly<PassFindings>, isWhole: boolean) => void)[] = [];
 
   constructor(host: AntiEntropyHost, { verifySeconds, manyKeys = SMALL_KEYS }: RepairTuning) {
     this.#host = host;
@@ -178,7 +178,7 @@ export class AntiEntropy {
   }
 
   /** Starts a pass and calls `done` with its findings. */
-  verifyNow(done: (found: Readonly<PassFindings>) => void): void {
+  verifyNow(done: (found: Readonly<PassFindings>, isWhole: boolean) => void): void {
     this.#waiting.push(done);
     this.#endPass(false);
     this.#nextPassTick = this.#host.context.tick;
@@ -210,7 +210,7 @@ export class AntiEntropy {
   /** The node stops: callers that wait for a pass get the findings of the last one. */
   end(): void {
     this.#responder.end();
-    for (const done of this.#waiting.splice(0)) done(this.#found);
+    for (const done of this.#waiting.splice(0)) done(this.#found, false);
   }
 
   /** There are or may be keys to restore: after damage, or when all peers have confirmed a loss (P30, P31). */
@@ -434,7 +434,8 @@ export class AntiEntropy {
 
   /** Each acknowledged write is at this replica, or at a peer that has sent its digests and has not lost its disk. */
   #hasWitnesses({ digests }: Pass): boolean {
-    return [...digests.values()].filter(({ open }) => !open).length + 1 >= majorityOf(this.#host.context.replicas);
+    const { lossOpen, replicas } = this.#host.context;
+    return [...digests.values()].filter(({ open }) => !open).length + (lossOpen ? 0 : 1) >= majorityOf(replicas);
   }
 
   /** Only the answers of all peers, after all have confirmed the loss, restore keys (P31). */
@@ -578,7 +579,7 @@ export class AntiEntropy {
     const pause = Math.min(isDone ? jittered : this.#retryTicks, jittered, gapTicks);
     this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;
     this.#nextPassTick = Math.min(context.tick + pause, Math.max(context.tick, pass.followedAt));
-    for (const done of this.#waiting.splice(0)) done(values);
+    for (const done of this.#waiting.splice(0)) done(values, pass.isComplete && !pass.hasGap);
   }
 
   #afterLearners(pass: Pass): void {

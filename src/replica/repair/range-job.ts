@@ -230,7 +230,9 @@ export class RangeJob {
     });
     if (this.#steps.length === 0 || this.#checks > MAX_CHECKS) {
       if (this.#steps.some(({ action }) => isOfLearner(action.kind))) this.#isComplete = false;
-      this.#hasGap = this.#steps.some(({ action, isMissed }) => isMissed && action.kind === "fetch");
+      this.#hasGap = this.#steps.some(
+        ({ action, isMissed }) => isMissed && ["fetch", "open-instance"].includes(action.kind),
+      );
       this.#steps = [];
       this.#phase = "over";
       return;

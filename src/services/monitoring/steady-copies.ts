@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import type { Clock } from "../../base/clock.js";
-import { runTask, type Task, waitForAll } from "../../base/task.js";
+import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
 import type { KnownMap } from "../../node/index.js";
 import type { KeyService } from "../../replica/service.js";
 import type { Answers, NodeCalls } from "../common/node-calls.js";
@@ -68,7 +68,9 @@ export class SteadyCopies {
   }
 
   *#serve(request: Request): Task<number | null> {
-    if (request === "compare") yield (resume) => this.#host.service.verifyNow(resume);
-    return this.#host.steadyMs();
+    const { service, steadyMs } = this.#host;
+    const isWhole =
+      request === "report" || (yield* waitFor<boolean>((done) => service.verifyNow((_, all) => done(all))));
+    return isWhole ? steadyMs() : null;
   }
 }
