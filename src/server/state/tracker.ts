@@ -63,10 +63,10 @@ export class Tracker {
 
   /** `afterReply`: the last reply that can have an old value. */
   invalidate(names: Invalidation, afterReply: number): void {
-    if (afterReply !== this.#written + 1) this.#send(names);
+    if (afterReply !== this.#written() + 1) this.#send(names);
     else if (this.#unsent.push(names) === 1) this.#beats = 0;
-    if (afterReply <= this.#written) return;
-    if (this.#waiting.size === 0) [this.#released, this.#bytes] = [this.#written, 0];
+    if (afterReply <= this.#written()) return;
+    if (this.#waiting.size === 0) [this.#released, this.#bytes] = [this.#written(), 0];
     this.#bytes += bytesOf(names);
     const isTooMuch = this.options.mode === "bcast" && this.#bytes > MAX_WAITING_BYTES;
     const waiting = this.#waiting.get(afterReply);
@@ -87,13 +87,13 @@ export class Tracker {
     if (++this.#beats > 1) this.hurry();
   }
 
-  get #written(): number {
+  #written(): number {
     return this.#replies.queuedReplies - this.#replies.pendingReplies;
   }
 
   /** Sends the invalidations whose replies are written. */
   release(): void {
-    while (this.#waiting.size > 0 && this.#released < this.#written) {
+    while (this.#waiting.size > 0 && this.#released < this.#written()) {
       const due = this.#waiting.get(++this.#released) ?? [];
       this.#waiting.delete(this.#released);
       this.#unsent = [];

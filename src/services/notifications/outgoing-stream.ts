@@ -144,7 +144,10 @@ export class OutgoingStream {
       else if (answer === null && bytes !== undefined && via === this.#node) {
         this.#plainUntilTick = this.#host.clock.tick() + PLAIN_MS;
         this.#attempt++;
-      } else return this.#onLoss();
+      } else {
+        this.#onLoss();
+        return;
+      }
       if (this.#losses > 0) this.#detour = via === this.#node ? null : { via, untilTick: 0 };
       this.#losses = 0;
       this.#isSilent = false;

@@ -19,8 +19,8 @@ export class OlderRelease {
   constructor(folder: string, random: Random) {
     this.#folder = folder;
     this.#random = random;
-    this.level = this.load<{ NEWEST_LEVEL: number }>("base/levels").NEWEST_LEVEL;
-    const open = this.load<{ openGroups: typeof openGroups }>("node/open-groups").openGroups;
+    this.level = (this.load("base/levels") as { NEWEST_LEVEL: number }).NEWEST_LEVEL;
+    const open = (this.load("node/open-groups") as { openGroups: typeof openGroups }).openGroups;
     this.openGroups = (options, machine, done) => {
       const openStore: typeof machine.openStore = (sink, onOpened) =>
         machine.openStore(sink, (store) => {
@@ -33,7 +33,7 @@ export class OlderRelease {
   }
 
   /** The exports of these modules together. */
-  load<Exports>(...modules: string[]): Exports {
+  load(...modules: string[]): unknown {
     const require = createRequire(import.meta.url);
     return Object.assign({}, ...modules.map((name) => require(resolve(this.#folder, "dist", `${name}.js`))));
   }

@@ -79,7 +79,7 @@ export class SimulatedServer {
   /** For a moment it answers as during recovery. Then `onAttached` is called. */
   constructor(world: World, { id, self }: Host, process: NodeProcess, opened: OpenedGroups, onAttached: () => void) {
     const random = (this.#random = new Random(world.random.next32()));
-    const code = (this.#code = world.older?.has(id) === true ? world.older.load<typeof OWN>(...MODULES) : OWN);
+    const code = (this.#code = world.older?.has(id) === true ? (world.older.load(...MODULES) as typeof OWN) : OWN);
     // The ports and the disks of a configuration are not used here.
     const config = {
       ...world.cluster.configured,

@@ -23,7 +23,7 @@ export function before<Kind extends AnyOperation["kind"]>(
 ): Apply {
   return around(Draft, "apply", (apply, [operation], draft) => {
     const changed = <Some extends AnyOperation>(one: Some): Some =>
-      (one.kind === kind ? change(one as AnyOperation as Extract<AnyOperation, { kind: Kind }>, draft) : one) as Some;
+      (one.kind === kind ? change(one as unknown as Extract<AnyOperation, { kind: Kind }>, draft) : one) as Some;
     const isPlain = operation.kind !== "chain" || operation.id !== "";
     return apply(isPlain ? changed(operation) : { ...operation, change: changed(operation.change) });
   });
