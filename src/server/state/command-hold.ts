@@ -67,8 +67,10 @@ export class CommandHold {
     if (client.user === null) return false;
     // PING is how tools ask whether the start is over.
     if (spec.name === "ping" || (runsDuringRecovery && spec.name !== "select" && spec.name !== "publish")) return false;
-    if (!this.#isStarting) return isSettled && client.queuedCommands === null && client.watch === null;
-    const { clock, config } = this.#server;
+    const { clock, config, service } = this.#server;
+    // The node reports that it is ready before the next check notices that.
+    if (!this.#isStarting || service?.isJoined === true)
+      return this.#announcements > 0 && isSettled && client.queuedCommands === null && client.watch === null;
     const sinceTick = this.#sinceTicks.get(client) ?? clock.tick();
     this.#sinceTicks.set(client, sinceTick);
     return clock.tick() < sinceTick + config.timeouts.requestMs;
