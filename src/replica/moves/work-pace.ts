@@ -57,7 +57,7 @@ export class WorkPace {
   }
 
   noteCopied(bytes: number): void {
-    this.#copies.takeBulk(1);
+    this.#copies.takeKey();
     this.#copies.takeBytes(bytes);
   }
 }
