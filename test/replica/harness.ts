@@ -40,12 +40,16 @@ export function claimVersion(cluster: SimulatedCluster, replica: number, protoco
   if (end?.hello) end.changeHello({ ...end.hello, protocolVersion });
 }
 
-/** Starts a cluster whose last replica claims to be of an old release until it is started again. */
-export function startedWithOldReplica(seed: number, options: Partial<ClusterOptions> = {}): SimulatedCluster {
+/** Starts a cluster in which one replica, by default the last, claims to be of an old release until it is started again. */
+export function startedWithOldReplica(
+  seed: number,
+  options: Partial<ClusterOptions> = {},
+  [replica, version] = [2, OLDEST_PROTOCOL_VERSION],
+): SimulatedCluster {
   const cluster = new SimulatedCluster({ ...QUIET, ...options, seed });
   cluster.startAll();
   cluster.time.runUntil(1_000_000, () => cluster.network.ends().every((end) => end?.hello));
-  claimVersion(cluster, 2, OLDEST_PROTOCOL_VERSION);
+  claimVersion(cluster, replica, version);
   expect(cluster.runUntilServing(10_000)).toBe(true);
   return cluster;
 }

@@ -40,6 +40,13 @@ function resourceLimitsOf({ keys, bytes }: CallLimits): ResourceLimits {
   return { maxYoungGenerationSizeMb: 96, maxOldGenerationSizeMb: Math.ceil(256 + (4 * bytes + 512 * keys) / 2 ** 20) };
 }
 
+const STOPPED_AFTER = "ERR the script was stopped after";
+
+/** True for the error of a script that has reached its time limit. */
+export function isOutOfTime(error: unknown): boolean {
+  return error instanceof CallStopped && error.message.startsWith(STOPPED_AFTER);
+}
+
 function broken(why: string): string {
   return `ERR the script did not run, and nothing was changed: ${why}`;
 }
@@ -151,7 +158,7 @@ export class ScriptThread implements RunThread {
       const usedMs = (user + system) / 1000;
       const limitMs = this.#limitMs();
       if (usedMs < limitMs) this.#watch(since, Math.ceil(limitMs - usedMs));
-      else this.#fail(`ERR the script was stopped after ${limitMs} ms, and nothing was changed`);
+      else this.#fail(`${STOPPED_AFTER} ${limitMs} ms, and nothing was changed`);
     });
   }
 

@@ -22,6 +22,7 @@ import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall 
 import { asStep } from "../../redis/plans/plan-steps.js";
 import { runTask } from "../../base/task.js";
 import { lacksFunction, managesFunctions, withFunctions } from "../calls/function-lookup.js";
+import { isOutOfTime } from "../../redis/scripts/script-thread.js";
 import { replyTooLarge } from "../../redis/resp/reply-writer.js";
 
 const LARGE_REPLY_BYTES = 16 << 10;
@@ -66,6 +67,7 @@ export class NodeWork implements ReplySink, RouteFacts {
   readonly #owner: WorkOwner;
   /** Commands on several keys that have operations waiting for admission. */
   readonly #unfinished = new Set<PendingReply>();
+  #hasStoppedScript = false;
   #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
 
   constructor(context: ServerContext, client: Client, owner: WorkOwner) {
@@ -354,6 +356,7 @@ export class NodeWork implements ReplySink, RouteFacts {
         return;
       }
       const { result, hasStaleLooks = false } = outcome;
+      this.#hasStoppedScript = false;
       call.onConfirmed(
         result,
         hasStaleLooks,
@@ -425,7 +428,11 @@ export class NodeWork implements ReplySink, RouteFacts {
         if (next.isMessage) this.#owner.refuse(next, failureText(failure));
       for (const [at, pending] of round.entries())
         this.#answer(pending, failure.status === "unknown" && at > lastWrite ? NOT_READ : failure);
-      this.#owner.endRound(first, failure.status === "not-applied" ? failure.code : failureText(failure));
+      // One script that takes too long has met a limit. After a second one in a row, the commands behind them lack time.
+      const isStopped = failure.status === "thrown" && isOutOfTime(failure.error);
+      const code = isStopped && this.#hasStoppedScript ? "BUSY" : null;
+      this.#hasStoppedScript = isStopped;
+      this.#owner.endRound(first, code ?? (failure.status === "not-applied" ? failure.code : failureText(failure)));
     }
   }
 

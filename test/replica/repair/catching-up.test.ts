@@ -12,21 +12,32 @@ import { loadKey, newestRecord } from "../../../src/storage/loaded-key.js";
 import type { ClusterOptions, SimulatedCluster } from "../../verification/group/cluster.js";
 import { MEDIA } from "../../verification/swarm/engine-medium.js";
 import { rewritten } from "../../verification/swarm/mutants/tampered-frames.js";
-import { claimVersion, keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.js";
+import {
+  startedWithOldReplica,
+  keysOf,
+  read,
+  restart,
+  runUntil,
+  set,
+  started,
+  statsOf,
+  textOf,
+  write,
+} from "../harness.js";
 
 const KEYS = keysOf(300);
 const MISSED = KEYS.filter((_, at) => at % 60 === 0);
 const NATIVE: Partial<ClusterOptions> = { medium: MEDIA.native, repair: { manyKeys: 100, verifySeconds: 600 } };
 
-function filled(seed: number, options = NATIVE): SimulatedCluster {
-  const cluster = started(seed, options);
+function filled(seed: number, options = NATIVE, start = started): SimulatedCluster {
+  const cluster = start(seed, options);
   for (const key of KEYS) cluster.write(0, key, set("old"), () => undefined);
   cluster.run(500);
   return cluster;
 }
 
-function missing(seed: number, options = NATIVE): SimulatedCluster {
-  const cluster = filled(seed, options);
+function missing(seed: number, options = NATIVE, start = started): SimulatedCluster {
+  const cluster = filled(seed, options, start);
   cluster.kill(2);
   for (const key of MISSED) write(cluster, 0, key, set("new"));
   cluster.run(50);
@@ -70,9 +81,8 @@ describe("a replica that has missed some writes", () => {
   });
 
   it("asks a peer of an earlier release for whole buckets", () => {
-    const cluster = missing(1);
+    const cluster = missing(1, NATIVE, (seed, options) => startedWithOldReplica(seed, options, [0, STREAM_VERSION]));
     cluster.kill(1);
-    claimVersion(cluster, 0, STREAM_VERSION);
     const types = new Set<string>();
     watch(({ type }) => types.add(type));
     restart(cluster, 2);
