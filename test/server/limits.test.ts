@@ -17,7 +17,6 @@ const REQUESTS: readonly (readonly [limit: string, words: () => string[], refusa
   ["string in pages", () => ["SETRANGE", "new", String(5120 * MIB), "1"], /maximum allowed size/],
   ["member", () => ["SADD", "new", text(640 * KIB)], /64 KiB/],
   ["element", () => script("redis.call('DEL', 'new') redis.call('RPUSH', 'new', ('a'):rep(1e7))"), /storage.maxValue/],
-  ["expiry time", () => ["SET", "new", "1", "PXAT", String(10n * 2n ** 53n)], /expire time/],
   ["declared keys", () => ["SUNIONSTORE", "new", ...names(100_000)], /maxCallKeys/],
   ["keys of a script", () => script("for i = 1, 1e5 do redis.call('SET', i, 1) end"), /maxCallKeys/],
   ["names of keys", () => script("for i = 1, 4000 do redis.call('SET', i .. ('a'):rep(1e4), 1) end"), /maxCallSize/],

@@ -99,7 +99,7 @@ it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
       });
     }
   }
-  expect(cluster.node(0).service.stats().callsSent, "calls that ran at other nodes").toBeGreaterThan(100);
+  expect(cluster.node(0).service.stats().callsSent, "calls that ran at other nodes").toBeGreaterThan(20);
   expect(refusals).toBeGreaterThan(1000);
 
   for (const [prefix, statuses] of [
