@@ -93,13 +93,16 @@ it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
       const wordsWith = (foreignAt: number): Words =>
         form.map((word, at) => word.replace("$", at === foreignAt ? "their:" : "own:"));
       for (const [at, word] of form.entries()) if (word.startsWith("$")) await send(command, wordsWith(at), isRefused);
-      await send(command, wordsWith(-1), (replies, what) => {
-        if (EXAMPLES.has(command.spec.name))
-          expect(replies, what).not.toMatch(/NOPERM|ACL |syntax error|number of arg/);
-      });
+      const hasExample = EXAMPLES.has(command.spec.name);
+      const isAllowed = (replies: string, what: string): void => {
+        if (hasExample) expect(replies, what).not.toMatch(/NOPERM|ACL |syntax error|number of arg/);
+      };
+      await send(command, wordsWith(-1), isAllowed);
+      // Only some calls travel, so commands on keys run a second time.
+      if (command.rule.keys.length > 0) await send(command, wordsWith(-1), isAllowed);
     }
   }
-  expect(cluster.node(0).service.stats().callsSent, "calls that ran at other nodes").toBeGreaterThan(20);
+  expect(cluster.node(0).service.stats().callsSent, "calls that ran at other nodes").toBeGreaterThan(100);
   expect(refusals).toBeGreaterThan(1000);
 
   for (const [prefix, statuses] of [
