@@ -9,7 +9,7 @@ import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
 import { LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { CALLERS, listed, lost, SlotLoad } from "./loads/slot-load.js";
+import { CALLERS, listed, listedEvenly, lost, SlotLoad } from "./loads/slot-load.js";
 
 const NODES = 6;
 const DEAD = 0;
@@ -21,7 +21,7 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
     await withCluster(
       { nodes: NODES, extra: "repair: { verifySeconds: 1 }\ntimeouts: { requestMs: 20000 }" },
       async (cluster) => {
-        const bySlot = await listed(cluster, 1);
+        const bySlot = await listedEvenly(cluster, 1);
         for (const nodes of bySlot)
           expect(new Set(nodes.map((node) => node % 3)), "a node of each zone").toHaveLength(3);
         const load = new SlotLoad(cluster, bySlot, DEAD);
@@ -82,7 +82,8 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
 
   it("redirect cluster clients, and serve every key to clients that know a single node", async () => {
     await withCluster({ nodes: NODES }, async (cluster) => {
-      const bySlot = await listed(cluster, 0);
+      for (const through of cluster.nodes.keys()) await listedEvenly(cluster, through);
+      const bySlot = await listedEvenly(cluster, 0);
       const slot = slotOfKey(Buffer.from("foo"));
       for (const [i, node] of cluster.nodes.entries()) {
         const client = await node.connect();

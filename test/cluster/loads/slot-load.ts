@@ -2,6 +2,7 @@
 // is recorded.
 import { SLOTS, slotOfKey } from "../../../src/base/hash-slot.js";
 import type { Cluster } from "../../support/cluster.mjs";
+import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { RespFailure } from "../../support/resp.mjs";
 import { Load, REPLY_MS, type Sent } from "./load.js";
@@ -23,6 +24,16 @@ export async function listed(cluster: Cluster, through: number): Promise<number[
     const nodes = members.map(([, port]) => cluster.nodes.findIndex(({ plan }) => plan.clientPort === port));
     bySlot.fill(nodes, first, last + 1);
   }
+  return bySlot;
+}
+
+/** The same, as soon as each node is first for some slots. A node that is slow or has just started is listed last. */
+export async function listedEvenly(cluster: Cluster, through: number): Promise<number[][]> {
+  let bySlot: number[][] = [];
+  await until("each node is listed first for some slots", async () => {
+    bySlot = await listed(cluster, through);
+    return new Set(bySlot.map(([first]) => first)).size === cluster.nodes.length;
+  });
   return bySlot;
 }
 

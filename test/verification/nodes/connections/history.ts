@@ -11,6 +11,8 @@ const SKEW_MS = 120;
 
 export interface Answer {
   readonly reply: RespValue;
+  /** The replies before the last one, such as those to the commands of a MULTI. */
+  readonly queuing: readonly RespValue[];
   readonly atUs: number;
 }
 
@@ -37,7 +39,7 @@ export function judgePipelines(
   );
   for (const { answers, startUs, order } of pipelines) {
     const failed = answers
-      .map(({ reply }) => reply)
+      .flatMap(({ queuing, reply }) => [...queuing, reply])
       .filter((reply) => isFailure(reply) || (isError(reply) && reply.prefix === "UNKNOWN"));
     if (order === "connection" && isError(failed[0]) && failed[0].message.includes("an earlier command"))
       world.report("reply", `the pipeline from ${startUs} has a command that is refused behind no failure`);

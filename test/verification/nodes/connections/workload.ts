@@ -134,15 +134,18 @@ export class ConnectionWorkload implements Workload {
     const { answers } = pipeline;
     const setUp = order === "key" ? [["CLIENT", "ORDER", "KEY"]] : [];
     let replies = -setUp.length;
+    let queuing: RespValue[] = [];
     const line = server.connect((reply) => {
       const { commands = [] } = requests[answers.length] ?? {};
-      if (++replies < commands.length) return;
+      if (++replies < commands.length) return void queuing.push(reply);
       replies = 0;
       world.log(
         `${pipeline.startUs}: ${JSON.stringify(commands).slice(0, 200)} -> ${isError(reply) ? reply.message : JSON.stringify(reply)}`,
       );
       if (isError(reply)) world.count(reply.message.includes("not executed") ? "not executed" : reply.prefix);
-      if (answers.push({ reply, atUs: world.nowUs() }) < requests.length) return;
+      answers.push({ reply, queuing, atUs: world.nowUs() });
+      queuing = [];
+      if (answers.length < requests.length) return;
       line.close();
       done(!answers.some((answer) => isError(answer.reply)));
     });
