@@ -110,6 +110,7 @@ export class Node implements KeyService {
         pausesCollection: () => this.commits.large.wantsPause(),
         pages: this.pages,
         onTreeRemoved: (root) => this.pages.freeTree(root),
+        onPageRemoved: (name) => this.pages.cache.delete(name),
       });
       this.#level.onOpened(replica);
       replica.listen(this.#onChange);

@@ -380,7 +380,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   /** Connects the replica with the transactions and the pages of its node. */
   attach(
-    node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved"> & {
+    node: Pick<TurnLoop, "onBlocked" | "onTreeRemoved" | "onPageRemoved"> & {
       readonly pages: PageFigures;
       readonly transactions: TransactionFigures;
       readonly pausesCollection: () => boolean;
@@ -389,6 +389,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   ): void {
     this.#turns.onBlocked = node.onBlocked;
     this.#turns.onTreeRemoved = node.onTreeRemoved;
+    this.#turns.onPageRemoved = node.onPageRemoved;
     this.#collection.isPaused = node.pausesCollection;
     this.#pages = node.pages;
     this.#transactions = node.transactions;

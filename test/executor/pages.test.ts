@@ -113,6 +113,16 @@ describe("pages", () => {
     until(() => pageCount() === 0, 10_000);
   });
 
+  it("leave the cache of every node when another one deletes them", () => {
+    start();
+    push(200);
+    readAll("n3");
+    expect(nodeOf("n3").pages.cache.bytes).toBeGreaterThan(200 * ELEMENT.length);
+    write(KEY, { kind: "delete" });
+    until(() => pageCount() === 0, 30_000);
+    until(() => cluster.hosts.every(({ id }) => nodeOf(id).pages.cache.bytes === 0));
+  });
+
   it("stay for the readers of a replaced root", () => {
     start();
     push(200);

@@ -72,7 +72,12 @@ export class PageStore {
       const doubtful = names.filter((_, at) => mayExistElsewhere(past[at]));
       const finish = (strong: readonly Loaded[]): void => {
         let at = 0;
-        done(past.map((loaded) => pageIn(mayExistElsewhere(loaded) ? (strong[at++] ?? loaded) : loaded)));
+        const found = past.map((loaded) => (mayExistElsewhere(loaded) ? strong[at++] : loaded));
+        // A load can end early. A page without its strong answer is not absent.
+        const end = found.indexOf(undefined);
+        done(
+          found.slice(0, end < 0 ? undefined : end).flatMap((loaded) => (loaded === undefined ? [] : [pageIn(loaded)])),
+        );
       };
       if (doubtful.length === 0) finish([]);
       else commits.load(doubtful, "strong", finish);

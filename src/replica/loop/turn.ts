@@ -6,7 +6,7 @@
  */
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ByteReader } from "../../base/cursor.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isPageKey, isUserKey, type Key } from "../../base/key.js";
 import { empty } from "../../base/lists.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -128,6 +128,8 @@ export class TurnLoop {
   onBlocked: (key: Key) => void = () => undefined;
   /** A tombstone or a string has replaced this root. Only the leader that the new entry names reports it (C19). */
   onTreeRemoved: (root: Uint8Array) => void = () => undefined;
+  /** Any node has deleted this page. */
+  onPageRemoved: (name: Key) => void = () => undefined;
   readonly pinned: PinnedKeys;
   /** Callbacks for the end of the next turn: answers that must not come during the call of the client. */
   #atTurnEnd: (() => void)[] = [];
@@ -586,6 +588,7 @@ export class TurnLoop {
     if (before.kind !== "string" && chosen.kind === "string" && chosen.leader === this.#host.context.self) {
       if (!isOutline(before)) this.onTreeRemoved(before.value); // otherwise the sweep finds the pages
     }
+    if (chosen.tombstone && isPageKey(key)) this.onPageRemoved(key);
     if (this.listener === null || !isUserKey(key)) return;
     const details = changeDetails(before.tombstone || expired ? null : before, chosen);
     this.listener(key, chosen.version, !chosen.tombstone, expired, details);

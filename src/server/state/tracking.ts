@@ -40,7 +40,6 @@ interface Change {
   isSingle: boolean;
   /** Null: another node has made it, or several clients have. */
   by: Client | null;
-  atUs: number;
 }
 
 export class Tracking implements ChangeReceiver {
@@ -56,7 +55,7 @@ export class Tracking implements ChangeReceiver {
   /** The changes of this turn, so that a replica's report and the outcome of a client's write become one. */
   #fresh = new Map<Key, Change>();
   /** Two generations of earlier changes. They are complete from `#knownSinceUs` on. */
-  readonly #changes = new Generations<Key, Change>();
+  readonly #changes = new Generations<Key, { readonly version: number; readonly atUs: number }>();
   #young = { bytes: 0, sinceUs: 0 };
   #knownSinceUs = 0;
   #timer: TimerHandle | null = null;
@@ -198,7 +197,7 @@ export class Tracking implements ChangeReceiver {
       fresh.version = Math.max(fresh.version, version);
     } else {
       if (this.#fresh.size === 0) this.#server.schedule(this);
-      this.#fresh.set(key, { version, by, isSingle: true, atUs: 0 });
+      this.#fresh.set(key, { version, by, isSingle: true });
     }
   }
 
@@ -207,9 +206,7 @@ export class Tracking implements ChangeReceiver {
     const [changes, nowUs] = [[...this.#fresh], this.#server.clock.microseconds()];
     this.#fresh = new Map();
     for (const [key, change] of changes) {
-      change.atUs = nowUs;
-      change.version ||= this.#changes.get(key)?.version ?? 0;
-      this.#changes.set(key, change);
+      this.#changes.set(key, { version: change.version || (this.#changes.get(key)?.version ?? 0), atUs: nowUs });
       this.#young.bytes += key.length + ITEM_BYTES;
       this.#invalidate(key, change.by);
     }
