@@ -487,7 +487,8 @@ export class AntiEntropy {
 
   #newJob(options: Omit<RangeOptions, "query" | "acceptsLoss" | "isBehind">, findings: Findings): RangeJob {
     const isPoll = options.isPoll && this.#isPoll(options.peers);
-    const [acceptsLoss, isBehind] = [this.acceptsLoss, !this.hasCompared];
+    // A caller that waits for the pass takes it as evidence that no write is missing.
+    const [acceptsLoss, isBehind] = [this.acceptsLoss, !this.hasCompared || this.#waiting.length > 0];
     return new RangeJob(this.#host, { ...options, query: ++this.#query, isPoll, acceptsLoss, isBehind }, findings);
   }
 

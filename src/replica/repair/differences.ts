@@ -53,11 +53,12 @@ export function rangesOf(picked: Uint8Array, first: number, storeKeys: number): 
 
 /**
  * The peers that list a range. Those with equal digests hold the same entries, so one of them is enough. The first peer
- * is drawn at random, so that all share the work of listing and sending.
+ * is drawn at random, so that all share the work of listing and sending. A peer that restores a lost disk stands in for no
+ * other one, because its list is no evidence of a missed write.
  */
 export function distinctPeers(
   peers: readonly ReplicaId[],
-  replies: ReadonlyMap<ReplicaId, Pick<DigestsReply, "first" | "digests">>,
+  replies: ReadonlyMap<ReplicaId, Pick<DigestsReply, "first" | "digests" | "open">>,
   { first, end }: Pick<BucketRange, "first" | "end">,
   random: Random,
 ): ReplicaId[] {
@@ -68,7 +69,7 @@ export function distinctPeers(
     if (reply === undefined) return true;
     const part = reply.digests.subarray((first - reply.first) * DIGEST_BYTES, (end - reply.first) * DIGEST_BYTES);
     if (seen.some((other) => Buffer.compare(other, part) === 0)) return false;
-    seen.push(part);
+    if (!reply.open) seen.push(part);
     return true;
   });
 }

@@ -43,14 +43,24 @@ describe("the peers that list a range", () => {
   it("are all that differ there, and any one of those that agree", () => {
     const digests = new Uint8Array(4 * DIGEST_BYTES);
     const replies = new Map([
-      [1, { first: 100, digests }],
-      [2, { first: 100, digests: digests.with(3 * DIGEST_BYTES, 1) }],
+      [1, { first: 100, digests, open: false }],
+      [2, { first: 100, digests: digests.with(3 * DIGEST_BYTES, 1), open: false }],
     ]);
     const random = new Random(1);
     const choices = (end: number): Set<string> =>
       new Set(Array.from({ length: 20 }, () => distinctPeers([1, 2], replies, { first: 101, end }, random).join()));
     expect(choices(103)).toEqual(new Set(["1", "2"]));
     expect(choices(104)).toEqual(new Set(["1,2", "2,1"]));
+  });
+
+  it("always include one that has not lost its disk", () => {
+    const reply = { first: 0, digests: new Uint8Array(DIGEST_BYTES), open: false };
+    const replies = new Map([
+      [1, { ...reply, open: true }],
+      [2, reply],
+    ]);
+    const random = new Random(1);
+    for (let i = 0; i < 20; i++) expect(distinctPeers([1, 2], replies, { first: 0, end: 1 }, random)).toContain(2);
   });
 });
 

@@ -1,5 +1,5 @@
 // Goal: the search for keys that need their votes back examines a large store in small steps, and finds every such key.
-// Method: a store in memory with 20,000 keys. Three of them have the records of a learner (P30).
+// Method: a store in memory with 100,000 keys. Three of them have the records of a learner (P30).
 import { expect, it, vi } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
@@ -13,8 +13,8 @@ import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
 import { DIGEST_BUCKETS } from "../../../src/storage/store.js";
 
-const KEYS = 20_000;
-const LOST = [7, 11_111, 19_999];
+const KEYS = 100_000;
+const LOST = [7, 11_111, 99_999];
 const nameOf = (i: number) => userKey(`key:${i}`);
 
 it("finds all of them, and examines the keys in steps", () => {
@@ -52,7 +52,7 @@ it("finds all of them, and examines the keys in steps", () => {
     seen = 0;
     steps++;
   }
-  expect(steps).toBeGreaterThan(1);
+  expect(steps).toBeGreaterThan(5);
   const results = LOST.map(emptyLoadedKey);
   store.load(LOST.map(nameOf), results);
   for (const { bucket } of results) expect(picked[bucket]).toBe(1);
