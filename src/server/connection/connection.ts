@@ -216,6 +216,11 @@ export class Connection implements Session, Flushable, HeldConnection, PipelineO
     return this.#pipeline.work.isBlocked;
   }
 
+  get mayBlock(): boolean {
+    const plan = this.#plan;
+    return (plan?.kind === "program" && plan.timeoutMs !== null) || blockingCommands(this.#pipeline.replies).length > 0;
+  }
+
   // ---- changes by commands
 
   unblock(reply: "timeout" | "error"): void {

@@ -62,6 +62,8 @@ export interface ClientFacts {
   readonly isEnding: boolean;
   /** A blocking command has found nothing, and waits. */
   readonly isBlocked: boolean;
+  /** A blocking command is accepted, and has not ended. */
+  readonly mayBlock: boolean;
   readonly remoteAddress: string;
   readonly localAddress: string;
   readonly connectedAtMs: number;

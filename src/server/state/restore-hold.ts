@@ -51,6 +51,6 @@ export class RestoreHold {
     this.isHeld = isHeld;
     if (!isHeld) return;
     // Their commands were accepted earlier, and would take or change restored keys.
-    for (const client of this.#clients) if (client.isBlocked || client.queuedCommands !== null) client.destroy();
+    for (const client of this.#clients) if (client.mayBlock || client.queuedCommands !== null) client.destroy();
   }
 }
