@@ -25,9 +25,11 @@ export const SEARCHES: readonly Search[] = [
       name: profile.name,
       runsNodes: true,
       run: (seed, options, withLog) => runNodes(profile, seed, { ...options, withLog }),
-      mustOccur: (seeds, { without = [] }) => {
+      mustOccur: (seeds, { without = [], older }) => {
         const faults = profile.plan === undefined ? NODE_FAULTS.filter((kind) => !without.includes(kind)) : [];
-        return seeds < (profile.seedsForAll ?? SEEDS_FOR_ALL.nodes) ? [] : [...faults, ...(profile.mustOccur ?? [])];
+        // Nodes of an earlier release keep the cluster below the level of the newest features.
+        const features = older === undefined ? (profile.mustOccur ?? []) : [];
+        return seeds < (profile.seedsForAll ?? SEEDS_FOR_ALL.nodes) ? [] : [...faults, ...features];
       },
     }),
   ),
