@@ -113,7 +113,8 @@ function writeAny(out: ByteWriter, operation: AnyOperation | Step): void {
       writeText(out, operation.delta);
       return;
     case "set-range":
-      out.varint(operation.offset);
+      // A string in pages allows larger offsets. For a replica, they all fail in the same way as this one.
+      out.varint(Math.min(operation.offset, MAX_BYTES));
       out.varint(operation.maxBytes);
       out.blob(operation.value);
       return;

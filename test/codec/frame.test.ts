@@ -4,7 +4,8 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { joinPieces } from "../../src/base/cursor.js";
+import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.js";
+import { readOperation, writeOperation } from "../../src/codec/operation.js";
 import type { ControlMessage } from "../../src/codec/control.js";
 import { FrameWriter, readFrame } from "../../src/codec/frame.js";
 import type { AntiEntropyMessage } from "../../src/codec/anti-entropy.js";
@@ -349,7 +350,6 @@ describe("a message is refused when", () => {
       { kind: "read" },
       { ...steps, steps: [{ ...steps, steps: [] }] },
       { ...steps, steps: [{ kind: "expire-due" }] },
-      { kind: "set-range", offset: most + 1, value, maxBytes: 9 },
       { kind: "set-range", offset: 0, value, maxBytes: most + 1 },
       { kind: "append", value, maxBytes: most + 1 },
       { kind: "add-float", delta: "0x1p0", maxBytes: most + 1 },
@@ -367,6 +367,17 @@ describe("a message is refused when", () => {
     expect(() => frameOf([forwardOf(many)])).toThrow("more steps");
     const good: Operation = { ...steps, steps: Array.from({ length: MAX_STEPS }, () => ({ kind: "delete" })) };
     expect(receive(frameOf([forwardOf(good)])).messages).toEqual([forwardOf(good)]);
+  });
+
+  it("an offset is beyond all values, which a sender avoids", () => {
+    const most = 64 * 2 ** 20;
+    const at = (offset: number): Operation => ({ kind: "set-range", offset, value: new Uint8Array(3), maxBytes: most });
+    expect(receive(frameOf([forwardOf(at(8 * most - 3))])).messages).toEqual([forwardOf(at(most))]);
+    const out = new ByteWriter();
+    writeOperation(out, at(most));
+    const reader = new ByteReader(out.view().with(1, 0x81)); // the lowest bit of the offset
+    expect(readOperation(reader)).toMatchObject({ offset: most + 1 });
+    expect(reader.failed).toBe(true);
   });
 
   it("an increment is not a 64-bit integer", () => {
