@@ -121,6 +121,8 @@ describe("opening", () => {
     expect(JSON.stringify(await client.ask("INFO", "persistence"))).toContain("loading:1");
     client.send(["WATCH", "a"], ["MULTI"], ["DISCARD"]);
     expect(await client.receiveMany(3)).toEqual([loading, { simple: "OK" }, { simple: "OK" }]);
+    client.send(["MULTI"], ["PUBLISH", "news", "early"], ["EXEC"]);
+    expect((await client.receiveMany(3)).at(-1)).toEqual(loading);
     ready(naiveReplica(new NaiveService(), config));
     const server = await started;
     expect(await client.ask("PING")).toEqual({ simple: "PONG" });

@@ -34,7 +34,15 @@ import {
   oneKey,
   ORDERED,
 } from "../../redis/plans/command-entry.js";
-import { type Handler, pushing, reply, type ServerFacts, type ServerState, serverEntries } from "../calls/plan.js";
+import {
+  type Handler,
+  LOADING,
+  pushing,
+  reply,
+  type ServerFacts,
+  type ServerState,
+  serverEntries,
+} from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { renderRead } from "../../redis/plans/replies.js";
 import { isPaged, readByCall } from "../../executor/paged-calls.js";
@@ -80,11 +88,12 @@ function publishing(kind: ChannelKind): Handler {
   return (args, _client, server) => {
     const refused = refusedValue(args, 2, server);
     if (refused !== null) return refused;
+    if (server.node === null) return LOADING;
     if (server.cluster.service?.isCutOff === true) return failure(`${CUT_OFF.code} ${CUT_OFF.message}`);
     const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
     return {
       kind: "ask",
-      overlaps: server.node?.publisher.streams.isCongested !== true,
+      overlaps: !server.node.publisher.streams.isCongested,
       begin: (answer, { publisher }) =>
         publisher.publish(channel, message, (receivers) => answer(String(receivers)), kind),
       atOnce: (out, { node }) => {

@@ -92,6 +92,8 @@ export class ChangeStreams {
     let left = polls.length + 1;
     const onDone = (): void => {
       if (--left > 0) return;
+      // A first poll can be lost on its way to a healthy node, whose writes nothing reports until that poll has ended.
+      if ([...this.#polls.keys()].some((node) => !this.#standings.has(node))) this.#receiver?.onGap();
       this.#receiver?.beforeMessages();
       for (const run of waiting) run();
       const behind = this.#behind ?? [];
