@@ -14,6 +14,7 @@ const SET: Operation = {
 };
 const STEP_US = 3000;
 const STEPS = 400;
+const MERGE_US = 100_000;
 
 export function fillDisks({ cluster, random }: World): void {
   const stored = new Set<number>();
@@ -33,5 +34,11 @@ export function fillDisks({ cluster, random }: World): void {
     else write(oneOf(random, [...stored]), { kind: "delete" });
     cluster.time.after(STEP_US, () => step(number + 1));
   };
+  // A deleted value takes its space until merge reaches it, and the store in memory merges only on request.
+  const merge = (): void => {
+    for (const { process } of cluster.hosts) if (process?.store?.isOutOfSpace() === true) process.store.mergeAll();
+    cluster.time.after(MERGE_US, merge);
+  };
   step(0);
+  cluster.time.after(STEPS * STEP_US, merge);
 }

@@ -68,6 +68,7 @@ function callsOf(
   const calls: HistoryCall[] = [];
   const skewMs = Math.max(SKEW_MS, world.clocks.latestWallMs() - world.clocks.earliestWallMs());
   let failure: "none" | "refused" | "unknown" = "none";
+  let last: HistoryCall | undefined;
   for (const [request, answer] of steps) {
     const reply = answer?.reply;
     const deliveredUs = deliveries.get(request.message ?? "") ?? Infinity;
@@ -88,9 +89,11 @@ function callsOf(
       end: Math.min(deliveredUs, hasSucceeded ? answer.atUs : Infinity),
       reads: new Map(hasSucceeded ? request.reads.map((key, at) => [key, values[at] ?? null]) : []),
       writes: new Map(Object.entries(request.writes)),
-      after: calls.at(-1),
+      after: last,
       ...(request.lifeMs === undefined ? {} : { expiry: start + (request.lifeMs - skewMs) * 1000 }),
     });
+    // A full store can have refused a write without an answer, and still have run the commands behind it.
+    if (answer !== undefined || world.plan.capacityBytes === undefined) last = calls.at(-1);
   }
   return calls;
 }
