@@ -13,6 +13,7 @@ const PROGRAMS = {
   fio: ["bench/fio-agreement.mjs"],
   applications: ["bench/calls/applications.mjs"],
   drain: ["bench/calls/drain.mjs"],
+  size: ["bench/hdd/size.mjs"],
   sequence: ["bench/calls/sequence.mjs"],
 };
 

@@ -9,7 +9,7 @@ import { asOpenError, OpenError } from "../../src/services/common/open-error.js"
 import { type OpenNode, startServer } from "../../src/server/server.js";
 import { freePort } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { naiveReplica, silent, startTestServer, testConfig } from "./harness.js";
+import { naiveReplica, openClient, silent, startTestServer, testConfig, userEntry } from "./harness.js";
 import { startHttpNode } from "./http/http-harness.js";
 import { NaiveService } from "./naive-service.js";
 
@@ -121,13 +121,28 @@ describe("opening", () => {
     expect(JSON.stringify(await client.ask("INFO", "persistence"))).toContain("loading:1");
     client.send(["WATCH", "a"], ["MULTI"], ["DISCARD"]);
     expect(await client.receiveMany(3)).toEqual([loading, { simple: "OK" }, { simple: "OK" }]);
-    client.send(["MULTI"], ["PUBLISH", "news", "early"], ["EXEC"]);
-    expect((await client.receiveMany(3)).at(-1)).toEqual(loading);
     ready(naiveReplica(new NaiveService(), config));
     const server = await started;
     expect(await client.ask("PING")).toEqual({ simple: "PONG" });
     client.close();
     await server.close();
+  });
+
+  it("acknowledges no message of a transaction during recovery, because nobody would get it", async () => {
+    const listen = { host: "127.0.0.1", port: await freePort() };
+    const config = { ...testConfig(), listen, users: [await userEntry("app", "write")] };
+    let ready: (replica: OpenNode) => void = () => undefined;
+    const started = startServer(config, silent, () => new Promise<OpenNode>((resolve) => (ready = resolve)));
+    const client = openClient(listen.port);
+    expect(await client.ask("AUTH", "app", "app")).toEqual({ simple: "OK" });
+    client.send(["MULTI"], ["PUBLISH", "news", "early"], ["EXEC"]);
+    expect(await client.receiveMany(3)).toEqual([
+      { simple: "OK" },
+      { simple: "QUEUED" },
+      { error: "LOADING the node is recovering its data" },
+    ]);
+    ready(naiveReplica(new NaiveService(), config));
+    await (await started).close();
   });
 
   it("fails with a configuration error if a port is in use, and releases the others", async () => {
