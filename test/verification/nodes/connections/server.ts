@@ -28,6 +28,7 @@ export const MAX_VALUE_BYTES = 16 << 10;
 
 /** A login needs promises, which do not run within a seed. So connections begin with their user. */
 const password = { hash: Buffer.alloc(1) };
+const FEW_PENDING = 2;
 const USERS = [
   { name: "app", role: "admin", password },
   { name: "tenant", role: "write", rules: "~tenant:* &tenant:*", password },
@@ -86,7 +87,7 @@ export class SimulatedServer {
       ...{ clusterId: "sim", nodeId: id, peer: self.peer, users: USERS, mode: "standalone" },
       storage: { maxValueBytes: MAX_VALUE_BYTES },
       timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS },
-      limits: { maxClients: 100, maxPending: oneOf(random, [2, 4096, 4096]), maxOutputBytes: 1 << 20 },
+      limits: { maxClients: 100, maxPending: oneOf(random, [FEW_PENDING, 4096, 4096]), maxOutputBytes: 1 << 20 },
     } as unknown as ServerConfig;
     const commands = new code.CommandTable(code.COMMANDS);
     const context = new code.ServerContext(
@@ -115,6 +116,11 @@ export class SimulatedServer {
       opened.map.whyNeeded = whyNeeded;
       onAttached();
     });
+  }
+
+  /** It takes so few operations at once that clients wait for their turn. */
+  get isNarrow(): boolean {
+    return this.#context.config.limits.maxPending === FEW_PENDING;
   }
 
   get isRunning(): boolean {

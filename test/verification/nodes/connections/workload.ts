@@ -24,6 +24,8 @@ export class ConnectionWorkload implements Workload {
   readonly #servers = new WeakMap<NodeProcess, SimulatedServer>();
   /** When each machine was last seen paused. */
   readonly #pausedUs = new Map<string, number>();
+  /** When a command of a pipeline last succeeded at each machine. */
+  readonly #servedUs = new Map<string, number>();
   #history: SentPipeline[] = [];
   readonly #histories: SentPipeline[][] = [];
   #keys: readonly string[] = [];
@@ -143,6 +145,7 @@ export class ConnectionWorkload implements Workload {
         `${pipeline.startUs}: ${JSON.stringify(commands).slice(0, 200)} -> ${isError(reply) ? reply.message : JSON.stringify(reply)}`,
       );
       if (isError(reply)) world.count(reply.message.includes("not executed") ? "not executed" : reply.prefix);
+      else this.#servedUs.set(server.nodeId, world.nowUs());
       answers.push({ reply, queuing, atUs: world.nowUs() });
       queuing = [];
       if (answers.length < requests.length) return;
@@ -198,7 +201,9 @@ export class ConnectionWorkload implements Workload {
     const world = this.#world;
     const startUs = world.nowUs();
     this.#send(server, [this.#requests.setBoth(this.#keys)], "connection", (hasSucceeded) => {
-      const tookMs = (world.nowUs() - startUs) / 1000;
+      // The wait for a turn behind commands that succeed does not count.
+      const sinceUs = Math.max(startUs, (server.isNarrow && this.#servedUs.get(server.nodeId)) || 0);
+      const tookMs = (world.nowUs() - sinceUs) / 1000;
       const wasPaused = (this.#pausedUs.get(client.nodeId) ?? -1) >= startUs;
       if (!wasPaused && tookMs > PATIENCE * (world.plan.tuning.requestMs ?? REQUEST_MS) + PAUSE_MS)
         world.report("time limit", `an MSET from ${startUs} at ${client.nodeId} was answered after ${tookMs} ms`);
