@@ -33,6 +33,8 @@ export class Tracker {
   readonly keys = new Map<Key, number>();
   /** The same for BCAST, which remembers no keys. */
   lastRead = 0;
+  /** The reply of the last command that may write. */
+  lastWrite = 0;
   /** The keys that the open transaction will read. */
   queued: Key[] = [];
   /** CLIENT CACHING has made an exception for the next command or transaction. */
@@ -40,6 +42,8 @@ export class Tracker {
   isRedirectBroken = false;
   readonly #replies: ReplyCounts;
   readonly #send: (names: Invalidation) => void;
+  /** Pending reads that a write and a further read follow, by key or null for BCAST. Their invalidation is due before that write's reply. */
+  readonly #earlier = new Map<Key | null, readonly number[]>();
   /** By the reply that they must follow. */
   readonly #waiting = new Map<number, Invalidation[]>();
   /** None waits for this reply or an earlier one. */
@@ -61,10 +65,43 @@ export class Tracker {
     return mode === "default" || mode === (this.hasException ? "optin" : "optout");
   }
 
+  /** The present command reads the key. Null: any key, for BCAST. */
+  onRead(key: Key | null): void {
+    const [before, written] = [this.#lastReadOf(key), this.#written()];
+    if (before > written && before < this.lastWrite)
+      this.#earlier.set(key, [...(this.#earlier.get(key) ?? []).filter((reply) => reply > written), before]);
+    if (key === null) this.lastRead = this.#replies.queuedReplies;
+    else this.keys.set(key, this.#replies.queuedReplies);
+  }
+
+  /** False: it was not tracked. */
+  forget(key: Key): boolean {
+    this.#earlier.delete(key);
+    return this.keys.delete(key);
+  }
+
+  isBeingRead(key: Key): boolean {
+    return this.#lastReadOf(key) > this.#written();
+  }
+
+  #lastReadOf(key: Key | null): number {
+    return key === null ? this.lastRead : (this.keys.get(key) ?? 0);
+  }
+
+  /** Invalidates what the reads of the key have put into the cache, or will put there. */
+  invalidateReads(key: Key | null, names: Invalidation): void {
+    for (const reply of this.#earlier.get(key) ?? []) this.#repeatAfter(reply, names);
+    this.invalidate(names, this.#lastReadOf(key));
+  }
+
   /** `afterReply`: the last reply that can have an old value. */
   invalidate(names: Invalidation, afterReply: number): void {
     if (afterReply !== this.#written() + 1) this.#send(names);
     else if (this.#unsent.push(names) === 1) this.#beats = 0;
+    this.#repeatAfter(afterReply, names);
+  }
+
+  #repeatAfter(afterReply: number, names: Invalidation): void {
     if (afterReply <= this.#written()) return;
     if (this.#waiting.size === 0) [this.#released, this.#bytes] = [this.#written(), 0];
     this.#bytes += bytesOf(names);

@@ -123,12 +123,12 @@ export class Tracking implements ChangeReceiver {
   /** The reply of the command has its place, and its read has not ended. */
   onCommand(client: Client, tracker: Tracker, command: Command | null, args: Arguments): void {
     if (client.queuedCommands !== null) return;
-    if (command !== null && tracker.options.mode === "bcast" && mayShowValues(command))
-      tracker.lastRead = client.queuedReplies;
+    if (command !== null && tracker.options.mode === "bcast" && mayShowValues(command)) tracker.onRead(null);
     if (command !== null && tracker.isCaching) {
       const keys = command.spec.name === "exec" ? tracker.queued : keysReadBy(command, args, client.database);
       for (const key of keys) this.#remember(client, key);
     }
+    if (command?.spec.flags.includes("readonly") === false) tracker.lastWrite = client.queuedReplies;
     if (tracker.queued.length > 0) tracker.queued = [];
     if (!client.lastCommand.startsWith("client|")) tracker.hasException = false;
   }
@@ -144,7 +144,7 @@ export class Tracking implements ChangeReceiver {
 
   #remember(client: Client, key: Key): void {
     const isKnown = client.tracker?.keys.has(key);
-    client.tracker?.keys.set(key, client.queuedReplies);
+    client.tracker?.onRead(key);
     if (isKnown !== false) return;
     this.#readers.set(key, (this.#readers.get(key) ?? new Set<Client>()).add(client));
     this.#bytes += key.length + ITEM_BYTES;
@@ -152,7 +152,7 @@ export class Tracking implements ChangeReceiver {
   }
 
   #forget(client: Client, key: Key): void {
-    if (client.tracker?.keys.delete(key) === true) this.#bytes -= key.length + ITEM_BYTES;
+    if (client.tracker?.forget(key) === true) this.#bytes -= key.length + ITEM_BYTES;
     leave(this.#readers, key, client);
   }
 
@@ -215,9 +215,9 @@ export class Tracking implements ChangeReceiver {
       for (const client of matching.length === 0 ? [] : clients) {
         const own = matching.filter(([key, { by }]) => !isSpared(client, by) && client.user?.rights.mayRead(key));
         if (own.length > 0)
-          client.tracker?.invalidate(
+          client.tracker?.invalidateReads(
+            null,
             own.map(([key]) => clientBytes(key)),
-            client.tracker.lastRead,
           );
       }
     }
@@ -231,7 +231,7 @@ export class Tracking implements ChangeReceiver {
   #invalidate(key: Key, by: Client | null): void {
     for (const client of this.#readers.get(key) ?? []) {
       if (isSpared(client, by)) continue;
-      client.tracker?.invalidate([clientBytes(key)], client.tracker.keys.get(key) ?? 0);
+      client.tracker?.invalidateReads(key, [clientBytes(key)]);
       this.#forget(client, key);
     }
   }
@@ -260,11 +260,14 @@ export class Tracking implements ChangeReceiver {
   invalidateAll(client: Client): void {
     const { tracker } = client;
     if (tracker === null) return;
-    if (tracker.options.mode === "bcast") tracker.invalidate(null, tracker.lastRead);
-    const keys = [...tracker.keys.keys()];
-    const afterReply = keys.reduce((last, key) => Math.max(last, tracker.keys.get(key) ?? 0), 0);
-    for (const key of keys) this.#forget(client, key);
-    while (keys.length > 0) tracker.invalidate(keys.splice(-NAMES_PER_MESSAGE).map(clientBytes), afterReply);
+    if (tracker.options.mode === "bcast") tracker.invalidateReads(null, null);
+    const keys: Key[] = [];
+    for (const key of tracker.keys.keys()) {
+      if (tracker.isBeingRead(key)) tracker.invalidateReads(key, [clientBytes(key)]);
+      else keys.push(key);
+      this.#forget(client, key);
+    }
+    while (keys.length > 0) tracker.invalidate(keys.splice(-NAMES_PER_MESSAGE).map(clientBytes), 0);
   }
 }
 

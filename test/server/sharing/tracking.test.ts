@@ -30,6 +30,19 @@ it.each([
   expect(await run(client, "PING")).toBe("PONG");
 });
 
+it.each(["", "BCAST"])(
+  "with options '%s', a later read does not delay the invalidation of an own write",
+  async (mode) => {
+    const cluster = await TestCluster.start(1);
+    await connected(cluster, 0, "SET a old");
+    const client = await tracking(cluster, mode);
+    client.send(["GET", "a"], ["SET", "a", "new"], ["GET", "a"]);
+    const received: unknown[] = [];
+    while (received.at(-1) !== "new") received.push(await client.next());
+    expect(received.slice(received.indexOf("old"))).toContainEqual(["invalidate", ["a"]]);
+  },
+);
+
 it("invalidates at the bound of the table, at a flush, at an expiry, and past a blocked command", async () => {
   const cluster = await TestCluster.start(1, { settings: { parameters: { "tracking-table-max-keys": 2 } } });
   const [client, other] = [await tracking(cluster), cluster.connect(0)];
