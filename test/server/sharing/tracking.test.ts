@@ -30,13 +30,13 @@ it.each([
   expect(await run(client, "PING")).toBe("PONG");
 });
 
-it.each(["", "BCAST"])(
+it.each(["", "BCAST PREFIX a"])(
   "with options '%s', a later read does not delay the invalidation of an own write",
   async (mode) => {
     const cluster = await TestCluster.start(1);
     await connected(cluster, 0, "SET a old");
     const client = await tracking(cluster, mode);
-    client.send(["GET", "a"], ["SET", "a", "new"], ["GET", "a"]);
+    client.send(["SET", "b", "1"], ["GET", "a"], ["SET", "a", "new"], ["GET", "a"]);
     const received: unknown[] = [];
     while (received.at(-1) !== "new") received.push(await client.next());
     expect(received.slice(received.indexOf("old"))).toContainEqual(["invalidate", ["a"]]);
