@@ -4,9 +4,9 @@ import { RoundSize } from "../../src/server/state/round-size.js";
 
 const [FULL, REQUEST_MS] = [256, 3000];
 
-/** The sizes of ten rounds in a row. */
+/** The sizes of twenty rounds in a row. */
 function sizes(size: RoundSize, msOf: (commands: number) => number): number[] {
-  return Array.from({ length: 10 }, () => {
+  return Array.from({ length: 20 }, () => {
     const commands = Math.min(FULL, size.commands);
     size.onRound(commands, 1000 * msOf(commands));
     return commands;
@@ -16,7 +16,13 @@ function sizes(size: RoundSize, msOf: (commands: number) => number): number[] {
 it("keeps the rounds of a starved node within the timeout, and enlarges them when it recovers", () => {
   const size = new RoundSize(32, REQUEST_MS);
   expect(50 * Math.max(...sizes(size, (commands) => 50 * commands))).toBeLessThan(REQUEST_MS);
-  expect(sizes(size, (commands) => commands / 10)[4]).toBe(FULL);
+  expect(sizes(size, (commands) => commands / 10)[15]).toBe(FULL);
+});
+
+it("takes a burst in small rounds at a new node, although the first ones are quick", () => {
+  const firstRounds = sizes(new RoundSize(32, REQUEST_MS), () => 1).slice(0, 5);
+  expect(firstRounds.reduce((sum, commands) => sum + commands)).toBeGreaterThan(FULL);
+  expect(Math.max(...firstRounds)).toBeLessThan(FULL / 2);
 });
 
 it("reaches full rounds if their time comes from distance", () => {
