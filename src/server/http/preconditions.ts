@@ -44,7 +44,7 @@ function parseTags(field: string | undefined): TagList | null | undefined {
   if (field.trim() === "*") return "*";
   if (!LIST.test(field)) return undefined;
   return [...field.matchAll(TAG)]
-    .filter(([, , text = ""]) => VERSION.test(text))
+    .filter(([, , text = ""]) => VERSION.test(text) && Number.isSafeInteger(Number(text)))
     .map(([, weak, text]) => ({ version: Number(text), isWeak: weak !== undefined }));
 }
 
