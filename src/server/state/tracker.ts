@@ -68,7 +68,7 @@ export class Tracker {
   /** The present command reads the key. Null: any key, for BCAST. */
   onRead(key: Key | null): void {
     const [before, written] = [this.#lastReadOf(key), this.#written()];
-    if (before > written && before < this.lastWrite)
+    if (before > written && before <= this.lastWrite)
       this.#earlier.set(key, [...(this.#earlier.get(key) ?? []).filter((reply) => reply > written), before]);
     if (key === null) this.lastRead = this.#replies.queuedReplies;
     else this.keys.set(key, this.#replies.queuedReplies);
@@ -80,8 +80,9 @@ export class Tracker {
     return this.keys.delete(key);
   }
 
-  isBeingRead(key: Key): boolean {
-    return this.#lastReadOf(key) > this.#written();
+  /** The pending replies that can have the key's value, and that an invalidation must follow. */
+  pendingReadsOf(key: Key): readonly number[] {
+    return [...(this.#earlier.get(key) ?? []), this.#lastReadOf(key)].filter((reply) => reply > this.#written());
   }
 
   #lastReadOf(key: Key | null): number {

@@ -261,13 +261,15 @@ export class Tracking implements ChangeReceiver {
     const { tracker } = client;
     if (tracker === null) return;
     if (tracker.options.mode === "bcast") tracker.invalidateReads(null, null);
-    const keys: Key[] = [];
+    const byReply = new Map<number, Key[]>();
     for (const key of tracker.keys.keys()) {
-      if (tracker.isBeingRead(key)) tracker.invalidateReads(key, [clientBytes(key)]);
-      else keys.push(key);
+      const replies = tracker.pendingReadsOf(key);
+      for (const reply of replies.length > 0 ? replies : [0])
+        if (byReply.get(reply)?.push(key) === undefined) byReply.set(reply, [key]);
       this.#forget(client, key);
     }
-    while (keys.length > 0) tracker.invalidate(keys.splice(-NAMES_PER_MESSAGE).map(clientBytes), 0);
+    for (const [reply, keys] of byReply)
+      while (keys.length > 0) tracker.invalidate(keys.splice(-NAMES_PER_MESSAGE).map(clientBytes), reply);
   }
 }
 

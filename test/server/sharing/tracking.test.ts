@@ -43,6 +43,20 @@ it.each(["", "BCAST PREFIX a"])(
   },
 );
 
+it("invalidates directly behind a transaction that reads and writes a key, although a read follows", async () => {
+  const cluster = await TestCluster.start(1);
+  await connected(cluster, 0, "SET a old");
+  const client = await tracking(cluster);
+  client.send(["MULTI"], ["GET", "a"], ["SET", "a", "new"], ["EXEC"], ["GET", "a"]);
+  const received: unknown[] = [];
+  while (received.at(-1) !== "new") received.push(await client.next());
+  const atExec = received.findIndex((one) => Array.isArray(one) && one[0] === "old");
+  expect(received.slice(atExec, atExec + 2)).toEqual([
+    ["old", "OK"],
+    ["invalidate", ["a"]],
+  ]);
+});
+
 it("invalidates at the bound of the table, at a flush, at an expiry, and past a blocked command", async () => {
   const cluster = await TestCluster.start(1, { settings: { parameters: { "tracking-table-max-keys": 2 } } });
   const [client, other] = [await tracking(cluster), cluster.connect(0)];

@@ -93,7 +93,8 @@ function callsOf(
       ...(request.lifeMs === undefined ? {} : { expiry: start + (request.lifeMs - skewMs) * 1000 }),
     });
     // A full store can have refused a write without an answer, and still have run the commands behind it.
-    if (answer !== undefined || world.plan.capacityBytes === undefined) last = calls.at(-1);
+    const mayBeRefused = world.plan.capacityBytes !== undefined && Object.keys(request.writes).length > 0;
+    if (answer !== undefined || !mayBeRefused) last = calls.at(-1);
   }
   return calls;
 }

@@ -145,12 +145,13 @@ export class ConnectionWorkload implements Workload {
         `${pipeline.startUs}: ${JSON.stringify(commands).slice(0, 200)} -> ${isError(reply) ? reply.message : JSON.stringify(reply)}`,
       );
       if (isError(reply)) world.count(reply.message.includes("not executed") ? "not executed" : reply.prefix);
-      else this.#servedUs.set(server.nodeId, world.nowUs());
       answers.push({ reply, queuing, atUs: world.nowUs() });
       queuing = [];
-      if (answers.length < requests.length) return;
-      line.close();
-      done(!answers.some((answer) => isError(answer.reply)));
+      if (answers.length === requests.length) {
+        line.close();
+        done(!answers.some((answer) => isError(answer.reply)));
+      }
+      if (!isError(reply)) this.#servedUs.set(server.nodeId, world.nowUs());
     });
     this.#history.push(pipeline);
     line.send([...setUp, ...requests.flatMap(({ commands }) => commands)]);
