@@ -134,21 +134,21 @@ export class RestoreAccess {
     if (holds) await survey.order(this.#nodes, { ...NOTHING, step: "hold" });
     this.#isHeld = holds || survey.some("isHeld");
     if (this.#isHeld) {
-      const until = this.#mayRelease
+      const until = this.#mayRelease()
         ? " until this restore has ended without an error"
         : ", also after this restore of a prefix";
       this.#output.line(`Clients are kept out${until}.`);
     }
   }
 
-  get #mayRelease(): boolean {
+  #mayRelease(): boolean {
     return this.#options.prefix === "" || this.#options.exclusive === true;
   }
 
   /** `code` is the result for the keys. Returns that of the whole restore. */
   async finish(code: ExitCode): Promise<ExitCode> {
     const { users, policy } = this.#request;
-    const releases = this.#isHeld && code === EXIT.ok && this.#mayRelease;
+    const releases = this.#isHeld && code === EXIT.ok && this.#mayRelease();
     const request = { ...this.#request, step: "finish", releases } as const;
     const answer = users.length > 0 || releases ? await this.#survey.order(this.#nodes, request) : null;
     if (this.#options.prefix === "") this.#reportUsers(answer);
