@@ -82,11 +82,10 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
 
   it("redirect cluster clients, and serve every key to clients that know a single node", async () => {
     await withCluster({ nodes: NODES }, async (cluster) => {
-      for (const through of cluster.nodes.keys()) await listedEvenly(cluster, through);
-      const bySlot = await listedEvenly(cluster, 0);
       const slot = slotOfKey(Buffer.from("foo"));
       for (const [i, node] of cluster.nodes.entries()) {
         const client = await node.connect();
+        const bySlot = await listed(cluster, i);
         await client.must("CLUSTER", "SLOTS");
         const answer = await client.call(["SET", "foo", String(i)]);
         if (answer.status !== "reply") throw new Error(answer.status);

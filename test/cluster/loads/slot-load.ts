@@ -27,13 +27,22 @@ export async function listed(cluster: Cluster, through: number): Promise<number[
   return bySlot;
 }
 
-/** The same, as soon as each node is first for some slots. A node that is slow or has just started is listed last. */
+/**
+ * The same, as soon as all nodes are first for equal shares. A node that has just started, or whose last flushes were slow,
+ * is listed later. So clients write meanwhile.
+ */
 export async function listedEvenly(cluster: Cluster, through: number): Promise<number[][]> {
-  let bySlot: number[][] = [];
-  await until("each node is listed first for some slots", async () => {
-    bySlot = await listed(cluster, through);
-    return new Set(bySlot.map(([first]) => first)).size === cluster.nodes.length;
-  });
+  let bySlot = await listed(cluster, through);
+  const load = new SlotLoad(cluster, bySlot, -1, cluster.nodes.length).start();
+  const shareOf = (node: number): number => bySlot.filter(([first]) => first === node).length / SLOTS;
+  try {
+    await until("each node is listed first for its share", async () => {
+      bySlot = await listed(cluster, through);
+      return cluster.nodes.every((_, node) => shareOf(node) > 0.9 / cluster.nodes.length);
+    });
+  } finally {
+    await load.stop();
+  }
   return bySlot;
 }
 
