@@ -50,8 +50,7 @@ it.runIf(existsSync("/dev/full"))("serves although its log cannot be written, an
 });
 
 it("refuses writes as DISKFULL while the stores fill up, and says what to do", { tags: "slow" }, () =>
-  // Near the end, writes wait for merge. On a busy machine, that can take longer than the usual time of a request.
-  withCluster({ storage, extra: "timeouts: { requestMs: 10000 }" }, async (cluster) => {
+  withCluster({ storage }, async (cluster) => {
     const value = "v".repeat(20_000);
     const codes = new Set<unknown>();
     const fill = async (writer: number) => {
