@@ -18,6 +18,8 @@ export interface Search {
 }
 
 const SEEDS_FOR_ALL = { nodes: 50, swarm: 200 };
+/** These happen only after all nodes are upgraded, which is rare in a run with nodes of an earlier release. */
+const NEED_UPGRADE = new Set(["early resolutions", "WAIT for forgotten keys"]);
 
 export const SEARCHES: readonly Search[] = [
   ...NODE_PROFILES.map(
@@ -27,8 +29,7 @@ export const SEARCHES: readonly Search[] = [
       run: (seed, options, withLog) => runNodes(profile, seed, { ...options, withLog }),
       mustOccur: (seeds, { without = [], older }) => {
         const faults = profile.plan === undefined ? NODE_FAULTS.filter((kind) => !without.includes(kind)) : [];
-        // Nodes of an earlier release keep the cluster below the level of the newest features.
-        const features = older === undefined ? (profile.mustOccur ?? []) : [];
+        const features = (profile.mustOccur ?? []).filter((name) => older === undefined || !NEED_UPGRADE.has(name));
         return seeds < (profile.seedsForAll ?? SEEDS_FOR_ALL.nodes) ? [] : [...faults, ...features];
       },
     }),
