@@ -29,14 +29,30 @@ async function mapOf(node: ClusterNode): Promise<string> {
 /** Nodes that cluster clients use: one in a cluster of a single group, all in larger clusters. */
 const mastersOf = (nodes: number): number => (nodes === 3 ? 1 : nodes);
 
-async function spread(cluster: Cluster, set: (key: string) => Promise<unknown>): Promise<void> {
-  const before = await setsByNode(cluster);
-  for (let i = 0; i < KEYS; i++) await set(`key:${i}`);
-  const sets = (await setsByNode(cluster)).map((count, i) => count - (before[i] ?? 0));
-  expect(sets.reduce((sum, count) => sum + count, 0)).toBe(KEYS);
-  const used = sets.filter((count) => count > 0);
-  expect(used).toHaveLength(mastersOf(cluster.nodes.length));
-  for (const count of used) expect(count).toBeGreaterThan(KEYS / used.length / 2);
+/**
+ * Connects clients until one distributes its commands evenly, and returns it. A node that has just started, or whose last
+ * flushes were slow, is listed later, and a client keeps the map that it got.
+ */
+async function spreading<Client extends { set(key: string, value: string): Promise<unknown> }>(
+  cluster: Cluster,
+  connect: () => Promise<Client>,
+  close: (client: Client) => void,
+): Promise<Client> {
+  const masters = mastersOf(cluster.nodes.length);
+  let [client, sets] = [await connect(), [0]];
+  const isEven = async (): Promise<boolean> => {
+    const before = await setsByNode(cluster);
+    for (let i = 0; i < KEYS; i++) await client.set(`key:${i}`, "1");
+    sets = (await setsByNode(cluster)).map((count, i) => count - (before[i] ?? 0));
+    expect(sets.reduce((sum, count) => sum + count, 0)).toBe(KEYS);
+    const used = sets.filter((count) => count > 0);
+    if (used.length === masters && used.every((count) => count > KEYS / masters / 2)) return true;
+    close(client);
+    client = await connect();
+    return false;
+  };
+  await until("each master gets its share of the commands", isEven, undefined, () => sets.join(", "));
+  return client;
 }
 
 /** Waits until the masters together know the keys: a node may learn of a write after its acknowledgement. */
@@ -73,12 +89,14 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
   afterAll(() => cluster.destroy());
 
   it("ioredis distributes its commands, and continues without a killed node", async () => {
-    const client = new RedisCluster(
-      cluster.nodes.map(({ plan }) => ({ host: "127.0.0.1", port: plan.clientPort })),
-      { slotsRefreshInterval: 500, clusterRetryStrategy: () => 100, retryDelayOnFailover: 100 },
+    const seeds = cluster.nodes.map(({ plan }) => ({ host: "127.0.0.1", port: plan.clientPort }));
+    const options = { slotsRefreshInterval: 500, clusterRetryStrategy: () => 100, retryDelayOnFailover: 100 };
+    const client = await spreading(
+      cluster,
+      () => Promise.resolve(new RedisCluster(seeds, options)),
+      (uneven) => uneven.disconnect(),
     );
     try {
-      await spread(cluster, (key) => client.set(key, "1"));
       const masters = client.nodes("master");
       await expectEachKeyOnce(
         () => Promise.all(masters.map((node) => node.dbsize())),
@@ -97,14 +115,17 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
   });
 
   it("node-redis distributes its commands, and continues without a killed node", async () => {
-    const client = createCluster({
-      rootNodes: cluster.nodes.map(({ plan }) => ({ url: `redis://127.0.0.1:${plan.clientPort}` })),
-      defaults: { socket: { reconnectStrategy: 100 } },
-    });
-    client.on("error", () => undefined);
-    await client.connect();
+    const connect = async () => {
+      const client = createCluster({
+        rootNodes: cluster.nodes.map(({ plan }) => ({ url: `redis://127.0.0.1:${plan.clientPort}` })),
+        defaults: { socket: { reconnectStrategy: 100 } },
+      });
+      client.on("error", () => undefined);
+      await client.connect();
+      return client;
+    };
+    const client = await spreading(cluster, connect, (uneven) => uneven.destroy());
     try {
-      await spread(cluster, (key) => client.set(key, "1"));
       await cluster.node(1).kill();
       const survivors = cluster.nodes.filter((node) => node.alive);
       // A new client gets its map from any node, then waits for every node in it.
@@ -211,7 +232,8 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
     });
 
     it("is notified of changes of all keys, and a cluster client of each key by one master", async () => {
-      const listeners: RespClient[] = [];
+      let listeners: RespClient[] = [];
+      const closed = new Set<RespClient>();
       const eventsAt = async (ports: readonly number[]) => {
         const events: string[] = [];
         for (const port of ports) {
@@ -225,16 +247,23 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
             for (let event = await client.receive(); event !== undefined; event = await client.receive()) {
               events.push(JSON.stringify(event));
             }
+            closed.add(client);
           })();
         }
         return events;
       };
-      const atOne = await eventsAt([cluster.node(2).plan.clientPort]);
       const masters = cluster.nodes.slice(0, mastersOf(nodes));
-      const atMasters = await eventsAt(masters.map(({ plan }) => plan.clusterClientPort ?? 0));
+      let [atOne, atMasters]: [string[], string[]] = [[], []];
       const writer = await cluster.node(3 % nodes).connect();
       let written = 0;
       await until("all nodes send the changes of their keys", async () => {
+        // A node closes its subscribers if it may have missed a change, as when a busy peer answers late.
+        if (listeners.length === 0 || listeners.some((client) => closed.has(client))) {
+          for (const client of listeners) client.close();
+          listeners = [];
+          atOne = await eventsAt([cluster.node(2).plan.clientPort]);
+          atMasters = await eventsAt(masters.map(({ plan }) => plan.clusterClientPort ?? 0));
+        }
         await writer.call(["MSET", ...names.flatMap((name) => [name, "1"])], 60_000); // a busy machine can refuse it
         written += KEYS;
         return new Set(atOne).size === KEYS && new Set(atMasters).size > KEYS / 2;
