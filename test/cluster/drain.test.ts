@@ -82,9 +82,12 @@ describe("the map of six nodes", { tags: "slow" }, () => {
   it("includes the node again, which is then listed first for its share", async () => {
     await drain("off", 0);
     await all("3: ");
-    await until("it is listed first for some slots", async () =>
+    // A node whose last flushes were slow is listed later until it writes again.
+    const load = new SlotLoad(cluster, await listed(cluster, 5), -1, cluster.nodes.length).start();
+    await load.until("it is listed first for some slots", async () =>
       (await listed(cluster, 5)).some(([first]) => first === DRAINED),
     );
+    await load.stop();
   });
 
   it("can be changed only at the nodes that store it", async () => {

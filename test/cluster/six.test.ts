@@ -9,6 +9,7 @@ import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
 import { LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
+import { RespFailure } from "../support/resp.mjs";
 import { CALLERS, listed, listedEvenly, lost, SlotLoad } from "./loads/slot-load.js";
 
 const NODES = 6;
@@ -87,12 +88,19 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
         const client = await node.connect();
         const bySlot = await listed(cluster, i);
         await client.must("CLUSTER", "SLOTS");
-        const answer = await client.call(["SET", "foo", String(i)]);
-        if (answer.status !== "reply") throw new Error(answer.status);
-        if (bySlot[slot]?.includes(i) === true) expect(answer.value).toBe("OK");
+        const members = bySlot[slot] ?? [];
+        if (members.includes(i)) expect(await client.must("SET", "foo", String(i))).toBe("OK");
         else {
-          const to = cluster.node(bySlot[slot]?.[0] ?? -1).plan.clientPort;
-          expect(answer.value).toMatchObject({ message: `MOVED ${String(slot)} 127.0.0.1:${String(to)}` });
+          const movedTo = (to: number): string => `MOVED ${String(slot)} 127.0.0.1:${cluster.node(to).plan.clientPort}`;
+          // The order of the members changes as they report that they are ready or slow.
+          await until("the redirection names the node that is listed first", async () => {
+            const first = (await listed(cluster, i))[slot]?.[0] ?? -1;
+            const answer = await client.call(["SET", "foo", String(i)]);
+            if (answer.status !== "reply") throw new Error(answer.status);
+            const message = answer.value instanceof RespFailure ? answer.value.message : answer.value;
+            expect(members.map(movedTo)).toContain(message);
+            return message === movedTo(first);
+          });
         }
         const many = await client.call(["MGET", "a", "b", "c", "d", "e", "f"]);
         expect(many).toMatchObject({ value: { prefix: "CROSSSLOT" } });

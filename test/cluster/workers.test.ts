@@ -10,7 +10,8 @@ import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 
 const STORAGE = "{ size: 64MiB }";
-const EXTRA = "timeouts: { requestMs: 1500 }";
+/** Without `cutOffMs: 0`, a node that was asked as a Sentinel closes its connections whenever busy peers answer late. */
+const EXTRA = "timeouts: { requestMs: 1500, cutOffMs: 0 }";
 const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
 
 async function fill(node: ClusterNode): Promise<void> {
@@ -57,7 +58,11 @@ describe("machines with workers", { tags: "slow", timeout: 600_000 }, () => {
     const machine = cluster.node(1);
     for (const { node } of await machine.workers()) {
       const named = async () => JSON.stringify(await node.ask(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "test"]));
-      await until("it names its machine", async () => (await named()) === `["127.0.0.1","${machine.plan.clientPort}"]`);
+      await until("it names its machine", async () => {
+        if ((await named()) === `["127.0.0.1","${machine.plan.clientPort}"]`) return true;
+        await fill(cluster.node(0)); // a machine whose last flushes were slow is not named until it writes again
+        return false;
+      });
       expect(await node.ask(["SENTINEL", "SENTINELS", "test"])).toHaveLength(2);
     }
   });

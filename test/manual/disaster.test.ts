@@ -47,6 +47,11 @@ it("a cluster is destroyed under BullMQ and web sessions, and restored as the ma
     "the user exists",
     async () => (await askAsOps(first, "ACL", "SETUSER", "shop", ...RULES)) === '{"simple":"OK"}',
   );
+  // The other nodes may still be starting.
+  for (const node of cluster.nodes) {
+    await until("the node serves", async () => (await askAsOps(node, "GET", "a")) === "null");
+    await until("the node knows the user", async () => ((await askAsOps(node, "ACL", "USERS")) ?? "").includes("shop"));
+  }
   const configured = await openShop({ port: first.plan.clientPort, username: "app", password: "ops" });
   const stored = await openShop({ port: second.plan.clientPort, username: "shop", password: "secret" });
   onTestFinished(async () => {
