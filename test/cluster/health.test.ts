@@ -50,7 +50,8 @@ it.runIf(existsSync("/dev/full"))("serves although its log cannot be written, an
 });
 
 it("refuses writes as DISKFULL while the stores fill up, and says what to do", { tags: "slow" }, () =>
-  withCluster({ storage }, async (cluster) => {
+  // On a busy machine these writes take seconds in an empty store too. One that full stores leave undecided misses any limit.
+  withCluster({ storage, extra: "timeouts: { requestMs: 20000 }" }, async (cluster) => {
     const value = "v".repeat(20_000);
     const codes = new Set<unknown>();
     const fill = async (writer: number) => {
@@ -67,7 +68,7 @@ it("refuses writes as DISKFULL while the stores fill up, and says what to do", {
     await Promise.all(Array.from({ length: 12 }, (_, writer) => fill(writer)));
     expect([...codes]).toEqual(["DISKFULL"]);
     const status = await runCommand(["cluster", "status", "--config", cluster.node(0).plan.configFile], cluster.dir);
-    expect(status.stdout).toMatch(/is full and refuses writes.\n.*Delete keys/);
+    expect(status.stdout).toMatch(/is full and refuses writes.\n(\w+: .*\n)* +Delete keys/);
     expect(status.exitCode).toBe(1);
   }),
 );
