@@ -122,11 +122,15 @@ async function expectDeadKeysKept(cluster: Cluster): Promise<void> {
 }
 
 async function expectDeadKeysForgotten(cluster: Cluster): Promise<void> {
-  // `dead_keys` is an estimate, which can reach 0 a little early.
-  await until("all nodes forget the dead keys", async () =>
-    (await infos(cluster)).every(
-      (info) => info.get("dead_keys") === "0" && Number(info.get("forgotten_keys")) >= DEAD.length,
-    ),
+  let last: ReadonlyMap<string, string>[] = [];
+  const areForgotten = async (): Promise<boolean> => {
+    last = await infos(cluster);
+    // `dead_keys` is an estimate, which can reach 0 a little early.
+    return last.every((info) => info.get("dead_keys") === "0" && Number(info.get("forgotten_keys")) >= DEAD.length);
+  };
+  const fields = ["dead_keys", "forgotten_keys", "dead_keys_problem"];
+  await until("all nodes forget the dead keys", areForgotten, undefined, () =>
+    last.map((info) => fields.map((name) => `${name}: ${info.get(name) ?? ""}`).join(", ")).join("\n"),
   );
   for (const node of cluster.nodes) {
     const client = await node.connect();
