@@ -124,6 +124,8 @@ async function expectDeadKeysKept(cluster: Cluster): Promise<void> {
 async function expectDeadKeysForgotten(cluster: Cluster): Promise<void> {
   let last: ReadonlyMap<string, string>[] = [];
   const areForgotten = async (): Promise<boolean> => {
+    // Collections pause after slow round trips, and nodes at rest measure those rarely.
+    for (const node of cluster.nodes) await node.insist(["SET", `awake:${node.plan.id}`, "1"]);
     last = await infos(cluster);
     // `dead_keys` is an estimate, which can reach 0 a little early.
     return last.every((info) => info.get("dead_keys") === "0" && Number(info.get("forgotten_keys")) >= DEAD.length);
