@@ -112,15 +112,9 @@ function queues(): (readonly [producer: string[], worker: string[]])[] {
 function visitor(): () => Promise<unknown> {
   let cookie = "";
   return async () => {
-    let text = "";
-    // On a busy machine, a node can refuse to read the session. Such a visit does not count.
-    await until("the session is read", async () => {
-      const response = await fetch(`http://127.0.0.1:${ports[3]}/`, { headers: { cookie } });
-      cookie = response.headers.getSetCookie()[0]?.split(";")[0] ?? cookie;
-      text = await response.text();
-      return response.ok || !/NOQUORUM|LOADING|BUSY/.test(text);
-    });
-    return JSON.parse(text) as unknown;
+    const response = await fetch(`http://127.0.0.1:${ports[3]}/`, { headers: { cookie } });
+    cookie = response.headers.getSetCookie()[0]?.split(";")[0] ?? cookie;
+    return response.json();
   };
 }
 
