@@ -177,10 +177,16 @@ describe("cluster up", () => {
   });
 
   it("can be stopped during its start", { tags: "slow" }, async () => {
-    const command = up(3, await freeBasePort());
+    const base = await freeBasePort();
+    const command = up(3, base);
     await until("n3 starts", () => readdirQuietly(join(directory, "n3")) !== null);
+    // A node notices a stop only after loading its code, which on a busy machine takes longer than the command waits.
+    // The node then listens, before it opens its store.
+    for (const node of [1, 2, 3])
+      await until(`n${node} listens`, async () => (await reply(base + node, ["PING"])) !== null);
     command.signal("SIGTERM");
-    expect(await command.ended).toMatchObject({ code: 0 });
+    const { code, text } = await command.ended;
+    expect(code, text).toBe(0);
   });
 });
 

@@ -9,6 +9,16 @@ import { TestCluster } from "../support/test-cluster.js";
 
 const INCREMENT = "return redis.call('INCR', KEYS[1])";
 
+/** A node that serves may not reach all others yet. The next stop would then leave some node without a majority. */
+async function allReady(cluster: TestCluster): Promise<void> {
+  for (const node of cluster.servers.keys()) {
+    await until("the others are ready", async () => {
+      const replicas = await cluster.ask(node, "SENTINEL", "REPLICAS", "test");
+      return Array.isArray(replicas) && replicas.length === cluster.servers.length - 1;
+    });
+  }
+}
+
 it.for(LONG ? [3, 6] : [3])(
   "a restart of %i nodes is invisible to Sentinel clients",
   { tags: "slow" },
@@ -63,6 +73,7 @@ it.for(LONG ? [3, 6] : [3])(
     };
     await allGoOn();
     for (let node = 0; node < (LONG ? 5 : 1) * count; node++) {
+      await allReady(cluster);
       await cluster.stop(node % count);
       await allGoOn();
       await cluster.open(node % count);

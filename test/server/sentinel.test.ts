@@ -69,9 +69,12 @@ describe("a node as a Sentinel", () => {
     expect(await client.must("ROLE")).toEqual(["sentinel", ["test"]]);
     expect(JSON.stringify(await client.must("SENTINEL", "SENTINELS", "test"))).toContain(`"port","${ports[0]}"`);
     await expect(client.must("GET", "key")).rejects.toThrow("the port for Sentinel clients");
+    const receivers = () => cluster.ask(2, "EVAL", "return redis.call('PUBLISH', 'news', '')", "0");
+    // Until then, a script counts at least one receiver.
+    await until("all nodes have reported their subscribers", async () => (await receivers()) === 0);
     const listener = await listenerAt(openClient(ports[2]), "PSUBSCRIBE", "*");
     await cluster.ask(2, "PUBLISH", "news", "of an application");
-    expect(await cluster.ask(2, "EVAL", "return redis.call('PUBLISH', 'news', '')", "0")).toBe(0);
+    expect(await receivers()).toBe(0);
     await cluster.stop(0);
     expect(await listener.next()).toEqual(["pmessage", "*", "+switch-master", `test ${first} ${second}`]);
     expect(await named(client)).toBe(second);

@@ -55,6 +55,9 @@ it("every command has a rule, and an example if it names keys or channels", () =
 it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
   const parameters = { "notify-keyspace-events": "KEA", "slowlog-log-slower-than": 0, "slowlog-max-len": 4096 };
   const cluster = await TestCluster.start(6, { settings: { groups: "separate", parameters } });
+  // A subscriber of notifications is closed if a node has missed the first request for its events.
+  const { service } = cluster.node(0);
+  await until("n1 reaches all others", () => ["n2", "n3", "n4", "n5", "n6"].every((id) => service.isReachable(id)));
   const admin = await connected(cluster, 0, `ACL SETUSER app ${RULES}`, "ACL SETUSER none on nopass +get");
   const watching = ["MONITOR", "PSUBSCRIBE __key*", "CLIENT TRACKING ON BCAST"];
   const watchers = await Promise.all(
