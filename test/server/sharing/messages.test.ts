@@ -1,6 +1,6 @@
 // Goal: a message arrives or its subscriber is closed, and a cache is invalidated before its client can use an old value.
 import { expect, it } from "vitest";
-import { pause, until } from "../../support/processes.mjs";
+import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { TestCluster } from "../../support/test-cluster.js";
 import { startTestServer } from "../harness.js";
@@ -62,8 +62,6 @@ it("gives a subscriber no message from before its subscription, when its node re
   const cluster = await TestCluster.start(3);
   await cluster.stop(2);
   const publisher = await connected(cluster, 0, "PUBLISH c early");
-  // The age of a message leaves out its time on the way, so it has to be older than that.
-  await pause(1000);
   await cluster.open(2);
   const subscriber = await connected(cluster, 2, "SUBSCRIBE c");
   await run(publisher, "PUBLISH c late");
