@@ -177,13 +177,8 @@ describe("cluster up", () => {
   });
 
   it("can be stopped during its start", { tags: "slow" }, async () => {
-    const base = await freeBasePort();
-    const command = up(3, base);
+    const command = up(3, await freeBasePort());
     await until("n3 starts", () => readdirQuietly(join(directory, "n3")) !== null);
-    // A node notices a stop only after loading its code, which on a busy machine takes longer than the command waits.
-    // The node then listens, before it opens its store.
-    for (const node of [1, 2, 3])
-      await until(`n${node} listens`, async () => (await reply(base + node, ["PING"])) !== null);
     command.signal("SIGTERM");
     const { code, text } = await command.ended;
     expect(code, text).toBe(0);

@@ -50,8 +50,7 @@ it.runIf(existsSync("/dev/full"))("serves although its log cannot be written, an
 });
 
 it("refuses writes as DISKFULL while the stores fill up, and says what to do", { tags: "slow" }, () =>
-  // On a busy machine these writes take seconds in an empty store too. One that full stores leave undecided misses any limit.
-  withCluster({ storage, extra: "timeouts: { requestMs: 20000 }" }, async (cluster) => {
+  withCluster({ storage }, async (cluster) => {
     const value = "v".repeat(20_000);
     const codes = new Set<unknown>();
     const fill = async (writer: number) => {

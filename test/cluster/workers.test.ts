@@ -10,8 +10,7 @@ import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 
 const STORAGE = "{ size: 64MiB }";
-/** Without `cutOffMs: 0`, a node that was asked as a Sentinel closes its connections when busy peers answer late. */
-const EXTRA = "timeouts: { requestMs: 1500, cutOffMs: 0 }";
+const EXTRA = "timeouts: { requestMs: 1500 }";
 const KEYS = Array.from({ length: 40 }, (_, at) => `key${at}`);
 
 async function fill(node: ClusterNode): Promise<void> {
