@@ -261,6 +261,7 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
         if (listeners.length === 0 || listeners.some((client) => closed.has(client))) {
           for (const client of listeners) client.close();
           listeners = [];
+          written = Math.min(written, KEYS); // the events of the last write can still arrive
           atOne = await eventsAt([cluster.node(2).plan.clientPort]);
           atMasters = await eventsAt(masters.map(({ plan }) => plan.clusterClientPort ?? 0));
         }
