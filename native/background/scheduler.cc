@@ -72,8 +72,13 @@ void BackgroundScheduler::IndexNames() {
   has_begun_names_ = true;
   if (!threaded_) return;
   names_thread_ = std::thread([this] {
-    // Without a pause, this thread would take the lock of a shard again before a waiting one has woken up.
-    while (!stop_ && !index_->IndexNames(kNamesPerStep)) std::this_thread::sleep_for(std::chrono::microseconds(20));
+    while (!stop_) {
+      // Both take the locks of the shards, so the names would slow the load down by a third.
+      const bool yields = reader_->IsLoadAwaited();
+      if (!yields && index_->IndexNames(kNamesPerStep)) break;
+      // Without a pause, this thread would take the lock of a shard again before a waiting one has woken up.
+      std::this_thread::sleep_for(std::chrono::microseconds(yields ? kWaitingUs : 20));
+    }
     Wake();
   });
 }

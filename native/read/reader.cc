@@ -72,6 +72,12 @@ bool Reader::MayBegin() const {
   return std::ranges::any_of(volumes_, [](const Volume& volume) { return !volume.urgent.empty(); });
 }
 
+bool Reader::IsLoadAwaited() const {
+  const uint64_t now = clock_.Now();
+  return loading_.load(std::memory_order_relaxed) &&
+         std::ranges::any_of(volumes_, [now](const Volume& volume) { return volume.arm.HasMisses(now); });
+}
+
 // Each thread that takes a span calls the next one, so the disk's queue is as deep as the reads allow.
 void Reader::Recruit() {
   if (stop_ || !MayBegin()) return;

@@ -39,6 +39,8 @@ class Reader {
 
   // While the cache is loaded, few reads are in the disk's queue, because the load would wait behind them.
   void SetLoading(bool loading) { loading_.store(loading, std::memory_order_relaxed); }
+  // The cache is being loaded, and callers wait for values that it lacks.
+  bool IsLoadAwaited() const;
 
   // Reads a record only to check it, and reports damage.
   void Check(const ReadRequest& request);
