@@ -119,6 +119,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       counters: this.#counters,
       hasHorizons,
       hasImports,
+      flushUs: () => this.#flushUs,
     });
   }
 

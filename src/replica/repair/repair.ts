@@ -26,6 +26,7 @@ interface RepairParts {
   readonly counters: Counters;
   readonly losses: Losses;
   readonly hasImports: () => boolean;
+  readonly flushUs: () => number;
   /** After a loss of all state: the horizons are known again (F14). */
   readonly hasHorizons: () => boolean;
 }
@@ -78,9 +79,10 @@ export class Repair {
     this.antiEntropy = new AntiEntropy(host, options);
   }
 
-  /** Clients of this group wait longer than usual. */
+  /** Clients of this group wait longer than usual. A delay below the time of a flush adds little to their wait. */
   get hasPressure(): boolean {
-    return this.isLate && this.#parts.requests.inFlight > 0;
+    const { requests, flushUs } = this.#parts;
+    return this.isLate && requests.inFlight > 0 && this.#delayTicks > flushUs() / 1000;
   }
 
   /** The event loop is busy: the clients of all groups of this node wait longer than usual. */
