@@ -147,7 +147,7 @@ async function measure(home) {
   }
   if (options.phases.includes("expiry")) {
     await sleep(Math.max(0, expiryMs - Date.now()));
-    const isRemoved = async () => Number(await first.ask(["DBSIZE"])) < 0.67 * options.keys;
+    const isRemoved = async () => /expires=0,/.test((await first.info()).get("db0") ?? "");
     await phase("expiry", () => waitFor(() => sleep(2000).then(isRemoved)));
   }
   for (const client of load.idle) client.close();

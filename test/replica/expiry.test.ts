@@ -101,6 +101,27 @@ describe.each(ENGINES)("values with a deadline, on the %s engine", (engine) => {
   });
 });
 
+describe("many values with the same deadline", () => {
+  it("are counted long before they are removed, and no longer when they are gone", { tags: "slow" }, () => {
+    const cluster = started(7);
+    const [count, operation] = [5000, setFor(cluster, 2000)];
+    const sink = { onWrite: () => undefined, onRead: () => undefined };
+    for (const [i, key] of keysOf(count).entries()) {
+      cluster.opened(i % 3)?.write(key, operation, sink, 0);
+      if (i % 500 === 0) cluster.run(100);
+    }
+    cluster.run(500);
+    expect(liveKeys(cluster, 1)).toBe(count);
+    const waiting = (): number => statsOf(cluster, 1).expiredWaiting;
+    for (let ms = 0; ms < 5000 && waiting() === 0; ms += 10) cluster.run(10);
+    expect(liveKeys(cluster, 1)).toBeGreaterThan(0.9 * count);
+    expect(waiting()).toBeGreaterThan(0.5 * count);
+    expect(waiting()).toBeLessThan(1.2 * count);
+    cluster.run(5000);
+    expect([liveKeys(cluster, 1), waiting()]).toEqual([0, 0]);
+  });
+});
+
 describe("a node that becomes a learner while expired values wait", () => {
   it("counts none of them any more, and rests", () => {
     const cluster = started(5, { repair: { verifySeconds: 3600 } });

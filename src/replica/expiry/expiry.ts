@@ -35,6 +35,8 @@ const BURST = 64;
 const MAX_IN_FLIGHT = 256;
 /** A replica waits this long for each replica that has its turn earlier, before it removes a value itself. */
 const STAGGER_SECONDS = 10;
+/** When a walk has seen this many expired values, they are a fair sample of those in the rest of the store. */
+const SAMPLE_KEYS = 1000;
 
 export class Expiry implements ReplySink {
   readonly #host: ExpiryHost;
@@ -67,7 +69,7 @@ export class Expiry implements ReplySink {
     this.#sampledTick = context.tick;
   }
 
-  /** Expired values that the last complete walk found. */
+  /** Expired values that the last complete walk found. During a long walk, an estimate of those ahead of it. */
   get waiting(): number {
     return this.#waiting;
   }
@@ -131,6 +133,19 @@ export class Expiry implements ReplySink {
     });
     if (cursor.done) this.#cursors.shift();
     if (this.#cursors.length === 0) this.#waiting = this.#seen;
+    else if (!cursor.done) this.#estimateWaiting(store, cursor);
+  }
+
+  /**
+   * A walk waits for its tombstones, so it takes half an hour if millions of values expire at once. Collections can
+   * forget them much sooner (F12), but must know that there are many (F16). Keys are spread evenly by their hashes.
+   */
+  #estimateWaiting(store: Store, cursor: Cursor): void {
+    const all = Number(store.placeOfBucket(DIGEST_BUCKETS) - store.placeOfBucket(0));
+    const walked = (Number(cursor.position - this.#ownPlace) + all) % all;
+    if (walked === 0) return;
+    if (this.#seen >= SAMPLE_KEYS) this.#waiting = Math.round((this.#seen * (all - walked)) / walked);
+    else this.#waiting = Math.min(this.#waiting, Math.round((SAMPLE_KEYS * all) / walked));
   }
 
   #beginWalk(store: Store): Cursor | null {
