@@ -7,6 +7,7 @@
 // @ts-check
 import { execFile } from "node:child_process";
 import { statSync } from "node:fs";
+import { mkdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -116,6 +117,8 @@ async function measure(home) {
     await phase("settled", settled);
     await phase("dbsize", () => victim.ask(["DBSIZE"]));
   };
+  // `eraseData` would stop the clients of this process for seconds.
+  const erase = () => rm(victim.plan.dataDir, { recursive: true }).then(() => mkdir(victim.plan.dataDir));
 
   await settled();
   await Promise.all(cluster.nodes.map((node) => node.process?.end("SIGTERM")));
@@ -140,7 +143,7 @@ async function measure(home) {
     await phase("cut", () => sleep(500).then(settled));
   }
   if (options.phases.includes("crash")) await restart("crash", () => sleep(OUTAGE_MS));
-  if (options.phases.includes("disk")) await restart("new disk", () => victim.eraseData());
+  if (options.phases.includes("disk")) await restart("new disk", erase);
   if (options.phases.includes("backup")) {
     const words = ["backup", "--config", first.plan.configFile, "--to", join(home, "backup")];
     await phase("backup", async () => (await runCommand(words, home, 1000 * options.mostSeconds)).exitCode === 0);
