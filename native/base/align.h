@@ -21,7 +21,7 @@ class AlignedBuffer {
   explicit AlignedBuffer(size_t bytes) { Reserve(bytes); }
   AlignedBuffer(const AlignedBuffer&) = delete;
   AlignedBuffer& operator=(const AlignedBuffer&) = delete;
-  ~AlignedBuffer() { std::free(data_); }
+  ~AlignedBuffer() { Free(); }
 
   // Ensures a capacity of `bytes`; growing discards the content. Large buffers use huge pages, because the page faults
   // for a whole extent would take longer than reading it.
@@ -30,14 +30,17 @@ class AlignedBuffer {
     const size_t unit = bytes >= 2 * kHugePageBytes ? kHugePageBytes : kBlockBytes;
     const size_t rounded = (bytes + unit - 1) / unit * unit;
     Free();
-    data_ = static_cast<uint8_t*>(std::aligned_alloc(unit, rounded));
-    PLOGDB_ASSERT(data_ != nullptr, "memory");
+    // Not aligned_alloc: glibc 2.36 looks for more than it returns, so a freed buffer is too small for the next one.
+    allocated_ = static_cast<uint8_t*>(std::malloc(rounded + unit));
+    PLOGDB_ASSERT(allocated_ != nullptr, "memory");
+    data_ = allocated_ + (unit - reinterpret_cast<uintptr_t>(allocated_) % unit);
     if (unit == kHugePageBytes) (void)madvise(data_, rounded, MADV_HUGEPAGE);  // only a hint
     capacity_ = rounded;
   }
 
   void Free() {
-    std::free(std::exchange(data_, nullptr));
+    std::free(std::exchange(allocated_, nullptr));
+    data_ = nullptr;
     capacity_ = 0;
   }
 
@@ -54,6 +57,7 @@ class AlignedBuffer {
  private:
   static constexpr size_t kHugePageBytes = size_t{2} << 20;
 
+  uint8_t* allocated_ = nullptr;
   uint8_t* data_ = nullptr;
   size_t capacity_ = 0;
 };

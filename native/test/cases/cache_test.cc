@@ -3,13 +3,16 @@
 #include <malloc.h>
 
 #include <algorithm>
+#include <array>
 #include <cinttypes>
 #include <cmath>
 #include <cstdio>
 #include <fstream>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "base/align.h"
 #include "index/key_index.h"
 #include "test/cases/index_fixture.h"
 #include "test/fixture.h"
@@ -147,6 +150,25 @@ CASE("memory: the overhead per key is at most 64 bytes, and the statistics are c
       }
     }
   }
+}
+
+// As the writer does while new keys arrive: summaries come and go, and leaves of the index of names stay.
+CASE("memory: the space of aligned buffers is used again, between small allocations that stay") {
+  AlignedBuffer(4 << 20).Free();  // from now on, the heap serves such sizes
+  std::vector<std::vector<uint32_t>> leaves;
+  leaves.reserve(32'000);
+  std::set<uintptr_t> places;
+  for (int extent = 0; extent < 100; ++extent) {
+    std::array<AlignedBuffer, 8> chunks;
+    for (AlignedBuffer& chunk : chunks) {
+      chunk.Reserve(256 << 10);
+      const auto address = reinterpret_cast<uintptr_t>(chunk.data());
+      CHECK(address % kBlockBytes == 0);
+      places.insert(address >> 18);
+      for (int i = 0; i < 40; ++i) leaves.emplace_back(112);
+    }
+  }
+  if (kMeasured) CHECK(places.size() < 200);  // of 800
 }
 
 CASE("memory: deleting many keys frees their memory (D15)") {
