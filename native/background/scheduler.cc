@@ -75,6 +75,7 @@ void BackgroundScheduler::IndexNames() {
     while (!stop_) {
       // Both take the locks of the shards, so the names would slow the load down by a third.
       const bool yields = reader_->IsLoadAwaited();
+      if (yields) have_names_yielded_.store(true, std::memory_order_relaxed);
       if (!yields && index_->IndexNames(kNamesPerStep)) break;
       // Without a pause, this thread would take the lock of a shard again before a waiting one has woken up.
       std::this_thread::sleep_for(std::chrono::microseconds(yields ? kWaitingUs : 20));
@@ -226,7 +227,11 @@ void BackgroundScheduler::SampleLoad(uint64_t now_us, BackgroundTotals* totals) 
   for (const Volume& volume : volumes_) progress = std::min(progress, volume.loader.progress());
   reader_->SetLoading(progress < 1);
   if (progress < 1) progress = std::min(std::max(progress, index_->cache_fill()), 0.999);
-  if (has_begun_names_) progress = std::min(progress, index_->names_progress());
+  if (has_begun_names_) {
+    const double names = index_->names_progress();
+    const bool take_turns = have_names_yielded_.load(std::memory_order_relaxed);
+    progress = take_turns ? (progress + names) / 2 : std::min(progress, names);
+  }
   if (progress == 1) return;
   progress = std::max(progress, 1e-6);
   totals->load_progress = progress;

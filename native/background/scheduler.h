@@ -96,6 +96,7 @@ class BackgroundScheduler {
   // Relaxed: hints.
   std::atomic<bool> waiting_{false};
   std::atomic<bool> awaits_copies_{false};
+  std::atomic<bool> have_names_yielded_{false};
 
   mutable std::mutex mutex_;  // guards all below
   MergeOptions merge_;
