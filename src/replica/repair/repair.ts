@@ -17,6 +17,8 @@ const BUSY_INSTANCES = 1000;
 const BUSY_BATCHES = 8;
 /** Repair slows down when clients wait longer than this for the event loop. */
 const PRESSURE_TICKS = 3;
+/** With slow flushes, a longer delay is tolerated, but only up to this: reads of cached values wait for no flush. */
+const MOST_TOLERATED_TICKS = 15;
 
 interface RepairParts {
   readonly parts: ReplicaParts;
@@ -82,7 +84,7 @@ export class Repair {
   /** Clients of this group wait longer than usual. A delay below the time of a flush adds little to their wait. */
   get hasPressure(): boolean {
     const { requests, flushUs } = this.#parts;
-    return this.isLate && requests.inFlight > 0 && this.#delayTicks > flushUs() / 1000;
+    return this.isLate && requests.inFlight > 0 && this.#delayTicks > Math.min(flushUs() / 1000, MOST_TOLERATED_TICKS);
   }
 
   /** The event loop is busy: the clients of all groups of this node wait longer than usual. */
