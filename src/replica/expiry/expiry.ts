@@ -69,7 +69,7 @@ export class Expiry implements ReplySink {
     this.#sampledTick = context.tick;
   }
 
-  /** Expired values that the last complete walk found. During a long walk, an estimate of those ahead of it. */
+  /** Expired values that the last complete walk found. During a long walk, an estimate of all that it will find. */
   get waiting(): number {
     return this.#waiting;
   }
@@ -144,8 +144,8 @@ export class Expiry implements ReplySink {
     const all = Number(store.placeOfBucket(DIGEST_BUCKETS) - store.placeOfBucket(0));
     const walked = (Number(cursor.position - this.#ownPlace) + all) % all;
     if (walked === 0) return;
-    if (this.#seen >= SAMPLE_KEYS) this.#waiting = Math.round((this.#seen * (all - walked)) / walked);
-    else this.#waiting = Math.min(this.#waiting, Math.round((SAMPLE_KEYS * all) / walked));
+    const estimate = Math.round((Math.max(this.#seen, SAMPLE_KEYS) * all) / walked);
+    this.#waiting = this.#seen >= SAMPLE_KEYS ? estimate : Math.min(this.#waiting, estimate);
   }
 
   #beginWalk(store: Store): Cursor | null {
