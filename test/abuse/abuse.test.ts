@@ -97,12 +97,25 @@ async function untilWitnessed(answers: number): Promise<void> {
   await until("the witness is answered", () => witnessed >= wanted);
 }
 
+/** The connections of the scenario before can still fill the node, until it has noticed their end. */
+async function admittedClient(): Promise<RespClient> {
+  let client = await cluster.node(0).connect();
+  await until("the node admits the witness", async () => {
+    const reply = await client.call(["PING"], WITNESS_MS);
+    if (reply.status === "reply" && reply.value === "PONG") return true;
+    client.close();
+    client = await cluster.node(0).connect();
+    return false;
+  });
+  return client;
+}
+
 async function endure(
   what: string,
   scenario: (ports: { client: number; peer: number }) => Promise<void>,
 ): Promise<void> {
   const { clientPort: client, peerPort: peer } = cluster.node(0).plan;
-  const own = await cluster.node(0).connect();
+  const own = await admittedClient();
   const before = residentMib();
   let most = before;
   const sampler = setInterval(() => {
