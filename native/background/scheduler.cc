@@ -73,7 +73,7 @@ void BackgroundScheduler::IndexNames() {
   if (!threaded_) return;
   names_thread_ = std::thread([this] {
     while (!stop_) {
-      // Both take the locks of the shards, so the names would slow the load down by a third.
+      // Indexing slows the load of the cache down: they compete for processors and for the locks of the shards.
       const bool yields = reader_->IsLoadAwaited();
       if (yields) have_names_yielded_.store(true, std::memory_order_relaxed);
       if (!yields && index_->IndexNames(kNamesPerStep)) break;

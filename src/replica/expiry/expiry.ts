@@ -137,7 +137,7 @@ export class Expiry implements ReplySink {
   }
 
   /**
-   * A walk waits for its tombstones, so it takes half an hour if millions of values expire at once. Collections can
+   * A walk waits for its tombstones, so it takes many minutes if millions of values expire at once. Collections can
    * forget them much sooner (F12), but must know that there are many (F16). Keys are spread evenly by their hashes.
    */
   #estimateWaiting(store: Store, cursor: Cursor): void {
