@@ -21,7 +21,7 @@ import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise, isSmallOfCluster } from "./learner.js";
 import { addsData, valueBytes, type WriteOutcome } from "../values/operation.js";
-import { endOverdue, finish, refusal, testWaiting } from "./outcome.js";
+import { endOverdue, finish, OUT_OF_SPACE, refusal, testWaiting } from "./outcome.js";
 import { leaderOf } from "./plog.js";
 import {
   askAll,
@@ -44,6 +44,8 @@ const MAX_CHECK_DOUBLINGS = 6;
 const NEVER = Number.MAX_SAFE_INTEGER;
 /** After this many rounds without an answer from the leader, the replica changes to two phases (P12). */
 const MAX_SILENT_SUBMITS = 2;
+/** The share of its time for which a write waits until merge has freed space. */
+const SHARE_FOR_MERGE = 2 / 3;
 
 const DIVERGED =
   "this node found two different entries at one position of the key and stopped serving it; use another node";
@@ -165,10 +167,22 @@ function startUnblocked(context: Context, instance: KeyInstance, effects: Effect
   if (context.tick < instance.retryTick) return;
   if (!mayVote(context, instance)) forwardToVoter(context, instance, effects);
   else if (mustRecover) startTwoPhases(context, instance, effects);
-  else if (isFull && instance.operations.some(needsSpace)) {
-    // Merge will free space. The operations behind a waiting write wait too, so that the order stays.
-    instance.retryTick = context.tick + context.retryTimeoutTicks;
-  } else startWrite(context, instance, effects);
+  else if (isFull && instance.operations.some(needsSpace)) awaitSpace(context, instance, effects);
+  else startWrite(context, instance, effects);
+}
+
+/**
+ * Merge will free space. The operations behind a waiting write wait too, so that the order stays. A write that is
+ * proposed just before its deadline ends as UNKNOWN, so it is refused while it still has time.
+ */
+function awaitSpace(context: Context, instance: KeyInstance, effects: Effects): void {
+  const { tick } = context;
+  for (const pending of instance.operations.filter(needsSpace)) {
+    pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * SHARE_FOR_MERGE);
+    if (tick >= pending.spaceUntilTick) finish(context, instance, pending, OUT_OF_SPACE, effects);
+  }
+  instance.operations = instance.operations.filter(({ done }) => !done);
+  instance.retryTick = tick + context.retryTimeoutTicks;
 }
 
 /** Takes the first path of the table in section 3 of protocol.md that applies. */

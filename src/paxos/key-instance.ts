@@ -70,6 +70,8 @@ export interface PendingOperation {
   isOvertaken: boolean;
   /** When the host is next asked for help, because the write is blocked (T8). 0 = it was never blocked. */
   helpTick: number;
+  /** When the write stops waiting for free space (D12). 0 = it has never waited. */
+  spaceUntilTick: number;
   /** What this key instance has evaluated for it at `lastProposed`, if the list of requests cannot keep the result (P14). */
   largeResults: readonly LargeResult[] | null;
   /** An entry lists it, but only the target of its Forward has the result. Nothing proposes it any more. */
@@ -112,6 +114,7 @@ export function newPending(
     handsOver: false,
     isOvertaken: false,
     helpTick: 0,
+    spaceUntilTick: 0,
     largeResults: null,
     awaitsResult: false,
     done: false,

@@ -199,7 +199,7 @@ const STILL_BLOCKED = refusal(
 );
 
 /** For a write that waited for free space. */
-const OUT_OF_SPACE: WriteOutcome = {
+export const OUT_OF_SPACE: WriteOutcome = {
   status: "not-applied",
   code: "DISKFULL",
   message:

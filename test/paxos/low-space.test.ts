@@ -20,7 +20,7 @@ describe("a replica", () => {
     expect(scenario.answers.get(deleted)).toBe("OK at 3 (1)");
   });
 
-  it("lets values wait while merge frees space, and refuses them only at their deadline (D12)", () => {
+  it("lets values wait while merge frees space, and refuses them if that takes too long (D12)", () => {
     // A value was proposed while the store hoped for free space, and its batch failed in the end. A later batch that
     // built on it was durable without it, so the node had to stop.
     const scenario = new Scenario();
@@ -41,6 +41,19 @@ describe("a replica", () => {
     const late = scenario.invokeFor(0, RETRY_TIMEOUT * 4, set("b"));
     scenario.run();
     scenario.advance(RETRY_TIMEOUT * 5);
+    expect(scenario.answers.get(late)).toBe("NOT APPLIED DISKFULL");
+  });
+
+  it("refuses a value that gets its space too late to be decided, and does not leave it unknown (D12)", () => {
+    const scenario = new Scenario();
+    const { context } = scenario.replica(0);
+    Object.assign(context, { diskFull: true, mergeFreesSpace: true });
+    const late = scenario.invokeFor(0, RETRY_TIMEOUT * 30, set("a"));
+    scenario.advance(RETRY_TIMEOUT * 19);
+    expect(scenario.answers.has(late)).toBe(false);
+    scenario.advance(RETRY_TIMEOUT * 9);
+    Object.assign(context, { diskFull: false, mergeFreesSpace: false });
+    scenario.advanceSlowly(RETRY_TIMEOUT * 4, RETRY_TIMEOUT * 5);
     expect(scenario.answers.get(late)).toBe("NOT APPLIED DISKFULL");
   });
 });
