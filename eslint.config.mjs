@@ -65,6 +65,9 @@ export default tseslint.config(
       "@typescript-eslint/no-unused-vars": ["error", { ignoreRestSiblings: true }],
       "@typescript-eslint/switch-exhaustiveness-check": ["error", { considerDefaultExhaustiveForUnions: true }],
       "@typescript-eslint/consistent-type-imports": ["error", { fixStyle: "inline-type-imports" }],
+      // There are no enums, and these rules take a tenth of the time.
+      "@typescript-eslint/no-unsafe-enum-assignment": "off",
+      "@typescript-eslint/no-unsafe-enum-comparison": "off",
       // A loop over an index that noUncheckedIndexedAccess already guards reads well; the rule fights typed arrays.
       "@typescript-eslint/prefer-for-of": "off",
       // A condition on a value that a reused object changes behind the compiler's back is not unnecessary.

@@ -5,6 +5,7 @@ import { defineConfig, type Plugin } from "vitest/config";
 import { requireCurrentDist } from "./scripts/dist.mjs";
 
 const HANGS_MS = 300_000;
+const isLong = process.env["PLOGDB_LONG"] === "1";
 const SOURCE = join(import.meta.dirname, "src/");
 const COMPILED = join(import.meta.dirname, "dist/");
 
@@ -29,12 +30,12 @@ export default defineConfig({
   test: {
     server: { deps: { external: usesDist ? [new RegExp(`^${COMPILED.replaceAll(/\W/g, "\\$&")}`)] : [] } },
     include: ["test/**/*.test.ts"],
-    env: process.env["PLOGDB_LONG"] === "1" ? {} : { PLOGDB_TEST_LAZY: "1" }, // see src/cli/server-command.ts
+    globalSetup: usesDist && !isLong ? ["scripts/bundle-command.mjs"] : [],
     pool: "forks",
     setupFiles: ["test/support/watch-tests.ts"], // ends a test that spins, which no timeout can
     execArgv: ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],
     // Long forms limit times, which a second cluster on the same cores can break.
-    maxWorkers: process.env["PLOGDB_LONG"] === "1" ? 1 : 2,
+    maxWorkers: isLong ? 1 : 2,
     // All files of a worker share the loaded modules: loading them took half of the processor time.
     isolate: false,
     experimental: { fsModuleCache: true }, // they stay on disk without their types, under a hash of their text

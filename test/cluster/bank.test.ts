@@ -1,6 +1,7 @@
 // Goal: transactions over the keys of several groups are atomic, isolated and durable while nodes are killed and cut off.
-// A backup that is taken meanwhile has whole transactions only (C28). Method: the bank of bank.ts on six real nodes. Without
-// root, ip or nft, a node is frozen in place of a partition. PLOGDB_LONG=1 hits every node, also during the backups.
+// A backup that is taken meanwhile has whole transactions only (C28). Method: the bank of bank.ts on real nodes. Without
+// root, ip or nft, a node is frozen in place of a partition. The short form has one group. PLOGDB_LONG=1 has six nodes, and
+// hits each of them, also during the backups.
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { type Cluster, LONG, runCommand, withCluster } from "../support/cluster.mjs";
@@ -8,7 +9,7 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { Bank } from "./loads/bank.js";
 import { Network, whyNoNetwork } from "../support/network.mjs";
 
-const NODES = 6;
+const NODES = LONG ? 6 : 3;
 const ROUNDS = LONG ? NODES : 1;
 const TRANSFERS = LONG ? 200 : 12;
 const HANGS_MS = 600_000;
@@ -25,9 +26,9 @@ async function killOne(cluster: Cluster, bank: Bank, victim: number): Promise<vo
   await cluster.node(victim).start();
 }
 
-/** Cuts off both nodes of a zone. Every group keeps a majority, which must end the transactions that they have begun. */
+/** Cuts off all nodes of a zone. Every group keeps a majority, which must end the transactions that they have begun. */
 async function cutZone(cluster: Cluster, bank: Bank, network: Network | null, zone: number): Promise<void> {
-  const victims = [zone, zone + 3];
+  const victims = [...cluster.nodes.keys()].filter((node) => node % 3 === zone);
   const others = [...cluster.nodes.keys()].filter((node) => !victims.includes(node));
   const signal = (name: NodeJS.Signals): void => {
     for (const victim of victims) cluster.node(victim).process?.child.kill(name);

@@ -10,10 +10,10 @@ import { until } from "../support/processes.mjs";
 const LARGE_KEYS = 4;
 
 describe("large values among small ones", () => {
-  it("slow the cluster down only while they are written", { tags: "slow" }, async () => {
+  it.runIf(LONG)("slow the cluster down only while they are written", { tags: "slow" }, async () => {
     await withCluster({ storage: "{ size: 4GiB, durability: flush }", nodeFlags: ["--opt"] }, async (cluster) => {
       const ports = cluster.nodes.map(({ plan }) => plan.clientPort);
-      const common = { protocol: "resp", readShare: 0, warmupMs: 0, ports, measureMs: LONG ? 5000 : 1500 };
+      const common = { protocol: "resp", readShare: 0, warmupMs: 0, ports, measureMs: 5000 };
       await Promise.all([
         runJob("load.mjs", { ...common, clients: 16, valueBytes: 120, keys: 100_000 }),
         runJob("load.mjs", { ...common, clients: 4, valueBytes: 8 << 20, keys: LARGE_KEYS }),

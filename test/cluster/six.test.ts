@@ -81,7 +81,7 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
     );
   });
 
-  it("redirect cluster clients, and serve every key to clients that know a single node", async () => {
+  it.runIf(LONG)("redirect cluster clients, and serve every key to clients that know a single node", async () => {
     await withCluster({ nodes: NODES }, async (cluster) => {
       const slot = slotOfKey(Buffer.from("foo"));
       for (const [i, node] of cluster.nodes.entries()) {

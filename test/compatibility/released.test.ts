@@ -11,6 +11,7 @@ import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../src/kv/storage.js";
 import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
 import { openNode } from "../../src/index.js";
+import { COMMAND } from "../support/built.mjs";
 import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
 import { intentsOf, logNodeOptions, PATIENT, readCounts, readLogs, repliesTo, storageFor } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
@@ -102,7 +103,7 @@ describe.each(releases)("data and programs of %s", (name) => {
   });
 
   for (const { nodes, keys } of release.clusters) {
-    if (nodes > 3 && release.structures !== undefined && !LONG) continue; // its workers form several groups too
+    if (nodes > 3 && name !== releases[0] && !LONG) continue; // the workers of the last release form groups too
     it(`a killed cluster of ${nodes} nodes starts with larger stores and serves every key`, {
       tags: nodes > 3 ? "slow" : [],
     }, async () => {
@@ -179,7 +180,7 @@ describe.each(releases)("data and programs of %s", (name) => {
   }
 
   it.each(Object.keys(release.surface))("all names of its %s exist", { tags: "slow" }, async (kind) => {
-    const present = new Set((await (surface ??= surfaceOf(ROOT)))[kind]);
+    const present = new Set((await (surface ??= surfaceOf(ROOT, COMMAND)))[kind]);
     // A command of arity N may have gained optional arguments, which makes its arity -N.
     const exists = (one: string): boolean => present.has(one) || present.has(one.replace(/ (?=\d+$)/, " -"));
     const missing = release.surface[kind]?.filter((one) => !exists(one) && !isHook(kind, one));

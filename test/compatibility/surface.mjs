@@ -12,19 +12,18 @@ import { freePorts } from "../support/processes.mjs";
 
 /**
  * The command `words` with its flags, and the same for each command that its --help lists.
- * @param {string} root
+ * @param {string} main
  * @param {string[]} words
  * @returns {string[]}
  */
-function flagsOf(root, words = []) {
-  const main = join(root, "dist/cli/main.js");
+function flagsOf(main, words = []) {
   const help = execFileSync(process.execPath, [main, ...words, "--help"], { encoding: "utf8" });
   // A line that continues a description is indented further.
   const flags = (help.match(/(?<=^ {2})-[\w-]+(?:, -[\w-]+)*/gm) ?? []).flatMap((names) => names.split(", "));
   const commands = /^Commands:\n(?: .*\n)+/m.exec(help)?.[0].match(/(?<=^ {2})[a-z][\w-]*/gm) ?? [];
   return [
     ...flags.map((flag) => [...words, flag].join(" ")),
-    ...commands.filter((name) => name !== "help").flatMap((name) => flagsOf(root, [...words, name])),
+    ...commands.filter((name) => name !== "help").flatMap((name) => flagsOf(main, [...words, name])),
   ];
 }
 
@@ -115,12 +114,12 @@ async function askNode(root) {
  * @param {string} root
  * @returns {Promise<Record<string, string[]>>}
  */
-export async function surfaceOf(root) {
+export async function surfaceOf(root, command = join(root, "dist/cli/main.js")) {
   const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   return {
     exports: await exportsOf(root),
     types: typesOf(root),
-    flags: flagsOf(root),
+    flags: flagsOf(command),
     scripts: Object.keys(scripts),
     ...(await askNode(root)),
   };

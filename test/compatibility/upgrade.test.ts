@@ -2,7 +2,8 @@
 // First attempts fail only at the node that restarts, no acknowledged write is lost, and the history of all clients is
 // linearizable. What the older release lacks begins when the last node was replaced, and not before: transactions,
 // structures, and forgetting deleted keys (F18, P35). Method: real processes of the released program (released/, written by
-// write-volumes.mjs) and of this one. PLOGDB_LONG=1 runs each release in both sizes, and takes every node forwards and back.
+// write-volumes.mjs) and of this one. The short form has three nodes of the first and of the last release. PLOGDB_LONG=1 runs
+// each release in both sizes, and takes every node forwards and back.
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -259,44 +260,40 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   expect(describeFailures(checkHistory(workload.history, MAX_CONFIGURATIONS, forgettingFrom))).toBe("");
 }
 
-describe.each(releases)("a cluster of %s", { tags: "slow", timeout: 900_000 }, (name) => {
+const tested = releases.filter((name) => LONG || name === FIRST_RELEASE || name === releases.at(-1));
+
+describe.each(tested)("a cluster of %s", { tags: "slow", timeout: 900_000 }, (name) => {
   const canMove = name !== FIRST_RELEASE;
 
   // Six nodes have moved slots: before the upgrade if the release can do that, and else after it.
-  it.each(LONG ? [3, 6] : [name === "0.2.0" ? 6 : 3])(
-    "with %d nodes is upgraded node by node under load",
-    async (count) => {
-      const old = unpackProgram(name);
-      await withCluster(
-        { nodes: canMove ? 3 : count, command: old, storage: STORAGE, extra: PATIENT },
-        async (first) => {
-          const before = new SlotLoad(first, await listed(first, 0), -1, CALLERS).start();
-          await before.further(4 * WRITES);
-          await before.stop();
-          const written = before.acknowledged;
-          let cluster = count === 6 && canMove ? await grow(first, ["a", "b", "c"]) : first;
-          await upgrade(cluster, name, written);
-          if (count === 6 && !canMove) cluster = await grow(first, ["a"]);
-          expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
-          const [oldKey = ""] = written.keys();
-          await expectStructures(cluster, oldKey);
-          written.delete(oldKey);
+  it.each(LONG ? [3, 6] : [3])("with %d nodes is upgraded node by node under load", async (count) => {
+    const old = unpackProgram(name);
+    await withCluster({ nodes: canMove ? 3 : count, command: old, storage: STORAGE, extra: PATIENT }, async (first) => {
+      const before = new SlotLoad(first, await listed(first, 0), -1, CALLERS).start();
+      await before.further(4 * WRITES);
+      await before.stop();
+      const written = before.acknowledged;
+      let cluster = count === 6 && canMove ? await grow(first, ["a", "b", "c"]) : first;
+      await upgrade(cluster, name, written);
+      if (count === 6 && !canMove) cluster = await grow(first, ["a"]);
+      expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
+      const [oldKey = ""] = written.keys();
+      await expectStructures(cluster, oldKey);
+      written.delete(oldKey);
 
-          const node = cluster.node(0);
-          await node.process?.end("SIGTERM");
-          useProgram(node, old);
-          if (supports(name, NEWEST_LEVEL)) {
-            // No stored format has changed, so the way back stays open.
-            await node.start();
-            expect(await node.insist(["LLEN", "list"])).toBe(300);
-            expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
-            return;
-          }
-          const refused = node.spawn();
-          await until("the older release refuses the data", () => !refused.running);
-          expect([refused.exitCode, refused.stderr]).toEqual([3, expect.stringMatching(/newer (release of )?plogdb/)]);
-        },
-      );
-    },
-  );
+      const node = cluster.node(0);
+      await node.process?.end("SIGTERM");
+      useProgram(node, old);
+      if (supports(name, NEWEST_LEVEL)) {
+        // No stored format has changed, so the way back stays open.
+        await node.start();
+        expect(await node.insist(["LLEN", "list"])).toBe(300);
+        expect(await lost(cluster, await listed(cluster, 0), written)).toEqual([]);
+        return;
+      }
+      const refused = node.spawn();
+      await until("the older release refuses the data", () => !refused.running);
+      expect([refused.exitCode, refused.stderr]).toEqual([3, expect.stringMatching(/newer (release of )?plogdb/)]);
+    });
+  });
 });

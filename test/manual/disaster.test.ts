@@ -5,7 +5,7 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { hashPassword } from "../../src/config/password.js";
-import { Cluster, type ClusterNode, runCommand } from "../support/cluster.mjs";
+import { Cluster, type ClusterNode, LONG, runCommand } from "../support/cluster.mjs";
 import { blocksOf } from "../support/manual.js";
 import { until } from "../support/processes.mjs";
 import { openShop } from "./shop.mjs";
@@ -30,7 +30,7 @@ async function askAsOps(node: ClusterNode, ...words: string[]): Promise<string |
 const succeeds = (request: Promise<unknown>): Promise<boolean> => request.then(Boolean, () => false);
 
 // The application may be a user of the configuration, who can log in before the restore, or a user of the backup.
-it("a cluster is destroyed under BullMQ and web sessions, and restored as the manual says", async () => {
+it.runIf(LONG)("a cluster is destroyed under BullMQ and web sessions, and restored as the manual says", async () => {
   const password = await hashPassword("ops");
   const users = `users: { ops: { role: admin, password: "${password}" }, app: { role: write, password: "${password}" } }`;
   const cluster = await Cluster.plan({ storage: "{ size: 64MiB }", extra: `${users}\ntimeouts: { requestMs: 20000 }` });

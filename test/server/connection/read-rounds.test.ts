@@ -19,12 +19,15 @@ it("needs no message about a single key (P39)", async () => {
   const { service } = cluster.node(0);
   const load = vi.spyOn(service.commits, "load");
   const steps = (): number => service.stats().fastSteps + service.stats().generalSteps;
-  await until("the keys are at rest", async () => {
-    const before = steps();
+  let before = 0;
+  const isAtRest = async (): Promise<boolean> => {
+    before = steps();
     load.mockClear();
     await readAll(cluster);
     return steps() - before < PAIRS.length / 10 && load.mock.calls.every(([, how]) => how === "joint");
-  });
+  };
+  const loads = (): string[] => load.mock.calls.map(([keys, how]) => `${keys.length} ${how}`);
+  await until("the keys are at rest", isAtRest, undefined, () => `${steps() - before} steps; ${loads().join(", ")}`);
 });
 
 it("stays within the limit of the output", async () => {
