@@ -1,6 +1,6 @@
 // Measures on a model of a mechanical disk: clusters of real nodes, and storage engines alone. Needs cmake and g++.
 //
-// npm run bench:hdd -- [--parts six,three,etcd,queue,engines] [--keys N] [--cache SIZE] [--json]
+// npm run bench:hdd -- [--parts six,three,etcd,redis,queue,engines] [--keys N] [--cache SIZE] [--json]
 //
 // bench/README.md explains the columns and the limits of the model.
 import { tmpdir } from "node:os";

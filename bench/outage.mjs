@@ -6,7 +6,7 @@
 // npm run bench:outage -- --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
 //                         [--share 0.5 | --rate N] [--zone c] [--chart FILE] [--against DIR] [--no-etcd] [--json]
 //
-// bench/README.md explains the columns and has the newest results.
+// bench/README.md explains the columns.
 import { tmpdir } from "node:os";
 import { Option } from "commander";
 import { npmScript, positiveNumber, wholeNumber } from "../scripts/options.mjs";

@@ -54,7 +54,8 @@ export class Clients {
 
   async #connect(port) {
     const value = "v".repeat(this.#options.valueBytes);
-    const connection = this.#protocol === "grpc" ? new GrpcConnection(value) : new RespConnection(value);
+    const waits = this.#protocol === "resp-wait";
+    const connection = this.#protocol === "grpc" ? new GrpcConnection(value) : new RespConnection(value, { waits });
     await connection.open(port);
     return connection;
   }

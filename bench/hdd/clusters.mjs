@@ -3,8 +3,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { slotOfKey } from "../../dist/base/hash-slot.js";
 import { reasonToWait } from "../../dist/cli/admin/cluster-wait.js";
+import { hasRedis } from "../../test/support/redis-server.mjs";
 import { etcdVersion, startEtcd } from "../lib/clusters/etcd-system.mjs";
 import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";
+import { startRedis } from "../lib/clusters/redis-system.mjs";
 import { withHome } from "../lib/home.mjs";
 import { runJob } from "../lib/load-job.mjs";
 import { printResult } from "../lib/table.mjs";
@@ -22,11 +24,16 @@ function startOnDisks(home, nodes, options) {
   return startPlogdb(home, { size: "4GiB", cache: options.cache, nodes, hosts: hostsIn(home, nodes, options) });
 }
 
-/** The phases that all systems have. Returns the function that runs a further one. */
-async function untilOutage(part, system, clients, findVictim, options) {
+async function findHighest(part, clients, options) {
   await clients.fill();
   const highest = await clients.atHighestRate();
   printResult({ part, phase: "highest", ...highest }, true, options.json);
+  return highest;
+}
+
+/** The phases of the systems that survive an outage by themselves. Returns the function that runs a further one. */
+async function untilOutage(part, system, clients, findVictim, options) {
+  const highest = await findHighest(part, clients, options);
   const run = async (phase, event) =>
     printResult({ part, phase, ...(await clients.during(highest.perSecond / 2, event)) }, false, options.json);
   await run("healthy", () => sleep(1000 * options.phaseSeconds));
@@ -77,6 +84,15 @@ async function measureEtcd(home, options) {
   await untilOutage("etcd", system, new Clients(system, () => system.ports, options), system.leader, options);
 }
 
+async function measureRedis(home, options) {
+  if (!hasRedis) {
+    console.error("bench:hdd: Redis is skipped (Debian: apt-get install redis-server)");
+    return;
+  }
+  const system = await startRedis(home, hostsIn(home, 1, options)[0].enter);
+  await findHighest("redis", new Clients(system, () => system.ports, options), options);
+}
+
 async function measureQueue(home, options) {
   const { ports } = await startOnDisks(home, 3, options);
   const job = { ports, servers: 1, clients: options.callers, warmupMs: 5000, measureMs: 1000 * options.phaseSeconds };
@@ -89,5 +105,6 @@ export const CLUSTERS = {
   six: (options) => withHome(options.dir, (home) => measurePlogdb("six", 6, home, options)),
   three: (options) => withHome(options.dir, (home) => measurePlogdb("three", 3, home, options)),
   etcd: (options) => withHome(options.dir, (home) => measureEtcd(home, options)),
+  redis: (options) => withHome(options.dir, (home) => measureRedis(home, options)),
   queue: (options) => withHome(options.dir, (home) => measureQueue(home, options)),
 };

@@ -1,0 +1,96 @@
+// Runs the benchmarks of README's table one after the other, and prints that table as Markdown. Needs redis-server and etcd.
+// Exit code 1: a benchmark has failed. Its figures are then left out.
+import { spawnSync } from "node:child_process";
+import { mkdirSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { readBenchOptions } from "./lib/options.mjs";
+import { medianRow } from "./lib/table.mjs";
+
+const BENCHMARKS = {
+  cluster: "cluster.mjs --peer etcd,redis,six --points write,read,shared --runs 5 --seconds 2.5 --size 256MiB",
+  programs: "programs.mjs --peer redis --points limiter,bullmq --runs 3 --seconds 5 --warm-up 30",
+  web: "calls/applications.mjs --points web --runs 3 --seconds 3 --warm-up 10",
+  mechanical: "hdd.mjs --parts six,three,etcd,redis --keys 200000 --phase-seconds 10 --dir /dev/shm",
+  kill: "outage.mjs --runs 3 --seconds 6",
+  applications: "outage.mjs --applications --faults kill --runs 3 --seconds 8",
+  queue: "queue.mjs",
+};
+
+const count = (number) => Math.round(number).toLocaleString("en-US");
+const ms = (number) => `${count(number)} ms`;
+
+/** A row takes `column` from the results of `benchmark` that match `where`. `names`: its plogdb, Redis and etcd. */
+function row(text, benchmark, where, column, format = count, names = ["plogdb", "redis", "etcd"]) {
+  return { text, benchmark, where, column, format, names };
+}
+
+const rate = (text, benchmark, point, names) => row(text, benchmark, { point }, "opsPerSec", count, names);
+const onDisks = (text, part) =>
+  row(text, "mechanical", { phase: "highest" }, "perSecond", count, [part, "redis", "etcd"]);
+
+const ROWS = [
+  rate("durable writes per second, 64 connections", "cluster", "write"),
+  rate("reads per second, 64 connections", "cluster", "read"),
+  rate("durable writes per second, six nodes of plogdb", "cluster", "write", ["six", "redis", "etcd"]),
+  rate("GETs and SETs per second, 64 callers on one connection", "cluster", "shared"),
+  rate("web requests of three commands per second, on one connection, data in memory", "web", "web"),
+  rate("scripts of a rate limiter per second, data in memory", "programs", "limiter"),
+  rate("jobs of BullMQ per second, data in memory", "programs", "bullmq"),
+  onDisks("requests per second on a model of mechanical disks, 3.3 reads per write", "three"),
+  onDisks("the same with six nodes of plogdb", "six"),
+  row("pause of all writes after `kill -9` of a node, or of etcd's leader", "kill", {}, "gapMs", ms, [
+    "plogdb",
+    "redis",
+    "etcd, its leader",
+  ]),
+  row(
+    "pause of an application with ioredis after `kill -9` of its own node",
+    "applications",
+    { fault: "kill", client: "defaults" },
+    "pauseMs",
+    ms,
+  ),
+  row("longest pause of BullMQ's workers after `kill -9`", "queue", {}, "workPauseMs", ms),
+];
+
+const options = readBenchOptions("bench:summary", "The table of README, from one run. It takes half an hour.", {
+  out: "build/summary",
+});
+
+/** The results of single runs, or medians where a benchmark prints no others. Null: it has failed. */
+function run(name) {
+  const [file, ...words] = BENCHMARKS[name].split(" ");
+  console.error(`bench/${BENCHMARKS[name]}`);
+  const { status, stdout } = spawnSync(process.execPath, [join(import.meta.dirname, file), ...words, "--json"], {
+    encoding: "utf8",
+    stdio: ["ignore", "pipe", "inherit"],
+  });
+  writeFileSync(join(options.out, `${name}.jsonl`), stdout);
+  if (status !== 0) {
+    process.exitCode = 1;
+    return null;
+  }
+  const lines = stdout.trim().split("\n");
+  return lines.map((line) => JSON.parse(line)).flatMap((one) => one.rows ?? (one.runs === undefined ? [one] : []));
+}
+
+function cellsOf({ benchmark, where, column, format, names }, results) {
+  if (results[benchmark] === null) return names.map(() => "failed");
+  const matching = results[benchmark].filter((one) => Object.entries(where).every(([name, is]) => one[name] === is));
+  return names.map((name) => {
+    const own = matching.filter(({ peer, system, part }) => (peer ?? system ?? part) === name);
+    if (own.length === 0) return "";
+    // A rate counts failed requests too, so they must show beside it.
+    const failed = format === count ? own.reduce((sum, one) => sum + (one.errors ?? one.failed ?? 0), 0) : 0;
+    return format(medianRow(own)[column]) + (failed > 0 ? ` (${count(failed)} failed)` : "");
+  });
+}
+
+mkdirSync(options.out, { recursive: true });
+const results = Object.fromEntries(Object.keys(BENCHMARKS).map((name) => [name, run(name)]));
+const table = ROWS.map((one) => [one.text, ...cellsOf(one, results)]);
+if (options.json) console.log(JSON.stringify({ table }));
+else {
+  console.log("| | plogdb | Redis | etcd |\n|---|---|---|---|");
+  for (const cells of table) console.log(`| ${cells.join(" | ")} |`);
+}
