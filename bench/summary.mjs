@@ -53,7 +53,7 @@ const ROWS = [
   row("longest pause of BullMQ's workers after `kill -9`", "queue", {}, "workPauseMs", ms),
 ];
 
-const options = readBenchOptions("bench:summary", "The table of README, from one run. It takes half an hour.", {
+const options = readBenchOptions("bench:summary", "The table of README, from one run. It takes 25 minutes.", {
   out: "build/summary",
 });
 
