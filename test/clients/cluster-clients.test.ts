@@ -97,12 +97,12 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
       (uneven) => uneven.disconnect(),
     );
     try {
-      const masters = client.nodes("master");
+      const masters = () => client.nodes("master"); // they change while a node is slow
       await expectEachKeyOnce(
-        () => Promise.all(masters.map((node) => node.dbsize())),
+        () => Promise.all(masters().map((node) => node.dbsize())),
         async () => {
           const keys: string[] = [];
-          for (const node of masters) for await (const some of node.scanStream()) keys.push(...(some as string[]));
+          for (const node of masters()) for await (const some of node.scanStream()) keys.push(...(some as string[]));
           return keys;
         },
       );
