@@ -8,12 +8,14 @@ import type { World } from "../profile.js";
 
 const UNKNOWN = { status: "unknown", message: "the answer was lost" } as const;
 
+type Surroundings = Pick<World, "cluster" | "random" | "crash">;
+
 export class Mishaps {
   isOn = true;
-  readonly #world: World;
+  readonly #world: Surroundings;
   readonly #nodes = new WeakSet<Node>();
 
-  constructor(world: World) {
+  constructor(world: Surroundings) {
     this.#world = world;
   }
 

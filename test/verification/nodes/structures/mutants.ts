@@ -12,6 +12,7 @@ import { type Sealed, Tree } from "../../../../src/values/structures/tree.js";
 import { replaced } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant, NodesPlan } from "../profile.js";
 import { Mishaps } from "./mishaps.js";
+import { lateOwner, missedRoot } from "./scenarios.js";
 import { storedKeys } from "../../../support/stored-keys.js";
 import { AttemptTasks } from "../../../../src/executor/tasks/attempt-tasks.js";
 
@@ -169,15 +170,20 @@ const PAGES = [
       (judge) => (name, page, owner, done) => judge(name, page, { ...owner, stamp: owner.stamp + 1 }, done),
     ),
   ),
-  mutant("two-reads", "C18", () =>
-    wrap(Orphans.prototype, "readOwner", (read) => (owner, done) => {
-      read(owner, (first) => read(owner, (second) => done(first && second && { ...first, stamp: second.stamp })));
-    }),
-  ),
-  mutant(
-    "sweep-at-learner",
-    "C18",
-    () => {
+  {
+    name: "two-reads",
+    rule: "C18",
+    scenario: lateOwner,
+    apply: () =>
+      wrap(Orphans.prototype, "readOwner", (read) => (owner, done) => {
+        read(owner, (first) => read(owner, (second) => done(first && second && { ...first, stamp: second.stamp })));
+      }),
+  },
+  {
+    name: "sweep-at-learner",
+    rule: "C18",
+    scenario: missedRoot,
+    apply: () => {
       let isSweeping = false;
       return together(
         believeOwnStore(() => isSweeping),
@@ -188,8 +194,7 @@ const PAGES = [
         }),
       );
     },
-    LOST_DISKS,
-  ),
+  },
   mutant("free-after-fence", "C20", () =>
     wrap(Orphans.prototype, "judge", (judge, orphans) => (name, page, owner, done) => {
       if (owner.stamp !== page.base) return judge(name, page, owner, done);

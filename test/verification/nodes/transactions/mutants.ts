@@ -88,6 +88,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
       resolveAll(id, keys, verdict, () => undefined);
       done(true);
     }),
+    deathWithLists,
   ],
   "resolve-ends-any-intent": [
     "T5",
