@@ -64,9 +64,8 @@ const count = reply((out, { commands }) => out.integer(commands.all.length));
 const list: Handler = (args) => {
   const filter = listFilter(args);
   if (filter === null) return SYNTAX_ERROR;
-  const isFiltered = args.argc > 2;
   return reply((out, { commands }) => {
-    const listed = (isFiltered ? commands.withSubcommands : commands.all).filter(({ rule }) => filter(rule));
+    const listed = commands.withSubcommands.filter(({ rule }) => filter(rule));
     out.set(listed.length);
     for (const { spec } of listed) out.text(spec.name);
   });

@@ -240,7 +240,10 @@ describe("RESP3", () => {
     expect(await client.ask("INFO", "cluster")).toEqual({
       verbatim: "# Cluster\r\ncluster_enabled:1\r\ncluster_map_version:1\r\ncluster_drained:\r\n",
     });
-    expect(await client.ask("COMMAND", "LIST")).toHaveProperty("set");
+    expect(await client.ask("COMMAND", "LIST")).toHaveProperty(
+      "set",
+      expect.arrayContaining([bulk("get"), bulk("config|get")]),
+    );
   });
 
   it("applies to every command behind HELLO, and to none before it", async () => {
