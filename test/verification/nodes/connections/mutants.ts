@@ -16,6 +16,7 @@ import { ChangeStreams } from "../../../../src/services/notifications/change-str
 import { decodeBatch } from "../../../../src/services/notifications/message-batch.js";
 import { NodeCalls } from "../../../../src/services/common/node-calls.js";
 import { encodeMessage } from "../../../../src/services/common/node-message.js";
+import { LimitError } from "../../../../src/values/errors.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
@@ -85,7 +86,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
       try {
         return run(...all);
       } catch (error) {
-        if (error instanceof CallStopped) return { error: error.message };
+        if (error instanceof CallStopped || error instanceof LimitError) return { error: error.message };
         throw error;
       }
     }),
