@@ -8,7 +8,7 @@ import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { buildVerification, fromVerification, printTable, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("nightly", "Runs every long search, with a log of each in build/nightly.")
-  .option("--scale <n>", "multiply the work; 0.001 tries the list itself", positiveNumber, 1)
+  .option("--scale <n>", "multiply the seeds, states and seconds; tests, mutants and models run whole", positiveNumber, 1)
   .option("--only <step>", "run only this step");
 const { scale, only, json } = command.parse().opts();
 const print = printer(json);
@@ -38,7 +38,7 @@ const STEPS = [
   ["packages", "test:suites", "apps"],
   ["suite of Redis", "test:suites", "redis", ...(scale < 1 ? ["--quick"] : [])],
   ["suites of PHP", "test:suites", "php"],
-  ["crash images", "nightly:crash"],
+  ["crash images", "nightly:crash", "--images", scaled(1_000_000)],
   ["engine mutants", "mutants:engine"],
   ["job queue", "bench:queue", "--jobs", scaled(10_000)],
   ["outage of a site", "bench:outage", ..."--site --no-etcd --keys 20000 --rate 500 --after 15".split(" ")],
