@@ -1,4 +1,4 @@
-// Runs the benchmarks of README's table one after the other, and prints that table as Markdown. Needs redis-server and etcd.
+// Runs the benchmarks of README's table one after the other, and prints its figures as Markdown. Needs redis-server and etcd.
 // Exit code 1: a benchmark has failed. Its figures are then left out.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
@@ -43,6 +43,7 @@ const ROWS = [
     "redis",
     "etcd, its leader",
   ]),
+  row("the same for another node of etcd", "kill", {}, "gapMs", ms, ["plogdb", "redis", "etcd, another"]),
   row(
     "pause of an application with ioredis after `kill -9` of its own node",
     "applications",
@@ -77,6 +78,7 @@ function run(name) {
 function cellsOf({ benchmark, where, column, format, names }, results) {
   if (results[benchmark] === null) return names.map(() => "failed");
   const matching = results[benchmark].filter((one) => Object.entries(where).every(([name, is]) => one[name] === is));
+  if (matching.length === 0) throw new Error(`${benchmark} has no result for ${JSON.stringify(where)}`);
   return names.map((name) => {
     const own = matching.filter(({ peer, system, part }) => (peer ?? system ?? part) === name);
     if (own.length === 0) return "";

@@ -45,8 +45,8 @@ const NEVER = Number.MAX_SAFE_INTEGER;
 /** After this many rounds without an answer from the leader, the replica changes to two phases (P12). */
 const MAX_SILENT_SUBMITS = 2;
 /**
- * The share of its remaining time for which a write waits until merge has freed space. It must exceed one half, by
- * which a pipeline recognises that a refused write has waited.
+ * The share of its remaining time for which a write waits until merge has freed space. It must exceed one half:
+ * only then does `Pipeline.#refuseIfSlow` see that the refused write has waited.
  */
 const SHARE_FOR_MERGE = 2 / 3;
 
