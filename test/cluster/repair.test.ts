@@ -319,7 +319,8 @@ describe("three real nodes repair themselves", () => {
     await withCluster(OPTIONS, async (cluster) => {
       const known = new Map<string, string>();
       const client = await cluster.node(0).connect();
-      // Written in small groups, so that all disks contain them in this order.
+      // Written in small groups, so that all disks contain them in this order. A transaction would write some again later.
+      await client.must("CLIENT", "ORDER", "KEY");
       for (let at = 0; at < KEYS; at += 20) {
         const numbers = Array.from({ length: 20 }, (_, i) => at + i);
         await Promise.all(numbers.map((i) => client.must("SET", keyOf(i), marked(i))));
