@@ -330,6 +330,11 @@ export class Node implements KeyService {
     else this.#readLocal(group, key, completed, tag, "strong");
   }
 
+  readElsewhere(key: Key, sink: ReplySink, tag: number): void {
+    if (this.#isClosing) this.read(key, sink, tag);
+    else this.#remote.begin(key, null, new CompletedRead(this.commits.reads, key, sink), tag);
+  }
+
   #readLocal(group: number, key: Key, sink: ReplySink, tag: number, how: "past" | "strong"): void {
     const replica = this.#replicas.get(group);
     if (replica === undefined) this.#refuseRead(group, sink, tag);

@@ -90,6 +90,8 @@ export interface KeyService extends ReplicaService, NodeAdmin {
    * such operations with ELSEWHERE.
    */
   readonly servesAllKeys: boolean;
+  /** Reads a key that `read` refuses with ELSEWHERE, at a member of its group. Absent if there are no other groups. */
+  readonly readElsewhere?: Keys["read"];
   /** False while the node refuses requests only because it starts. */
   readonly isJoined: boolean;
   /** Advice for clients: the node is reachable, as far as this one knows. */

@@ -226,6 +226,9 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   const steps = stepsFor(cluster.nodes.length, last);
   let forgettingFrom = 0;
   for (const [step, [index, to]] of steps.entries()) {
+    // Each group still has a node of the first release, so a count reads every key, also those of the other group.
+    if (last.length > 1 && step === steps.length - last.length)
+      expect(await cluster.node(0).ask(["DBSIZE"])).toBeGreaterThanOrEqual(written.size);
     if (step === steps.length - 1) {
       const holders = bySlot[slotOfKey(Buffer.from("early"))] ?? [];
       const newer = cluster.node(holders.find((node) => node !== index) ?? 0);

@@ -2,9 +2,9 @@
 import type { Key } from "../../base/key.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { hasType, type KeyFilter } from "../../values/key-lists.js";
-import { IGNORE_REPLIES, type Keys } from "../../values/keys.js";
+import { IGNORE_REPLIES } from "../../values/keys.js";
 import type { ReadOutcome } from "../../values/operation.js";
-import type { Admission } from "../common/admission.js";
+import type { KeysHost } from "./questions.js";
 
 /** The number of concurrent reads. Each brings the whole value into memory. */
 const WINDOW = 32;
@@ -14,7 +14,7 @@ const WINDOW = 32;
  * transaction that waits for them may hold all places.
  */
 export function findAbsent(
-  { service, admission }: { readonly service: Keys; readonly admission: Admission },
+  { service, admission }: KeysHost,
   keys: readonly Key[],
   filter: KeyFilter,
   done: (absent: ReadonlySet<Key> | ListProblem) => void,
@@ -34,7 +34,10 @@ export function findAbsent(
     };
     admission.begin();
     open++;
-    service.read(key, { ...IGNORE_REPLIES, onRead }, 0);
+    const sink = { ...IGNORE_REPLIES, onRead };
+    // Beside version 0.1.0, a node redirects clients to other groups. A list cannot be redirected.
+    if (service.servesAllKeys || service.holds(key) || !service.readElsewhere) service.read(key, sink, 0);
+    else service.readElsewhere(key, sink, 0);
   };
   const readMore = (): void => {
     for (let key = keys[begun]; key !== undefined && open < WINDOW && problem === null; key = keys[++begun]) read(key);
