@@ -18,6 +18,8 @@ class Cluster {
   map: ClusterMap;
   readonly reports = new Map<string, NodeReport>();
   spares: readonly MapNode[];
+  /** Runs while the order reads the map. */
+  meanwhile = (): void => undefined;
   #parts: Parts;
 
   constructor(count: number, spares: number) {
@@ -28,6 +30,7 @@ class Cluster {
     this.spares = Array.from({ length: spares }, (_, i) => nodeOf(count + i + 1));
     for (const { id } of nodes) this.report(id, { movesSlots: true });
     const change = (edit: (map: ClusterMap) => ClusterMap | string, done: (result: unknown) => void): void => {
+      this.meanwhile();
       const next = edit(this.map);
       if (typeof next === "string") return done(new Error(next));
       this.map = next;
@@ -77,6 +80,15 @@ describe("an order to move slots", () => {
     expect(cluster.map.version).toBe(version);
     expect(await cluster.order({ kind: "remove", nodes: ["n4", "n5", "n6"] })).toBeNull();
     expect(cluster.map.order?.groups).toEqual([["n1", "n2", "n3"]]);
+  });
+
+  it("takes no node that has connected after the check of the stores' sizes", async () => {
+    const cluster = new Cluster(3, 0);
+    cluster.meanwhile = () => {
+      cluster.spares = [nodeOf(4)];
+    };
+    expect(await cluster.order({ kind: "add", nodes: ["n4"] })).toMatch(/^n4 is not connected/);
+    expect(await cluster.order({ kind: "add", nodes: ["n4"] })).toBeNull();
   });
 
   it("needs nodes that run, and a size that the cluster can have", async () => {

@@ -59,8 +59,10 @@ export interface OrderParts {
 /** Resolves with the text of a refusal, or null. */
 export async function orderMoves(context: OrderParts, given: MoveCommand): Promise<string | null> {
   const command = withWorkers(context, given);
-  const { map, queries, spares, config, source } = context;
+  const { map, queries, config, source } = context;
   const reports = await queries.reports();
+  // A node that connects later would escape the check of its store's size.
+  const spares = context.spares();
   const refusal = unpreparedNode(map.map, reports) ?? (await context.slotSizes.whyTooSmall(newNodesOf(command)));
   if (refusal !== null) return refusal;
   const sizes = command.kind === "rebalance-bytes" ? await context.slotSizes.ofAll() : [];
@@ -71,13 +73,11 @@ export async function orderMoves(context: OrderParts, given: MoveCommand): Promi
   try {
     await mapAfter((done) =>
       map.change((now) => {
-        const added = command.kind === "add" ? spares().filter(({ id }) => command.nodes.includes(id)) : [];
+        const added = command.kind === "add" ? spares.filter(({ id }) => command.nodes.includes(id)) : [];
         const missing = missingJoin(now, config, source, added);
         if (missing !== null) return missing;
         const next =
-          command.kind === "rebalance-bytes"
-            ? withEqualBytes(now, first, sizes)
-            : ordered(now, first, command, spares());
+          command.kind === "rebalance-bytes" ? withEqualBytes(now, first, sizes) : ordered(now, first, command, spares);
         return typeof next === "string" ? next : (objectionTo(command, now, next, spaces) ?? next);
       }, done),
     );
