@@ -165,13 +165,17 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
   });
 
   const noBenchmark = missing("redis-benchmark");
-  it.skipIf(noBenchmark !== "")(`redis-benchmark --cluster runs without an error${noBenchmark}`, async () => {
+  it.skipIf(noBenchmark !== "")(`redis-benchmark runs without an error${noBenchmark}`, async () => {
     const port = String(cluster.node(0).plan.clientPort);
-    const args = ["--cluster", "-p", port, "-t", "set,get,incr", "-n", LONG ? "3000" : "300", "-c", "30", "--csv"];
+    const mode = mastersOf(nodes) > 1 ? ["--cluster"] : []; // that option refuses a cluster with one master
+    const args = [...mode, "-p", port, "-t", "set,get,incr", "-n", LONG ? "3000" : "300", "-c", "30", "--csv"];
+    const before = await setsByNode(cluster);
     const { stdout, stderr } = await run("redis-benchmark", args);
     expect(stdout).toContain('"INCR"');
     expect(stdout + stderr).not.toMatch(/error/i);
-    expect((await setsByNode(cluster)).filter((count) => count > 0)).toHaveLength(mastersOf(nodes));
+    const sets = await setsByNode(cluster);
+    if (mode.length > 0) expect(sets.filter((count) => count > 0)).toHaveLength(nodes);
+    else expect(sets[0]).toBeGreaterThan(before[0] ?? 0);
   });
 
   describe("a client that knows a single address", () => {

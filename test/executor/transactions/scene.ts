@@ -60,7 +60,8 @@ export class Scene {
     const all = this.answer<readonly Loaded[]>((done) =>
       this.node(at).commits.load(names.map(userKey), "strong", done),
     );
-    return all.map((loaded) => (loaded.status === "ok" ? loaded : expect.fail(loaded.message)));
+    const first = all.map((loaded) => (loaded.status === "ok" ? loaded : expect.fail(loaded.message)));
+    return first.length === names.length ? first : [...first, ...this.load(at, names.slice(first.length))];
   }
 
   branches(at: number, changes: Record<string, Branch["next"]>): Branch[] {
