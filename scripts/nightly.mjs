@@ -8,7 +8,7 @@ import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { buildVerification, fromVerification, printTable, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("nightly", "Runs every long search, with a log of each in build/nightly.")
-  .option("--scale <n>", "multiply the seeds, states and seconds; tests, mutants and models run whole", positiveNumber, 1)
+  .option("--scale <n>", "multiply the work, except of tests, mutants and models", positiveNumber, 1)
   .option("--only <step>", "run only this step");
 const { scale, only, json } = command.parse().opts();
 const print = printer(json);
