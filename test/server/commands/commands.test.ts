@@ -240,10 +240,8 @@ describe("RESP3", () => {
     expect(await client.ask("INFO", "cluster")).toEqual({
       verbatim: "# Cluster\r\ncluster_enabled:1\r\ncluster_map_version:1\r\ncluster_drained:\r\n",
     });
-    expect(await client.ask("COMMAND", "LIST")).toHaveProperty(
-      "set",
-      expect.arrayContaining([bulk("get"), bulk("config|get")]),
-    );
+    const names: unknown = expect.arrayContaining<unknown>([bulk("get"), bulk("config|get")]);
+    expect(await client.ask("COMMAND", "LIST")).toEqual({ set: names });
   });
 
   it("applies to every command behind HELLO, and to none before it", async () => {
