@@ -240,8 +240,8 @@ describe("RESP3", () => {
     expect(await client.ask("INFO", "cluster")).toEqual({
       verbatim: "# Cluster\r\ncluster_enabled:1\r\ncluster_map_version:1\r\ncluster_drained:\r\n",
     });
-    const names: unknown = expect.arrayContaining<unknown>([bulk("get"), bulk("config|get")]);
-    expect(await client.ask("COMMAND", "LIST")).toEqual({ set: names });
+    const { set } = (await client.ask("COMMAND", "LIST")) as { set?: unknown };
+    for (const name of ["get", "config|get"]) expect(set).toContainEqual(bulk(name));
   });
 
   it("applies to every command behind HELLO, and to none before it", async () => {
