@@ -49,12 +49,8 @@ it.runIf(existsSync("/dev/full"))("serves although its log cannot be written, an
   expect(await cluster.node(0).report(["REPLICA", "STATUS"])).toMatchObject({ problems: [{ kind: "log" }] });
 });
 
-// A write that is under way waits for the merge of its peers, which takes seconds on a busy machine. If its deadline came
-// first, UNKNOWN would be right.
-const extra = "timeouts: { requestMs: 30000 }";
-
 it("refuses writes as DISKFULL while the stores fill up, and says what to do", { tags: "slow" }, () =>
-  withCluster({ storage, extra }, async (cluster) => {
+  withCluster({ storage }, async (cluster) => {
     const value = "v".repeat(20_000);
     const codes = new Set<unknown>();
     const fill = async (writer: number) => {
