@@ -127,8 +127,9 @@ export class FastSteps {
   onWrite(flight: Flight, input: WriteInput): boolean {
     const { context } = this;
     const { tick, self } = context;
-    if (tick >= input.deadlineTick || context.mayBeBehind || !isWindowOpen(context)) return false;
-    if (flight.leader !== self && isSuspectedOrAvoided(context, flight.leader)) return this.#takeOver(flight, input);
+    if (tick >= input.deadlineTick || !isWindowOpen(context)) return false;
+    if (context.mayBeBehind || (flight.leader !== self && isSuspectedOrAvoided(context, flight.leader)))
+      return this.#takeOver(flight, input);
     const proposal = proposalOf(context, flight.chosen, input);
     if (proposal === null || proposal.entry.bytes.length > this.#maxBytes) return false;
     context.proposedBytes += flight.key.length + proposal.entry.bytes.length;
@@ -146,7 +147,7 @@ export class FastSteps {
     return true;
   }
 
-  /** Begins two phases, which need no leader (P10, P11). */
+  /** Begins two phases, which need no leader (P10, P11, P17). */
   #takeOver(flight: Flight, input: WriteInput): boolean {
     const { context } = this;
     const { operation } = input;
@@ -259,6 +260,14 @@ export class FastSteps {
     if (wakeTick > 0 && context.tick >= wakeTick) return false;
     if (proposal === null) return true;
     return proposal.submitSequence > 0 ? !isSuspectedOrAvoided(context, leader) : !mustAskAll(context, proposal);
+  }
+
+  /** False if a tick would change nothing. Most flights do not depend on the peer that comes under suspicion. */
+  isDisturbed(flight: Flight): boolean {
+    const { context } = this;
+    const asked = flight.query?.asked ?? 0;
+    const awaitsSuspect = context.peerOrder.some((peer) => hasVote(asked, peer) && isSuspected(context, peer));
+    return awaitsSuspect || !this.isUsual() || !this.isOnTime(flight);
   }
 
   #accept(flight: Flight, ballot: Ballot, entry: Entry, proposer: ReplicaId): void {

@@ -364,9 +364,11 @@ export class TurnLoop {
     this.#host.clock.defer(this.#run);
   }
 
-  /** Steps every instance, because suspicion or the right to vote has changed. */
+  /** Steps every instance, and the flights that are concerned, because suspicion or the right to vote has changed. */
   wakeAll(): void {
-    for (const open of this.#instances.values()) this.enqueue(open.instance.key, TICK);
+    const fast = this.#fast;
+    fast?.releaseAll((flight) => fast.steps.isDisturbed(flight));
+    for (const open of this.#instances.peekAll()) this.enqueue(open.instance.key, TICK);
   }
 
   /** All batches up to this token are complete. */

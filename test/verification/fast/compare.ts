@@ -20,7 +20,7 @@ import { type Input, step } from "../../../src/paxos/step.js";
 import { type FastHost, FastPath } from "../../../src/replica/fast/fast-path.js";
 import type { Flight } from "../../../src/replica/fast/flight.js";
 import { type FastOutput, type FlightRecord, writeVote } from "../../../src/replica/fast/output.js";
-import { Row } from "../../../src/replica/fast/row.js";
+import { INPUT, Row } from "../../../src/replica/fast/row.js";
 import { FastSteps } from "../../../src/replica/fast/steps.js";
 import type { LoadedKey } from "../../../src/storage/store.js";
 import { replaced } from "../swarm/mutants/replaced.js";
@@ -250,6 +250,17 @@ export function compareFastSteps(): void {
     (fastStep) =>
       function (this: FastSteps, flight, row) {
         return comparedStep(this, flight, row, () => fastStep.call(this, flight, row));
+      },
+  );
+  replaced(
+    FastSteps.prototype,
+    "isDisturbed",
+    (isDisturbed) =>
+      function (this: FastSteps, flight) {
+        if (isDisturbed.call(this, flight)) return true;
+        const tick = Object.assign(new Row(INPUT, flight.key, -1), { input: { type: "tick" } });
+        if (flight.isOpen) comparedStep(this, flight, tick, () => true);
+        return false;
       },
   );
   replaced(

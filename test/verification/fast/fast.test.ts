@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { ByteReader, ByteWriter } from "../../../src/base/cursor.js";
-import { userKey } from "../../../src/base/key.js";
+import { type Key, userKey } from "../../../src/base/key.js";
 import { encodeMessage } from "../../../src/codec/message.js";
 import { fastBallot, ordinaryBallot } from "../../../src/paxos/ballot.js";
 import { makeEntry } from "../../../src/paxos/entry.js";
@@ -51,6 +51,23 @@ it("takes over the keys of a dead leader, old and new ones, without a general st
   for (const key of keys) expect(write(cluster, 0, key, set("new")).status).toBe("ok");
   expect(statsOf(cluster, 0).twoPhaseRounds).toBeGreaterThan(30);
   expect(generalSteps()).toBe(before);
+  cluster.end();
+});
+
+it("keeps the writes that do not depend on a peer when that peer dies", () => {
+  const cluster = started(1);
+  const keys = keysOf(30);
+  for (const key of keys) write(cluster, 0, key, set("old"));
+  cluster.run(100);
+  const before = statsOf(cluster, 1).generalSteps;
+  let written = 0;
+  const rewrite = (key: Key): void =>
+    void cluster.write(0, key, set(String(written)), () => (++written < 1500 ? rewrite(key) : undefined));
+  for (const key of keys) rewrite(key);
+  expect(runUntil(cluster, 5000, () => written > 100)).toBe(true);
+  cluster.kill(2);
+  expect(runUntil(cluster, 5000, () => written >= 1500)).toBe(true);
+  expect(statsOf(cluster, 1).generalSteps).toBe(before);
   cluster.end();
 });
 
