@@ -148,8 +148,7 @@ describe("many values with the same deadline", () => {
     onTestFinished(() => tombstones.mockRestore());
     expect(isLeft(cluster, 0, 20_000)).toBe(true);
     expect(expired.toSorted()).toEqual(keys.toSorted());
-    // Idle nodes write tombstones at full speed for the tenth of a second in which they find out how many values are due.
-    expect(tombstones.mock.calls.length).toBeLessThan(keys.length / 2);
+    expect(tombstones.mock.calls.length).toBeLessThan(keys.length / 10);
     cluster.end();
   });
 });

@@ -47,6 +47,8 @@ export class Collection {
   readonly #heldRegisters: HeldRegisters;
   #countTick = 0;
   #judgeTick = 0;
+  /** The expired values at the last beat. */
+  #expired = 0;
   /** When an attempt last succeeded, or none was needed for expired values. */
   #succeededTick = -Infinity;
   #succeeded = 0;
@@ -195,6 +197,10 @@ export class Collection {
 
   #startDue(): void {
     const { context, store, slots } = this.#host;
+    // Until the next judgement, a mass expiry would cost a tombstone for each key.
+    const expired = this.#host.expiredValues();
+    if (expired > 2 * this.#expired) this.#lookTick = this.#judgeTick = 0;
+    this.#expired = expired;
     if (context.tick < this.#lookTick || slots.isEmpty || this.#host.mustYield()) return;
     this.#lookTick = context.tick + LOOK_TICKS;
     if (context.tick >= this.#judgeTick) {
