@@ -40,6 +40,7 @@ export class RoundSize {
   /** Connections that have commands behind their present round. */
   backlogs = 0;
   #window: number = WINDOW.first;
+  #wasCrowded = false;
   readonly #hinderedUs: number;
   readonly #node: NodeLoad;
   readonly #targetUs: number;
@@ -53,7 +54,8 @@ export class RoundSize {
 
   /** Called when a connection with a backlog begins a round. Returns its size. */
   begin(): number {
-    if (!this.isCrowded()) return Math.min(this.commands, Math.ceil(this.#window / Math.max(1, this.backlogs)));
+    this.#wasCrowded = this.isCrowded();
+    if (!this.#wasCrowded) return Math.min(this.commands, Math.ceil(this.#window / Math.max(1, this.backlogs)));
     if (!this.#node.hasPressure()) this.#grow(SINGLE_WEIGHT, WORTH_A_ROUND);
     return Math.min(this.commands, CROWDED_ROUND);
   }
@@ -61,6 +63,8 @@ export class RoundSize {
   /** True if single commands, one of each busy connection at a time, serve more than transactions of many would. */
   isCrowded(): boolean {
     if (this.backlogs < LEAST_CROWD) return false;
+    // The rest of a backlog would become transactions, whose cost and conflicts bring the crowd back.
+    if (this.#wasCrowded && this.#node.hasPressure()) return true;
     return this.#window < this.backlogs * WORTH_A_ROUND || this.backlogs * ROUND_WRITE_US >= this.#node.leastWriteUs();
   }
 

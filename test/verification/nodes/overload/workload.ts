@@ -22,7 +22,7 @@ const MOST_P99_MS = 100;
 const MOST_QUIET_MS = 250;
 const MOST_RECOVERY_MS = 2000;
 /** Single commands need 0.75: a quarter of them write, at three replicas. Transactions need twice that, and a spike begins with some. */
-const MOST_RECORDS_PER_REQUEST = 1.3;
+const MOST_RECORDS_PER_REQUEST = 1.1;
 
 export class OverloadWorkload implements Workload {
   readonly #world: World;
