@@ -34,6 +34,12 @@ const SHARED_CODES: ReadonlySet<string> = new Set(["LOADING", "NOQUORUM"]);
  */
 const FAILURES: ReadonlySet<string> = new Set(["UNKNOWN", "NOQUORUM", "BUSY", "LOADING", "FAILED", "ELSEWHERE"]);
 
+/**
+ * Each series of scripts waits for the commands before it, and the next commands wait for it. Behind more series than this,
+ * a command would wait for so many flushes that one transaction of all is faster.
+ */
+const MOST_SERIES_APART = 3;
+
 function isFailure(error: string): boolean {
   return FAILURES.has(errorCode(`${error} `));
 }
@@ -41,6 +47,8 @@ function isFailure(error: string): boolean {
 type DataPlan = Extract<Plan, { readonly key: Key } | { readonly keys: readonly Key[] }>;
 
 export interface OrderOwner {
+  /** `start` then only refuses commands, and no round ends. */
+  readonly isClosed: boolean;
   /** Sends a message, or begins a round with this command. `onRoundEnded` must follow a round. */
   start(first: PendingReply): void;
   /** Ends a command that has not begun. */
@@ -56,7 +64,7 @@ export function isOnData(plan: Plan, command: Command | null): plan is DataPlan 
 export class CommandOrder {
   readonly #owner: OrderOwner;
   readonly #client: Pick<ClientFacts, "order">;
-  /** The sequence for all keys. It and those in `#byKey` never have commands at the same time. */
+  /** The sequence for all keys. Its commands come after all those in `#byKey`. */
   readonly #whole = newSequence();
   readonly #byKey = new TransientMap<Key, Sequence>();
   #startable: Sequence[] = [];
@@ -128,16 +136,24 @@ export class CommandOrder {
     return last === null;
   }
 
-  /** Gives the commands that have waited behind a script the sequences of their keys, unless a further script waits. */
-  #divideWhole(): void {
+  /** Gives the commands before the next script the sequences of their keys. If scripts come first, they get a round of their own. */
+  #divideWhole(first: PendingReply): void {
     const waiting: (readonly [PendingReply, readonly Key[] | null])[] = [];
-    for (let next = this.#whole.first; next !== null; next = next.successor) {
-      const { plan, command } = next;
-      if (plan === null || !isOnData(plan, command)) waiting.push([next, null]);
-      else if (this.#ordersAllKeys(plan)) return;
-      else waiting.push([next, "key" in plan ? [plan.key] : plan.keys]);
+    let script: PendingReply | null = null;
+    let [series, firstScripts, wasScript] = [0, 0, false];
+    for (let next: PendingReply | null = first; next !== null; next = next.successor) {
+      const plan = next.plan !== null && isOnData(next.plan, next.command) ? next.plan : null;
+      if (plan !== null && this.#ordersAllKeys(plan)) {
+        if (!wasScript && ++series > MOST_SERIES_APART) return;
+        if (series === 1) firstScripts++;
+        script ??= next;
+        wasScript = true;
+      } else if (plan !== null) wasScript = false;
+      if (script === null) waiting.push([next, plan && ("key" in plan ? [plan.key] : plan.keys)]);
     }
-    this.#whole.first = this.#whole.last = null;
+    if (script === first) first.maxRound = Math.min(first.maxRound, firstScripts);
+    this.#whole.first = script;
+    if (script === null) this.#whole.last = null;
     // Commands on several keys share one sequence, so that none of them needs two.
     this.#sequenceOf(
       waiting.flatMap(([{ isDone }, keys]) => (keys !== null && keys.length > 1 && !isDone ? keys : [])),
@@ -179,12 +195,18 @@ export class CommandOrder {
 
   /** Starts the next rounds, if `turns` allows. Called when all commands that have arrived together are added. */
   advance(turns?: { mayStart(): boolean }): void {
-    if ((isStartable(this.#whole) || this.#startable.some(isStartable)) && turns?.mayStart() === false) return;
-    this.startNow(this.#whole);
+    if ((this.#isWholeNext() || this.#startable.some(isStartable)) && turns?.mayStart() === false) return;
+    const { first } = this.#whole;
+    if (first !== null && this.#client.order !== "connection" && this.#isWholeNext()) this.#divideWhole(first);
+    if (this.#isWholeNext()) this.startNow(this.#whole);
     if (this.#startable.length === 0) return;
     const startable = this.#startable;
     this.#startable = [];
     for (const sequence of startable) this.startNow(sequence);
+  }
+
+  #isWholeNext(): boolean {
+    return isStartable(this.#whole) && (this.#byKey.size === 0 || this.#owner.isClosed);
   }
 
   startNow(sequence: Sequence | null): void {
@@ -202,10 +224,12 @@ export class CommandOrder {
     }
   }
 
-  /** Commands of the round that are not done run again. Returns true if the sequence needs `advance`. */
+  /** Commands of the round that are not done run again. Returns true if a sequence needs `advance`. */
   onRoundEnded(sequence: Sequence, error: string | null): boolean {
-    if (error !== null && this.onError(error))
-      this.refuseWaiting(sequence, ({ plan, command }) => plan && this.refusalOf(plan, command));
+    if (error !== null && this.onError(error)) {
+      for (const behind of new Set([sequence, this.#whole]))
+        this.refuseWaiting(behind, ({ plan, command }) => plan && this.refusalOf(plan, command));
+    }
     for (let { first } = sequence; first !== null && (first.isDone || first.isMessage); first = sequence.first) {
       sequence.first = first.successor;
       first.successor = null;
@@ -214,12 +238,11 @@ export class CommandOrder {
     sequence.isRunning = false;
     if (sequence.first !== null) {
       if (sequence !== this.#whole) this.#startable.push(sequence);
-      else if (this.#client.order !== "connection") this.#divideWhole();
       return true;
     }
     sequence.last = null;
     if (sequence !== this.#whole) for (const key of sequence.keys) this.#byKey.delete(key);
-    return false;
+    return this.#isWholeNext();
   }
 
   // ---- failures

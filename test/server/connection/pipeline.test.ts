@@ -146,6 +146,43 @@ describe("a pipeline", () => {
     },
   );
 
+  describe("with the order by key, and writes between scripts", () => {
+    const script = ["EVAL", "return redis.call('GET', 'k0')", "1", "other"];
+    const series = (count: number) =>
+      Array.from({ length: count }, (_, at) => [["SET", "k0", `${at}`], ["SET", `k${at + 1}`, "v"], script]).flat();
+    const replies = (count: number) => Array.from({ length: count }, (_, at) => [OK, OK, bulk(`${at}`)]).flat();
+    const start = () => startTestServer({ parameters: { "command-order": "key" } });
+
+    it("writes without a transaction while few scripts wait", async () => {
+      const { client, service } = await start();
+      client.send(script, ...series(3));
+      expect(await client.receiveMany(10)).toEqual([null, ...replies(3)]);
+      expect(service.writes).toBe(6);
+    });
+
+    it("commits a long pipeline together", async () => {
+      const { client, service } = await start();
+      const written: string[] = [];
+      service.forceWrite = (name) => void written.push(name);
+      client.send(script, ...series(50));
+      expect(await client.receiveMany(151)).toEqual([null, ...replies(50)]);
+      expect(written.filter((name) => name === "uk0").length).toBeLessThan(25);
+    });
+
+    it("refuses the script behind a failed write", async () => {
+      const { client, service } = await start();
+      service.forceWrite = (name) => (name === "uk1" ? { status: "unknown", message: "doubt" } : undefined);
+      client.send(script, ...series(2));
+      const refused = { error: expect.stringMatching(/^BUSY not executed/) as string };
+      expect(await client.receiveMany(7)).toEqual([
+        null,
+        OK,
+        { error: "UNKNOWN doubt" },
+        ...Array<unknown>(4).fill(refused),
+      ]);
+    });
+  });
+
   it("uses one read for the reads of a key that arrive together", async () => {
     const { client, service } = await startTestServer();
     client.send(["SET", "a", "1"], ["PING"]);
