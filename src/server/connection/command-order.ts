@@ -194,10 +194,12 @@ export class CommandOrder {
   }
 
   /** Starts the next rounds, if `turns` allows. Called when all commands that have arrived together are added. */
-  advance(turns?: { mayStart(): boolean }): void {
+  advance(turns?: { readonly isOverdue: boolean; mayStart(): boolean }): void {
     if ((this.#isWholeNext() || this.#startable.some(isStartable)) && turns?.mayStart() === false) return;
     const { first } = this.#whole;
-    if (first !== null && this.#client.order !== "connection" && this.#isWholeNext()) this.#divideWhole(first);
+    // Overdue commands are refused, and the messages behind them must not leave.
+    const mayDivide = this.#client.order !== "connection" && turns?.isOverdue !== true;
+    if (first !== null && mayDivide && this.#isWholeNext()) this.#divideWhole(first);
     if (this.#isWholeNext()) this.startNow(this.#whole);
     if (this.#startable.length === 0) return;
     const startable = this.#startable;
@@ -226,23 +228,26 @@ export class CommandOrder {
 
   /** Commands of the round that are not done run again. Returns true if a sequence needs `advance`. */
   onRoundEnded(sequence: Sequence, error: string | null): boolean {
-    if (error !== null && this.onError(error)) {
-      for (const behind of new Set([sequence, this.#whole]))
-        this.refuseWaiting(behind, ({ plan, command }) => plan && this.refusalOf(plan, command));
-    }
-    for (let { first } = sequence; first !== null && (first.isDone || first.isMessage); first = sequence.first) {
-      sequence.first = first.successor;
-      first.successor = null;
-      if (!first.isDone) this.#owner.start(first);
-    }
+    if (error !== null && this.onError(error))
+      this.refuseWaiting(sequence, ({ plan, command }) => plan && this.refusalOf(plan, command));
+    this.#passEnded(sequence);
     sequence.isRunning = false;
     if (sequence.first !== null) {
       if (sequence !== this.#whole) this.#startable.push(sequence);
       return true;
     }
-    sequence.last = null;
     if (sequence !== this.#whole) for (const key of sequence.keys) this.#byKey.delete(key);
     return this.#isWholeNext();
+  }
+
+  /** Removes the commands that have ended from the front of the sequence, and sends the messages behind them. */
+  #passEnded(sequence: Sequence): void {
+    for (let { first } = sequence; first !== null && (first.isDone || first.isMessage); first = sequence.first) {
+      sequence.first = first.successor;
+      first.successor = null;
+      if (!first.isDone) this.#owner.start(first);
+    }
+    if (sequence.first === null) sequence.last = null;
   }
 
   // ---- failures
@@ -257,7 +262,7 @@ export class CommandOrder {
     return true;
   }
 
-  /** Ends the commands of the sequence for which `refusalOf` has an error, and removes all that have ended. */
+  /** Ends the commands of the sequence, and behind it, for which `refusalOf` has an error, and removes all that have ended. */
   refuseWaiting(sequence: Sequence, refusalOf: (pending: PendingReply) => string | null): void {
     let pending = sequence.first;
     sequence.first = sequence.last = null;
@@ -273,6 +278,9 @@ export class CommandOrder {
       }
       pending = successor;
     }
+    if (sequence === this.#whole) return;
+    this.refuseWaiting(this.#whole, refusalOf);
+    this.#passEnded(this.#whole);
   }
 
   /** The error of a command behind a failure. Null if it may run, because it concerns only its connection. */
