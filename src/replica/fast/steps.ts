@@ -51,7 +51,7 @@ import {
   STATE_REPLY,
   SUBMIT,
 } from "./row.js";
-import { isPinning } from "../../values/transaction-fields.js";
+import { blocksWrites } from "../../values/transaction-fields.js";
 
 export interface ChosenChange {
   readonly key: Key;
@@ -152,7 +152,7 @@ export class FastSteps {
     const { context } = this;
     const { operation } = input;
     if (operation.kind === "expire-due" || valueBytes(operation) > MAX_FLIGHT_BYTES) return false;
-    if (isPinning(flight.chosen.transactions) && !isTransactional(operation)) return false;
+    if (blocksWrites(flight.chosen.transactions, context.wallMs) && !isTransactional(operation)) return false;
     const untilTick = waitUntil(context, flight.chosen, 0);
     flight.takeover = {
       input,

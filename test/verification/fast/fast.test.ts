@@ -54,6 +54,21 @@ it("takes over the keys of a dead leader, old and new ones, without a general st
   cluster.end();
 });
 
+it("begins no takeover for a write that must wait for a claim (T8)", () => {
+  const cluster = started(1);
+  const key = userKey("k");
+  const claim = { kind: "claim", writer: { name: "other", sinceMs: 1 }, durationMs: 1000 } as const;
+  cluster.opened(2)?.write(key, claim, IGNORE_REPLIES, 0);
+  cluster.run(50);
+  cluster.kill(2);
+  cluster.run(50);
+  const before = statsOf(cluster, 0).twoPhaseRounds;
+  cluster.write(0, key, set("v"), () => undefined);
+  cluster.run(50);
+  expect(statsOf(cluster, 0).twoPhaseRounds).toBe(before);
+  cluster.end();
+});
+
 it("keeps the writes that do not depend on a peer when that peer dies", () => {
   const cluster = started(1);
   const keys = keysOf(30);
