@@ -159,6 +159,8 @@ export function abandonRound(context: Context, instance: KeyInstance): void {
   const doublings = Math.min(instance.attempts, MAX_BACKOFF_DOUBLINGS);
   const pause = Math.min(Math.max(1, context.retryTimeoutTicks >> 1) * 2 ** doublings, MAX_BACKOFF_TICKS);
   const longPause = Math.min(competingTicks * 2 ** Math.min(doublings, 2), MAX_COMPETITION_TICKS);
+  // A refusal can come at once, while the other proposer needs seconds for a large value.
+  const valuePause = isCompeting ? ticksToPass(sizeOf(answerOf(instance))) * 2 ** doublings : 0;
   instance.attempts++;
-  instance.retryTick = context.tick + 1 + context.random.below(Math.max(pause, longPause));
+  instance.retryTick = context.tick + 1 + context.random.below(Math.max(pause, longPause, valuePause));
 }

@@ -3,6 +3,7 @@ import { describe, expect, it } from "vitest";
 import { type Ballot, NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
 import type { Entry } from "../../src/paxos/entry.js";
 import type { Message, PromiseMessage } from "../../src/paxos/message.js";
+import { abandonRound } from "../../src/paxos/round.js";
 import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
 import { entryAt, Unit } from "./unit.js";
 
@@ -77,6 +78,23 @@ describe("two phases", () => {
     expect(unit.instance.round).toBeNull();
     unit.pass(RETRY_TIMEOUT);
     expect(unit.instance.round?.ballot.round).toBe(42);
+  });
+
+  it("leave another proposer time for a large value, although its refusals come at once (P12)", () => {
+    const { unit } = alone();
+    const { instance, self } = unit;
+    const refused = instance.round && { ...instance.round, refusals: 1 };
+    const longestPause = (value: string): number => {
+      instance.plog.acceptedEntry = entryAt(1, value, 2);
+      const pauses = Array.from({ length: 30 }, () => {
+        instance.round = refused;
+        abandonRound(self.context, instance);
+        return instance.retryTick - self.context.tick;
+      });
+      return Math.max(...pauses);
+    };
+    expect(longestPause("small")).toBeLessThanOrEqual(150);
+    expect(longestPause("x".repeat(8 << 20))).toBeGreaterThan(4000);
   });
 
   it("use no ballot twice, across rounds and restarts", () => {
