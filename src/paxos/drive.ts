@@ -34,7 +34,7 @@ import {
 } from "./proposer.js";
 import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.js";
 import { driveRestore } from "./restore.js";
-import { abandonRound } from "./round.js";
+import { abandonRound, limitPause } from "./round.js";
 import { awaitSpace, mustAwaitSpace, refuseIfFull } from "./space.js";
 import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
 import { isOutline, mustRead } from "./outline.js";
@@ -153,6 +153,7 @@ function startUnblocked(context: Context, instance: KeyInstance, effects: Effect
   const mustRecover = instance.recoverPosition === instance.plog.chosen.position + 1;
   refuseIfFull(context, instance, effects);
   if (instance.operations.length === 0 && !mustRecover) return;
+  limitPause(context, instance);
   if (context.tick < instance.retryTick) return;
   if (!mayVote(context, instance)) forwardToVoter(context, instance, effects);
   else if (mustRecover) startTwoPhases(context, instance, effects);

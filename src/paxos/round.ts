@@ -164,3 +164,9 @@ export function abandonRound(context: Context, instance: KeyInstance): void {
   instance.attempts++;
   instance.retryTick = context.tick + 1 + context.random.below(Math.max(pause, longPause, valuePause));
 }
+
+/** The long pause for a large value is meant for a proposer that is still at work. */
+export function limitPause(context: Context, instance: KeyInstance): void {
+  if (isSuspected(context, instance.plog.promised.replica))
+    instance.retryTick = Math.min(instance.retryTick, context.tick + MAX_COMPETITION_TICKS);
+}

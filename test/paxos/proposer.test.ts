@@ -97,6 +97,19 @@ describe("two phases", () => {
     expect(longestPause("x".repeat(8 << 20))).toBeGreaterThan(4000);
   });
 
+  it("shorten that pause when the other proposer is suspected (P12)", () => {
+    const { unit } = alone();
+    const { instance, self } = unit;
+    instance.round = null;
+    instance.plog.promised = ordinaryBallot(41, 2, 1);
+    instance.retryTick = self.context.tick + 15_000;
+    unit.ask(set("second"));
+    expect(instance.retryTick - self.context.tick).toBe(15_000);
+    self.context.suspected[2] = true;
+    unit.ask(set("third"));
+    expect(instance.retryTick - self.context.tick).toBe(4000);
+  });
+
   it("use no ballot twice, across rounds and restarts", () => {
     const used = new Set<string>();
     const { unit } = alone();
