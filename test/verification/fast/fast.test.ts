@@ -77,7 +77,10 @@ it("keeps the writes that do not depend on a peer when that peer dies", () => {
   const before = statsOf(cluster, 1).generalSteps;
   let written = 0;
   const rewrite = (key: Key): void =>
-    void cluster.write(0, key, set(String(written)), () => (++written < 1500 ? rewrite(key) : undefined));
+    void cluster.write(0, key, set(String(written)), ({ status }) => {
+      expect(status).toBe("ok");
+      if (++written < 1500) rewrite(key);
+    });
   for (const key of keys) rewrite(key);
   expect(runUntil(cluster, 5000, () => written > 100)).toBe(true);
   cluster.kill(2);
