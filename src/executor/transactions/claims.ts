@@ -12,6 +12,8 @@ import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
 
 /** A claim lasts this much longer than its writer has asked, because the writer first waits for intents. */
 const EXTRA_RETRY_TIMEOUTS = 4;
+/** But at most by this part of a request's time. Otherwise the claim of a dead node could outlast the requests behind it. */
+const MOST_EXTRA_SHARE = 1 / 3;
 /** The pause does not grow, or the youngest writer would always notice first that the key is free. */
 const LOOK_TICKS = 2;
 const MAX_LOOKS = 32;
@@ -74,7 +76,8 @@ export class Claims {
   /** Tries once to write the claim. A full store takes none, and its keys are used without. */
   take(key: Key, writer: Writer, wantedMs: number, done: (result: Refused | "taken" | null) => void): void {
     const host = this.#host;
-    const durationMs = Math.ceil(wantedMs + EXTRA_RETRY_TIMEOUTS * host.retryTimeoutTicks());
+    const extraMs = Math.min(EXTRA_RETRY_TIMEOUTS * host.retryTimeoutTicks(), MOST_EXTRA_SHARE * host.requestTicks);
+    const durationMs = Math.ceil(wantedMs + extraMs);
     host.write(key, { kind: "claim", writer, durationMs }, (outcome) => {
       if (outcome.status === "ok") this.#figures.claims++;
       if (outcome.status === "not-applied" && outcome.code !== "DISKFULL") done({ ...outcome, status: "refused" });

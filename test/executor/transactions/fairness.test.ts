@@ -103,6 +103,21 @@ describe.each([3, 6])("with the clocks of %i nodes 10 s apart", (nodes) => {
   });
 });
 
+it("the claim of a dead node ends before a write behind it times out, also with long retry timeouts (C4)", () => {
+  const scene = new Scene({ tuning: { requestMs: 750 } });
+  const { process } = scene.cluster.host("n3");
+  // A peer that stalls raises the retry timeout of the others.
+  for (let stall = 0; stall < 3; stall++) {
+    process?.events.close();
+    scene.run(600);
+    process?.events.open();
+    scene.run(20);
+  }
+  scene.answer((done) => scene.node(1).commits.claim([userKey("a")], 500, 0, done));
+  scene.kill(1);
+  expect(scene.write(2, "a", ADD).status).toBe("ok");
+});
+
 describe("on busy machines, whose processes stall again and again", { tags: "slow" }, () => {
   it.each(Array.from({ length: LONG ? 48 : 4 }, (_, seed) => seed))(
     "no call on hot keys fails or ends as UNKNOWN (seed %i)",
