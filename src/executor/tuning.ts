@@ -88,7 +88,7 @@ export const MAX_CHECK_ROUNDS = 4;
 export const CHECKED_AT_ONCE = 1024;
 /** The intents of a usual batch all end at once. Otherwise the next batch of its node would overtake some, and lose (T14). */
 export const RESOLVED_AT_ONCE = 1536;
-/** Resolutions wait for a third of the time of a commit, within these bounds (T19). */
+/** Resolutions wait for the time of a commit, within these bounds (T19). */
 export const RESOLUTION_WAIT_TICKS = { least: 4, most: 30 } as const;
 /** A finished record waits for one or two times two retry timeouts, within these bounds (T5). */
 export const RECORD_WAIT_TICKS = { least: 20, most: 400 } as const;

@@ -29,6 +29,11 @@ export class Hosts {
     this.#guests = new Guests({ ...parts, routes });
   }
 
+  isHot(key: Key): boolean {
+    const { hot } = this.routes;
+    return hot.has(key) && hot.get(key, this.#parts.clock.tick()) !== undefined;
+  }
+
   /** Sends a job that has just arrived or was woken to its host. "hot": it stays, and others use its keys too. */
   dispatch(job: Job): "sent" | "hot" | "stays" {
     const { neighbours, holds, isBusy, isWatched } = this.#parts;

@@ -56,7 +56,7 @@ export class Resolutions {
   /** A transaction has committed. "decided": its primary key has the record. */
   add(ending: Ending, tookTicks: number, state: "decided" | "staged"): void {
     const { least, most } = RESOLUTION_WAIT_TICKS;
-    this.#waitTicks = Math.min(Math.max(least, Math.ceil(tookTicks / 3)), most);
+    this.#waitTicks = Math.min(Math.max(least, tookTicks), most);
     this.#noteSeries("commit");
     if (state === "decided") this.#onResolved(ending.primary, ending, true, this.#wait);
     else {

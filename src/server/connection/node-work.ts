@@ -53,6 +53,8 @@ export interface WorkOwner extends Waiter {
   /** By their ids. */
   readonly replies: readonly PendingReply[];
   readonly isClosed: boolean;
+  /** The commands of several callers meet in its rounds. */
+  readonly isShared: boolean;
   readonly order: { sendMessagesBehind(pending: PendingReply): void };
   /** The outcome keeps these bytes in memory until its reply is written. */
   hold(pending: PendingReply, bytes: number): void;
@@ -95,6 +97,10 @@ export class NodeWork implements ReplySink, RouteFacts {
 
   hasWoken(key: Key): boolean {
     return this.#context.node?.executor.hasWoken(key) === true;
+  }
+
+  isContended(key: Key): boolean {
+    return this.#owner.isShared && this.#context.node?.executor.hosts.isHot(key) === true;
   }
 
   holds(key: Key): boolean {

@@ -25,6 +25,7 @@ import { failWatch } from "../commands/transactions.js";
 import type { Client } from "../state/client.js";
 import type { ServerContext } from "../state/server-context.js";
 import { CommandOrder, isOnData, type OrderOwner } from "./command-order.js";
+import { Linger } from "./linger.js";
 import { NodeWork, type WorkOwner } from "./node-work.js";
 import { bytesOfPlan } from "./operation-bytes.js";
 import { PendingReply, type Sequence } from "./pending-reply.js";
@@ -71,6 +72,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   readonly #context: ServerContext;
   readonly #owner: PipelineOwner;
   readonly #turns: RoundTurns;
+  readonly #linger = new Linger();
   /** Expected size of a reply: the maximum of the recent sizes, which decays with each reply. */
   #expectedBytes = 0;
   #free: PendingReply | null = null;
@@ -84,7 +86,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #startedReplies = 0;
   /** When the last round ended that other commands have waited for. */
   #endedUs = 0;
-  #isLingering = false;
+  #isPaused = false;
 
   constructor(context: ServerContext, owner: PipelineOwner, parser: RespParser) {
     this.#parser = parser;
@@ -97,6 +99,10 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   get isEmpty(): boolean {
     return this.#head === null;
+  }
+
+  get isShared(): boolean {
+    return this.#linger.isShared && this.#owner.order === "connection";
   }
 
   /** The next reply can be written. */
@@ -226,8 +232,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.#turns.onCommand(pending, plan);
     const isFirst = this.order.add(pending, plan);
     // A command that stays alone starts at once, and needs no copy of its arguments.
-    const isAlone =
-      isFirst && !this.#isLingering && (this.#owner.order !== "connection" || !this.#parser.hasIncompleteCommand);
+    const mayStart = isFirst && !this.#isPaused && !this.#linger.isDue;
+    const isAlone = mayStart && (this.#owner.order !== "connection" || !this.#parser.hasIncompleteCommand);
     if (plan.kind === "program") pending.program = plan;
     else if (!isAlone && isKeyPlan(plan)) pending.program = this.#programOf(plan);
     if (isAlone) this.order.startNow(pending.sequence);
@@ -242,8 +248,10 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   /** Starts the commands whose turn has come, unless the client has yet to read finished replies. */
   advance(): void {
+    if (this.#linger.isDue && !this.isReady && this.pendingReplies > 0)
+      this.#pause(this.#linger.take(this.pendingReplies, this.#context.nowUs()));
     if (this.isReady && this.#owner.pendingOutputBytes > this.heldBytes) this.#turns.rest();
-    else if (!this.isReady && !this.#isLingering) this.order.advance(this.#turns);
+    else if (!this.isReady && !this.#isPaused) this.order.advance(this.#turns);
   }
 
   onTurn(): void {
@@ -263,7 +271,10 @@ export class Pipeline implements OrderOwner, WorkOwner {
       this.#startedReplies = this.queuedReplies;
       if (first.sequence !== null && first.successor !== null) first.sequence.startedUs = this.#context.nowUs();
       else if (first.sequence !== null) first.sequence.startedUs = Math.max(first.sinceUs, this.#endedUs);
-      if (first.sequence !== null) this.#turns.onStart(first);
+      if (first.sequence !== null) {
+        this.#turns.onStart(first);
+        this.#linger.onRoundBegun();
+      }
       this.work.start(first);
       return;
     }
@@ -344,13 +355,12 @@ export class Pipeline implements OrderOwner, WorkOwner {
     if (error?.startsWith("DISKFULL") === true) this.#refuseIfSlow(sequence);
     const hasMore = this.order.onRoundEnded(sequence, error);
     this.#pause(this.#turns.onEnded(!hasMore));
+    if (this.pendingReplies > 1 && this.isReady && this.#owner.order === "connection" && !this.work.isCrowded)
+      this.#linger.onRoundEnded(sequence, this.pendingReplies, this.#context.nowUs(), this.#context.rounds);
     if (!hasMore) return;
     this.#endedUs = this.#context.nowUs();
     if (this.isClosed) this.order.advance();
-    else {
-      this.#linger(sequence);
-      this.#owner.onReady();
-    }
+    else this.#owner.onReady();
   }
 
   /** A write has waited for space without success. Each of those behind it would wait as long, and hold up reads and deletions. */
@@ -364,25 +374,14 @@ export class Pipeline implements OrderOwner, WorkOwner {
     });
   }
 
-  /**
-   * Commands have arrived during a round, so several callers share the connection. Those that get their replies now usually
-   * send their next command at once. Without a short wait, each would just miss the next round, and wait for all of it.
-   */
-  #linger({ first, startedUs }: Sequence): void {
-    const { rounds } = this.#context;
-    const ticks = Math.min(Math.floor(((this.#endedUs - startedUs) / 1000) * rounds.lingerShare), rounds.lingerTicks);
-    const isShared = first !== null && first.sinceUs > startedUs && this.#owner.order === "connection";
-    if (isShared && this.isReady && this.pendingReplies < rounds.commands && !this.work.isCrowded) this.#pause(ticks);
-  }
-
   /** No round begins for this long. */
   #pause(ticks: number): void {
-    if (ticks === 0 || this.#isLingering) return;
+    if (ticks === 0 || this.#isPaused) return;
     const { clock } = this.#context;
-    this.#isLingering = true;
+    this.#isPaused = true;
     clock.after(ticks, () =>
       clock.defer(() => {
-        this.#isLingering = false;
+        this.#isPaused = false;
         if (this.isClosed) this.order.advance();
         else this.#owner.onReady();
       }),

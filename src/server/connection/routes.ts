@@ -7,6 +7,7 @@ import type { StepPlan, WritePlan } from "../../redis/plans/data-plan.js";
 import { isKeyPlan, isStepPlan, type PendingPlan, type ProgramPlan } from "../calls/plan.js";
 import { lacksScript } from "../calls/program-plan.js";
 import type { RoundTuning } from "../state/round-tuning.js";
+import { bytesOfPlan } from "./operation-bytes.js";
 import type { PendingReply } from "./pending-reply.js";
 
 export type Route =
@@ -32,6 +33,8 @@ export interface RouteFacts {
   readonly isCrowded: boolean;
   /** A change of the key has woken blocked clients that have not run yet. */
   hasWoken(key: Key): boolean;
+  /** Calls on the key meet at one node (H1), and this connection has several callers, whose rounds go there too. */
+  isContended(key: Key): boolean;
   /** This node has a replica of the key. */
   holds(key: Key): boolean;
   /** As an operation, it would probably write a long string again, only for its expiry time (C40). */
@@ -71,9 +74,16 @@ export function routeOf(first: PendingReply, plan: PendingPlan, facts: RouteFact
 export function needsCall(plan: StepPlan, facts: RouteFacts): boolean {
   const key = "key" in plan ? plan.key : plan.keys.length === 1 ? plan.keys[0] : undefined;
   if (key === undefined) return facts.hasTransactions;
-  if (plan.kind === "write" && facts.renewsLongString(plan)) return true;
+  if (plan.kind === "write" && (facts.renewsLongString(plan) || joinsHost(plan, facts))) return true;
   const ttlMs = plan.kind === "write" && "ttlMs" in plan.operation ? plan.operation.ttlMs : undefined;
   return (ttlMs !== undefined && ttlMs <= facts.requestMs && !facts.holds(key)) || facts.hasWoken(key);
+}
+
+/** An operation on a contended key would make a whole batch of its host lose. But a deletion must work on a full store too. */
+function joinsHost(plan: WritePlan, facts: RouteFacts): boolean {
+  if (!facts.isContended(plan.key) || !facts.hasTransactions || facts.isCrowded) return false;
+  const { kind } = plan.operation;
+  return kind !== "delete" && kind !== "remove" && bytesOfPlan(plan) < facts.rounds.largeBytes;
 }
 
 /** `first` and the commands that join it. Messages between them leave when the round has committed (C5). */

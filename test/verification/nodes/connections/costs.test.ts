@@ -1,4 +1,4 @@
-// Goal: the entries and flushes that a request of an application costs do not creep. Method: six processes with popular
+// Goal: the entries and flushes that a request of an application costs do not creep. Method: processes with popular
 // keys, on three simulated nodes with slow disks. Computing takes no time there, so a request waits only for flushes.
 import { expect, it, onTestFinished } from "vitest";
 import { Random } from "../../../../src/base/random.js";
@@ -9,7 +9,7 @@ import type { World } from "../profile.js";
 import { isError } from "./history.js";
 import { SimulatedServer, type Words } from "./server.js";
 
-const [PROCESSES, CALLERS, KEYS] = [6, 16, 10_000];
+const [CALLERS, KEYS] = [96, 10_000];
 const [WARM_REQUESTS, REQUESTS] = [500, 1000];
 const STEP_US = 6000;
 const LIMITER = "local n = redis.call('INCR', KEYS[1]) if n == 1 then redis.call('EXPIRE', KEYS[1], 600) end return n";
@@ -52,11 +52,11 @@ function startServers(random: Random) {
 }
 
 /** Per request: the writes that replicas got, and the flushes that one disk made while the request waited. */
-function costsOf(shape: Shape, order: string) {
+function costsOf(shape: Shape, order: string, processes: number) {
   const random = new Random(1);
   const { cluster, servers } = startServers(random);
   let ended = 0;
-  for (let process = 0; process < PROCESSES; process++) {
+  for (let process = 0; process < processes; process++) {
     const waiting: ((reply: RespValue) => void)[] = [() => undefined];
     const line = servers[process % servers.length]?.connect((reply) => {
       if (isError(reply)) throw new Error(reply.message);
@@ -75,7 +75,7 @@ function costsOf(shape: Shape, order: string) {
       cluster.time.after(100, flush);
     };
     const begin = (): void => void cluster.time.after(random.below(STEP_US), () => advance(shape(random), null));
-    for (let caller = 0; caller < CALLERS; caller++) cluster.time.after(random.below(20 * STEP_US), begin);
+    for (let caller = 0; caller < CALLERS / processes; caller++) cluster.time.after(random.below(20 * STEP_US), begin);
   }
   const countsAfter = (requests: number) => {
     expect(cluster.runUntil(() => ended >= requests, 60_000)).toBe(true);
@@ -84,18 +84,19 @@ function costsOf(shape: Shape, order: string) {
   };
   const [before, after] = [countsAfter(WARM_REQUESTS), countsAfter(WARM_REQUESTS + REQUESTS)];
   const each = (name: "writes" | "flushes") => (after[name] - before[name]) / (after.ended - before.ended);
-  return { entries: each("writes"), flushes: each("flushes") * PROCESSES * CALLERS };
+  return { entries: each("writes"), flushes: each("flushes") * CALLERS };
 }
 
 it.each([
-  ["web", "connection", 5.5, 13],
-  ["web", "declared", 2.2, 6.7],
-  ["mixed", "connection", 1.8, 6.2],
+  ["web", 6, "connection", 5.2, 11.5],
+  ["web", 6, "declared", 2.2, 6.7],
+  ["mixed", 6, "connection", 1.5, 4.5],
+  ["mixed", 24, "connection", 0.7, 3.3],
 ] as const)(
-  "%s requests in the order %s cost at most %d entries and %d flushes",
+  "%s requests of %d processes in the order %s cost at most %d entries and %d flushes",
   { tags: "slow" },
-  (shape, order, entries, flushes) => {
-    const costs = costsOf(SHAPES[shape], order);
+  (shape, processes, order, entries, flushes) => {
+    const costs = costsOf(SHAPES[shape], order, processes);
     expect(costs.entries).toBeLessThanOrEqual(entries);
     expect(costs.flushes).toBeLessThanOrEqual(flushes);
   },
