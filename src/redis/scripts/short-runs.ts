@@ -29,6 +29,11 @@ const MAX_TEXT_BYTES = 4096;
 const MAX_REPLY_BYTES = 8 * MAX_BYTES;
 /** After a dropped run, all scripts take the thread for this many times its duration. So little of the loop is wasted. */
 const REST_FACTOR = 20;
+/**
+ * Runs that succeed save about their own time, which pays for later drops, up to this. On a busy machine any run can lose the
+ * processor, and a rest after each such run would keep most scripts in the thread.
+ */
+const MAX_SAVED_US = 50_000;
 /** The scripts of a dropped run take the thread for some runs. That number doubles with each drop in a row. */
 const MAX_SKIPPED = 1024;
 const REMEMBERED_SCRIPTS = 1024;
@@ -40,6 +45,7 @@ export class ShortRuns {
   readonly #runs: ScriptRuns;
   readonly #skips = new Generations<string, { readonly count: number; left: number }>();
   #restUntilUs = 0;
+  #savedUs = 0;
 
   constructor(settings: WorkerSettings, clock: Pick<Clock, "tick" | "microseconds">, limits: ShortLimits) {
     const maxOutputBytes = Math.min(settings.limits.maxOutputBytes, MAX_REPLY_BYTES);
@@ -56,11 +62,15 @@ export class ShortRuns {
     if (shas === null || this.#skipsAny(shas)) return null;
     this.#budget.beginRun(this.#limits.ms, this.#limits.steps);
     const result = this.#runs.run(run, receivers);
+    const tookUs = this.#clock.microseconds() - beganUs;
     if (this.counts(result)) {
+      this.#savedUs = Math.min(this.#savedUs + tookUs, MAX_SAVED_US);
       if (!this.#skips.isEmpty) for (const sha of shas) this.#skips.delete(sha);
       return result;
     }
-    this.#restUntilUs = beganUs + (this.#clock.microseconds() - beganUs) * REST_FACTOR;
+    const paidUs = Math.min(tookUs, this.#savedUs);
+    this.#savedUs -= paidUs;
+    this.#restUntilUs = beganUs + (tookUs - paidUs) * REST_FACTOR;
     if (this.#skips.youngSize >= REMEMBERED_SCRIPTS) this.#skips.age();
     for (const sha of shas) {
       const count = Math.min(2 * (this.#skips.get(sha)?.count ?? 1), MAX_SKIPPED);

@@ -195,6 +195,7 @@ export class CommandOrder {
 
   /** Starts the next rounds, if `turns` allows. Called when all commands that have arrived together are added. */
   advance(turns?: { readonly isOverdue: boolean; mayStart(): boolean }): void {
+    if (!isStartable(this.#whole) && this.#startable.length === 0) return;
     if ((this.#isWholeNext() || this.#startable.some(isStartable)) && turns?.mayStart() === false) return;
     const { first } = this.#whole;
     // Overdue commands are refused, and the messages behind them must not leave.

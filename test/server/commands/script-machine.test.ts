@@ -520,6 +520,19 @@ describe("a script on the event loop (C44)", () => {
     expect(isShort(LIMITER, slow)).toBe(true);
   });
 
+  it("stays on the loop after a stall, as long as earlier runs have saved that time", () => {
+    let [nowUs, stepUs] = [0, 100];
+    const busy = new ShortRuns(SETTINGS, { tick: () => 1, microseconds: () => (nowUs += stepUs) }, SHORT_LIMITS);
+    for (let count = 0; count < 200; count++) expect(isShort(LIMITER, busy)).toBe(true);
+    const afterStalls = Array.from({ length: 12 }, () => {
+      stepUs = 1000;
+      expect(isShort(LIMITER, busy)).toBe(false);
+      stepUs = 0;
+      return isShort(LIMITER, busy);
+    });
+    expect([afterStalls[0], afterStalls.at(-1)]).toEqual([true, false]);
+  });
+
   it("is tried again after it was long with other arguments", () => {
     const counts = (to: string) =>
       onLoop.run(batchOf([callOf("for i = 1, ARGV[1] do end", { args: [to] })]), 0, undefined) !== null;
