@@ -13,6 +13,8 @@ export { pause };
 const [FIRST_PORT = 0, LAST_PORT = 0] = (process.env["PLOGDB_TEST_PORTS"] ?? "10000-29999").split("-").map(Number);
 const WORKERS = 4;
 const PORTS_PER_WORKER = Math.floor((LAST_PORT - FIRST_PORT + 1) / WORKERS);
+/** `fetch` and browsers refuse to connect to it. */
+const BLOCKED_PORT = 10080;
 const ATTEMPTS = 200;
 /** Many conditions cost a server work, so the pause between polls grows with the wait. */
 const POLL_MS = { least: 20, most: 100 };
@@ -47,7 +49,7 @@ export async function freePorts(count) {
     if (next + count > PORTS_PER_WORKER) next = 0;
     const ports = Array.from({ length: count }, (_, i) => firstPort + next + i);
     next += count;
-    if ((await Promise.all(ports.map(isFree))).every(Boolean)) return ports;
+    if (!ports.includes(BLOCKED_PORT) && (await Promise.all(ports.map(isFree))).every(Boolean)) return ports;
   }
   throw new Error("no free ports");
 }
