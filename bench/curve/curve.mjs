@@ -124,7 +124,10 @@ async function compareSizes() {
   let first = 0;
   for (const nodes of [3, 6]) {
     await withMachines(nodes, options.comparedCores, async (cluster, budgets) => {
+      // On so small a budget, the first measurement would mostly show what is left of the warm-up.
+      for (let warmed = 0; warmed < 2; warmed++) await capacityOf(cluster, "plain");
       budgets.apply();
+      await capacityOf(cluster, "plain");
       for (const clients of /** @type {const} */ (["plain", "cluster"])) {
         const result = await capacityOf(cluster, clients);
         const isFirst = first === 0;
