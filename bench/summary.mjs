@@ -7,13 +7,10 @@ import { readBenchOptions } from "./lib/options.mjs";
 import { medianRow } from "./lib/table.mjs";
 
 const BENCHMARKS = {
-  cluster: "cluster.mjs --peer etcd,redis,six --points write,read,shared --runs 5 --seconds 2.5 --size 256MiB",
-  programs: "programs.mjs --peer redis --points limiter,bullmq --runs 3 --seconds 5 --warm-up 30",
-  web: "calls/applications.mjs --points web --runs 3 --seconds 3 --warm-up 10",
-  mechanical: "hdd.mjs --parts six,three,etcd,redis --keys 200000 --phase-seconds 10 --dir /dev/shm",
-  kill: "outage.mjs --runs 3 --seconds 6",
-  applications: "outage.mjs --applications --faults kill --runs 3 --seconds 8",
-  queue: "queue.mjs",
+  cluster: "cluster.mjs --peer etcd,redis --points write,read --runs 5 --seconds 2.5 --size 256MiB",
+  programs: "programs.mjs --peer redis --points bullmq --runs 3 --seconds 5 --warm-up 20",
+  mechanical: "hdd.mjs --parts three,etcd,redis --keys 50000 --phase-seconds 5 --dir /dev/shm",
+  kill: "outage.mjs --runs 3 --seconds 3",
 };
 
 const count = (number) => Math.round(number).toLocaleString("en-US");
@@ -24,37 +21,25 @@ function row(text, benchmark, where, column, format = count, names = ["plogdb", 
   return { text, benchmark, where, column, format, names };
 }
 
-const rate = (text, benchmark, point, names) => row(text, benchmark, { point }, "opsPerSec", count, names);
-const onDisks = (text, part) =>
-  row(text, "mechanical", { phase: "highest" }, "perSecond", count, [part, "redis", "etcd"]);
+const rate = (text, benchmark, point) => row(text, benchmark, { point }, "opsPerSec");
 
 const ROWS = [
-  rate("durable writes per second, 64 connections", "cluster", "write"),
-  rate("reads per second, 64 connections", "cluster", "read"),
-  rate("durable writes per second, six nodes of plogdb", "cluster", "write", ["six", "redis", "etcd"]),
-  rate("GETs and SETs per second, 64 callers on one connection", "cluster", "shared"),
-  rate("web requests of three commands per second, on one connection, data in memory", "web", "web"),
-  rate("scripts of a rate limiter per second, data in memory", "programs", "limiter"),
-  rate("jobs of BullMQ per second, data in memory", "programs", "bullmq"),
-  onDisks("requests per second on a model of mechanical disks, 3.3 reads per write", "three"),
-  onDisks("the same with six nodes of plogdb", "six"),
-  row("pause of all writes after `kill -9` of a node, or of etcd's leader", "kill", {}, "gapMs", ms, [
+  rate("durable writes per second", "cluster", "write"),
+  rate("reads per second", "cluster", "read"),
+  rate("jobs of BullMQ per second, with files in memory", "programs", "bullmq"),
+  row("requests per second on a model of mechanical disks", "mechanical", { phase: "highest" }, "perSecond", count, [
+    "three",
+    "redis",
+    "etcd",
+  ]),
+  row("pause of writes after `kill -9` of a node, or of etcd's leader", "kill", {}, "gapMs", ms, [
     "plogdb",
     "redis",
     "etcd, its leader",
   ]),
-  row("the same for another node of etcd", "kill", {}, "gapMs", ms, ["plogdb", "redis", "etcd, another"]),
-  row(
-    "pause of an application with ioredis after `kill -9` of its own node",
-    "applications",
-    { fault: "kill", client: "defaults" },
-    "pauseMs",
-    ms,
-  ),
-  row("longest pause of BullMQ's workers after `kill -9`", "queue", {}, "workPauseMs", ms),
 ];
 
-const options = readBenchOptions("bench:summary", "The table of README, from one run. It takes 25 minutes.", {
+const options = readBenchOptions("bench:summary", "README's table of servers. It takes 10 minutes.", {
   out: "build/summary",
 });
 

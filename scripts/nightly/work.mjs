@@ -107,7 +107,7 @@ function longTests() {
 function benchmarks() {
   return Object.keys(jsonOf(npm("bench --json"))).map((name) => {
     const argv = npm(`bench ${name} ${TINY[name] ?? ""}`);
-    return { part: name, argv: name === "disk" ? neverLeftOut(argv) : argv, minutes: name === "summary" ? 25 : 0 };
+    return { part: name, argv: name === "disk" ? neverLeftOut(argv) : argv, minutes: name === "summary" ? 10 : 0 };
   });
 }
 
