@@ -27,7 +27,7 @@ const MAX_BYTES = 32 << 10;
 const MAX_TEXT_BYTES = 4096;
 /** A round ends early at a quarter of this, so it is well above the bytes of its values. */
 const MAX_REPLY_BYTES = 8 * MAX_BYTES;
-/** After a dropped run, all scripts take the thread for this many times its duration. So little of the loop is wasted. */
+/** After a dropped run, all scripts take the thread for this many times its unpaid time. So little of the loop is wasted. */
 const REST_FACTOR = 20;
 /**
  * Runs that succeed save about their own time, which pays for later drops, up to this. On a busy machine any run can lose the

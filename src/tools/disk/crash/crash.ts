@@ -121,7 +121,7 @@ class CrashTest {
     const what = this.#modes.includes("kill") ? `a power cut of ${dir}` : dir;
     if (!this.#modes.includes("power")) return;
     this.#output.event("untested", { dir, what });
-    this.#output.line(`NOT TESTED: ${what}. Only a real power cut shows what that disk keeps: see --verify`);
+    this.#output.line(`NOT TESTED: ${what} (only a real power cut shows what that disk keeps: see --verify)`);
   }
 
   async #crasherFor(mode: Mode): Promise<Crasher> {
