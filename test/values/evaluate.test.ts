@@ -114,6 +114,16 @@ describe("evaluating operations", () => {
     expect(modelEvaluate(add, { text: before, version: 3, expiryMs: 0 }, WALL).next.text).toBe(after);
   });
 
+  it.each([
+    [32_768, WALL + 1, 1],
+    [32_769, WALL + 1, 32_769],
+    [32_769, WALL, 1],
+  ])("lets %i bytes expire at %i with the result %i, as the model does (C40)", (length, expiryMs, result) => {
+    const [expire, long] = [{ kind: "expire", expiryMs } as const, "x".repeat(length)];
+    expect(evaluate(expire, live(long), WALL).result).toBe(result);
+    expect(modelEvaluate(expire, { text: long, version: 3, expiryMs: 0 }, WALL).result).toBe(result);
+  });
+
   it("agrees with an independent model", () => {
     fc.assert(
       fc.property(value, operation, (before, what) => {

@@ -128,7 +128,12 @@ function endingsOf(value: ModelValue, wallMs: number) {
     refusal: null,
     result,
   });
-  return { gone, refuse, put };
+  /** A long string that lives on reports its length (C40). */
+  const expire = (expiryMs: number): ModelResult => {
+    const kept = value.text ?? "";
+    return put(kept, expiryMs, expiryMs > wallMs && kept.length > 32 << 10 ? kept.length : 1);
+  };
+  return { gone, refuse, put, expire };
 }
 
 type Conditional = Extract<
@@ -137,7 +142,7 @@ type Conditional = Extract<
 >;
 
 export function modelEvaluate(operation: Operation, value: ModelValue, wallMs: number): ModelResult {
-  const { gone, refuse, put } = endingsOf(value, wallMs);
+  const { gone, refuse, put, expire } = endingsOf(value, wallMs);
   const there = value.text !== null;
   switch (operation.kind) {
     case "set": {
@@ -150,7 +155,7 @@ export function modelEvaluate(operation: Operation, value: ModelValue, wallMs: n
     case "delete":
       return there ? { next: gone, refusal: null, result: 1 } : refuse("absent", 0);
     case "expire":
-      return there ? put(value.text ?? "", operation.expiryMs, 1) : refuse("absent", 0);
+      return there ? expire(operation.expiryMs) : refuse("absent", 0);
     case "persist":
       if (!there) return refuse("absent", 0);
       return value.expiryMs === 0 ? refuse("no-deadline", 0) : put(value.text ?? "", 0, 1);
@@ -182,7 +187,7 @@ export function modelCertain(operation: Operation, value: ModelValue, latestMs: 
 }
 
 function modelConditional(operation: Conditional, value: ModelValue, wallMs: number): ModelResult {
-  const { gone, refuse, put } = endingsOf(value, wallMs);
+  const { gone, refuse, put, expire } = endingsOf(value, wallMs);
   const there = value.text !== null;
   switch (operation.kind) {
     case "remove": {
@@ -203,7 +208,7 @@ function modelConditional(operation: Conditional, value: ModelValue, wallMs: num
         "with-sooner": value.expiryMs !== 0 && wanted < present,
       }[operation.rule];
       if (!allowed) return refuse("deadline", 0);
-      return { ...put(value.text ?? "", wanted, 1), ...(wanted <= wallMs ? { next: gone } : {}) };
+      return { ...expire(wanted), ...(wanted <= wallMs ? { next: gone } : {}) };
     }
     case "touch":
       if (!there) return refuse("absent");
