@@ -14,7 +14,7 @@ import { HEARTBEAT } from "../dist/replica/peers/heartbeats.js";
 import { DEFAULT_REPAIR } from "../dist/replica/common/options.js";
 import { completeReplacement, encodeMap, firstMap, placementOf } from "../dist/map/index.js";
 import { withAddedNodes, withoutNodes } from "../dist/map/move-orders.js";
-import { nextStep } from "../dist/map/move-plan.js";
+import { nextStep } from "../dist/map/move-steps.js";
 import { KEYS_PER_MOVE, SLOTS_PER_MOVE } from "../dist/node/move-service.js";
 import { readBenchOptions } from "./lib/options.mjs";
 import { printResult } from "./lib/table.mjs";

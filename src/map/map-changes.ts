@@ -28,16 +28,22 @@ export const MAX_GROUPS_OF_NODE = 15;
 export function withGroup(map: ClusterMap, members: readonly string[]): ClusterMap | string {
   const isOdd = members.length % 2 === 1;
   if (!isOdd || new Set(members).size !== members.length) return "a group has an odd number of different nodes";
-  const taken = new Set(map.groups.filter((group) => sharesMember(group, members)).map(({ space }) => space));
-  // Namespace 0 is reserved for the bootstrap group, because any node may join that group later.
-  let space = 1;
-  while (taken.has(space)) space++;
+  const space = freeSpace(map.groups, members);
   if (space >= MAX_GROUPS_OF_NODE) return `a node is in at most ${String(MAX_GROUPS_OF_NODE)} groups`;
   const group = { number: map.nextGroup, isAdded: true, space, members: [...members], past: [] };
   return { ...map, version: map.version + 1, nextGroup: map.nextGroup + 1, groups: [...map.groups, group] };
 }
 
-function sharesMember(group: MapGroup, members: readonly string[]): boolean {
+/** The first namespace that none of these nodes uses. */
+export function freeSpace(groups: readonly Pick<MapGroup, "members" | "space">[], members: readonly string[]): number {
+  const taken = new Set(groups.filter((group) => sharesMember(group, members)).map(({ space }) => space));
+  // Namespace 0 is reserved for the bootstrap group, because any node may join that group later.
+  let space = 1;
+  while (taken.has(space)) space++;
+  return space;
+}
+
+export function sharesMember(group: Pick<MapGroup, "members">, members: readonly string[]): boolean {
   return group.members.some((id) => members.includes(id));
 }
 

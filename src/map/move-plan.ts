@@ -13,7 +13,6 @@ import {
   type ClusterMap,
   type SlotRange,
 } from "./cluster-map.js";
-import { beginCopy, cancelCopy, withGroup } from "./map-changes.js";
 import { SLOTS } from "../base/hash-slot.js";
 import { areSeparate } from "./placement.js";
 
@@ -21,20 +20,6 @@ import { areSeparate } from "./placement.js";
 export interface PlannedMove extends SlotInterval {
   readonly members: readonly string[];
 }
-
-export type PlanStep =
-  /** Write this version of the map. */
-  | { readonly kind: "change"; readonly map: ClusterMap }
-  /** Copy these slots to a group, as soon as its replicas serve. */
-  | { readonly kind: "copy"; readonly slots: SlotInterval; readonly to: number }
-  /** All slots are in their places, or are already moving there. */
-  | { readonly kind: "none" };
-
-/**
- * Number of new groups that are prepared at a time. With more groups, so many replicas would start at once that clients
- * notice. With only one group, the next group would not be ready when its turn comes.
- */
-const GROUPS_AHEAD = 2;
 
 /** Results of `membersKey`. Most lists of members are the same objects in the next version of the map. */
 const keys = new WeakMap<readonly string[], string>();
@@ -79,7 +64,7 @@ export function plannedMoves(map: ClusterMap): readonly PlannedMove[] {
 type GroupsByNodes = ReadonlyMap<string, readonly MapGroup[]>;
 
 /** The groups of the same nodes, by rising number. */
-function groupsByNodes({ groups }: ClusterMap): GroupsByNodes {
+export function groupsByNodes({ groups }: ClusterMap): GroupsByNodes {
   const byNodes = new Map<string, MapGroup[]>();
   for (const group of groups) {
     const key = membersKey(group.members);
@@ -158,9 +143,9 @@ function distributed(free: readonly SlotInterval[], shares: readonly Share[]): P
     for (let from = first; from <= last; ) {
       const slots = { first: from, last };
       const open = shares.filter(({ left }) => left > 0);
-      const share = open.find((one) => newSlots(one, slots) > 0) ?? open[0];
+      const share = open.find((one) => newSlots(one.groups, slots) > 0) ?? open[0];
       if (share === undefined) break;
-      const size = Math.min(share.left, newSlots(share, slots) || sizeOf(slots));
+      const size = Math.min(share.left, newSlots(share.groups, slots) || sizeOf(slots));
       moves.push({ first: from, last: from + size - 1, members: share.members });
       share.left -= size;
       from += size;
@@ -169,8 +154,8 @@ function distributed(free: readonly SlotInterval[], shares: readonly Share[]): P
   return moves;
 }
 
-/** How many of the slots, from the first one on, can go to a group of the share that has never held them. */
-function newSlots({ groups }: Share, { first, last }: SlotInterval): number {
+/** How many of the slots, from the first one on, can go to one of the groups that has never held them. */
+export function newSlots(groups: readonly MapGroup[], { first, last }: SlotInterval): number {
   if (groups.length === 0) return last - first + 1;
   const ends = groups.map(({ past }) => {
     const held = past.find((one) => one.last >= first);
@@ -195,8 +180,7 @@ const GROUPS_OF_SAME_NODES = 2;
 function leavingTest(map: ClusterMap, byNodes: GroupsByNodes): (group: MapGroup) => boolean {
   const wanted = map.order?.groups ?? [];
   const leastSlots = areSeparate(wanted) ? SLOTS / wanted.length / 2 : 0;
-  const held = new Map<number, number>();
-  for (const range of map.ranges) held.set(range.group, (held.get(range.group) ?? 0) + sizeOf(range));
+  const held = slotsByGroup(map);
   return ({ number, members, isAdded }) => {
     if (number === BOOTSTRAP_GROUP && map.placement === 0) return true;
     if (!isAdded && (held.get(number) ?? 0) < leastSlots) return true;
@@ -205,11 +189,22 @@ function leavingTest(map: ClusterMap, byNodes: GroupsByNodes): (group: MapGroup)
   };
 }
 
+export function slotsByGroup({ ranges }: ClusterMap): ReadonlyMap<number, number> {
+  const held = new Map<number, number>();
+  for (const range of ranges) held.set(range.group, (held.get(range.group) ?? 0) + sizeOf(range));
+  return held;
+}
+
+/** The `membersKey` of each group that the order names. */
+export function wantedMembers({ groups, pinned }: MoveOrder): ReadonlySet<string> {
+  return new Set([...groups, ...pinned.map(({ members }) => members)].map(membersKey));
+}
+
 /** The groups that can take over the cluster map, best first. Empty if the map's present group is to stay. */
 export function nextHomes(map: ClusterMap): readonly MapGroup[] {
   const { order, groups } = map;
   if (order === undefined) return [];
-  const wanted = new Set([...order.groups, ...order.pinned.map(({ members }) => members)].map(membersKey));
+  const wanted = wantedMembers(order);
   const mustLeave = leavingTest(map, groupsByNodes(map));
   const staying = groups.filter((group) => wanted.has(membersKey(group.members)) && !mustLeave(group));
   return staying.some(({ number }) => number === homeOf(map)) ? [] : staying;
@@ -226,7 +221,7 @@ export function sizeOf({ first, last }: SlotInterval): number {
 }
 
 /** The parts of the ranges that lie in `slots`. */
-function within(ranges: readonly SlotRange[], slots: SlotInterval): SlotRange[] {
+export function within(ranges: readonly SlotRange[], slots: SlotInterval): SlotRange[] {
   return ranges
     .filter((range) => overlaps(range, slots))
     .map((range) => ({
@@ -247,67 +242,4 @@ function without(ranges: readonly SlotRange[], taken: readonly SlotInterval[]): 
     }
     return from <= range.last ? [...parts, { ...range, first: from }] : parts;
   });
-}
-
-/** The next step. It first cancels copies that the order no longer wants. All other moves that have begun continue. */
-export function nextStep(map: ClusterMap): PlanStep {
-  const { order } = map;
-  if (order === undefined) return { kind: "none" };
-  const moves = plannedMoves(map);
-  const isWrong = (range: SlotRange): boolean =>
-    (range.stage === "copy" || range.stage === "close") &&
-    (order.isPaused || moves.some((one) => overlaps(one, range)));
-  const wrong = map.ranges.find(isWrong);
-  if (wrong !== undefined) return changeTo(cancelCopy(map, wrong));
-  if (order.isPaused) return { kind: "none" };
-  return withoutIdleGroups(map, moves) ?? withNewGroups(map, moves) ?? nextCopy(map, moves) ?? { kind: "none" };
-}
-
-function changeTo(map: ClusterMap | string): PlanStep {
-  return typeof map === "string" ? { kind: "none" } : { kind: "change", map };
-}
-
-/** The newest group of these nodes that has never held any of the slots. */
-function groupFor({ groups }: ClusterMap, { members, ...slots }: PlannedMove): MapGroup | undefined {
-  const isFree = ({ isAdded, past }: MapGroup): boolean => isAdded && !past.some((one) => overlaps(one, slots));
-  return groups.findLast((group) => membersKey(group.members) === membersKey(members) && isFree(group));
-}
-
-/** Removes groups that hold no slots and will get none, because the order was changed. */
-function withoutIdleGroups(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
-  const awaited = new Set(moves.map((move) => groupFor(map, move)?.number));
-  const holding = new Set(map.ranges.flatMap(({ group, to }) => [group, to]));
-  const isUsed = ({ number }: MapGroup): boolean =>
-    number === homeOf(map) || awaited.has(number) || holding.has(number);
-  const groups = map.groups.filter(isUsed);
-  return groups.length === map.groups.length ? null : changeTo({ ...map, version: map.version + 1, groups });
-}
-
-/**
- * Adds groups for the next moves. Null if these moves have their groups already, or if no group can be added until
- * other groups have ended.
- */
-function withNewGroups(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
-  let next = map;
-  const wanted = new Set<string>();
-  for (const move of moves) {
-    wanted.add(membersKey(move.members));
-    if (wanted.size > GROUPS_AHEAD) break;
-    if (groupFor(next, move) !== undefined) continue;
-    const added = withGroup(next, move.members);
-    if (typeof added !== "string") next = { ...added, version: map.version + 1 };
-  }
-  return next === map ? null : changeTo(next);
-}
-
-/** The next slots to copy. Null if none can begin to move. */
-function nextCopy(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
-  for (const move of moves) {
-    const to = groupFor(map, move);
-    const [range] = within(map.ranges, move);
-    if (to === undefined || range?.stage !== "held") continue;
-    const slots = { first: range.first, last: range.last };
-    if (typeof beginCopy(map, slots, to.number) !== "string") return { kind: "copy", slots, to: to.number };
-  }
-  return null;
 }

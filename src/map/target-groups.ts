@@ -4,6 +4,7 @@
  * Those nodes hold more, because the copies of a key must be in different zones. As many of the present groups as
  * possible remain, so that few slots have to move. Pure functions.
  */
+import { freeSpace } from "./map-changes.js";
 import { membersKey } from "./move-plan.js";
 import { type Grouping, GROUPINGS, groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.js";
 import { machineOf, workerOf } from "../base/workers.js";
@@ -11,7 +12,7 @@ import { machineOf, workerOf } from "../base/workers.js";
 /** Limit for the groups of a node. It leaves namespaces in the node's store for old groups while slots move. */
 const MOST_GROUPS_OF_NODE = 12;
 const GROUPS_OF_NODE: Readonly<Record<Grouping, number>> = { separate: 1, overlapping: 4 };
-/** How many different group counts are tried, the most promising counts first. */
+/** How many different group counts are tried at a time, the most promising counts first. */
 const TRIES = 12;
 /**
  * Costs per group by which a node falls below or exceeds GROUPS_OF_NODE. For comparison: a node with 10 % more
@@ -65,19 +66,56 @@ function bestGroups(
   grouping: Grouping | undefined,
 ): readonly (readonly string[])[] | string {
   const zones = zonesOf(nodes, copies);
+  let best = bestChoice(zones, copies, present, grouping);
+  // With the chosen groups as the start, a better count can fit. Then the same order would move slots a second time.
+  while (best?.isSecondBest === true) {
+    const next = bestChoice(zones, copies, best.groups, grouping);
+    if (next === null || next.count.cost >= best.count.cost) break;
+    best = next;
+  }
+  return (
+    best?.groups ?? "have a node with a copy of almost everything, because its zone has few nodes: add nodes there"
+  );
+}
+
+interface Choice {
+  readonly groups: readonly (readonly string[])[];
+  readonly count: GroupCount;
+  /** A better choice needed too many namespaces. */
+  readonly isSecondBest: boolean;
+}
+
+function bestChoice(
+  zones: readonly Zone[],
+  copies: number,
+  present: readonly (readonly string[])[],
+  grouping: Grouping | undefined,
+): Choice | null {
   const moveWeight = grouping === undefined ? MOVE_WEIGHT : 0;
   const costOf = ({ count, cost }: GroupCount, kept: number): number =>
     cost + moveWeight * (1 - kept / Math.max(count, present.length));
   const counts = groupCounts(zones, grouping === undefined ? GROUPINGS : [grouping])
     .map((one) => ({ ...one, least: costOf(one, Math.min(one.count, present.length)) }))
     .toSorted((a, b) => a.least - b.least);
-  const candidates = counts.slice(0, TRIES).flatMap((one) => {
-    const groups = new Selection(zones, copies, one.count).groupsLike(present);
-    return groups === null ? [] : [{ groups, cost: costOf(one, keptGroups(groups, present)) }];
-  });
-  const [best] = candidates.toSorted((a, b) => a.cost - b.cost);
-  if (best !== undefined) return best.groups;
-  return "have a node with a copy of almost everything, because its zone has few nodes: add nodes there";
+  let isSecondBest = false;
+  while (counts.length > 0) {
+    const candidates = counts.splice(0, TRIES).flatMap((count) => {
+      const groups = new Selection(zones, copies, count.count).groupsLike(present);
+      return groups === null ? [] : [{ groups, count, cost: costOf(count, keptGroups(groups, present)) }];
+    });
+    for (const { groups, count } of candidates.toSorted((a, b) => a.cost - b.cost)) {
+      if (haveNamespaces(groups)) return { groups, count, isSecondBest };
+      isSecondBest = true;
+    }
+  }
+  return null;
+}
+
+/** A group has the same namespace at all its members. So groups can need more namespaces than any node has groups. */
+function haveNamespaces(groups: readonly (readonly string[])[]): boolean {
+  const placed: { members: readonly string[]; space: number }[] = [];
+  for (const members of groups) placed.push({ members, space: freeSpace(placed, members) });
+  return placed.every(({ space }) => space <= MOST_GROUPS_OF_NODE);
 }
 
 function keptGroups(groups: readonly (readonly string[])[], present: readonly (readonly string[])[]): number {

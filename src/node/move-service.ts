@@ -20,7 +20,8 @@ import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "
 import { mapHolders } from "../map/stored-map.js";
 import type { Log } from "./log.js";
 import type { Budget } from "../base/budget.js";
-import { nextHomes, nextStep, type PlanStep, sizeOf } from "../map/move-plan.js";
+import { nextHomes, sizeOf } from "../map/move-plan.js";
+import { nextStep, type PlanStep } from "../map/move-steps.js";
 
 /**
  * Limits for a range that moves at once: about this many keys, and at most this many slots. Writes wait while the range

@@ -17,7 +17,9 @@ import {
   withPause,
   withPinnedSlots,
 } from "../../src/map/move-orders.js";
-import { membersKey, nextHomes, nextStep, orderedNodes, sizeOf } from "../../src/map/move-plan.js";
+import { membersKey, nextHomes, orderedNodes, sizeOf } from "../../src/map/move-plan.js";
+import { nextStep } from "../../src/map/move-steps.js";
+import { moveProgress } from "../../src/map/move-progress.js";
 
 function nodeOf(number: number): MapNode {
   const id = `n${String(number).padStart(2, "0")}`;
@@ -61,10 +63,10 @@ function follow(from: ClusterMap, steps = Infinity): Followed {
     if (step.kind === "change") map = step.map;
     else {
       const slots = { first: step.slots.first, last: Math.min(step.slots.last, step.slots.first + 1023) };
-      const taken = take(changed(close(changed(beginCopy(map, slots, step.to)), slots, 1)), slots, {
-        digest: "",
-        horizon: 0,
-      });
+      const closed = changed(close(changed(beginCopy(map, slots, step.to)), slots, 1));
+      const meanwhile = nextStep(closed);
+      if (meanwhile.kind === "change" && meanwhile.map.ranges !== closed.ranges) throw new Error("a copy is cancelled");
+      const taken = take(closed, slots, { digest: "", horizon: 0 });
       map = changed(complete(changed(taken), slots));
       moved += sizeOf(slots);
     }
@@ -208,6 +210,46 @@ describe("the plan", () => {
       }),
       { numRuns: 12 },
     );
+  });
+});
+
+describe("with few free namespaces, the plan", () => {
+  /** Three nodes grow until there is one for each letter, which is its zone. Then each key gets five copies. */
+  function withFiveCopies(zones: string): ClusterMap {
+    const { map, first } = begun(3);
+    const added = nodesFrom(4, zones.length).map((node, i) => ({ ...node, zone: zones.charAt(i + 3) }));
+    const grown = follow(changed(withAddedNodes(map, first, added))).map;
+    return changed(withCopies(grown, first, 5));
+  }
+
+  it.each([
+    ["empties old groups by a detour", "abcabbbbc"],
+    ["gives a group that stays another namespace", "abcaaaaaabcddddd"],
+    ["chooses only groups that can all have a namespace", "abcabbccccccc"],
+  ])("%s", (_, zones) => {
+    const { map, moved } = follow(withFiveCopies(zones));
+    expectDone(map);
+    expect(moved / 16_384).toBeLessThan(1.25);
+  });
+
+  it("ends groups that earlier orders have left with a few slots", () => {
+    const { map, first } = begun(9);
+    const byBytes = follow(changed(orderedBy(map, first, "bytes", 702_893_136)), 14).map;
+    expectDone(follow(changed(rebalanced(changed(withCopies(byBytes, first, 5)), first))).map);
+  });
+
+  it("says what helps if it cannot free one", () => {
+    const { map, first } = begun(12);
+    let pinned = map;
+    for (let slot = 0; slot < 16; slot++) {
+      const members = [1, 2 + 3 * (slot % 4), 3 + 3 * (slot >> 2)].map((number) => nodeOf(number).id);
+      pinned = changed(withPinnedSlots(pinned, first, { first: slot, last: slot }, members));
+    }
+    expect(moveProgress(pinned).text).not.toContain("stopped");
+    const stopped = follow(pinned).map;
+    expect(moveProgress(stopped).isDone).toBe(false);
+    expect(moveProgress(stopped).text).toMatch(/stopped, .* plogdb cluster rebalance/);
+    expectDone(follow(changed(rebalanced(stopped, first))).map);
   });
 });
 

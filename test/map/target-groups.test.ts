@@ -71,7 +71,7 @@ describe("the groups of a cluster", () => {
           expect(groupsOf(nodes, copies, groups).map(membersKey).toSorted()).toEqual(groups.map(membersKey).toSorted());
         }
       }),
-      { numRuns: 150 },
+      { numRuns: 150, examples: [[{ copies: 5, zones: Array.from("0115125002113560155", Number), changes: [8] }]] },
     );
   });
 

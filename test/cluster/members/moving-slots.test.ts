@@ -50,6 +50,13 @@ it("changes the number of copies of each key", { ...SLOW, tags: "long" }, async 
   });
 });
 
+it("reaches five copies in uneven zones, where slots take a detour", { ...SLOW, tags: "long" }, async () => {
+  await withCounting(3, "abbbbc".split(""), async (run, { spares }) => {
+    await run("add", ...spares.map(({ plan }) => plan.id));
+    await run("replicas", "5", "--anyway");
+  });
+});
+
 it("refuses to leave two copies of a key in one zone without --anyway", { ...SLOW, tags: "long" }, async () => {
   await withCounting(3, ["a"], async (run, cluster) => {
     await run("add", "n4");

@@ -6,7 +6,7 @@ import { userKey } from "../../../src/base/key.js";
 import type { ClusterMap } from "../../../src/map/cluster-map.js";
 import { readKey, writeKey } from "../../../src/node/promises.js";
 import { type FirstOrder, withAddedNodes } from "../../../src/map/move-orders.js";
-import { nextStep } from "../../../src/map/move-plan.js";
+import { nextStep } from "../../../src/map/move-steps.js";
 import { placementOf } from "../../../src/map/placement.js";
 import { mapAfter } from "../../../src/node/promises.js";
 import { until } from "../../support/processes.mjs";
