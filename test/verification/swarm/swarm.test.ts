@@ -13,7 +13,7 @@ const LONG = process.env["PLOGDB_LONG"] === "1";
 const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? (LONG ? 40 : 8));
 const FEW = LONG ? 10 : 6;
 const TWICE = LONG ? 100 : 12;
-/** Each needs minutes of processor time, so only the long run hunts them. */
+/** Each needs several seconds, so only the long run hunts them. */
 const HARD_TO_CATCH = ["cluster_never_catches_up", "cluster_read_ignores_accepted"];
 
 function violationsOf(seed: number, engine: "native" | "memory"): readonly string[] {

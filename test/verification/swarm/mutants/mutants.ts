@@ -257,7 +257,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     name: "cluster_never_catches_up",
     rule: "P26",
     needs: ["isolation", "kill"],
-    make: () => onMessage((message) => (message.type === "learn" ? null : dropBase(message))),
+    make: () => onMessage(withoutChosenEntry),
   },
   {
     name: "cluster_trusts_bytes",
@@ -318,9 +318,10 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
 ];
 
-function dropBase(message: Message): Message {
+/** A message with a base is lost as a whole. Without its base, it would be answered by Behind and repeated without end. */
+function withoutChosenEntry(message: Message): Message | null {
   if (message.type === "state-reply") return { ...message, entry: null };
-  return "base" in message ? { ...message, base: null } : message;
+  return message.type === "learn" || ("base" in message && message.base !== null) ? null : message;
 }
 
 /** The plan of this seed, with the faults that the mutant needs. */
