@@ -1,10 +1,7 @@
 /** Describes how far the slots have moved between groups. */
 import { SLOTS } from "../base/hash-slot.js";
 import type { ClusterMap } from "./cluster-map.js";
-import { nextHomes, plannedMoves, sizeOf } from "./move-plan.js";
-import { nextStep } from "./move-steps.js";
-
-const STOPPED = "stopped, because some nodes are in too many groups: plogdb cluster rebalance, or add or remove a node";
+import { nextHomes, nextStep, plannedMoves, sizeOf } from "./move-plan.js";
 
 export interface MoveProgress {
   /** Slots that have not reached their group yet. */
@@ -23,8 +20,7 @@ export function moveProgress(map: ClusterMap, waitsFor = ""): MoveProgress {
   const slotsLeft = [...planned, ...moving].reduce((sum, one) => sum + sizeOf(one), 0);
   const isHomeLeft = nextHomes(map).length > 0;
   const isPaused = map.order?.isPaused === true;
-  const isAtRest = moving.length === 0 && !isHomeLeft && nextStep(map).kind === "none";
-  const isDone = slotsLeft === 0 && isAtRest && map.replacement === undefined;
+  const isDone = slotsLeft === 0 && !isHomeLeft && map.replacement === undefined && nextStep(map).kind === "none";
   const membersOf = (group: number): string =>
     (map.groups.find(({ number }) => number === group)?.members ?? []).join(",");
   const [now] = moving;
@@ -35,7 +31,6 @@ export function moveProgress(map: ClusterMap, waitsFor = ""): MoveProgress {
       : `now ${String(now.first)}-${String(now.last)} from ${membersOf(now.group)} to ${membersOf(now.to)} (${now.stage})`,
     slotsLeft === 0 && isHomeLeft ? "the cluster map is still to move to other nodes" : "",
     isPaused && !isDone ? "paused: plogdb cluster moves resume" : "",
-    slotsLeft > 0 && isAtRest && !isPaused ? STOPPED : "",
     waitsFor === "" ? "" : `waiting: ${waitsFor}`,
   ];
   return { slotsLeft, isPaused, isDone, text: parts.filter((part) => part !== "").join("; ") };
