@@ -5,6 +5,7 @@ import {
   groupsByNodes,
   membersKey,
   newSlots,
+  orderedNodes,
   type PlannedMove,
   plannedMoves,
   slotsByGroup,
@@ -113,7 +114,7 @@ function nextCopy(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | nu
 function detour(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null {
   const { order, ranges } = map;
   if (order === undefined || !isBlocked(map, moves)) return null;
-  const [held, byNodes] = [slotsByGroup(map), groupsByNodes(map)];
+  const [held, byNodes, staying] = [slotsByGroup(map), groupsByNodes(map), new Set(orderedNodes(map))];
   const newest = new Set([...wantedMembers(order)].map((key) => byNodes.get(key)?.findLast(({ isAdded }) => isAdded)));
   const bySize = map.groups.toSorted((a, b) => (held.get(a.number) ?? 0) - (held.get(b.number) ?? 0));
   const [lasting, old] = [bySize.filter((one) => newest.has(one)), bySize.filter((one) => !newest.has(one))];
@@ -123,9 +124,12 @@ function detour(map: ClusterMap, moves: readonly PlannedMove[]): PlanStep | null
     if (range === undefined || blocked === undefined || from.number === homeOf(map)) continue;
     const copies = Math.min(from.members.length, blocked.members.length);
     const successors = lasting.filter(({ members }) => membersKey(members) === membersKey(from.members));
+    // A node that leaves may be dead, so it gets no further slots.
+    const isSafe = ({ members }: MapGroup): boolean =>
+      members.length >= copies && members.every((id) => staying.has(id) || from.members.includes(id));
     // Among old groups, slots only go to larger ones, so they cannot go round in a circle.
     const to = [...successors, ...lasting, ...old.slice(at + 1)].find(
-      (one) => one.isAdded && one.members.length >= copies && newSlots([one], range) > 0,
+      (one) => one.isAdded && isSafe(one) && newSlots([one], range) > 0,
     );
     if (to === undefined) continue;
     return {

@@ -12,7 +12,7 @@ import { machineOf, workerOf } from "../base/workers.js";
 /** Limit for the groups of a node. It leaves namespaces in the node's store for old groups while slots move. */
 const MOST_GROUPS_OF_NODE = 12;
 const GROUPS_OF_NODE: Readonly<Record<Grouping, number>> = { separate: 1, overlapping: 4 };
-/** How many different group counts are tried at a time, the most promising counts first. */
+/** How many different group counts are tried, the most promising counts first. */
 const TRIES = 12;
 /**
  * Costs per group by which a node falls below or exceeds GROUPS_OF_NODE. For comparison: a node with 10 % more
@@ -22,6 +22,8 @@ const MISSING_GROUP_WEIGHT = 0.1;
 const MORE_GROUP_WEIGHT = 0.03;
 /** Cost if all groups are new. It is low, because slots move only once, but an uneven load lasts. */
 const MOVE_WEIGHT = 0.2;
+/** Cost of each namespace above MOST_GROUPS_OF_NODE. It outweighs all others. */
+const NAMESPACE_WEIGHT = 10;
 
 /** A zone, or a part of one if there are fewer zones than copies. A group has at most one of its nodes. */
 interface Zone {
@@ -68,9 +70,9 @@ function bestGroups(
   const zones = zonesOf(nodes, copies);
   let best = bestChoice(zones, copies, present, grouping);
   // With the chosen groups as the start, a better count can fit. Then the same order would move slots a second time.
-  while (best?.isSecondBest === true) {
+  while (best?.isCrowded === true) {
     const next = bestChoice(zones, copies, best.groups, grouping);
-    if (next === null || next.count.cost >= best.count.cost) break;
+    if (next === null || next.cost >= best.cost) break;
     best = next;
   }
   return (
@@ -80,9 +82,10 @@ function bestGroups(
 
 interface Choice {
   readonly groups: readonly (readonly string[])[];
-  readonly count: GroupCount;
-  /** A better choice needed too many namespaces. */
-  readonly isSecondBest: boolean;
+  /** Without the cost of moves. */
+  readonly cost: number;
+  /** The groups that were otherwise best needed too many namespaces. */
+  readonly isCrowded: boolean;
 }
 
 function bestChoice(
@@ -97,25 +100,27 @@ function bestChoice(
   const counts = groupCounts(zones, grouping === undefined ? GROUPINGS : [grouping])
     .map((one) => ({ ...one, least: costOf(one, Math.min(one.count, present.length)) }))
     .toSorted((a, b) => a.least - b.least);
-  let isSecondBest = false;
-  while (counts.length > 0) {
-    const candidates = counts.splice(0, TRIES).flatMap((count) => {
-      const groups = new Selection(zones, copies, count.count).groupsLike(present);
-      return groups === null ? [] : [{ groups, count, cost: costOf(count, keptGroups(groups, present)) }];
-    });
-    for (const { groups, count } of candidates.toSorted((a, b) => a.cost - b.cost)) {
-      if (haveNamespaces(groups)) return { groups, count, isSecondBest };
-      isSecondBest = true;
-    }
+  const candidates = counts.slice(0, TRIES).flatMap((one) => {
+    const groups = new Selection(zones, copies, one.count).groupsLike(present);
+    return groups === null ? [] : [{ groups, cost: one.cost, withMoves: costOf(one, keptGroups(groups, present)) }];
+  });
+  let best: Choice | null = null;
+  let fewest = Infinity;
+  for (const { groups, cost } of candidates.toSorted((a, b) => a.withMoves - b.withMoves)) {
+    const excess = Math.max(0, namespacesFor(groups) - MOST_GROUPS_OF_NODE);
+    if (excess >= fewest) continue;
+    best = { groups, cost: cost + excess * NAMESPACE_WEIGHT, isCrowded: excess > 0 || best !== null };
+    fewest = excess;
+    if (excess === 0) break;
   }
-  return null;
+  return best;
 }
 
 /** A group has the same namespace at all its members. So groups can need more namespaces than any node has groups. */
-function haveNamespaces(groups: readonly (readonly string[])[]): boolean {
+function namespacesFor(groups: readonly (readonly string[])[]): number {
   const placed: { members: readonly string[]; space: number }[] = [];
   for (const members of groups) placed.push({ members, space: freeSpace(placed, members) });
-  return placed.every(({ space }) => space <= MOST_GROUPS_OF_NODE);
+  return Math.max(...placed.map(({ space }) => space));
 }
 
 function keptGroups(groups: readonly (readonly string[])[], present: readonly (readonly string[])[]): number {

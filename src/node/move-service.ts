@@ -20,7 +20,7 @@ import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "
 import { mapHolders } from "../map/stored-map.js";
 import type { Log } from "./log.js";
 import type { Budget } from "../base/budget.js";
-import { nextHomes, sizeOf } from "../map/move-plan.js";
+import { nextHomes, plannedMoves, sizeOf } from "../map/move-plan.js";
 import { nextStep, type PlanStep } from "../map/move-steps.js";
 
 /**
@@ -59,6 +59,7 @@ const COPY_MS = 120_000;
 /** `waitsFor` reports a copy that takes longer than this. */
 const LATE_COPY_MS = 5000;
 const LITTLE_SPACE_BYTES = 64 * 2 ** 20;
+const TOO_MANY_GROUPS = "some nodes are in too many groups: add or remove a node, or run plogdb cluster rebalance";
 /** Limits for the pause after a step, and for its ratio to the step. */
 const MOST_REST_FACTOR = 10;
 const MOST_REST_MS = 3000;
@@ -216,7 +217,7 @@ export class MoveService {
       const next = yield* this.#withCopy(map, step);
       return next === null ? RETRY_MS : yield* this.#write(map, next);
     }
-    this.#waitsFor = "";
+    this.#waitsFor = map.order.isPaused || plannedMoves(map).length === 0 ? "" : TOO_MANY_GROUPS;
     return Infinity;
   }
 

@@ -19,7 +19,6 @@ import {
 } from "../../src/map/move-orders.js";
 import { membersKey, nextHomes, orderedNodes, sizeOf } from "../../src/map/move-plan.js";
 import { nextStep } from "../../src/map/move-steps.js";
-import { moveProgress } from "../../src/map/move-progress.js";
 
 function nodeOf(number: number): MapNode {
   const id = `n${String(number).padStart(2, "0")}`;
@@ -63,10 +62,9 @@ function follow(from: ClusterMap, steps = Infinity): Followed {
     if (step.kind === "change") map = step.map;
     else {
       const slots = { first: step.slots.first, last: Math.min(step.slots.last, step.slots.first + 1023) };
-      const closed = changed(close(changed(beginCopy(map, slots, step.to)), slots, 1));
-      const meanwhile = nextStep(closed);
-      if (meanwhile.kind === "change" && meanwhile.map.ranges !== closed.ranges) throw new Error("a copy is cancelled");
-      const taken = take(closed, slots, { digest: "", horizon: 0 });
+      const copying = changed(beginCopy(map, slots, step.to));
+      if (cancelsCopy(copying)) throw new Error("the plan cancels its own copy");
+      const taken = take(changed(close(copying, slots, 1)), slots, { digest: "", horizon: 0 });
       map = changed(complete(changed(taken), slots));
       moved += sizeOf(slots);
     }
@@ -75,6 +73,11 @@ function follow(from: ClusterMap, steps = Infinity): Followed {
   }
   expect(parseMap(mapText(map))).toEqual(map);
   return { map, moved, mostGroups };
+}
+
+function cancelsCopy(map: ClusterMap): boolean {
+  const step = nextStep(map);
+  return step.kind === "change" && step.map.ranges.every(({ stage }) => stage === "held");
 }
 
 /** Slots by the nodes that hold them. */
@@ -232,24 +235,20 @@ describe("with few free namespaces, the plan", () => {
     expect(moved / 16_384).toBeLessThan(1.25);
   });
 
+  it("cancels each copy for a pause, also a detour", () => {
+    let map = withFiveCopies("abcabbbbc");
+    for (let step = nextStep(map); step.kind !== "none"; step = nextStep(map)) {
+      if (step.kind === "copy")
+        expect(cancelsCopy(changed(withPause(changed(beginCopy(map, step.slots, step.to)), true)))).toBe(true);
+      map = follow(map, 1).map;
+    }
+    expectDone(map);
+  });
+
   it("ends groups that earlier orders have left with a few slots", () => {
     const { map, first } = begun(9);
     const byBytes = follow(changed(orderedBy(map, first, "bytes", 702_893_136)), 14).map;
     expectDone(follow(changed(rebalanced(changed(withCopies(byBytes, first, 5)), first))).map);
-  });
-
-  it("says what helps if it cannot free one", () => {
-    const { map, first } = begun(12);
-    let pinned = map;
-    for (let slot = 0; slot < 16; slot++) {
-      const members = [1, 2 + 3 * (slot % 4), 3 + 3 * (slot >> 2)].map((number) => nodeOf(number).id);
-      pinned = changed(withPinnedSlots(pinned, first, { first: slot, last: slot }, members));
-    }
-    expect(moveProgress(pinned).text).not.toContain("stopped");
-    const stopped = follow(pinned).map;
-    expect(moveProgress(stopped).isDone).toBe(false);
-    expect(moveProgress(stopped).text).toMatch(/stopped, .* plogdb cluster rebalance/);
-    expectDone(follow(changed(rebalanced(stopped, first))).map);
   });
 });
 

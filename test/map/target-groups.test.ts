@@ -75,6 +75,12 @@ describe("the groups of a cluster", () => {
     );
   });
 
+  it("are chosen even if all choices need more than 12 namespaces", () => {
+    const zones = [2, 3, 23, 2, 22].flatMap((size, zone) => new Array<string>(size).fill(String(zone)));
+    const nodes = nodesOf(zones.length, (i) => zones[i] ?? "");
+    expectSpread(nodes, 5, groupsOf(nodes, 5));
+  });
+
   it.each(GROUPINGS)("are those of the first placement while no node joins or leaves: %s", (grouping) => {
     for (const [count, zoneOf] of [
       [6, THREE_ZONES],

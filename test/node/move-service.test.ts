@@ -9,17 +9,18 @@ import { type MapNode, overlaps, type ClusterMap } from "../../src/map/cluster-m
 import { KnownMap } from "../../src/map/known-map.js";
 import { mapHolders, placementOf } from "../../src/map/index.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import { withAddedNodes, withPause } from "../../src/map/move-orders.js";
+import { rebalanced, withAddedNodes, withPause, withPinnedSlots } from "../../src/map/move-orders.js";
 import { plannedMoves } from "../../src/map/move-plan.js";
 import { MoveService } from "../../src/node/move-service.js";
 import { serviceParts } from "../server/harness.js";
 import { NaiveService } from "../server/naive-service.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
 
-const NODES = [1, 2, 3, 4, 5, 6].map((number): MapNode => {
+const NODES = [1, 2, 3, 4, 5, 6, 7].map((number): MapNode => {
   const id = `n${String(number)}`;
   return { id, peer: { host: id, port: 1 }, client: { host: id, port: 2 }, zone: id };
 });
+const FIRST = { nodes: NODES.slice(0, 3), placement: { digest: 0 }, lineage: "1" };
 
 class Cluster {
   readonly #time = new VirtualTime();
@@ -109,15 +110,12 @@ class Cluster {
     };
   }
 
-  async add(): Promise<void> {
-    const [, , , ...added] = NODES;
-    const placement = { digest: 0 };
-    await this.changed((done) =>
-      this.mapOf("n1").change(
-        (map) => withAddedNodes(map, { nodes: NODES.slice(0, 3), placement, lineage: "1" }, added, "overlapping"),
-        done,
-      ),
-    );
+  add(nodes = NODES.slice(3, 6)): Promise<void> {
+    return this.order((map) => withAddedNodes(map, FIRST, nodes, "overlapping"));
+  }
+
+  order(edit: (map: ClusterMap) => ClusterMap | string): Promise<void> {
+    return this.changed((done) => this.mapOf("n1").change(edit, done));
   }
 
   /** Moves the time until `actual` returns the expected value. The map's store answers in turns of the event loop. */
@@ -175,6 +173,22 @@ describe("the move service", () => {
     await cluster.reaches(() => mapHolders(cluster.map), ["n4", "n5", "n6"]);
     cluster.down.delete("n2");
     await cluster.ends();
+  });
+
+  it("says what helps if an order puts a node into too many groups", async () => {
+    const cluster = new Cluster();
+    await cluster.add(NODES.slice(3));
+    await cluster.ends();
+    const others = NODES.slice(1).map(({ id }) => id);
+    const groups = others.flatMap((one, i) => others.slice(i + 1).map((other) => ["n1", one, other]));
+    for (const [slot, members] of groups.entries())
+      await cluster.order((map) => withPinnedSlots(map, FIRST, { first: slot, last: slot }, members));
+    const complains = (): boolean =>
+      [...cluster.movers.values()].some((one) => one.waitsFor.includes("too many groups"));
+    await cluster.reaches(complains, true);
+    await cluster.order((map) => rebalanced(map, FIRST, "separate"));
+    await cluster.ends();
+    expect(complains()).toBe(false);
   });
 
   it("does no harm when several nodes act at once", async () => {
