@@ -181,12 +181,25 @@ describe("clients beyond the bound", () => {
     const [soonUs, laterUs] = [1000, REQUEST_MS * 1000];
     const isStale = (inputAtUs: number): boolean => {
       const backlog = new Backlog(REQUEST_MS);
-      backlog.begin(1);
-      backlog.onInput(inputAtUs);
-      return backlog.isStale(laterUs);
+      backlog.onInput(inputAtUs, 10);
+      return backlog.isStale(laterUs, 1, inputAtUs);
     };
     expect(isStale(laterUs)).toBe(true);
     expect(isStale(soonUs), "waits for its replies").toBe(false);
+  });
+
+  it("are refused for input that is old, and not for input that merely never ends", () => {
+    const isStale = (begunBytes: number): boolean => {
+      const backlog = new Backlog(REQUEST_MS);
+      let waitingBytes = 500;
+      for (let ms = 1; ms < 3 * REQUEST_MS; ms++) {
+        backlog.onInput(ms * 1000, 100);
+        backlog.onBegun((waitingBytes += 100 - begunBytes));
+        if (backlog.isStale(ms * 1000, ms * 1000, ms * 1000)) return true;
+      }
+      return false;
+    };
+    expect([isStale(100), isStale(50)]).toEqual([false, true]);
   });
 
   /** The node serves 100 operations a second. Returns the seconds in which it has refused clients. */

@@ -8,46 +8,32 @@
 const STALE_SHARE = 1 / 6;
 
 export class Backlog {
-  /** Since when commands have waited without interruption; 0 = none waits. */
-  #sinceUs = 0;
-  /**
-   * The client sends without waiting for replies. The flag is cleared when a backlog ends during which no further input
-   * arrived.
-   */
-  #isFlooding = false;
-  /** No further input arrived since the backlog began. */
-  #isFinal = true;
+  /** When one chunk of the waiting input arrived; 0 = none waits. The input before it is at least as old. */
+  #markUs = 0;
+  #bytesBehindMark = 0;
   readonly #staleUs: number;
 
   constructor(requestMs: number) {
     this.#staleUs = requestMs * 1000 * STALE_SHARE;
   }
 
-  begin(nowUs: number): void {
-    if (this.#sinceUs > 0) return;
-    this.#sinceUs = nowUs;
-    this.#isFinal = true;
+  /** Input has arrived that has to wait. */
+  onInput(nowUs: number, bytes: number): void {
+    this.#bytesBehindMark = this.#markUs === 0 ? 0 : this.#bytesBehindMark + bytes;
+    this.#markUs ||= nowUs;
+  }
+
+  /** Commands were begun, and this much input still waits. */
+  onBegun(waitingBytes: number): void {
+    if (waitingBytes <= this.#bytesBehindMark) this.#markUs = 0;
   }
 
   /**
-   * More input arrived. Input that arrives shortly after the backlog began belongs to the same burst, and does not
-   * count as flooding.
+   * True if commands are old, and their client has sent more meanwhile. Input that arrives shortly after them belongs to the
+   * same burst. `plannedUs`: when the oldest unanswered command was taken from the input.
    */
-  onInput(nowUs: number): void {
-    if (this.#sinceUs === 0 || nowUs - this.#sinceUs <= this.#staleUs / 2) return;
-    this.#isFlooding = true;
-    this.#isFinal = false;
-  }
-
-  end(): void {
-    if (this.#sinceUs > 0 && this.#isFinal) this.#isFlooding = false;
-    this.#sinceUs = 0;
-  }
-
-  /** True: refuse the waiting commands, so that the node can answer newer ones in time. */
-  isStale(nowUs: number): boolean {
-    const isStale = this.#isFlooding && nowUs - this.#sinceUs > this.#staleUs;
-    if (isStale) this.#isFinal = false;
-    return isStale;
+  isStale(nowUs: number, plannedUs: number, lastInputUs: number): boolean {
+    const sinceUs = Math.min(plannedUs, this.#markUs || nowUs);
+    return nowUs - sinceUs > this.#staleUs && lastInputUs - sinceUs > this.#staleUs / 2;
   }
 }

@@ -250,7 +250,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#parser.feed(isBorrowed ? this.#copyOf(chunk) : chunk);
     if (this.state.input === "deferred") return;
     if (this.state.isStopped) {
-      this.#backlog.onInput(nowUs);
+      this.#backlog.onInput(nowUs, chunk.length);
       this.#regulateInput();
       this.#borrow();
     } else if (this.#context.inputShare.take(this, nowUs)) this.release(nowUs);
@@ -306,13 +306,12 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#accountInput();
     if (this.state.beginsCommands)
       this.state.setInput(mustStop ? "limited" : pipeline.isWaiting ? "waiting" : "reading");
-    if (pipeline.isQueued) this.#backlog.begin(pipeline.arrivedUs);
+    this.#backlog.onBegun(this.state.isStopped ? parser.pendingBytes : 0);
     this.#regulateInput();
   }
 
   /** All commands that have arrived were begun. */
   #onCaughtUp(): void {
-    this.#backlog.end();
     this.#pipeline.isRefusing = false;
     const { phase } = this.state;
     if (phase === "open") return;
@@ -334,10 +333,18 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   /** The node can take this connection's next commands. */
   onAdmitted(): void {
-    const { admission } = this.#context;
-    if (admission.isShedding && this.#backlog.isStale(this.#context.nowUs())) this.#pipeline.isRefusing = true;
+    this.#shedIfStale(this.#context.nowUs());
     if (this.state.mayContinue) this.#pump();
     this.#send();
+  }
+
+  /** In a lasting overload, refuses the waiting commands of a flooding client, so that newer ones are answered in time (C52). */
+  #shedIfStale(nowUs: number): void {
+    const pipeline = this.#pipeline;
+    if (!this.#backlog.isStale(nowUs, pipeline.oldestUs, this.#lastInputUs)) return;
+    const { admission, roundSize } = this.#context;
+    if (this.state.takesInput && !this.isBlocked && admission.shedsFlood(this.id, roundSize.backlogs))
+      pipeline.shed(this.state.isStopped);
   }
 
   /** Pending commands or unsent replies block further commands. */
@@ -452,6 +459,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const maxBytes = this.#outputLimit() - this.#stream.waitingBytes;
     if (this.tracker === null && this.#messages.bytes === 0) this.#pipeline.render(out, maxBytes, nowUs);
     else this.#renderWithMessages(maxBytes, nowUs);
+    this.#shedIfStale(nowUs);
     if (state.mayContinue && (state.isStopped || !state.takesInput)) this.#pump();
     this.#send();
   }

@@ -138,6 +138,13 @@ export class Pipeline implements OrderOwner, WorkOwner {
     return this.#context.admission.isWaiting(this);
   }
 
+  /** Since when the next command to be answered has waited for the node. Infinity if it does not. */
+  get oldestUs(): number {
+    const head = this.#head;
+    if (head === null) return this.isWaiting && this.#queuedUs > 0 ? this.#queuedUs : Infinity;
+    return head.sequence === null || head.isDone ? Infinity : head.sinceUs;
+  }
+
   /** The connection is closed. Outcomes that still arrive only update the totals. */
   close(): void {
     this.isClosed = true;
@@ -177,6 +184,12 @@ export class Pipeline implements OrderOwner, WorkOwner {
   expire(): void {
     this.isRefusing = this.isWaiting;
     this.#owner.onReady();
+  }
+
+  /** Refuses the rounds that could start now. `hasInput`: further commands wait, and are refused too. */
+  shed(hasInput: boolean): void {
+    this.isRefusing ||= hasInput;
+    this.#turns.expire();
   }
 
   // ---- plans
@@ -283,6 +296,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   /** Renders the reply at once. If other replies are pending, the bytes wait behind them. `refused`: the plan that it replaces. */
   #answer(plan: ImmediatePlan, refused?: Plan): true {
+    this.#queuedUs = 0;
     if (refused?.kind === "read-many" && refused.isWatch === true) failWatch(this.#owner);
     if (plan.kind === "error" && plan.isFailure === true) this.order.onError(plan.text);
     const { out, scratch } = this.#context;

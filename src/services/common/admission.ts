@@ -104,6 +104,9 @@ export class Admission {
   #servedUs = -Infinity;
   /** The latest period in which many clients have waited, without a pause as long as a request's timeout. */
   readonly #crowded = { fromUs: 0, toUs: -Infinity };
+  /** The clients that have flooded the node since `#floodingUs`. */
+  readonly #flooding = new Set<number>();
+  #floodingUs = 0;
 
   constructor(options: AdmissionOptions) {
     const { most, requestMs, maxBytes } = options;
@@ -125,9 +128,32 @@ export class Admission {
   }
 
   /** The overload is no burst any more. So commands are refused that would get their replies too late. */
-  get isShedding(): boolean {
+  #hasLasted(nowUs: number): boolean {
     const { fromUs, toUs } = this.#crowded;
-    return this.#waiting.size >= MANY_CLIENTS && toUs - fromUs >= (this.#options.overloadMs ?? OVERLOAD_MS) * 1000;
+    const { requestMs, overloadMs = OVERLOAD_MS } = this.#options;
+    const isPresent = this.#waiting.size >= MANY_CLIENTS || nowUs - toUs <= requestMs * 1000;
+    return isPresent && toUs - fromUs >= overloadMs * 1000;
+  }
+
+  /**
+   * This client keeps sending behind commands that are old. Returns true if these are to be refused. Each of many clients
+   * can have an operation at the node while its backlog grows. Then nobody waits for a turn, and only these calls show
+   * the overload. `backlogs`: how many clients have commands behind those at the node.
+   */
+  shedsFlood(client: number, backlogs: number): boolean {
+    if (Math.max(this.#waiting.size, backlogs) < MANY_CLIENTS) return false;
+    const nowUs = this.#options.clock.microseconds();
+    if (nowUs - this.#floodingUs > this.#options.requestMs * 1000) {
+      this.#flooding.clear();
+      this.#floodingUs = nowUs;
+    }
+    if (this.#flooding.add(client).size >= MANY_CLIENTS) this.#onCrowd(nowUs);
+    return this.#hasLasted(nowUs);
+  }
+
+  #onCrowd(nowUs: number): void {
+    if (nowUs - this.#crowded.toUs > this.#options.requestMs * 1000) this.#crowded.fromUs = nowUs;
+    this.#crowded.toUs = nowUs;
   }
 
   /** True while `waiter` uses its turn. */
@@ -152,13 +178,11 @@ export class Admission {
   }
 
   #enqueue(waiter: Waiter, bytes: number): void {
-    const { clock, requestMs } = this.#options;
+    const { clock } = this.#options;
     const sinceUs = clock.microseconds();
     if (this.#timer === null) this.#hasServed = false;
     this.#timer ??= every(clock, EXPIRY_CHECK_MS, this.#expire);
-    if (this.#waiting.set(waiter, { bytes, sinceUs }).size < MANY_CLIENTS) return;
-    if (sinceUs - this.#crowded.toUs > requestMs * 1000) this.#crowded.fromUs = sinceUs;
-    this.#crowded.toUs = sinceUs;
+    if (this.#waiting.set(waiter, { bytes, sinceUs }).size >= MANY_CLIENTS) this.#onCrowd(sinceUs);
   }
 
   leave(waiter: Waiter): void {
@@ -248,7 +272,8 @@ export class Admission {
     this.#hasServed = false;
     const oldestUs = nowUs - afterMs * 1000;
     for (const [waiter, { sinceUs }] of this.#waiting) {
-      if (sinceUs > oldestUs || (this.#servedUs > oldestUs && !this.isShedding)) break;
+      const isShedding = this.#waiting.size >= MANY_CLIENTS && this.#hasLasted(nowUs);
+      if (sinceUs > oldestUs || (this.#servedUs > oldestUs && !isShedding)) break;
       this.#waiting.delete(waiter);
       waiter.expire();
     }

@@ -95,6 +95,7 @@ export class SimulatedServer {
     opened: OpenedGroups,
     onAttached: () => void,
     limits: "drawn" | "usual" = "drawn",
+    overloadMs?: number,
   ) {
     const random = (this.#random = new Random(world.random.next32()));
     const code = (this.#code = world.older?.has(id) === true ? (world.older.load(...MODULES) as typeof OWN) : OWN);
@@ -103,7 +104,7 @@ export class SimulatedServer {
       ...world.cluster.configured,
       ...{ clusterId: "sim", nodeId: id, peer: self.peer, users: USERS, mode: "standalone" },
       storage: { maxValueBytes: MAX_VALUE_BYTES },
-      timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS },
+      timeouts: { requestMs: world.plan.tuning.requestMs ?? REQUEST_MS, overloadMs },
       limits: {
         maxClients: 100,
         maxPending: limits === "usual" ? 4096 : oneOf(random, [FEW_PENDING, 4096, 4096]),
