@@ -63,8 +63,9 @@ function follow(from: ClusterMap, steps = Infinity): Followed {
     else {
       const slots = { first: step.slots.first, last: Math.min(step.slots.last, step.slots.first + 1023) };
       const copying = changed(beginCopy(map, slots, step.to));
-      if (cancelsCopy(copying)) throw new Error("the plan cancels its own copy");
-      const taken = take(changed(close(copying, slots, 1)), slots, { digest: "", horizon: 0 });
+      const closed = changed(close(copying, slots, 1));
+      if ([copying, closed].some(cancelsCopy)) throw new Error("the plan cancels its own copy");
+      const taken = take(closed, slots, { digest: "", horizon: 0 });
       map = changed(complete(changed(taken), slots));
       moved += sizeOf(slots);
     }

@@ -179,11 +179,7 @@ describe("clients beyond the bound", () => {
 
   it("are refused only if they flood the node", () => {
     const [soonUs, laterUs] = [1000, REQUEST_MS * 1000];
-    const isStale = (inputAtUs: number): boolean => {
-      const backlog = new Backlog(REQUEST_MS);
-      backlog.onInput(inputAtUs, 10);
-      return backlog.isStale(laterUs, 1, inputAtUs);
-    };
+    const isStale = (inputAtUs: number): boolean => new Backlog(REQUEST_MS).isStale(laterUs, 1, inputAtUs);
     expect(isStale(laterUs)).toBe(true);
     expect(isStale(soonUs), "waits for its replies").toBe(false);
   });
@@ -200,6 +196,19 @@ describe("clients beyond the bound", () => {
       return false;
     };
     expect([isStale(100), isStale(50)]).toEqual([false, true]);
+  });
+
+  it("are refused after many have flooded for a minute, and until none has for a minute", () => {
+    let seconds = 0;
+    const admission = admissionOf(MOST, 1000, () => seconds * 1e6);
+    const sheds = (at: number, clients = 100, backlogs = 100): boolean => {
+      seconds = at;
+      return Array.from({ length: clients }, (_, id) => admission.shedsFlood(id, backlogs)).includes(true);
+    };
+    for (let at = 0; at < 100; at++) expect(sheds(at, 10), "few clients").toBe(false);
+    for (let at = 100; at < 200; at++) expect(sheds(at, 100, 10), "they do not wait for the node").toBe(false);
+    for (let at = 200; at < 260; at++) expect(sheds(at)).toBe(false);
+    expect([260, 270, 320, 381].map((at) => sheds(at))).toEqual([true, true, true, false]);
   });
 
   /** The node serves 100 operations a second. Returns the seconds in which it has refused clients. */

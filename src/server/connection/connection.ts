@@ -333,18 +333,16 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   /** The node can take this connection's next commands. */
   onAdmitted(): void {
-    this.#shedIfStale(this.#context.nowUs());
+    if (this.#isShed(this.#context.nowUs())) this.#pipeline.isRefusing = true;
     if (this.state.mayContinue) this.#pump();
     this.#send();
   }
 
-  /** In a lasting overload, refuses the waiting commands of a flooding client, so that newer ones are answered in time (C52). */
-  #shedIfStale(nowUs: number): void {
-    const pipeline = this.#pipeline;
-    if (!this.#backlog.isStale(nowUs, pipeline.oldestUs, this.#lastInputUs)) return;
+  /** In a lasting overload, the waiting commands of a flooding client are refused, so that newer ones are in time (C52). */
+  #isShed(nowUs: number): boolean {
+    if (!this.#backlog.isStale(nowUs, this.#pipeline.oldestUs, this.#lastInputUs)) return false;
     const { admission, roundSize } = this.#context;
-    if (this.state.takesInput && !this.isBlocked && admission.shedsFlood(this.id, roundSize.backlogs))
-      pipeline.shed(this.state.isStopped);
+    return this.state.takesInput && !this.isBlocked && admission.shedsFlood(this.id, roundSize.backlogs);
   }
 
   /** Pending commands or unsent replies block further commands. */
@@ -459,7 +457,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const maxBytes = this.#outputLimit() - this.#stream.waitingBytes;
     if (this.tracker === null && this.#messages.bytes === 0) this.#pipeline.render(out, maxBytes, nowUs);
     else this.#renderWithMessages(maxBytes, nowUs);
-    this.#shedIfStale(nowUs);
+    if (this.#isShed(nowUs)) this.#pipeline.refuseRounds();
     if (state.mayContinue && (state.isStopped || !state.takesInput)) this.#pump();
     this.#send();
   }

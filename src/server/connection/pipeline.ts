@@ -186,9 +186,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.#owner.onReady();
   }
 
-  /** Refuses the rounds that could start now. `hasInput`: further commands wait, and are refused too. */
-  shed(hasInput: boolean): void {
-    this.isRefusing ||= hasInput;
+  /** Refuses the rounds that could start now. */
+  refuseRounds(): void {
     this.#turns.expire();
   }
 

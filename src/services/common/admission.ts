@@ -107,6 +107,8 @@ export class Admission {
   /** The clients that have flooded the node since `#floodingUs`. */
   readonly #flooding = new Set<number>();
   #floodingUs = 0;
+  /** Refusals empty the backlogs. In a mild overload these grow old only slowly, which must not look like its end. */
+  #shedsUntilUs = -Infinity;
 
   constructor(options: AdmissionOptions) {
     const { most, requestMs, maxBytes } = options;
@@ -148,7 +150,9 @@ export class Admission {
       this.#floodingUs = nowUs;
     }
     if (this.#flooding.add(client).size >= MANY_CLIENTS) this.#onCrowd(nowUs);
-    return this.#hasLasted(nowUs);
+    if (nowUs > this.#shedsUntilUs && !this.#hasLasted(nowUs)) return false;
+    this.#shedsUntilUs = nowUs + (this.#options.overloadMs ?? OVERLOAD_MS) * 1000;
+    return true;
   }
 
   #onCrowd(nowUs: number): void {
