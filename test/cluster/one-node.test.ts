@@ -77,15 +77,20 @@ it("never answers without the data of a lost disk that had the only copy", {
   timeout: MOVED_WITHIN_MS,
 }, async () => {
   await withCluster({ nodes: 1, extra: "timeouts: { requestMs: 1000 }" }, async (cluster) => {
-    const spares = await Promise.all(["b", "c"].map((zone, i) => startSpare(cluster, `n${String(i + 2)}`, zone)));
+    // They copy slowly, so that the pause comes before the end of the move.
+    const start = (zone: string, i: number) => startSpare(cluster, `n${i + 2}`, zone, undefined, "repair: { keys: 1 }");
+    const spares = await Promise.all(["b", "c"].map(start));
     const [first, other] = [cluster.node(0), spares[0] ?? cluster.node(0)];
     const keys = Array.from({ length: 100 }, (_, i) => `key:${String(i)}`);
     for (const key of keys) await first.ask(["SET", key, "1"]);
     await nameOthers(cluster, "n2", "n3");
     await order(cluster, "add", "n2", "n3");
+    const readMap = async () => parseMap(JSON.stringify(await other.report(["REPLICA", "MAP"])));
+    await until("the map has left n1", async () => (await readMap())?.home !== undefined, MOVED_WITHIN_MS);
     await order(cluster, "moves", "pause");
-    const map = parseMap(JSON.stringify(await other.report(["REPLICA", "MAP"])));
+    const map = await readMap();
     const key = keys.find((one) => map !== null && holderOf(rangeOfSlot(map, slotOfKey(Buffer.from(one)))) === 0) ?? "";
+    expect(key, "a key that has not moved").not.toBe("");
     await first.kill();
     rmSync(first.plan.dataDir, { recursive: true });
     mkdirSync(first.plan.dataDir);
