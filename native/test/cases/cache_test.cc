@@ -25,8 +25,9 @@ CASE("value cache: the budget with overhead holds after every put, and the lates
   constexpr uint64_t kBudget = 200'000;
   KeyIndex index(kBudget);
   SimRandom random(settings().seed);
-  for (uint64_t i = 0; i < 20'000; ++i) {
-    const std::string key = "key" + std::to_string(random.Below(3000));
+  for (uint64_t i = 0; i < 21'000; ++i) {
+    // Overwriting a large value frees space. The last keys are new, so that only evictions leave some at the end.
+    const std::string key = "key" + std::to_string(i < 20'000 ? random.Below(3000) : i);
     const size_t bytes = random.Chance(1) ? kBudget / 10 : 1 + random.Below(300);
     Put(&index, key, i + 1, 0, static_cast<uint8_t>(i), bytes);
     CHECK(StatsOf(index).cache_bytes <= kBudget);
