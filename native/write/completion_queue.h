@@ -109,7 +109,11 @@ class CompletionQueue {
       change();
       for (Order& order : order_) {
         for (; !order.empty() && order.front()->parts == 0; order.pop_front()) {
-          if (!order.front()->rejected) ready_.push_back(CompletionOf(*order.front()));
+          BatchState& batch = *order.front();
+          if (batch.status == StatusCode::kFailed) first_failed_ = std::min(first_failed_, batch.token);
+          // Another volume may have made it durable. But its success would suggest that of the batches before it (D8).
+          if (batch.token > first_failed_) batch.status = StatusCode::kFailed;
+          if (!batch.rejected) ready_.push_back(CompletionOf(batch));
         }
       }
       wake = was_empty && !ready_.empty();
@@ -122,6 +126,7 @@ class CompletionQueue {
   std::mutex mutex_;            // guards all below
   std::array<Order, 2> order_;  // by class
   std::vector<Completion> ready_;
+  uint64_t first_failed_ = UINT64_MAX;  // token
 };
 
 }  // namespace plogdb

@@ -3,10 +3,12 @@
 #include <cinttypes>
 #include <cstdio>
 #include <string>
+#include <vector>
 
 #include "test/harness.h"
 #include "test/search/corruption.h"
 #include "test/search/failure.h"
+#include "write/completion_queue.h"
 
 namespace plogdb::test {
 namespace {
@@ -45,6 +47,18 @@ CASE("failure: a failed write ends all writes and loses no acknowledged record (
 CASE("failure: a failed flush ends all writes and loses no acknowledged record (D8)") {
   FailAll(FaultKind::kFlush, false);
   FailAll(FaultKind::kFlush, true);
+}
+CASE("failure: no batch succeeds behind a failed one, even if another volume has made it durable (D8)") {
+  CompletionQueue queue(nullptr, nullptr);
+  const auto before = queue.Begin(1, 1, BatchClass::kLarge);
+  const auto failed = queue.Begin(2, 1, BatchClass::kSmall);
+  const auto behind = queue.Begin(3, 1, BatchClass::kSmall);
+  queue.EndParts({behind}, StatusCode::kOk);
+  queue.EndParts({failed}, StatusCode::kFailed);
+  queue.EndParts({before}, StatusCode::kOk);
+  std::vector<Completion> all;
+  REQUIRE(queue.Drain(&all) == 3);
+  for (const Completion& one : all) CHECK(one.status == (one.token == 1 ? StatusCode::kOk : StatusCode::kFailed));
 }
 CASE("failure: a single failed read has no effect") { FailAll(FaultKind::kRead, false); }
 CASE("failure: permanent read errors are reported, and the store is complete after they end (D16)") {
