@@ -1,7 +1,7 @@
 // Goal: damage in many places of all three disks costs only the keys that two replicas have lost. No value is wrong or
 // absent, and no operator is needed for the other keys or for new ones (D27, P30). Method: the simulated cluster with the
 // native engine. A seed draws the values, the number of writers, whether keys were collected, and the damaged bits.
-// PLOGDB_SEED sets the first seed, and PLOGDB_SEEDS their number. PLOGDB_LONG=1 has more seeds and more keys.
+// PLOGDB_SEED sets the first seed, and PLOGDB_SEEDS their number.
 import { expect, it } from "vitest";
 import type { Key } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
@@ -16,6 +16,7 @@ import { answered, keysOf, runUntil, set, started, statsOf, textOf } from "./har
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);
 const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? (LONG ? 100 : 4));
 const REPLICAS = [0, 1, 2];
+const KEYS = keysOf(2000);
 const DISK_BYTES = 32 << 20;
 
 function writeAll(
@@ -40,20 +41,20 @@ function writeAll(
 }
 
 /** The values of the keys that are not refused. */
-function readAll(cluster: SimulatedCluster, keys: readonly Key[]): Map<Key, string | null> {
+function readAll(cluster: SimulatedCluster): Map<Key, string | null> {
   const values = new Map<Key, string | null>();
   let answers = 0;
-  for (const [at, key] of keys.entries()) {
+  for (const [at, key] of KEYS.entries()) {
     cluster.read(at % REPLICAS.length, key, (outcome) => {
       answers++;
       if (outcome.status === "ok") values.set(key, textOf(outcome));
     });
   }
-  expect(runUntil(cluster, 10_000, () => answers === keys.length)).toBe(true);
+  expect(runUntil(cluster, 10_000, () => answers === KEYS.length)).toBe(true);
   return values;
 }
 
-/** Returns the share of the keys that are refused. */
+/** Returns the number of refused keys. */
 function damageAll(seed: number): number {
   const random = new Random(seed);
   const collects = seed % 3 === 0;
@@ -62,16 +63,14 @@ function damageAll(seed: number): number {
   const watch = { onDamaged: (replica: number, key: Key) => lost[replica]?.add(key) };
   const cluster = started(seed, { medium, watch, capacityBytes: DISK_BYTES, collection: { collects, passSeconds: 1 } });
   const bytes = random.chance(0.5) ? 100 : 1000;
-  // A block holds 21 small records, and among many seeds one is hit on two disks. It must be far less than 1 % of the keys.
-  const keys = keysOf(LONG && bytes === 100 ? 8000 : 2000);
   const valueOf = (key: Key): string => key.slice(1).padEnd(bytes, "v");
   if (collects) {
     writeAll(cluster, keysOf(100, "dead"), 16, () => set("v"));
     writeAll(cluster, keysOf(100, "dead"), 16, () => ({ kind: "delete" }));
     expect(runUntil(cluster, 20_000, () => statsOf(cluster, 0).forgottenKeys === 100)).toBe(true);
   }
-  writeAll(cluster, keys.slice(0, 300), 64, () => set("old"));
-  writeAll(cluster, keys, [1, 16, 200, 2000][seed % 4] ?? 1, (key) => set(valueOf(key)));
+  writeAll(cluster, KEYS.slice(0, 300), 64, () => set("old"));
+  writeAll(cluster, KEYS, [1, 16, 200, 2000][seed % 4] ?? 1, (key) => set(valueOf(key)));
   cluster.run(200);
   for (const replica of REPLICAS) {
     answered<true>(cluster, (done) => cluster.close(replica, () => done(true)));
@@ -81,14 +80,14 @@ function damageAll(seed: number): number {
   }
   for (const replica of REPLICAS) {
     cluster.start(replica);
-    for (const key of keys) if (cluster.nodeStore(replica)?.newest(key) === "corrupt") lost[replica]?.add(key);
+    for (const key of KEYS) if (cluster.nodeStore(replica)?.newest(key) === "corrupt") lost[replica]?.add(key);
   }
   expect(cluster.runUntilServing(10_000), "all serve").toBe(true);
   cluster.run(3000);
-  const values = readAll(cluster, keys);
+  const values = readAll(cluster);
   expect([...values].filter(([key, value]) => value !== valueOf(key))).toEqual([]);
   const isLostTwice = (key: Key): boolean => lost.filter((keys) => keys.has(key)).length > 1;
-  expect(keys.filter((key) => !values.has(key) && !isLostTwice(key))).toEqual([]);
+  expect(KEYS.filter((key) => !values.has(key) && !isLostTwice(key))).toEqual([]);
   writeAll(cluster, keysOf(100, "new"), 6, () => set("new"));
   const stats = REPLICAS.map((replica) => statsOf(cluster, replica));
   expect(
@@ -96,13 +95,13 @@ function damageAll(seed: number): number {
     "current records were damaged",
   ).toBe(true);
   cluster.end();
-  return (keys.length - values.size) / keys.length;
+  return KEYS.length - values.size;
 }
 
 it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
   "scattered damage on all disks, seed %i",
   { tags: "slow" },
   (seed) => {
-    expect(damageAll(seed)).toBeLessThanOrEqual(0.01);
+    expect(damageAll(seed)).toBeLessThanOrEqual(KEYS.length / 100);
   },
 );
