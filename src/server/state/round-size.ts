@@ -39,6 +39,8 @@ export class RoundSize {
   commands: number;
   /** Connections that have commands behind their present round. */
   backlogs = 0;
+  /** Seeds of the simulator lower it, so that a few connections are a crowd. */
+  leastCrowd: number = LEAST_CROWD;
   #window: number = WINDOW.first;
   #wasCrowded = false;
   readonly #hinderedUs: number;
@@ -62,7 +64,7 @@ export class RoundSize {
 
   /** True if single commands, one of each busy connection at a time, serve more than transactions of many would. */
   isCrowded(): boolean {
-    if (this.backlogs < LEAST_CROWD) return false;
+    if (this.backlogs < this.leastCrowd) return false;
     // The rest of a backlog would become transactions, whose cost and conflicts bring the crowd back.
     if (this.#wasCrowded && this.#node.hasPressure()) return true;
     return this.#window < this.backlogs * WORTH_A_ROUND || this.backlogs * ROUND_WRITE_US >= this.#node.leastWriteUs();

@@ -82,6 +82,8 @@ export class Admission {
   /** Operations at the node. */
   inFlight = 0;
   bound: number;
+  /** Seeds of the simulator lower it, so that a few clients are shed. */
+  manyClients: number = MANY_CLIENTS;
   readonly #options: AdmissionOptions;
   readonly #usual: number;
   readonly #queueUs: number;
@@ -133,7 +135,7 @@ export class Admission {
   #hasLasted(nowUs: number): boolean {
     const { fromUs, toUs } = this.#crowded;
     const { requestMs, overloadMs = OVERLOAD_MS } = this.#options;
-    const isPresent = this.#waiting.size >= MANY_CLIENTS || nowUs - toUs <= requestMs * 1000;
+    const isPresent = this.#waiting.size >= this.manyClients || nowUs - toUs <= requestMs * 1000;
     return isPresent && toUs - fromUs >= overloadMs * 1000;
   }
 
@@ -143,13 +145,13 @@ export class Admission {
    * the overload. `backlogs`: how many clients have commands behind those at the node.
    */
   shedsFlood(client: number, backlogs: number): boolean {
-    if (Math.max(this.#waiting.size, backlogs) < MANY_CLIENTS) return false;
+    if (Math.max(this.#waiting.size, backlogs) < this.manyClients) return false;
     const nowUs = this.#options.clock.microseconds();
     if (nowUs - this.#floodingUs > this.#options.requestMs * 1000) {
       this.#flooding.clear();
       this.#floodingUs = nowUs;
     }
-    if (this.#flooding.add(client).size >= MANY_CLIENTS) this.#onCrowd(nowUs);
+    if (this.#flooding.add(client).size >= this.manyClients) this.#onCrowd(nowUs);
     if (nowUs > this.#shedsUntilUs && !this.#hasLasted(nowUs)) return false;
     this.#shedsUntilUs = nowUs + (this.#options.overloadMs ?? OVERLOAD_MS) * 1000;
     return true;
@@ -186,7 +188,7 @@ export class Admission {
     const sinceUs = clock.microseconds();
     if (this.#timer === null) this.#hasServed = false;
     this.#timer ??= every(clock, EXPIRY_CHECK_MS, this.#expire);
-    if (this.#waiting.set(waiter, { bytes, sinceUs }).size >= MANY_CLIENTS) this.#onCrowd(sinceUs);
+    if (this.#waiting.set(waiter, { bytes, sinceUs }).size >= this.manyClients) this.#onCrowd(sinceUs);
   }
 
   leave(waiter: Waiter): void {
@@ -276,7 +278,7 @@ export class Admission {
     this.#hasServed = false;
     const oldestUs = nowUs - afterMs * 1000;
     for (const [waiter, { sinceUs }] of this.#waiting) {
-      const isShedding = this.#waiting.size >= MANY_CLIENTS && this.#hasLasted(nowUs);
+      const isShedding = this.#waiting.size >= this.manyClients && this.#hasLasted(nowUs);
       if (sinceUs > oldestUs || (this.#servedUs > oldestUs && !isShedding)) break;
       this.#waiting.delete(waiter);
       waiter.expire();
