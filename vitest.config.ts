@@ -40,7 +40,11 @@ export default defineConfig({
     globalSetup: usesDist && !isLong ? ["scripts/bundle-command.mjs"] : [],
     sequence: process.argv.some((word) => word.startsWith("--sequence.shuffle")) ? {} : { sequencer: LongFilesFirst },
     pool: "forks",
-    setupFiles: ["test/support/watch-tests.ts", "test/support/measure-tests.ts", "test/support/bundled-threads.ts"],
+    setupFiles: [
+      "test/support/setup/watch-tests.ts",
+      "test/support/setup/measure-tests.ts",
+      "test/support/setup/bundled-threads.ts",
+    ],
     reporters: ["default", "./scripts/dearest-files.mjs"],
     execArgv: usesDist ? [] : ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],
     // Long forms limit times, which a second cluster on the same cores can break.

@@ -1,4 +1,4 @@
-// A reporter for vitest: names the files that took the most processor time. test/support/measure-tests.ts measures it.
+// A reporter for vitest: names the files that took the most processor time. test/support/setup/measure-tests.ts measures it.
 // @ts-check
 import { printTable } from "./steps.mjs";
 

@@ -9,7 +9,7 @@ const command = process.env["PLOGDB_TEST_COMMAND"];
 
 if (command !== undefined && threads.Worker.name !== "BundledWorker") {
   const bundled = join(command, "../..", ENTRY);
-  const compiled = new URL(`../../dist/${ENTRY}`, import.meta.url).href;
+  const compiled = new URL(`../../../dist/${ENTRY}`, import.meta.url).href;
   threads.Worker = class BundledWorker extends threads.Worker {
     constructor(file: string | URL, options?: threads.WorkerOptions) {
       super(String(file) === compiled ? bundled : file, options);

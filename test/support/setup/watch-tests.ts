@@ -1,8 +1,8 @@
 // Runs before each file of tests. Keeps the watchdog of its process informed, and cleans up after the file.
 import { relative } from "node:path";
 import { afterAll, beforeEach, expect } from "vitest";
-import { endFile } from "./end-of-file.js";
-import { startWatchdog } from "./watchdog.mjs";
+import { endFile } from "../end-of-file.js";
+import { startWatchdog } from "../watchdog.mjs";
 
 const LOADING_MS = 600_000;
 
