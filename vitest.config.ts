@@ -44,6 +44,7 @@ export default defineConfig({
       "test/support/setup/watch-tests.ts",
       "test/support/setup/measure-tests.ts",
       "test/support/setup/bundled-threads.ts",
+      "test/support/setup/seed-properties.ts",
     ],
     reporters: ["default", "./scripts/dearest-files.mjs"],
     execArgv: usesDist ? [] : ["--import", new URL("./test/support/typescript-threads.mjs", import.meta.url).href],

@@ -59,7 +59,7 @@ describe("an address", () => {
       for (const form of forms)
         expect(parseRedisAddress(`redis://me:${form}@host`)).toMatchObject({ host: "host", login });
     });
-    fc.assert(property, { seed: 1, numRuns: 1000 });
+    fc.assert(property, { numRuns: 1000 });
   });
 });
 

@@ -7,7 +7,7 @@ import { CALL_MESSAGE, type CallMessage } from "../../src/codec/call-message.js"
 import { readMessage } from "../../src/codec/format.js";
 import { fromText, toText } from "../../src/executor/hosts/parts.js";
 
-const SEEDED = { seed: 1, numRuns: 300 };
+const RUNS = { numRuns: 300 };
 const is = <const Value>(...values: Value[]): fc.Arbitrary<Value> => fc.constantFrom(...values);
 const [id, number, flag] = [fc.string(), fc.maxSafeNat(), fc.boolean()];
 const bytes = fc.uint8Array().map((all) => String.fromCharCode(...all));
@@ -53,7 +53,7 @@ it("a message arrives unchanged", () => {
     fc.property(message, (one) => {
       expect(readMessage(CALL_MESSAGE, new ByteReader(encoded(one)))).toEqual(one);
     }),
-    SEEDED,
+    RUNS,
   );
 });
 
@@ -65,7 +65,7 @@ it("a changed message never throws, and names no key of the node itself", () => 
       const found = readMessage(CALL_MESSAGE, new ByteReader(changed));
       return found?.type !== "call" || found.keys.every(isDataKey);
     }),
-    SEEDED,
+    RUNS,
   );
 });
 
@@ -73,6 +73,6 @@ it("any text of a result survives as bytes", () => {
   const arrived = (text: string): unknown => fromText(Buffer.from(toText(text), "latin1").toString("latin1"));
   fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => arrived(text) === text),
-    SEEDED,
+    RUNS,
   );
 });

@@ -381,6 +381,6 @@ it("an outline has the fields of its entry, and changes no voting right (P36)", 
     expect(chosen.expiryMs).toBe(Math.ceil(expiryMs / 4) * 4);
     expect(() => chosen.bytes).toThrow(/P36/);
   });
-  fc.assert(property, { seed: 1, numRuns: 1000 });
+  fc.assert(property, { numRuns: 1000 });
   expect(outlines).toBeGreaterThan(200);
 });

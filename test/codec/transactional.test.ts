@@ -9,7 +9,7 @@ import { decodeEntry, type Entry, type EntryFields, makeEntry } from "../../src/
 import { KINDS } from "../../src/values/content.js";
 import { isPinning, normalized } from "../../src/values/transaction-fields.js";
 
-const SEED = { seed: 41, numRuns: 300 };
+const RUNS = { numRuns: 300 };
 const is = fc.constant;
 const [number, name, value] = [fc.maxSafeNat(), fc.string(), fc.uint8Array({ maxLength: 20 })];
 const [key, kind] = [name.map(userKey), fc.constantFrom(...KINDS)];
@@ -123,7 +123,7 @@ describe("an entry", () => {
           false,
         ]);
       }),
-      SEED,
+      RUNS,
     );
   });
 
@@ -133,7 +133,7 @@ describe("an entry", () => {
         const entry = decodeEntry(bytes.with(at % bytes.length, byte));
         if (entry !== null) expect(decodeEntry(makeEntry(entry, []).bytes)?.transactions).toEqual(entry.transactions);
       }),
-      SEED,
+      RUNS,
     );
   });
 });
@@ -147,7 +147,7 @@ describe("a call of a transaction", () => {
         expect(decodeKeyCalls(new ByteReader(out.copy()))).toEqual([sent]);
         expect(decodeKeyCalls(new ByteReader(out.copy().subarray(0, cut % out.length)))).toEqual([]);
       }),
-      SEED,
+      RUNS,
     );
   });
 });

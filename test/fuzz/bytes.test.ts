@@ -25,7 +25,7 @@ import { IGNORED } from "../verification/ignored-frames.js";
 const CONTEXT = { replicas: REPLICAS, loss: 0, lossAll: 0, lossOpen: false };
 
 const seconds = Number(process.env["PLOGDB_FUZZ_SECONDS"] ?? "0");
-const seed = Number(process.env["PLOGDB_FUZZ_SEED"] ?? "20260101");
+const seed = Number(process.env["PLOGDB_FUZZ_SEED"] ?? process.env["PLOGDB_SEED"] ?? "20260101");
 const RUNS = 400;
 
 const options =

@@ -12,7 +12,7 @@ function expectCopies(messages: readonly unknown[]): void {
 it("copies any values, also under odd names", () => {
   const key = fc.constantFrom("a", "b", "0", "", '"', "__proto__", "constructor", "toString");
   const any = fc.anything({ key, withMap: true, withSet: true, withTypedArray: true, withBigInt: true });
-  fc.assert(fc.property(fc.array(any), expectCopies), { seed: 1, numRuns: 300 });
+  fc.assert(fc.property(fc.array(any), expectCopies), { numRuns: 300 });
 });
 
 it("copies long messages, and more kinds of objects than it keeps", () => {

@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { ChosenRanges, decodeBounds, encodeBounds } from "../../src/storage/chosen-ranges.js";
 
-const SEEDED = { seed: 1, numRuns: 200 };
+const RUNS = { numRuns: 200 };
 
 it("leaves out every undecided LSN, and no other while they are few", () => {
   const steps = fc.array(fc.array(fc.integer({ min: 1, max: 500 }), { maxLength: 40, size: "max" }));
@@ -18,7 +18,7 @@ it("leaves out every undecided LSN, and no other while they are few", () => {
     expect(covered.filter((lsn) => !decided.includes(lsn))).toEqual([]);
     if (undecided.size < 60) expect(covered).toEqual(decided);
   });
-  fc.assert(property, SEEDED);
+  fc.assert(property, RUNS);
 });
 
 it("reads any bytes as whole, rising ranges", () => {
@@ -27,5 +27,5 @@ it("reads any bytes as whole, rising ranges", () => {
     expect(bounds.length % 2).toBe(0);
     expect(bounds).toEqual(bounds.toSorted((a, b) => a - b));
   });
-  fc.assert(property, SEEDED);
+  fc.assert(property, RUNS);
 });

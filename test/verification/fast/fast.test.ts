@@ -89,8 +89,11 @@ it("keeps the writes that do not depend on a peer when that peer dies", () => {
   cluster.end();
 });
 
-it("a second accept at a fast ballot is caught", () => {
-  expect(suite.kill("flight_second_grant", 1)?.violation).toContain("FAST PATH");
+it.each([
+  ["a second accept at a fast ballot", "flight_second_grant"],
+  ["a takeover with too few promises", "flight_one_promise"],
+])("%s is caught", (_, mutant) => {
+  expect(suite.kill(mutant, 1)?.violation).toContain("FAST PATH");
 });
 
 it("reads a changed message as the codec does, or leaves it to the codec", () => {
@@ -116,7 +119,7 @@ it("reads a changed message as the codec does, or leaves it to the codec", () =>
       for (const [at, byte] of list) bytes[at] = byte;
       expect(() => Row.read(new ByteReader(bytes.subarray(0, out.length - cut)), 1, 3)).not.toThrow();
     });
-    fc.assert(isReadAlike, { seed: type, numRuns: 500 });
+    fc.assert(isReadAlike, { numRuns: 500 });
   }
 });
 
