@@ -18,6 +18,8 @@ export interface Profile {
   readonly workload: (world: World) => Workload;
   /** Names for `World.count`. A search of `seedsForAll` seeds, by default 50, fails if one of them never occurred. */
   readonly mustOccur?: readonly string[];
+  /** Patches of the product that only count. They hold during a run, and each returns the function that removes it. */
+  readonly probes?: (world: World) => readonly (() => () => void)[];
   readonly seedsForAll?: number;
   readonly mutants?: readonly NodesMutant[];
 }
@@ -28,6 +30,8 @@ export type Change = "grow" | "replace" | "shrink" | "three-copies" | "separate"
 export interface NodesPlan {
   /** Nothing disturbs the run. Then no outcome may be unknown. */
   readonly isHealthy?: boolean;
+  /** Redis servers take a few busy connections for a crowd, shed them at once, and may brake writers. */
+  readonly isOverloaded?: boolean;
   /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
   readonly nodes: number;
   /** See NodesOptions. */
@@ -38,6 +42,8 @@ export interface NodesPlan {
   readonly firstCapacities?: readonly number[];
   readonly mostFlushUs?: number;
   readonly cacheBytes?: number;
+  /** Of the native engine. By default it is a quarter of the product's least one. */
+  readonly extentBytes?: number;
   /** Ordered one after the other, while clients work and faults occur. */
   readonly changes: readonly Change[];
   /** Changes end in two or three groups instead of eight, and slots move in large ranges. Such a run costs a third. */

@@ -40,7 +40,13 @@ const CLOCK_STREAM = 0x636c6f63;
 const PLAN_STREAM = 0x6e6f6465;
 
 export function runNodes(profile: Profile, seed: number, options: NodesRunOptions = {}): SeedResult {
-  return new Run(profile, seed, options).run();
+  const run = new Run(profile, seed, options);
+  const removals = (profile.probes?.(run) ?? []).map((apply) => apply());
+  try {
+    return run.run();
+  } finally {
+    for (const remove of removals.toReversed()) remove();
+  }
 }
 
 function drawPlan(random: Random, profile: Profile, options: NodesRunOptions): NodesPlan {
@@ -64,14 +70,18 @@ function drawPlan(random: Random, profile: Profile, options: NodesRunOptions): N
   return { ...plan, faults: plan.faults.filter((kind) => options.without?.includes(kind) !== true) };
 }
 
-function drawHardware(random: Random, { engine = "native" }: NodesRunOptions): Partial<NodesOptions> {
+function drawHardware(
+  random: Random,
+  { engine = "native" }: NodesRunOptions,
+  extentBytes = 256 << 10,
+): Partial<NodesOptions> {
   return {
     network: { leastDelayUs: 30, mostDelayUs: oneOf(random, [100, 200, 600]), slowChance: 0.002, slowUs: 10_000 },
     leastFlushUs: 30,
     mostFlushUs: oneOf(random, [100, 200, 1000]),
     cacheBytes: random.chance(0.3) ? 256 : 1 << 20,
     wallSkewMs: oneOf(random, [0, 50]),
-    ...(engine === "native" ? { medium: engineMedium({ extentBytes: 256 << 10 }), capacityBytes: 16 << 20 } : {}),
+    ...(engine === "native" ? { medium: engineMedium({ extentBytes }), capacityBytes: 16 << 20 } : {}),
   };
 }
 
@@ -103,7 +113,7 @@ class Run implements World {
     this.random = new Random(random.next32());
     this.plan = drawPlan(random, profile, options);
     compareFastSteps();
-    const hardware = drawHardware(random, options);
+    const hardware = drawHardware(random, options, this.plan.extentBytes);
     const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);
     this.clocks = clocks;
     this.older = options.older === undefined ? undefined : new OlderRelease(options.older, new Random(seed));

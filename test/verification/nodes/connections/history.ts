@@ -20,6 +20,8 @@ export interface SentPipeline {
   readonly requests: readonly Request[];
   readonly order: "connection" | "key" | "declared";
   readonly startUs: number;
+  /** The pipeline of the previous caller, if the connection is shared. */
+  readonly behind?: SentPipeline | undefined;
   /** One for each of the first requests. The client has not seen the others. */
   readonly answers: Answer[];
 }
@@ -34,18 +36,38 @@ export function judgePipelines(
   deliveries: ReadonlyMap<string, number>,
   world: World,
 ): void {
-  const history = pipelines.flatMap((pipeline) =>
-    partsOf(pipeline).flatMap((part) => callsOf(part, pipeline.startUs, deliveries, world)),
-  );
-  for (const { answers, startUs, order } of pipelines) {
-    const failed = answers
-      .flatMap(({ queuing, reply }) => [...queuing, reply])
-      .filter((reply) => isFailure(reply) || (isError(reply) && reply.prefix === "UNKNOWN"));
+  // A caller follows what is known to have happened on its connection. It can come after the end of a failure (C29).
+  const lastCertain = new Map<SentPipeline | undefined, HistoryCall | undefined>();
+  const history = pipelines.flatMap((pipeline) => {
+    const after = lastCertain.get(pipeline.behind);
+    const calls = partsOf(pipeline).flatMap((part) =>
+      callsOf(part, { start: pipeline.startUs, after }, deliveries, world),
+    );
+    lastCertain.set(pipeline, calls.findLast(({ end }) => end < Infinity) ?? after);
+    return calls;
+  });
+  for (const pipeline of pipelines) {
+    const { startUs, order } = pipeline;
+    const failed = failuresOf(pipeline);
+    if (endsInFailure(pipeline.behind)) continue;
     if (order === "connection" && isError(failed[0]) && failed[0].message.includes("an earlier command"))
       world.report("reply", `the pipeline from ${startUs} has a command that is refused behind no failure`);
   }
   const judgement = judgeSerializability(history);
   if (judgement.verdict !== "ok") world.report(judgement.verdict === "wrong" ? "order" : UNDECIDED, judgement.text);
+}
+
+function failuresOf({ answers }: SentPipeline): RespValue[] {
+  return answers
+    .flatMap(({ queuing, reply }) => [...queuing, reply])
+    .filter((reply) => isFailure(reply) || (isError(reply) && reply.prefix === "UNKNOWN"));
+}
+
+/** A command with a mistake of its own keeps its error behind a failure, so it does not show that the failure is over. */
+function endsInFailure(pipeline: SentPipeline | undefined): boolean {
+  if (pipeline === undefined) return false;
+  if (failuresOf(pipeline).length > 0) return true;
+  return pipeline.answers.every(({ reply }) => isError(reply)) && endsInFailure(pipeline.behind);
 }
 
 type Step = readonly [Request, Answer | undefined];
@@ -61,14 +83,14 @@ function partsOf({ requests, answers, order }: SentPipeline): readonly (readonly
 
 function callsOf(
   steps: readonly Step[],
-  start: number,
+  { start, after }: Pick<HistoryCall, "start" | "after">,
   deliveries: ReadonlyMap<string, number>,
   world: World,
 ): HistoryCall[] {
   const calls: HistoryCall[] = [];
   const skewMs = Math.max(SKEW_MS, world.clocks.latestWallMs() - world.clocks.earliestWallMs());
   let failure: "none" | "refused" | "unknown" = "none";
-  let last: HistoryCall | undefined;
+  let last = after;
   for (const [request, answer] of steps) {
     const reply = answer?.reply;
     const deliveredUs = deliveries.get(request.message ?? "") ?? Infinity;

@@ -20,6 +20,8 @@ import { encodeMessage } from "../../../../src/services/common/node-message.js";
 import { LimitError } from "../../../../src/values/errors.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
+import { whenShed } from "./probes.js";
+import { PendingReply } from "../../../../src/server/connection/pending-reply.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { IntentReads } from "../../../../src/executor/transactions/reads.js";
@@ -78,6 +80,18 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
     apply: around(Pipeline, "advance", (advance, _all, pipeline) => {
       advance();
       if (pipeline.isEmpty) pipeline.order.recover();
+    }),
+  },
+  {
+    name: "shed-command-runs",
+    rule: "C52",
+    plan: { ...BUSY, isOverloaded: true, tuning: { requestMs: 300 } },
+    // The client gets its refusal, so only the values that others read can show the write.
+    apply: whenShed(({ replies, work }, { plan }) => {
+      if (plan?.kind !== "write") return;
+      const unanswered = Object.assign(new PendingReply(replies.length), { plan });
+      replies.push(unanswered);
+      work.start(unanswered);
     }),
   },
   {

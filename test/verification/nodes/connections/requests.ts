@@ -1,5 +1,6 @@
 /** What clients ask for: commands, transactions and scripts, each with what its reply says about the keys. */
 import type { Random } from "../../../../src/base/random.js";
+import { PLAIN_BYTES } from "../../../../src/values/structures/tree-split.js";
 import type { RespValue } from "../../../support/reply.js";
 import { oneOf, shuffled } from "../../draw.js";
 import { MAX_VALUE_BYTES, type Words } from "./server.js";
@@ -84,6 +85,8 @@ export class Requests {
       this.setBoth(keys),
       this.#counting(),
       { commands: [["MGET", a, b]], reads: [a, b], writes: {} },
+      { commands: [["MGET", a]], reads: [a], writes: {} },
+      { commands: [["MSET", a, v]], reads: [], writes: { [a]: v } },
       { commands: [["GETDEL", a]], reads: [a], writes: { [a]: null } },
       { commands: [["SET", a, v, "PX", String(lifeMs)]], reads: [], writes: { [a]: v }, lifeMs },
       { commands: [["HSET", hash, "f", v]], reads: [], writes: { [hash]: v } },
@@ -92,6 +95,19 @@ export class Requests {
       { commands: [["EVAL", SWAP, "1", a, b, v]], reads: [a], writes: { [b]: v } },
       { commands: [["PUBLISH", CHANNEL, v]], reads: [], writes: {}, message: v },
     ]);
+  }
+
+  /** A long string whose expiry time is renewed, so that it moves into pages (C40). It outlives the run. */
+  renewals(key: string): Request[] {
+    const value = this.value().padEnd(PLAIN_BYTES + 1, ".");
+    const renewal = (seconds: string): Request => ({
+      ...get(key),
+      commands: oneOf<Words[]>(this.#random, [
+        [["GETEX", key, "EX", seconds]],
+        multi(["GET", key], ["EXPIRE", key, seconds]),
+      ]),
+    });
+    return [this.set(key, value), ...["1000000", "2000000", "3000000"].map(renewal)];
   }
 
   #beyondLimit(key: string, value: string): Request {

@@ -2,6 +2,8 @@
 import { EventEmitter } from "node:events";
 import type { Worker } from "node:worker_threads";
 import { pino } from "pino";
+import type { Budget } from "../../../../src/base/budget.js";
+import { every } from "../../../../src/base/clock.js";
 import { Random } from "../../../../src/base/random.js";
 import type { ServerConfig } from "../../../../src/config/index.js";
 import type { ByteStream } from "../../../../src/net/byte-stream.js";
@@ -20,13 +22,15 @@ import { DEFAULT_ROUNDS } from "../../../../src/server/state/round-tuning.js";
 import { ServerContext } from "../../../../src/server/state/server-context.js";
 import { simulatedPlatform } from "../../../../src/services/common/platform.js";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
+import { PLAIN_BYTES } from "../../../../src/values/structures/tree-split.js";
 import type { RespValue } from "../../../support/reply.js";
 import { decodeReply, encodeCommand, plainValue, ReplySplitter } from "../../../support/resp.mjs";
 import { oneOf } from "../../draw.js";
 import type { World } from "../profile.js";
 
 export type Words = readonly string[];
-export const MAX_VALUE_BYTES = 16 << 10;
+/** A long string and its name fit into one page (C40). */
+export const MAX_VALUE_BYTES = PLAIN_BYTES + 2048;
 
 /** A login needs promises, which do not run within a seed. So connections begin with their user. */
 const password = { hash: Buffer.alloc(1) };
@@ -62,6 +66,15 @@ export function hostsForClients({ cluster, older }: World): Host[] {
   return cluster.hosts.filter(({ id, process }) => process?.opened && older?.has(id) !== true);
 }
 
+/** A history must have few clients and be short. So these count as many, and the brake needs no debt that has grown for seconds. */
+function lowerThresholds({ roundSize, admission, clock }: ServerContext, budget: Budget, random: Random): void {
+  roundSize.leastCrowd = 1 + random.below(3);
+  // These stand for busy connections outside the history, so the crowd lasts. At other nodes it comes and goes.
+  roundSize.backlogs += oneOf(random, [0, 20]);
+  admission.manyClients = oneOf(random, [1, 1, 2]);
+  every(clock, 100, () => (budget.brakeTicks = oneOf(random, [0, 2, 60])));
+}
+
 export const ENDINGS = ["leave", "end", "destroy"] as const;
 
 /** The client's end of a connection. */
@@ -95,7 +108,7 @@ export class SimulatedServer {
     opened: OpenedGroups,
     onAttached: () => void,
     limits: "drawn" | "usual" = "drawn",
-    overloadMs?: number,
+    overloadMs = world.plan.isOverloaded === true ? oneOf(world.random, [0, 0, 20]) : undefined,
   ) {
     const random = (this.#random = new Random(world.random.next32()));
     const code = (this.#code = world.older?.has(id) === true ? (world.older.load(...MODULES) as typeof OWN) : OWN);
@@ -125,6 +138,7 @@ export class SimulatedServer {
     }
     if (limits === "drawn")
       context.rounds = { ...context.rounds, lingerShare: oneOf(random, [DEFAULT_ROUNDS.lingerShare, 2]) };
+    if (world.plan.isOverloaded === true && code === OWN) lowerThresholds(context, opened.node.budget, random);
     // Simulated input takes no time, so it would never use up its share of the event loop.
     const take = context.inputShare.take.bind(context.inputShare);
     let inputs = 0;
@@ -154,6 +168,10 @@ export class SimulatedServer {
   /** It takes so few operations at once that clients wait for their turn. */
   get isNarrow(): boolean {
     return this.#context.config.limits.maxPending === FEW_PENDING;
+  }
+
+  get counters(): ServerContext["counters"] {
+    return this.#context.counters;
   }
 
   get isRunning(): boolean {

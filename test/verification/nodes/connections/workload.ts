@@ -8,11 +8,15 @@ import { fillDisks } from "./ballast.js";
 import { isError, judgePipelines, type SentPipeline } from "./history.js";
 import { CHANNEL, get, multi, type Request, Requests } from "./requests.js";
 import { ENDINGS, hostsForClients, type Line, SimulatedServer } from "./server.js";
+import { SharedLine } from "./shared-line.js";
 import { Sharing } from "./sharing.js";
 import { Disturbance } from "../transactions/disturbance.js";
 
 /** Then clients turn to new keys, so that the calls of unknown outcome in one history stay few. */
 const PIPELINES_PER_HISTORY = 12;
+/** A value has at most an eighth of an extent. */
+export const EXTENT_FOR_LONG_STRINGS = 512 << 10;
+const CALLERS = 12;
 const WATCH_US = 5000;
 /** The time of a request that a reply may take, and further time for the pause behind a failure. */
 const [PATIENCE, PAUSE_MS] = [1.6, 60];
@@ -22,6 +26,7 @@ export class ConnectionWorkload implements Workload {
   readonly #world: World;
   readonly #requests: Requests;
   readonly #servers = new WeakMap<NodeProcess, SimulatedServer>();
+  readonly #sharedLines = new WeakMap<SimulatedServer, readonly SharedLine[]>();
   /** When each machine was last seen paused. */
   readonly #pausedUs = new Map<string, number>();
   /** When a command of a pipeline last succeeded at each machine. */
@@ -94,6 +99,8 @@ export class ConnectionWorkload implements Workload {
       client.node.executor.hosts.routes.hot.mark(userKey(oneOf(random, keys)), tick);
     const kind = random.below(23);
     if (random.chance(0.3)) this.#sharing.next(server, client);
+    else if (random.chance(plan.isOverloaded === true ? 0.3 : 0.05)) this.#callTogether(server, client);
+    else if (plan.extentBytes === EXTENT_FOR_LONG_STRINGS && random.chance(0.04)) this.#renew(server, client);
     else if (kind === 0) this.#load(server, client);
     else if (kind < 3) this.#watchKey(server, client);
     else if (kind < 6) this.#timed(server, client);
@@ -134,31 +141,73 @@ export class ConnectionWorkload implements Workload {
     order: SentPipeline["order"],
     done: (hasSucceeded: boolean) => void,
   ): Line {
-    const world = this.#world;
-    const pipeline: SentPipeline = { requests, order, startUs: world.nowUs(), answers: [] };
-    const { answers } = pipeline;
+    const pipeline: SentPipeline = { requests, order, startUs: this.#world.nowUs(), answers: [] };
     const setUp = order === "connection" ? [] : [["CLIENT", "ORDER", order]];
-    let replies = -setUp.length;
+    const line = server.connect(
+      this.#record(server, pipeline, setUp.length, (hasSucceeded) => {
+        line.close();
+        done(hasSucceeded);
+      }),
+    );
+    line.send([...setUp, ...requests.flatMap(({ commands }) => commands)]);
+    return line;
+  }
+
+  /** Adds the pipeline to the history. Returns the receiver of its replies, and of `setUpCount` replies before them. */
+  #record(
+    server: SimulatedServer,
+    pipeline: SentPipeline,
+    setUpCount: number,
+    done: (hasSucceeded: boolean) => void,
+  ): (reply: RespValue) => void {
+    const world = this.#world;
+    const { requests, answers } = pipeline;
+    let replies = -setUpCount;
     let queuing: RespValue[] = [];
-    const line = server.connect((reply) => {
+    this.#history.push(pipeline);
+    return (reply) => {
       const { commands = [] } = requests[answers.length] ?? {};
       if (++replies < commands.length) return void queuing.push(reply);
       replies = 0;
-      world.log(
-        `${pipeline.startUs}: ${JSON.stringify(commands).slice(0, 200)} -> ${isError(reply) ? reply.message : JSON.stringify(reply)}`,
-      );
+      const [asked, answered] = [commands, reply].map((part) => JSON.stringify(part).slice(0, 200));
+      world.log(`${pipeline.startUs}: ${asked} -> ${answered}`);
       if (isError(reply)) world.count(reply.message.includes("not executed") ? "not executed" : reply.prefix);
       answers.push({ reply, queuing, atUs: world.nowUs() });
       queuing = [];
-      if (answers.length === requests.length) {
-        line.close();
-        done(!answers.some((answer) => isError(answer.reply)));
-      }
+      if (answers.length === requests.length) done(!answers.some((answer) => isError(answer.reply)));
       if (!isError(reply)) this.#servedUs.set(server.nodeId, world.nowUs());
-    });
-    this.#history.push(pipeline);
-    line.send([...setUp, ...requests.flatMap(({ commands }) => commands)]);
-    return line;
+    };
+  }
+
+  /** Callers come at their own pace to the lasting connections of a node. If the node is slow, that is a flood (C52). */
+  #callTogether(server: SimulatedServer, client: Client): void {
+    const { random, cluster, plan } = this.#world;
+    const lines = this.#sharedLines.get(server) ?? [new SharedLine(server), new SharedLine(server)];
+    this.#sharedLines.set(server, lines);
+    const spreadUs = oneOf(random, [3000, plan.isOverloaded === true ? 200_000 : 20_000]);
+    const outcomes: boolean[] = [];
+    const done = (hasSucceeded: boolean): void => {
+      if (outcomes.push(hasSucceeded) === CALLERS) client.done(outcomes.includes(true));
+    };
+    const call = (): void => {
+      if (!server.isRunning) return;
+      const line = oneOf(random, lines);
+      const requests = Array.from({ length: 1 + random.below(2) }, () => this.#requests.any(this.#keys));
+      const startUs = this.#world.nowUs();
+      const pipeline: SentPipeline = { requests, order: "connection", startUs, behind: line.last, answers: [] };
+      line.send(pipeline, this.#record(server, pipeline, 0, done));
+    };
+    for (let caller = 0; caller < CALLERS; caller++) cluster.time.after(random.below(spreadUs), call);
+  }
+
+  /** Each request waits for the one before it, because only a stored string moves into pages. */
+  #renew(server: SimulatedServer, client: Client): void {
+    const [history, requests] = [this.#history, this.#requests.renewals(oneOf(this.#world.random, this.#keys))];
+    const next = (hasSucceeded: boolean): void => {
+      if (requests.length === 0 || !hasSucceeded || history !== this.#history) client.done(hasSucceeded);
+      else this.#send(server, requests.splice(0, 1), "connection", next);
+    };
+    next(true);
   }
 
   #load(server: SimulatedServer, client: Client): void {

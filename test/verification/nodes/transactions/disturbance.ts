@@ -7,9 +7,12 @@ import { isList } from "../../../../src/executor/transactions/hidden-keys.js";
 import type { Node } from "../../../../src/node/node.js";
 import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
 import { type AnyOperation, isTransactional } from "../../../../src/values/operation.js";
-import { HOLDING } from "../../../../src/values/transaction-fields.js";
+import { HOLDING, STAGED } from "../../../../src/values/transaction-fields.js";
 import { oneOf } from "../../draw.js";
 import type { Client, World } from "../profile.js";
+
+/** The counts for the kinds of commit in docs/internals/transactions.md. */
+export const COMMIT_KINDS = ["commits of one key", "staged commits", "decided commits", "checked commits"] as const;
 
 const DELAYS_MS = [2, 10, 10, 100, 100, 300];
 const REPLAYS_MS = [5, 100, 3000];
@@ -74,7 +77,9 @@ export class Disturbance {
     if (operation.kind === "chain") this.#count(key, operation.change);
     if (operation.kind === "stage" && operation.roster !== null) this.#world.count("staged commits");
     if (operation.kind === "revoke") this.#world.count("revoked commits");
-    if (operation.kind === "commit" && operation.transaction.id.endsWith(HOLDING)) this.#world.count("checked commits");
+    if (operation.kind === "replace") this.#world.count("commits of one key");
+    if (operation.kind === "commit" && !operation.transaction.id.endsWith(STAGED))
+      this.#world.count(operation.transaction.id.endsWith(HOLDING) ? "checked commits" : "decided commits");
     if (operation.kind === "place" && isList(key)) this.#world.count("lists of keys");
   }
 

@@ -1,6 +1,7 @@
 /** The profile "transactions" of `npm run sim`. Seeds without a change of the cluster are short, and have busier clients. */
 import { oneOf } from "../../draw.js";
 import { HEALTHY, type Profile } from "../profile.js";
+import { COMMIT_KINDS } from "./disturbance.js";
 import { HOST_MUTANTS } from "./host-mutants.js";
 import { TRANSACTION_MUTANTS } from "./mutants.js";
 import { MANY_KEYS_MUTANTS } from "./many-keys-mutants.js";
@@ -34,13 +35,12 @@ export const TRANSACTIONS: Profile = {
     "resolved",
     "readsMet",
     "late steps",
-    "checked commits",
+    ...COMMIT_KINDS,
     "folded resolutions",
     "lists of keys",
     "large calls",
     "hot calls",
     "foreign calls",
-    "staged commits",
     "early resolutions",
     "revoked commits",
     "callsRecalled",

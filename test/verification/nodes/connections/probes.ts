@@ -1,0 +1,60 @@
+/** Counts the ways of a command that no reply shows, so that a search fails if it never takes one of them. */
+import { NodeWork } from "../../../../src/server/connection/node-work.js";
+import { Pipeline } from "../../../../src/server/connection/pipeline.js";
+import { RoundTurns } from "../../../../src/server/connection/round-turns.js";
+import { type Route, routeOf } from "../../../../src/server/connection/routes.js";
+import { PagedString } from "../../../../src/values/structures/paged-string.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { World } from "../profile.js";
+
+const ROUTES: Readonly<Record<Route["kind"], string>> = {
+  request: "route request",
+  operation: "route operation",
+  steps: "route steps",
+  "key-by-key": "route key by key",
+  call: "route call",
+  lookup: "route lookup",
+};
+
+const WAYS = ["joint rounds", "crowded rounds", "shed rounds", "braked rounds", "long renewals"] as const;
+export const PROBED: readonly string[] = [...Object.values(ROUTES), ...WAYS];
+
+/** Calls `onShed` with the first command of each round that a flooding connection is refused (C52). */
+export function whenShed(
+  onShed: (pipeline: Pipeline, first: Parameters<Pipeline["start"]>[0]) => void,
+): () => () => void {
+  return around(Pipeline, "refuseRounds", (refuseRounds, _all, pipeline) => {
+    const restore = around(Pipeline, "start", (start, [first]) => {
+      start(first);
+      if (first.refusal !== null) onShed(pipeline, first);
+    })();
+    try {
+      refuseRounds();
+    } finally {
+      restore();
+    }
+  });
+}
+
+export function connectionProbes(world: World): (() => () => void)[] {
+  const count = (way: (typeof WAYS)[number]): void => world.count(way);
+  return [
+    around(NodeWork, "start", (start, [first], work) => {
+      const route = first.plan === null ? null : routeOf(first, first.plan, work);
+      if (route !== null) world.count(ROUTES[route.kind]);
+      if (route?.kind === "call" && route.round.length > 1) count("joint rounds");
+      if (first.successor !== null && work.isCrowded) count("crowded rounds");
+      start(first);
+    }),
+    whenShed(() => count("shed rounds")),
+    around(RoundTurns, "onEnded", (onEnded, all) => {
+      const ticks = onEnded(...all);
+      if (ticks > 0) count("braked rounds");
+      return ticks;
+    }),
+    around({ prototype: PagedString }, "writeWhole", (writeWhole, all) => {
+      count("long renewals");
+      return writeWhole(...all);
+    }),
+  ];
+}
