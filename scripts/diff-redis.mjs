@@ -114,7 +114,6 @@ async function work() {
 let messageEpisodes = 0;
 
 async function compareAllMessages() {
-  const ports = { redis: servers.redis, ours: servers.ours };
   const first = only ?? 0;
   for (
     let number = first;
@@ -122,7 +121,7 @@ async function compareAllMessages() {
     number++
   ) {
     const made = messageEpisode(seed, number, respOf(number));
-    const difference = await compareMessages(made, ports);
+    const difference = await compareMessages(made, servers, intended);
     commands += made.commands;
     messageEpisodes++;
     if (difference === null || ++differences > MAX_PRINTED) continue;

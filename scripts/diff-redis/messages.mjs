@@ -1,20 +1,21 @@
 // Episodes about what clients get besides replies: messages of Pub/Sub and invalidations, with bursts and large values. In
 // plogdb, the writer and each listener use another node. Listeners must get the same messages in the same order, and must have
-// got the same invalidations at each message that follows a write.
+// got the same invalidations at each message that follows a write. listener.mjs has the exception.
 // @ts-check
 import { RespClient } from "../../test/support/resp-client.mjs";
-import { decodeReply, plainValue } from "../../test/support/resp.mjs";
+import { differenceOf, Listener } from "./listener.mjs";
 import { Random } from "./random.mjs";
 
 const STEPS = 12;
 const KEYS = 1500;
-const PATIENCE_MS = 20_000;
 const ANNOUNCE = "for i = 1, ARGV[2] do redis.call('PUBLISH', ARGV[1], i .. string.rep('x', ARGV[3])) end";
 
 /**
  * @typedef {readonly string[]} Words
  * @typedef {{ commands: readonly Words[], reads: readonly string[] }} Step
  * @typedef {{ resp: number, prefix: string, steps: readonly Step[], commands: number }} Episode
+ * @typedef {{ redis: number, ours: readonly number[], gapsAt: (node: number) => number | Promise<number> }} Servers
+ * @typedef {import("./listener.mjs").Heard} Heard
  */
 
 /** @returns {Episode} */
@@ -52,63 +53,60 @@ export function messageEpisode(/** @type {number} */ seed, /** @type {number} */
   return { resp, prefix, steps, commands: steps.reduce((sum, { commands }) => sum + commands.length, 0) };
 }
 
-/** What the listeners of one server get: a line for each listener and step. */
-async function observe(/** @type {Episode} */ { resp, prefix, steps }, /** @type {readonly number[]} */ ports) {
-  const clients = [0, 0, 1, 2, 1].map((at) => new RespClient(ports[at % ports.length] ?? 0));
-  const [writer, near, far, cache, broadcast] =
-    /** @type {[RespClient, RespClient, RespClient, RespClient, RespClient]} */ (clients);
+/**
+ * What the writer and the listeners of one server get in each step.
+ * @param {Episode} episode
+ * @param {readonly number[]} ports
+ * @param {Servers["gapsAt"]} gapsAt
+ */
+async function observe({ resp, prefix, steps }, ports, gapsAt) {
+  const writer = new RespClient(ports[0] ?? 0);
+  const listenAt = (/** @type {number} */ at) =>
+    new Listener(ports[at % ports.length] ?? 0, () => gapsAt(at % ports.length));
+  const [near, far, cache, broadcast] = [listenAt(0), listenAt(1), listenAt(2), listenAt(1)];
+  const listeners = Object.entries({ near, far, cache, broadcast });
   const end = `${prefix}end`;
-  /** @type {string[]} */
-  const lines = [];
+  /** @type {(Heard & { where: string })[]} */
+  const all = [];
   try {
-    for (const client of [near, far]) await client.must("HELLO", `${resp}`);
-    for (const client of [cache, broadcast]) await client.must("HELLO", "3");
-    await cache.must("CLIENT", "TRACKING", "ON");
-    await broadcast.must("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", prefix);
-    await near.must("SUBSCRIBE", `${prefix}a`);
-    await far.must("PSUBSCRIBE", `${prefix}[ab]`);
-    const listeners = Object.entries({ near, far, cache, broadcast });
-    for (const [, client] of listeners) await client.must("SUBSCRIBE", end);
+    for (const listener of [near, far]) await listener.ask("HELLO", `${resp}`);
+    await cache.track();
+    await broadcast.track(prefix);
+    await near.ask("SUBSCRIBE", `${prefix}a`);
+    await far.ask("PSUBSCRIBE", `${prefix}[ab]`);
+    for (const [, listener] of listeners) await listener.ask("SUBSCRIBE", end);
     for (const [at, { commands, reads }] of steps.entries()) {
-      if (reads.length > 0) await cache.must("EXISTS", ...reads);
+      if (reads.length > 0) await cache.read(reads);
       writer.send(...commands);
-      const replies = JSON.stringify(await writer.receiveMany(commands.length));
+      const text = JSON.stringify(await writer.receiveMany(commands.length));
+      for (const listener of [cache, broadcast]) await listener.noteGaps();
       await writer.must("PUBLISH", end, "");
-      lines.push(`step ${at}, ${commands.at(1)?.[0] ?? commands[0]?.[0]}, replies: ${replies}`);
-      for (const [name, client] of listeners) lines.push(`step ${at}, ${name}: ${await heardBy(client, end)}`);
+      const where = `step ${at}, ${commands.at(1)?.[0] ?? commands[0]?.[0]}, replies`;
+      all.push({ where, text, invalidated: new Set(), cached: null, hasGap: false });
+      for (const [name, listener] of listeners)
+        all.push({ where: `step ${at}, ${name}`, ...(await listener.hearUntil(end)) });
     }
   } finally {
-    for (const client of clients) client.close();
+    for (const client of [writer, near, far, cache, broadcast]) client.close();
   }
-  return lines;
-}
-
-/** The bytes of the messages up to the next one of `end`, and the invalidated keys, whose order and grouping may differ. */
-async function heardBy(/** @type {RespClient} */ client, /** @type {string} */ end) {
-  const invalidated = new Set();
-  let text = "";
-  for (;;) {
-    const bytes = await client.receiveBytes(PATIENCE_MS);
-    if (typeof bytes === "string") return `${text} (${bytes})`;
-    const [kind, second] = /** @type {unknown[]} */ (plainValue(decodeReply(bytes)));
-    if (kind === "invalidate") for (const key of [second].flat()) invalidated.add(key);
-    else if (second === end) return `${text} invalidated: ${[...invalidated].sort().join(" ")}`;
-    else text += bytes.toString("latin1");
-  }
+  return all;
 }
 
 /**
- * The first difference, or null.
+ * The first difference, or null. Counts the steps with a gap in `intended`.
  * @param {Episode} episode
- * @param {{ redis: number, ours: readonly number[] }} ports
+ * @param {Servers} servers
+ * @param {Map<string, number>} intended
  */
-export async function compareMessages(episode, ports) {
-  const [ours, theirs] = await Promise.all([observe(episode, ports.ours), observe(episode, [ports.redis])]);
-  const at = theirs.findIndex((line, index) => line !== ours[index]);
-  if (at < 0) return null;
-  const [own = "", other = ""] = [ours[at], theirs[at]];
-  let from = 0;
-  while (own[from] === other[from]) from++;
-  const part = (/** @type {string} */ line) => JSON.stringify(line.slice(Math.max(0, from - 40), from + 160));
-  return { where: other.slice(0, other.indexOf(":")), ours: part(own), theirs: part(other) };
+export async function compareMessages(episode, servers, intended = new Map()) {
+  const [ours, theirs] = await Promise.all([
+    observe(episode, servers.ours, servers.gapsAt),
+    observe(episode, [servers.redis], () => 0),
+  ]);
+  for (const [at, own] of ours.entries()) {
+    const difference = differenceOf(own, /** @type {Heard} */ (theirs[at]));
+    if (difference !== null) return { where: own.where, ...difference };
+    if (own.hasGap) intended.set("gap", (intended.get("gap") ?? 0) + 1);
+  }
+  return null;
 }

@@ -1,10 +1,11 @@
 // Runs an episode on both servers at once, compares the replies, and shortens episodes with a difference. Each run adds
 // its own prefix to the keys, so that it does not see those of other runs.
 import { elementsOf, explain, valueOf } from "./rules.mjs";
+import { PATIENT_MS } from "../../test/support/patience.mjs";
 import { RespClient } from "../../test/support/resp-client.mjs";
 import { encodeCommand } from "../../test/support/resp.mjs";
 
-const REPLY_MS = 20_000;
+const REPLY_MS = 2 * PATIENT_MS;
 /** Time limit for a reply to an incomplete request. If the servers differ then, both get REPLY_MS. */
 const RAW_MS = 300;
 /** First byte of a missing reply: "(". */

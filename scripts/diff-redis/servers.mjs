@@ -2,6 +2,7 @@
 // cluster of three nodes.
 import { spawnSync } from "node:child_process";
 import { Cluster } from "../../test/support/cluster.mjs";
+import { PATIENT } from "../../test/support/patience.mjs";
 import { freePort, killAll, ServerProcess, until } from "../../test/support/processes.mjs";
 import { RespClient } from "../../test/support/resp-client.mjs";
 
@@ -24,14 +25,26 @@ export async function startRedis(program, directory) {
   return { port, server };
 }
 
+/** How often a node has invalidated the caches of all its clients. */
+async function countGaps(httpPort) {
+  const metrics = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+  const count = /^plogdb_server_tracking_gaps_total\S* (\d+)$/m.exec(metrics)?.[1];
+  if (count === undefined) throw new Error("/metrics has no counter of gaps");
+  return Number(count);
+}
+
 /** Returns the ports of both, and a function that stops them. */
 export async function startServers(program) {
-  const cluster = await Cluster.start({ storage: "{ size: 1GiB, durability: none }", extra: "logLevel: warn" });
+  const cluster = await Cluster.start({
+    storage: "{ size: 1GiB, durability: none }",
+    extra: `logLevel: warn\n${PATIENT}`,
+  });
   try {
     const redis = await startRedis(program, cluster.dir);
     return {
       redis: redis.port,
       ours: cluster.nodes.map(({ plan }) => plan.clientPort),
+      gapsAt: (node) => countGaps(cluster.nodes[node].plan.httpPort),
       stop: async () => {
         await redis.server.end("SIGKILL");
         await cluster.destroy();

@@ -2,8 +2,10 @@
 // equal, then one with a fault. The runner must find the fault, and the shortened episode must still show it.
 import { describe, expect, it, vi } from "vitest";
 import { episode } from "../../scripts/diff-redis/generator.mjs";
+import { differenceOf } from "../../scripts/diff-redis/listener.mjs";
 import { compareMessages, messageEpisode } from "../../scripts/diff-redis/messages.mjs";
 import { runEpisode, shrink } from "../../scripts/diff-redis/runner.mjs";
+import { OUT_OF_SPACE } from "../../src/paxos/outcome.js";
 import { Connection } from "../../src/server/connection/connection.js";
 import { startTestServer } from "./harness.js";
 import { plainRead } from "../support/read-outcome.js";
@@ -34,10 +36,24 @@ describe("the differential test", () => {
     const { ports } = await twoServers();
     const commands = [["PUBLISH", "messages:0:a", "x"]];
     const one = { ...messageEpisode(1, 0, 3), steps: [{ reads: [], commands }] };
-    expect(await compareMessages(one, { ...ports, ours: [ports.ours] })).toBeNull();
+    expect(await compareMessages(one, { ...ports, ours: [ports.ours], gapsAt: () => 0 })).toBeNull();
     vi.spyOn(Connection.prototype, "deliver").mockImplementationOnce(() => undefined);
-    expect((await compareMessages(one, { ...ports, ours: [ports.ours] }))?.where).toBe("step 0, near");
+    expect((await compareMessages(one, { ...ports, ours: [ports.ours], gapsAt: () => 0 }))?.where).toBe("step 0, near");
     vi.restoreAllMocks();
+  });
+
+  it.each([
+    ["the same invalidation", ["a"], ["b"], false, undefined],
+    ["a further one", ["a", "b"], [], false, 'invalidates "b" without a gap'],
+    ["a further one after a gap", ["a", "b"], [], true, undefined],
+    ["a missing one after a gap", ["b"], ["a"], true, "no invalidation"],
+    ["none for a key that has left the cache", [], [], false, undefined],
+    ["a missing broadcast after a gap", [], null, true, "no invalidation"],
+    ["a broadcast for all keys", [null], null, false, "invalidates null without a gap"],
+    ["a broadcast for all keys after a gap", [null], null, true, undefined],
+  ])("judges %s", (_, invalidated, cached, hasGap, expected) => {
+    const ours = { text: "", invalidated: new Set<unknown>(invalidated), cached: cached && new Set(cached), hasGap };
+    expect(differenceOf(ours, { ...ours, invalidated: new Set(["a"]) })?.ours).toBe(expected);
   });
 
   it("finds a different reply, and reduces the episode to the necessary commands", async () => {
@@ -69,7 +85,7 @@ describe("the differential test", () => {
     ];
     const intended = new Map<string, number>();
     expect(await runEpisode({ number: 0, resp: 3, items }, ports, intended)).toBeNull();
-    tampered.service.forceWrite = () => ({ status: "failed", reason: "version", version: 1, result: null });
+    tampered.service.forceWrite = () => OUT_OF_SPACE;
     expect((await runEpisode({ number: 0, resp: 3, items }, ports))?.args[0]?.toString()).toBe("EXEC");
   });
 

@@ -1,13 +1,11 @@
 // Goal: the entries and flushes that a request of an application costs do not creep. Method: processes with popular
 // keys, on three simulated nodes with slow disks. Computing takes no time there, so a request waits only for flushes.
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it } from "vitest";
 import { Random } from "../../../../src/base/random.js";
-import { SimulatedNodes } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
-import { engineMedium } from "../../swarm/engine-medium.js";
-import type { World } from "../profile.js";
+import { startServers } from "./healthy-servers.js";
 import { isError } from "./history.js";
-import { SimulatedServer, type Words } from "./server.js";
+import type { Words } from "./server.js";
 
 const [CALLERS, KEYS] = [96, 10_000];
 const [WARM_REQUESTS, REQUESTS] = [500, 1000];
@@ -29,32 +27,10 @@ const SHAPES = {
   },
 } satisfies Record<string, Shape>;
 
-function startServers(random: Random) {
-  const disks = { medium: engineMedium({ extentBytes: 1 << 20 }), capacityBytes: 32 << 20 };
-  const cluster = new SimulatedNodes({ seed: 1, nodes: 3, ...disks, leastFlushUs: STEP_US, mostFlushUs: STEP_US });
-  onTestFinished(() => cluster.end());
-  expect(cluster.runUntil(() => cluster.isServing, 10_000)).toBe(true);
-  const world = { random, cluster, plan: { tuning: {} }, nowUs: () => cluster.time.nowUs, count: () => undefined };
-  const servers = cluster.hosts.flatMap((host) =>
-    host.process?.opened
-      ? new SimulatedServer(
-          world as unknown as World,
-          host,
-          host.process,
-          host.process.opened,
-          () => undefined,
-          "usual",
-        )
-      : [],
-  );
-  cluster.runUntil(() => false, 100);
-  return { cluster, servers };
-}
-
 /** Per request: the writes that replicas got, and the flushes that one disk made while the request waited. */
 function costsOf(shape: Shape, order: string, processes: number) {
   const random = new Random(1);
-  const { cluster, servers } = startServers(random);
+  const { cluster, servers } = startServers(random, STEP_US);
   let ended = 0;
   for (let process = 0; process < processes; process++) {
     const waiting: ((reply: RespValue) => void)[] = [() => undefined];
