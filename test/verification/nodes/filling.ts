@@ -14,6 +14,9 @@ import { SimulatedServer, type Words } from "./connections/server.js";
 import { type Client, HEALTHY, type Profile, type Workload, type World } from "./profile.js";
 
 const [SMALL, LARGE] = [4 << 20, 6 << 20];
+const TINY_STORE = { capacityBytes: SMALL, extentBytes: 256 << 10 } as const;
+/** The least size that the manual gives for a store in several groups. In a smaller one, merge can take all the headroom. */
+const LEAST_SHARED_STORE = { capacityBytes: 64 << 20, extentBytes: 1 << 20 } as const;
 /** Each writer goes on until so many of its pipelines were refused. */
 const REFUSALS = 2;
 /** WAIT trusts only links that were steady before its connection began. */
@@ -36,7 +39,8 @@ class FillingWorkload implements Workload {
   constructor(world: World) {
     this.#world = world;
     // The margin of these tiny stores must hold one value of each proposer in each group of a node.
-    this.#value = "v".repeat(world.plan.nodes > 3 ? 8000 : oneOf(world.random, [3500, 16_000, 16_000]));
+    const { nodes } = world.plan;
+    this.#value = "v".repeat(nodes === 6 ? 32_000 : nodes === 5 ? 8000 : oneOf(world.random, [3500, 16_000, 16_000]));
     this.#writers = oneOf(world.random, [3, 12]);
   }
 
@@ -162,13 +166,13 @@ export const FILLING: Profile = {
   name: "filling",
   plan: (random) => ({
     ...HEALTHY,
+    ...TINY_STORE,
     ...oneOf(random, [
-      { nodes: oneOf(random, [1, 5, 6]) },
+      oneOf(random, [{ nodes: 1 }, { nodes: 5 }, { nodes: 6, ...LEAST_SHARED_STORE }]),
       { firstCapacities: [LARGE] },
       { firstCapacities: [LARGE, LARGE] },
       {},
     ]),
-    capacityBytes: SMALL,
     mostFlushUs: oneOf(random, [200, 2000, 8000]),
     patienceMs: 120_000,
     tuning: { requestMs: REQUEST_MS, collection: {} },
@@ -184,7 +188,7 @@ export const FILLING: Profile = {
     {
       name: "wait-counts-full-store",
       rule: "D12",
-      plan: { nodes: 3, firstCapacities: [LARGE, LARGE], mostFlushUs: 200 },
+      plan: { nodes: 3, ...TINY_STORE, firstCapacities: [LARGE, LARGE], mostFlushUs: 200 },
       apply: around(SteadyCopies, "storingMs", () => Infinity),
     },
   ],
