@@ -11,7 +11,8 @@ import { join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { FIO_MISSING, fioVersion, runFio } from "../dist/tools/disk/measure/fio.js";
-import { fill } from "../dist/tools/disk/measure/plain.js";
+import { inFile } from "../dist/tools/disk/measure/jobs.js";
+import { fill } from "../dist/tools/disk/measure/layout.js";
 import { namesFrom } from "../scripts/options.mjs";
 import { withHome } from "./lib/home.mjs";
 import { installPeers } from "./lib/peers.mjs";
@@ -164,13 +165,8 @@ class Bench {
     const blockBytes = point === "stream" ? this.#runBytes : 4096;
     const { seconds } = this.#options;
     const writes = { callers: 1, readShare: 0, order: "sequential", rate: 0, flushEvery: 1, direct: true };
-    const { perSecond } = await runFio(file, {
-      ...writes,
-      name: point,
-      bytes: blockBytes,
-      regionBytes: FIO_BYTES,
-      seconds,
-    });
+    const job = { ...writes, name: point, bytes: blockBytes, regionBytes: FIO_BYTES, seconds };
+    const { perSecond } = await runFio(inFile(file, job));
     return { value: point === "stream" ? perSecond * blockBytes : perSecond };
   }
 

@@ -1,20 +1,21 @@
 // Runs the same job files with fio and with `plogdb bench disk`, in turns, and reads both results with the same code.
 //
-// npm run bench:fio -- [--dir D] [--seconds 3] [--runs 4] [--json]
+// npm run bench:fio -- [--dir D] [--seconds 3] [--runs 5] [--only TEXT] [--json]
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { FIO_MISSING, fioVersion } from "../dist/tools/disk/measure/fio.js";
-import { fill } from "../dist/tools/disk/measure/plain.js";
+import { fill } from "../dist/tools/disk/measure/layout.js";
 import { figure, percent } from "../dist/tools/disk/units.js";
 import { wholeNumber } from "../scripts/options.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 
-const { dir, seconds, runs, json } = readBenchOptions("bench:fio", "Plain I/O of plogdb bench disk beside fio.", {
+const { dir, seconds, runs, only, json } = readBenchOptions("bench:fio", "Plain I/O of plogdb bench disk beside fio.", {
   dir: ".",
+  only: "",
   seconds: [3, wholeNumber()],
-  runs: [4, wholeNumber()],
+  runs: [5, wholeNumber()],
 });
 
 const MAIN = fileURLToPath(new URL("../dist/cli/main.js", import.meta.url));
@@ -24,11 +25,19 @@ const JOBS = {
   "2,300 B buffered write + flush": "rw=write bs=2300 fdatasync=1",
   "1 MiB write": "rw=write bs=1m direct=1",
   "4 KiB random read": "rw=randread bs=4k direct=1",
+  ...Object.fromEntries(
+    ["libaio", "io_uring"].flatMap((engine) =>
+      [1, 32, 128].map((depth) => [
+        `4 KiB random read, ${engine}, depth ${depth}`,
+        `rw=randread bs=4k direct=1 ioengine=${engine} iodepth=${depth}`,
+      ]),
+    ),
+  ),
 };
 
 function measure(command, ...words) {
   const [{ read, write, sync }] = JSON.parse(execFileSync(command, [...words, "--output-format=json"])).jobs;
-  const latency = [sync.lat_ns, write.clat_ns, read.clat_ns].find(({ N }) => N > 0);
+  const latency = [sync.lat_ns, write.lat_ns, read.lat_ns].find(({ N }) => N > 0);
   return { "ops/s": read.iops + write.iops, "p99, µs": latency.percentile["99.000000"] / 1000 };
 }
 
@@ -55,7 +64,7 @@ try {
   const [data, file] = [join(home, "data"), join(home, "job.fio")];
   await fill(data, BYTES, "random");
   if (!json) console.log(`| job | | fio | plogdb | difference | noise of fio | agrees |\n${"|---".repeat(7)}|`);
-  for (const [name, options] of Object.entries(JOBS)) {
+  for (const [name, options] of Object.entries(JOBS).filter(([job]) => job.includes(only))) {
     writeFileSync(
       file,
       [
@@ -63,6 +72,7 @@ try {
         `filename=${data}`,
         `size=${BYTES}`,
         "time_based",
+        "lat_percentiles=1",
         `runtime=${seconds}`,
         ...options.split(" "),
         "",

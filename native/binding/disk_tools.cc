@@ -1,8 +1,10 @@
 // Converts the arguments of plain I/O, of file locks, and of questions about a file.
 #include "binding/disk_tools.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <climits>
 #include <cstring>
 #include <memory>
@@ -17,43 +19,99 @@
 namespace plogdb::binding {
 namespace {
 
-template <typename Number>
-bool ReadWithin(Napi::Object from, const char* name, double min, double max, Number* out) {
-  double value = 0;
-  if (napi_get_value_double(from.Env(), from.Get(name), &value) != napi_ok) return false;
-  if (!(value >= min && value <= max)) return false;
-  *out = static_cast<Number>(value);
-  return true;
-}
+// Reads the fields of a job and of its parts. One that is missing or out of its range clears `valid`.
+class JobFields {
+ public:
+  JobFields(Napi::Value value, bool* valid) : value_(value), valid_(valid) {}
 
-bool ReadBlockSizes(Napi::Value from, PlainJob* job) {
-  if (!from.IsArray()) return false;
-  const auto sizes = from.As<Napi::Array>();
-  for (uint32_t i = 0; i < sizes.Length(); ++i) {
-    uint64_t& size = job->sizes.emplace_back();
-    if (!ReadWithin(sizes, std::to_string(i).c_str(), 1, 0x1p30, &size)) return false;
-    if ((size - 1) / job->block_bytes >= job->blocks) return false;
+  JobFields operator[](const char* name) const {
+    return {value_.IsObject() ? value_.As<Napi::Object>().Get(name) : value_.Env().Undefined(), valid_};
   }
-  return true;
+  void Require(bool condition) const { *valid_ = *valid_ && condition; }
+  bool Flag() const { return value_.ToBoolean(); }
+  double Real(double min = 0, double max = 0x1p63) const {
+    double number = 0;
+    Require(napi_get_value_double(value_.Env(), value_, &number) == napi_ok && number >= min && number <= max);
+    return *valid_ ? number : min;
+  }
+  uint64_t Whole(double min = 0, double max = 0x1p53) const { return static_cast<uint64_t>(Real(min, max)); }
+  // A list must not be empty.
+  std::vector<JobFields> Items() const {
+    std::vector<JobFields> items;
+    const uint32_t length = value_.IsArray() ? value_.As<Napi::Array>().Length() : 0;
+    for (uint32_t i = 0; i < length; ++i) items.emplace_back(value_.As<Napi::Array>().Get(i), valid_);
+    Require(length > 0);
+    return items;
+  }
+
+ private:
+  Napi::Value value_;
+  bool* valid_;
+};
+
+PlainPattern::Direction ReadPlainDirection(const JobFields& from) {
+  std::vector<uint64_t> sizes;
+  for (const JobFields& size : from["sizes"].Items()) sizes.push_back(size.Whole(1, 0x1p30));
+  std::ranges::sort(sizes);
+  return {sizes, from["alignBytes"].Whole(1), from["perSecond"].Real()};
 }
 
-bool ReadPlainJob(Napi::Object from, PlainJob* job) {
-  constexpr double kAny = 0x1p53;
+PlainPattern ReadPlainPattern(const JobFields& from) {
+  return {
+      .directions = {ReadPlainDirection(from["reads"]), ReadPlainDirection(from["writes"])},
+      .read_share = from["readShare"].Real(0, 1),
+      .random_share = from["randomShare"].Real(0, 1),
+      .skew = from["skew"].Real(0, 10),
+      .visits_once = from["visitsOnce"].Flag(),
+      .poisson = from["poisson"].Flag(),
+      .passes = from["passes"].Whole(),
+      .operations = from["operations"].Whole(),
+      .open_regions = from["openRegions"].Whole(1),
+      .turn_operations = from["turnOperations"].Whole(1),
+      .random_turns = from["randomTurns"].Flag(),
+      .fsync_every = from["fsyncEvery"].Whole(),
+      .fdatasync_every = from["fdatasyncEvery"].Whole(),
+      .flushes_regions = from["flushesRegions"].Flag(),
+      .flushes_passes = from["flushesPasses"].Flag(),
+      .drops_cache = from["dropsCache"].Flag(),
+      .think_every = from["thinkEvery"].Whole(1),
+      .think_ns = from["thinkNs"].Real(),
+  };
+}
+
+PlainStream ReadPlainStream(const JobFields& from, const PlainPattern& pattern) {
+  PlainStream stream{{}, from["totalBytes"].Whole()};
+  for (const JobFields& region : from["regions"].Items()) {
+    const uint64_t bytes = region["bytes"].Whole();
+    for (const auto& direction : pattern.directions)
+      from.Require(!direction.sizes.empty() && direction.sizes[0] <= bytes);
+    stream.regions.push_back(
+        {static_cast<int>(region["fd"].Whole(0, INT_MAX)), region["offset"].Whole(), bytes, region["disk"].Whole()});
+  }
+  return stream;
+}
+
+PlainJob ReadPlainJob(const JobFields& from) {
   constexpr uint64_t kMaxThreads = 1024;
-  job->random = from.Get("random").ToBoolean();
-  job->flushes_metadata = from.Get("flushesMetadata").ToBoolean();
-  return ReadWithin(from, "fd", 0, INT_MAX, &job->fd) && ReadWithin(from, "blockBytes", 1, 0x1p30, &job->block_bytes) &&
-         ReadWithin(from, "allocateBytes", 0, kAny, &job->allocate_bytes) &&
-         ReadWithin(from, "blocks", 1, kAny, &job->blocks) &&
-         ReadWithin(from, "streams", 1, kMaxThreads, &job->streams) &&
-         ReadWithin(from, "strideBytes", 0, kAny, &job->stride_bytes) &&
-         ReadWithin(from, "depth", 1, kMaxThreads, &job->depth) &&
-         ReadWithin(from, "operations", 0, kAny, &job->operations) &&
-         ReadWithin(from, "flushEvery", 0, kAny, &job->flush_every) && ReadWithin(from, "skew", 0, 10, &job->skew) &&
-         ReadWithin(from, "readShare", 0, 1, &job->read_share) &&
-         ReadWithin(from, "perSecond", 0, kAny, &job->per_second) && ReadWithin(from, "seed", 0, kAny, &job->seed) &&
-         ReadWithin(from, "offsetBytes", 0, kAny, &job->offset_bytes) && ReadBlockSizes(from.Get("sizes"), job) &&
-         job->skew != 1 && job->streams * job->depth <= kMaxThreads;
+  PlainJob job;
+  job.pattern = ReadPlainPattern(from["pattern"]);
+  for (const JobFields& stream : from["streams"].Items()) job.streams.push_back(ReadPlainStream(stream, job.pattern));
+  job.queue = static_cast<PlainQueue::Kind>(from["queue"].Whole(0, PlainQueue::kUring));
+  job.depth = from["depth"].Whole(1, 0x1p16);
+  job.low_depth = from["lowDepth"].Whole();
+  job.submit_batch = from["submitBatch"].Whole(1);
+  job.reap_least = from["reapLeast"].Whole(1);
+  job.reap_most = from["reapMost"].Whole();
+  job.run_ns = from["runNs"].Real(0, 0x1p80);
+  job.advice = static_cast<int>(from["advice"].Real(-1, POSIX_FADV_SEQUENTIAL));
+  job.noise_bytes = from["noiseBytes"].Whole(0, 512);
+  for (const JobFields& byte : from["filler"].Items()) job.filler.push_back(static_cast<uint8_t>(byte.Whole(0, 255)));
+  job.refills = from["refills"].Flag();
+  job.continues = {from["continuesReads"].Flag(), from["continuesWrites"].Flag()};
+  job.seed = from["seed"].Whole();
+  from.Require(job.pattern.skew != 1);
+  from.Require(job.streams.size() * (job.queue == PlainQueue::kBlocking ? job.depth : 1) <= kMaxThreads);
+  return job;
 }
 
 class PlainIoObject : public Napi::ObjectWrap<PlainIoObject> {
@@ -64,9 +122,11 @@ class PlainIoObject : public Napi::ObjectWrap<PlainIoObject> {
   }
 
   explicit PlainIoObject(const Napi::CallbackInfo& info) : ObjectWrap(info) {
-    PlainJob job;
-    if (info[0].IsObject() && ReadPlainJob(info[0].As<Napi::Object>(), &job)) {
-      io_ = std::make_unique<PlainIo>(job);
+    bool valid = true;
+    PlainJob job = ReadPlainJob({info[0], &valid});
+    if (valid) {
+      io_ = std::make_unique<PlainIo>(std::move(job));
+      info.This().As<Napi::Object>().Set("refusal", io_->refusal());
     } else {
       (void)Refuse(info.Env(), "plain I/O takes a job with numbers within their ranges");
     }
@@ -76,7 +136,7 @@ class PlainIoObject : public Napi::ObjectWrap<PlainIoObject> {
   Napi::Value Take(const Napi::CallbackInfo& info) {
     Napi::Object result = Napi::Object::New(info.Env());
     result.Set("running", io_->running());  // first: after "false", no sample may be left
-    result.Set("errno", io_->error());
+    result.Set("hasFailed", io_->failed());
     const std::vector<PlainIo::Sample> samples = io_->Take();
     auto numbers = Napi::Float64Array::New(info.Env(), samples.size() * sizeof(PlainIo::Sample) / sizeof(double));
     if (!samples.empty()) std::memcpy(numbers.Data(), samples.data(), numbers.ByteLength());
@@ -94,6 +154,20 @@ Napi::Value WithDescriptor(const Napi::CallbackInfo& info) {
   size_t fd = 0;
   if (!Arguments(info).Size(0, INT_MAX, &fd)) return Refuse(info.Env(), "the call takes a file descriptor");
   return kCall(info.Env(), static_cast<int>(fd));
+}
+
+Napi::Value AllocateFile(const Napi::CallbackInfo& info) {
+  size_t fd = 0;
+  uint64_t bytes = 0;
+  if (!Arguments(info).Size(0, INT_MAX, &fd) || !Arguments(info).SafeInteger(1, &bytes)) {
+    return Refuse(info.Env(), "allocate takes a file descriptor and a size");
+  }
+  return Napi::Boolean::New(info.Env(), fallocate(static_cast<int>(fd), 0, 0, static_cast<off_t>(bytes)) == 0);
+}
+
+Napi::Value DropFileCache(Napi::Env env, int fd) {
+  (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+  return env.Undefined();
 }
 
 Napi::Value TryLock(Napi::Env env, int fd) { return Napi::Boolean::New(env, LockFile(fd, "").ok()); }
@@ -120,6 +194,8 @@ Napi::Value EraseFile(Napi::Env env, int fd) {
 
 void ExportDiskTools(Napi::Env env, Napi::Object exports) {
   exports.Set("PlainIo", PlainIoObject::Define(env));
+  exports.Set("allocate", Napi::Function::New(env, AllocateFile));
+  exports.Set("dropCache", Napi::Function::New(env, WithDescriptor<DropFileCache>));
   exports.Set("tryLock", Napi::Function::New(env, WithDescriptor<TryLock>));
   exports.Set("copiesOnWrite", Napi::Function::New(env, WithDescriptor<FileCopiesOnWrite>));
   exports.Set("inspectContent", Napi::Function::New(env, WithDescriptor<InspectFile>));

@@ -1,82 +1,81 @@
-// Load without the engine, for `plogdb bench disk`: threads that call pread, pwrite and fdatasync, and time each call.
-// The caller owns the file and does all statistics.
+// Load without the engine, for `plogdb bench disk`: threads that take steps from a plan, hand them to a queue, and time
+// them. The caller owns the files and does all statistics.
 #pragma once
 
 #include <atomic>
+#include <condition_variable>
 #include <cstdint>
-#include <deque>
+#include <memory>
 #include <mutex>
-#include <thread>
 #include <vector>
+
+#include "device/plain_io_plan.h"
+#include "device/plain_io_queue.h"
 
 namespace plogdb {
 
 struct PlainJob {
-  int fd = -1;
-  uint64_t allocate_bytes = 0;  // reserved first if the file system can, as fio does for a new file
-  uint64_t block_bytes = 0;
-  uint64_t blocks = 0;  // in the region of one stream
-  // Equally likely sizes of an operation, from block_bytes up to the region. Empty: always block_bytes.
-  std::vector<uint64_t> sizes;
-  // A stream has one position and `depth` threads. Stream s starts at byte offset_bytes + s * stride_bytes.
-  uint64_t offset_bytes = 0;
-  uint64_t streams = 1;
-  uint64_t stride_bytes = 0;
+  std::vector<PlainStream> streams;
+  PlainPattern pattern;
+  // A stream has one thread with a queue of this depth, or so many threads with blocking queues.
+  PlainQueue::Kind queue = PlainQueue::kBlocking;
   uint64_t depth = 1;
-  uint64_t operations = 0;   // per stream; 0 = until Stop
-  uint64_t flush_every = 0;  // writes of a thread; 0 = never
-  bool flushes_metadata = false;
-  bool random = false;
-  double skew = 0;  // exponent of a Zipf distribution; 0 = uniform
-  double read_share = 0;
-  // Per stream; 0 = as fast as possible. Latency counts from the time at which an operation was due.
-  double per_second = 0;
+  uint64_t low_depth = 1;  // a full queue drains to this depth
+  uint64_t submit_batch = 1;
+  uint64_t reap_least = 1;
+  uint64_t reap_most = 1;
+  double run_ns = 0;  // 0 = until Stop, or the end of the plans
+  int advice = -1;    // for posix_fadvise; negative = none
+  // Every 512 bytes of a block begin with so many random ones. The others repeat the filler.
+  uint64_t noise_bytes = 0;
+  std::vector<uint8_t> filler;
+  bool refills = false;                // all random bytes are new for each write, and not only a word in 4 KiB
+  std::array<bool, 2> continues = {};  // after a read or write that has failed with EIO or EILSEQ
   uint64_t seed = 0;
 };
 
 // One thread calls the methods.
 class PlainIo {
  public:
-  enum Kind { kRead = 0, kWrite = 1, kFlush = 2 };
   struct Sample {
-    double kind;
-    double end_ns;  // since the start
-    double latency_ns;
+    double kind;        // of PlainStep
+    double end_ns;      // since the start
+    double latency_ns;  // at a fixed rate, since the operation was due
+    double bytes;       // negative: the errno of a failure
+    double disk;
   };
 
-  explicit PlainIo(const PlainJob& job);
+  explicit PlainIo(PlainJob job);
   ~PlainIo();
 
-  // Threads end after their present call.
+  // The errno with which the kernel has refused the queues; nothing runs then. 0 = none.
+  int refusal() const { return refusal_; }
+  // Threads end after their operations in flight.
   void Stop() { stop_ = true; }
   bool running() const { return running_ > 0; }
-  // The errno of a failed call, which stops all threads; 0 = none.
-  int error() const { return error_; }
+  // True after a failure that has stopped all threads. It is among the samples.
+  bool failed() const { return failed_; }
   // The samples since the previous call, in the order of their ends.
   std::vector<Sample> Take();
 
  private:
-  struct Caller {
-    std::mutex mutex;
-    std::vector<Sample> samples;
-    std::thread thread;
-  };
+  struct Stream;
+  class Caller;
 
-  void Run(uint64_t number, Caller* caller);
-  uint64_t ShuffledBlock(uint64_t stream, uint64_t turn) const;
-  uint64_t ZipfBlock(double uniform) const;
-  double WaitUntil(double due_ns) const;
+  void AwaitStart();
   double NowNs() const;
-  void Finish(Caller* caller, Kind kind, double begun_ns, int error);
 
   const PlainJob job_;
-  const int64_t start_ns_;
-  std::vector<std::atomic<uint64_t>> turns_;      // per stream
-  std::vector<std::atomic<uint64_t>> positions_;  // per stream, in blocks; used with several sizes
-  std::deque<Caller> callers_;
-  std::atomic<uint64_t> running_;
+  std::vector<std::unique_ptr<Stream>> streams_;
+  std::vector<std::unique_ptr<Caller>> callers_;
+  int refusal_ = 0;
+  std::mutex start_mutex_;
+  std::condition_variable started_;
+  size_t ready_ = 0;
+  int64_t start_ns_ = 0;
+  std::atomic<uint64_t> running_ = 0;
   std::atomic<bool> stop_ = false;
-  std::atomic<int> error_ = 0;
+  std::atomic<bool> failed_ = false;
 };
 
 }  // namespace plogdb

@@ -11,30 +11,71 @@ export const MEDIUM = Symbol("medium");
 /** The option of a store that omits the warnings about its place, for tools that report on the place themselves. */
 export const QUIET = Symbol("quiet");
 
+interface PlainDirection {
+  readonly sizes: readonly number[];
+  readonly alignBytes: number;
+  readonly perSecond: number;
+}
+
+/** native/device/plain_io_plan.h describes the fields. */
+export interface PlainPattern {
+  readonly reads: PlainDirection;
+  readonly writes: PlainDirection;
+  readonly readShare: number;
+  readonly randomShare: number;
+  readonly skew: number;
+  readonly visitsOnce: boolean;
+  readonly poisson: boolean;
+  readonly passes: number;
+  readonly operations: number;
+  readonly openRegions: number;
+  readonly turnOperations: number;
+  readonly randomTurns: boolean;
+  readonly fsyncEvery: number;
+  readonly fdatasyncEvery: number;
+  readonly flushesRegions: boolean;
+  readonly flushesPasses: boolean;
+  readonly dropsCache: boolean;
+  readonly thinkEvery: number;
+  readonly thinkNs: number;
+}
+
+export interface PlainStream {
+  readonly regions: readonly Readonly<Record<"fd" | "offset" | "bytes" | "disk", number>>[];
+  readonly totalBytes: number;
+}
+
+/** In the order of their numbers in the addon. */
+export const QUEUES = ["threads", "libaio", "io_uring"] as const;
+
 /** native/device/plain_io.h describes the fields. */
 export interface PlainIoOptions {
-  readonly fd: number;
-  readonly allocateBytes: number;
-  readonly blockBytes: number;
-  readonly blocks: number;
-  readonly sizes: readonly number[];
-  readonly offsetBytes: number;
-  readonly streams: number;
-  readonly strideBytes: number;
+  readonly streams: readonly PlainStream[];
+  readonly pattern: PlainPattern;
+  readonly queue: number;
   readonly depth: number;
-  readonly operations: number;
-  readonly flushEvery: number;
-  readonly flushesMetadata: boolean;
-  readonly random: boolean;
-  readonly skew: number;
-  readonly readShare: number;
-  readonly perSecond: number;
+  readonly lowDepth: number;
+  readonly submitBatch: number;
+  readonly reapLeast: number;
+  readonly reapMost: number;
+  readonly runNs: number;
+  readonly advice: number;
+  readonly noiseBytes: number;
+  readonly filler: readonly number[];
+  readonly refills: boolean;
+  readonly continuesReads: boolean;
+  readonly continuesWrites: boolean;
   readonly seed: number;
 }
 
 export interface PlainIo {
-  /** Three numbers per call since the last `take`: kind (0 read, 1 write, 2 flush), end and latency in nanoseconds. */
-  take(): { readonly running: boolean; readonly errno: number; readonly samples: Float64Array };
+  /** The errno with which the kernel has refused the queues, or 0. */
+  readonly refusal: number;
+  /**
+   * Five numbers per operation since the last `take`: kind (0 read, 1 write, 2 flush), end and latency in nanoseconds,
+   * bytes or a negative errno, and disk.
+   */
+  take(): { readonly running: boolean; readonly hasFailed: boolean; readonly samples: Float64Array };
   stop(): void;
 }
 
@@ -45,10 +86,14 @@ export interface Content {
 }
 
 export interface DiskTools {
-  /** Starts the threads. The file must stay open while they run. */
+  /** Starts the threads. The files must stay open while they run. */
   readonly PlainIo: new (
     options: PlainIoOptions,
   ) => PlainIo;
+  /** Reserves the first bytes of a file, and extends it to them. False: the file system cannot. */
+  allocate(fd: number, bytes: number): boolean;
+  /** Removes the flushed parts of a file from the page cache. */
+  dropCache(fd: number): void;
   /** Locks a file as a store does, until it is closed. Read-only descriptors share their lock. */
   tryLock(fd: number): boolean;
   /** True if every write to the file takes new space. */

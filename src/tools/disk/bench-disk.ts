@@ -9,7 +9,7 @@ import { PLOGDB_VERSION } from "../../services/common/version.js";
 import { EXIT, type ExitCode, exitCodeOf } from "../common/exit.js";
 import { type Output, visible } from "../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../common/stop-signal.js";
-import type { PlainJob } from "./measure/jobs.js";
+import type { Control, PlainJob } from "./measure/jobs.js";
 import type { Run } from "./measure/results.js";
 import { type SetupFlags, setUp } from "./measure/setup.js";
 import { type Step, stepsOf } from "./measure/steps.js";
@@ -42,7 +42,7 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
   const { targets, size, workload, tools, fio, remarks = [] } = setUp(flags);
   const stop = watchStopSignals(exitNow);
   const startedAt = new Date().toISOString();
-  const disks = targets.map((target) => new TestedDisk(target, size));
+  const disks = targets.map((target) => new TestedDisk(target));
   const steps = stepsOf(workload, tools);
   const where = targets.map(({ path }) => path).join(", ");
   output.line(
@@ -82,7 +82,8 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
     writeFileSync(file, textOf(run));
     output.line(`saved in ${file}`);
   }
-  if (targets.some(({ kind }) => kind === "device")) output.line(`erasing the ${byteSize(size)} of test data`);
+  for (const { kind, path, bytes } of targets)
+    if (kind === "device") output.line(`erasing the ${byteSize(bytes)} of test data on ${path}`);
   if (disks.some(({ hasFault }) => hasFault)) return EXIT.data;
   const isInDoubt = run.disks.some(({ verifications = [] }) => verifications.some(({ result }) => result !== "passed"));
   if (run.interrupted || (isInDoubt && code === EXIT.ok)) return EXIT.failed;
@@ -118,8 +119,7 @@ async function takeSteps(
   let code: ExitCode = EXIT.ok;
   for (const [number, step] of steps.entries()) {
     if (stop.isWanted()) break;
-    const healthy = disks.filter(({ result, hasFault }) => result.error === undefined && !hasFault);
-    const shares = healthy.map(() => 0);
+    const shares: number[] = [];
     const begun = performance.now();
     const timer = setInterval(() => {
       const [now, share] = [performance.now(), Math.min(1, ...shares)];
@@ -129,25 +129,21 @@ async function takeSteps(
         secondsOf(steps.slice(number + 1));
       progress.show(step.label, (now - start) / (now - start + left * 1000), left);
     }, REDRAW_MS);
-    const take = async (disk: TestedDisk, i: number): Promise<void> => {
-      try {
-        await step.run(disk, {
-          seed: seed + number,
-          isStopped: stop.isWanted,
-          onProgress: (share) => void (shares[i] = share),
-        });
-      } catch (error) {
-        // A step that was cut short can fail for that reason, but not in a system call.
-        if (stop.isWanted() && !(error instanceof Error && "syscall" in error)) return;
-        disk.result.error = `${step.label}: ${error instanceof Error ? error.message : String(error)}`;
-        code = exitCodeOf(error);
-        progress.clear();
-        process.stderr.write(`plogdb: ${visible(`${disk.result.path}: ${disk.result.error}`)}\n`);
-      }
+    const newPart = (): Control => {
+      const i = shares.push(0) - 1;
+      return { seed: seed + number, isStopped: stop.isWanted, onProgress: (share) => void (shares[i] = share) };
     };
-    await Promise.all(healthy.map(take));
+    const onFailure = ({ result }: TestedDisk, error: unknown): void => {
+      // A step that was cut short can fail for that reason, but not in a system call.
+      if (result.error !== undefined || (stop.isWanted() && !(error instanceof Error && "syscall" in error))) return;
+      result.error = `${step.label}: ${error instanceof Error ? error.message : String(error)}`;
+      code = exitCodeOf(error);
+      progress.clear();
+      process.stderr.write(`plogdb: ${visible(`${result.path}: ${result.error}`)}\n`);
+    };
+    await step.run(disks, { newPart, onFailure });
     clearInterval(timer);
   }
   progress.clear();
-  return code;
+  return disks.some(({ result }) => result.failures !== undefined) ? EXIT.io : code;
 }

@@ -9,7 +9,7 @@ import type { VerifyOptions } from "./crash/verify.js";
 import { DEFECTS } from "./crash/volatile-disk.js";
 import { MAX_CALLERS, parseZipf } from "./measure/jobs.js";
 import type { Job, Tool } from "./measure/results.js";
-import { usage } from "./target.js";
+import { spelledOut, usage } from "./target.js";
 import { CommandWithFioOptions } from "./fio-command.js";
 
 type Flags<Options> = Omit<Options, "dir"> & { readonly dir?: readonly string[]; readonly json?: boolean };
@@ -95,7 +95,7 @@ function withWriter(command: Command, defaultData: string, defaultKeys: number):
 }
 
 function oneDir({ dir = [] }: { readonly dir?: readonly string[] }): string {
-  return dir.length > 1 ? usage("--dir: a crash test takes one disk") : (dir[0] ?? ".");
+  return dir.length > 1 ? usage("--dir: a crash test takes one disk") : spelledOut(dir[0] ?? ".");
 }
 
 function givenTo(command: Command): readonly Option[] {

@@ -12,7 +12,7 @@ import {
   statSync,
   writeSync,
 } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { formatSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { CommandError, EXIT } from "../common/exit.js";
@@ -39,6 +39,11 @@ export function usage(message: string): never {
 
 export function isBlockDevice(path: string): boolean {
   return statSync(path, { throwIfNoEntry: false })?.isBlockDevice() === true;
+}
+
+/** A name that consists of dots would tell the reader of a report nothing. */
+export function spelledOut(path: string): string {
+  return /^[./]+$/.test(path) ? resolve(path) : path;
 }
 
 /** A mistyped name must not get the verdict of the disk above it. */

@@ -82,6 +82,13 @@ describe("the verdict on speed", () => {
     expect(run()).toEqual([expect.stringMatching(text)]);
   });
 
+  it("compares sections that do the same work, whatever their names", () => {
+    const section = (name: string, ms: number, bytes = 4096) =>
+      measure(ms, { name, bytes, options: { filename: name } });
+    const all = [section("a", 1), section("b", 3), section("c", 1), section("large", 9, 1 << 20)];
+    expect(complaints(all)).toEqual([expect.stringMatching(/^d1: This is the odd disk/)]);
+  });
+
   it("takes a difference for real only if both runs are even enough", () => {
     const uneven = (ms: number) => measure((at) => ms * (at % 4 < 2 ? 1 : 3));
     for (const metric of ["rate", "p99"] as const) {

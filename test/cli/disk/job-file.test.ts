@@ -22,7 +22,7 @@ describe("a job file", () => {
   it("has mixed sizes and offsets, also with CR as its line end", () => {
     const text = "[a]\rbssplit=4k/50:8k/:16k/\roffset=1m\rfilesize=3m\r[b]\rbsrange=4k-13k\rstartdelay=2";
     expect(parse(text).flat()).toMatchObject([
-      { bytes: 8192, offsetBytes: 1 << 20, regionBytes: 2 << 20, operations: 256 },
+      { bytes: 8192, shares: [{ regions: [{ offset: 1 << 20 }] }], regionBytes: 2 << 20, operations: 256 },
       { sizes: [4096, 8192, 12_288], delaySeconds: 2 },
     ]);
   });
@@ -46,7 +46,7 @@ describe("a job file", () => {
     ["[a] rw=write [b] readonly", /would write/],
     ["[a] verify=md4 constructor", /a.fio:2: the value of verify=md4 .*\na.fio:3: the option constructor/],
     ["[a] rw=trim", /rw=trim/],
-    ["[a] filename=a:b", /filename=a:b/],
+    ["[a] filename=a:b verify=md5", /with verify, nrfiles and a list/],
     ["[a] size=50%", /size=50%/],
     ["[a] time_based", /needs a runtime/],
     ["[a] bs=4KiB direct=1", /has 4000/],
@@ -59,12 +59,12 @@ describe("a job file", () => {
 
   it("is either refused or can be run, whatever it contains", () => {
     const name = fc.constantFrom(
-      ..."bs size io_size loops runtime time_based numjobs rate direct fsync rwmixwrite bsrange bssplit offset filesize offset_increment number_ios".split(
+      ..."bs size io_size loops runtime time_based numjobs rate direct fsync rwmixwrite bsrange bssplit offset filesize offset_increment number_ios nrfiles blockalign rate_iops".split(
         " ",
       ),
     );
     const value = fc.oneof(
-      fc.constantFrom("0", "1", "7", "4k", "2m", "1-2m", "4k/9:7", "50%", "999999999999999t"),
+      fc.constantFrom("0", "1", "7", "4k", "2m", "1-2m", "4k/9:7", "50%", "4k,8k", ",7", "999999999999999t"),
       fc.nat(99),
       fc.string(),
     );

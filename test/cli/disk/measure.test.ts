@@ -8,7 +8,7 @@ import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../../src/api/storage.js";
 import { EngineLoad } from "../../../src/tools/disk/measure/engine.js";
 import { fioVersion, runFio } from "../../../src/tools/disk/measure/fio.js";
-import type { Control, TimedJob } from "../../../src/tools/disk/measure/jobs.js";
+import { inFile, type TimedJob } from "../../../src/tools/disk/measure/jobs.js";
 import { runPlain } from "../../../src/tools/disk/measure/plain.js";
 import { percentileOf } from "../../../src/tools/disk/measure/results.js";
 import { setUp } from "../../../src/tools/disk/measure/setup.js";
@@ -17,6 +17,7 @@ import { Browser, hasChromium, NO_CHROMIUM } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { type Ended, RunningCommand, runCommand } from "../command.js";
+import { CONTROL } from "./run-jobs.js";
 
 const JOB: TimedJob = {
   name: "job",
@@ -30,7 +31,6 @@ const JOB: TimedJob = {
   direct: false,
   seconds: Infinity,
 };
-const CONTROL: Control = { seed: 1, isStopped: () => false, onProgress: () => undefined };
 let home = "";
 
 beforeEach(() => {
@@ -55,7 +55,7 @@ describe("a job", () => {
   it("visits every block once in a uniform pass, and few with Zipf's distribution", async () => {
     const written = async (order: number): Promise<number> => {
       const file = join(home, String(order));
-      await runPlain(file, { ...JOB, order, callers: 3, operations: 300 }, CONTROL);
+      await runPlain(inFile(file, { ...JOB, order, callers: 3, operations: 300 }), CONTROL);
       return readFileSync(file).reduce((blocks, byte, at) => (byte === 0 ? blocks : blocks.add(at >> 12)), new Set())
         .size;
     };
@@ -70,8 +70,8 @@ describe("a job", () => {
 
   // All operations are due at once, so the last one has waited for the whole run.
   it("counts the waiting at a fixed rate, with plain I/O and with the engine", async () => {
-    const plain = await runPlain(join(home, "file"), { ...JOB, rate: 1e9, operations: 300 }, CONTROL);
-    expect(plain.latency.write?.max).toBeGreaterThan(0.99e9 * plain.seconds);
+    const [plain] = await runPlain(inFile(join(home, "file"), { ...JOB, rate: 1e9, operations: 300 }), CONTROL);
+    expect(plain?.timings.latency.write?.max).toBeGreaterThan(0.99e9 * (plain?.timings.seconds ?? NaN));
     const store = await openStore({ path: home, size: "16MiB" });
     onTestFinished(() => store.close());
     const running = new EngineLoad(store, JOB, 1).run({ ...JOB, rate: 100, seconds: 1 }, CONTROL);
@@ -80,7 +80,7 @@ describe("a job", () => {
   });
 
   it.runIf(fioVersion() !== null)("has the percentiles of fio, too (needs fio)", async () => {
-    const timings = await runFio(join(home, "a:b"), { ...JOB, flushEvery: 1, operations: 20 });
+    const timings = await runFio(inFile(join(home, "a:b"), { ...JOB, flushEvery: 1, operations: 20 }));
     expect(timings.latency.write?.count).toBe(20);
     expect(percentileOf(timings, 99.99)).toBeGreaterThan(0);
     expect(readdirSync(home)).toEqual(["a:b"]);
@@ -196,7 +196,9 @@ describe("fio's command line", () => {
     expect(written.map((at) => at >> 12)).toEqual([256, 511]);
     const { command, disks } = readRun(saved);
     expect(command).toContain(`'${file}'`);
-    expect(disks[0]?.measurements).toMatchObject([{ latency: { write: { count: 204 }, flush: { count: 1 } } }]);
+    expect(disks[0]?.measurements).toMatchObject([
+      { transferred: { write: 2 << 20 }, latency: { flush: { count: 2 } } },
+    ]);
   });
 
   it.runIf(fioVersion() !== null)("gives results that can be compared with fio's own", async () => {

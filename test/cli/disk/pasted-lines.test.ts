@@ -3,11 +3,9 @@ import { randomBytes } from "node:crypto";
 import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { strideOf } from "../../../src/tools/disk/measure/jobs.js";
-import { setUp } from "../../../src/tools/disk/measure/setup.js";
-import { TestedDisk } from "../../../src/tools/disk/measure/tested-disk.js";
 import { caveatsOf } from "../../../src/tools/disk/report/caveats.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { planOf, runJobs } from "./run-jobs.js";
 
 const MIB = 1 << 20;
 
@@ -16,31 +14,28 @@ function prepare(line: string) {
   const path = join(temporaryDirectory(), "data");
   writeFileSync(path, randomBytes(MIB));
   truncateSync(path, 4 * MIB);
-  const words = `name=a filename=${path} ioengine=libaio direct=1 ${line}`.split(" ").map((word) => word.split("="));
-  const fioOptions = words.map(([name = "", value = "1"]) => [name, value] as const);
-  const { workload, remarks = [] } = setUp({ size: MIB, destroy: true, fioOptions });
-  return { path, jobs: workload.plain.flat(), remarks: remarks.map(({ text }) => text).join("\n") };
+  return planOf(`name=a filename=${path} ioengine=libaio direct=1 ${line}`, { destroy: true });
 }
 
 it.each([
-  [
-    "iodepth=256 iodepth_batch_submit=256 verify=0 verify_fatal=0",
-    { callers: 256 },
-    /No effect here: iodepth_batch_submit/,
-  ],
-  ["numjobs=16 iodepth=256 cpus_allowed=0-3", { callers: 1024 }, /iodepth=64 in place of 256.*taskset/s],
+  ["size=1m iodepth=256 iodepth_batch_submit=256 verify=0 verify_fatal=0", { callers: 256 }, /^$/],
+  ["numjobs=16 iodepth=256 cpus_allowed=0-3", { callers: 4096, threadDepth: 64 }, /^No effect.*taskset/],
+  ["numjobs=16 iodepth=256 bs=1m", { callers: 1024 }, /iodepth=64 in place of 256/],
   ["numjobs=4 size=25% offset_increment=25% nrfiles=1", { regionBytes: MIB, stride: MIB }, /^$/],
   ["bs=1M iodepth=32", { operations: 4 }, /has no size, and uses 4 MiB/],
   ["rw=write size=100% numjob=2 number_ios=9 status-interval=1", { streams: 2, operations: 9 }, /status-interval/],
 ])("%s runs", (line, job, remark) => {
-  const { jobs, remarks } = prepare(line);
-  expect(jobs.map((one) => ({ ...one, stride: strideOf(one) }))).toMatchObject([job]);
-  expect(remarks).toMatch(remark);
+  const { workload, remarks = [] } = prepare(line);
+  const jobs = workload.plain
+    .flat()
+    .map((one) => ({ ...one, streams: one.shares.length, stride: one.shares[1]?.regions[0]?.offset }));
+  expect(jobs).toMatchObject([job]);
+  expect(remarks.map(({ text }) => text).join("\n")).toMatch(remark);
 });
 
 it.each([
   ["ioengine=rbd pool=rbd", /ioengine=rbd .*rbd map/],
-  ["nrfiles=8", /nrfiles=8 .*numjobs/],
+  ["rw=trim", /rw=trim .*randrw/],
   ["iodepht=8", /did you mean iodepth/],
   ["verify_only", /need verify/],
 ])("%s is refused, with what to use instead", (line, message) => {
@@ -53,8 +48,6 @@ it.each([
   ["rw=write direct=0", ["cached"]],
   ["rw=write direct=0 end_fsync=1", []],
 ])("%s has the caveats %j", async (line, codes) => {
-  const { path, jobs } = prepare(`bs=256k ${line}`);
-  const disk = new TestedDisk({ path, kind: "as-is" }, 0);
-  await disk.measureFiles("plain", jobs, { seed: 1, isStopped: () => false, onProgress: () => undefined });
-  expect(disk.result.measurements.map((one) => caveatsOf(one).map(({ code }) => code))).toEqual([codes]);
+  const [disk] = await runJobs(prepare(`bs=256k ${line}`));
+  expect(disk?.measurements.map((one) => caveatsOf(one).map(({ code }) => code))).toEqual([codes]);
 });

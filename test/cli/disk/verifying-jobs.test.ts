@@ -7,11 +7,11 @@ import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fioVersion } from "../../../src/tools/disk/measure/fio.js";
 import { setUp } from "../../../src/tools/disk/measure/setup.js";
-import { TestedDisk } from "../../../src/tools/disk/measure/tested-disk.js";
 import { parsePattern } from "../../../src/tools/disk/verify/pattern.js";
 import { Sequence } from "../../../src/tools/disk/verify/sequence.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { runCommand } from "../command.js";
+import { planOf, runJobs } from "./run-jobs.js";
 
 const hasFio = fioVersion() !== null;
 const AT = 65_536;
@@ -27,19 +27,19 @@ const wordsOf = (job: string): string[] =>
 
 /** Returns the last line of each verdict. `onOperation` follows each read, write and flush, and can stop the job. */
 async function plogdb(job: string, onOperation: (count: number) => unknown = () => false): Promise<string> {
-  const fioOptions = wordsOf(job).map(
-    (word) => [word.slice(2).split("=")[0] ?? "", word.split("=")[1] ?? "1"] as const,
+  const plan = planOf(
+    wordsOf(job)
+      .map((word) => word.slice(2))
+      .join(" "),
   );
-  const { workload } = setUp({ size: 1 << 20, fioOptions });
-  const disk = new TestedDisk({ path: home, kind: "as-is" }, 0);
   let [count, isStopped] = [0, false];
   const control = {
     seed: 1,
     isStopped: () => isStopped,
     onProgress: () => void (isStopped ||= onOperation(++count) === true),
   };
-  for (const group of workload.plain) await disk.measureFiles("plain", group, control);
-  return (disk.result.verifications ?? []).map(({ lines }) => lines.at(-1)).join("\n");
+  const verdicts = (await runJobs(plan, control)).flatMap(({ verifications = [] }) => verifications);
+  return verdicts.map(({ lines }) => lines.at(-1)).join("\n");
 }
 
 /** With mixed sizes, fio 3.33 can report a bad block and still exit with 0. */
@@ -124,15 +124,40 @@ it.each([
 it("verify_backlog finds damage while the job writes, and verify_fatal ends it there", async () => {
   const spoil = (count: number): unknown => count === 4 && change(file, (data) => data.fill(0));
   expect(await plogdb("rw=write verify=md5 verify_backlog=4 verify_fatal=1", spoil)).toMatch(/^FAILED: 1 lost/);
-  expect(readFileSync(file)).toHaveLength(4 * 4096);
+  expect(readFileSync(file).some(Boolean)).toBe(false);
 });
 
 it("a file that only begins with the pattern is not overwritten", async () => {
-  const job = "rw=write verify_pattern=0xff";
+  const job = "rw=write verify=pattern verify_pattern=0xff";
   await plogdb(job);
   expect(await plogdb(job)).toMatch(/^PASSED/);
   change(file, (data) => data.fill("mine", AT, AT + 4));
   await expect(plogdb(job)).rejects.toThrow("--destroy");
+});
+
+describe("verify_pattern without verify", () => {
+  const job = "rw=write verify_pattern=0xdeadbeef";
+
+  it("has headers, which show misplaced blocks", async () => {
+    await plogdb(job);
+    change(file, (data) => data.copyWithin(2 * AT, 0));
+    expect(await plogdb(`${job} verify_only`)).toMatch(/^FAILED: 32 misplaced/);
+  });
+
+  it("checks and overwrites the bare pattern of version 0.6.0, but never takes it for a newer write", async () => {
+    await plogdb(`${job} verify=pattern`);
+    change(join(home, "local-a-0-verify.state"), (text) => String(text).replace('"hasHeaders":false,', ""));
+    const old = readFileSync(file);
+    for (const check of ["verify_only", "verify_state_load"]) {
+      change(file, (data) => data.fill(7, 0, 9));
+      expect(await plogdb(`${job} ${check}`)).toMatch(/^FAILED: 1 corrupt/);
+      writeFileSync(file, old);
+      expect(await plogdb(`${job} ${check}`)).toMatch(/^PASSED/);
+    }
+    await plogdb(job);
+    writeFileSync(file, old);
+    expect(await plogdb(`${job} verify_state_load`)).toMatch(/^FAILED/);
+  });
 });
 
 it("a job with a runtime passes no block of an older run or pass", async () => {
@@ -195,7 +220,13 @@ it("the trigger's command does not run after a fault", async () => {
     `${job} verify_only name=b filename=${other} rw=write verify=md5 fsync=1 time_based runtime=1h`,
   );
   const bench = runCommand(["bench", "disk", `--trigger-file=${cut}`, `--trigger=touch ${ran}`, ...words]);
-  await expect.poll(() => readFileSync(other).length).toBe(4 * AT);
+  await expect
+    .poll(() =>
+      readFileSync(other)
+        .subarray(4 * AT - 512)
+        .some(Boolean),
+    )
+    .toBe(true);
   writeFileSync(cut, "");
   expect([(await bench).code, existsSync(ran)]).toEqual([3, false]);
 });
@@ -210,9 +241,38 @@ describe("a saved state", () => {
     change(join(home, "local-a-0-verify.state"), (text) => String(text).replace('"boot":"', '"boot":"earlier'));
     expect(await check()).toMatch(/^PASSED.*has restarted/);
     change(file, (data) => data.fill(0, 8 * 4096));
-    expect(await check()).toMatch(/^NO VERDICT.*had not flushed/);
+    expect(await check()).toMatch(/^PASSED.*2 missing among 2 unflushed/);
     change(file, (data) => data.fill(0));
-    expect(await check()).toMatch(/^FAILED: 10 lost/);
+    expect(await check()).toMatch(/^FAILED: 8 lost.*2 missing/);
+  });
+
+  it("counts unflushed writes apart also without a restart, unless the policy says otherwise", async () => {
+    await plogdb(`${job} fsync=10`);
+    change(file, (data) => data.subarray(0, 61 * 4096));
+    const load = (more: string): Promise<string> => plogdb(`${job} verify_state_load ${more}`);
+    for (const more of ["fsync=10", "verify_policy=fsynced"])
+      expect(await load(more)).toMatch(/^PASSED.*3 missing among 4 unflushed/);
+    expect(await load("fsync=10 verify_policy=completed")).toMatch(/^FAILED: 3 lost/);
+    change(file, (data) => data.subarray(0, 59 * 4096));
+    expect(await load("fsync=10")).toMatch(/^FAILED: 1 lost.*4 missing/);
+  });
+
+  it("demands the flushed write below an unflushed one", async () => {
+    // Three passes of four blocks. The only flush follows the second pass.
+    const [passes, olds]: [string, Buffer[]] = [`${job} bs=64k loops=3 fsync=8`, []];
+    await plogdb(passes, (count) => (count === 4 || count === 8) && olds.push(readFileSync(file)));
+    const verdicts: string[] = [];
+    for (const old of [...olds, Buffer.alloc(4 * AT)]) {
+      change(file, (data) => data.fill(old.subarray(AT), AT, 2 * AT));
+      verdicts.push(await plogdb(`${passes} verify_state_load`));
+    }
+    expect(verdicts.join("\n")).toMatch(/^FAILED: 1 stale.*\nPASSED.*1 missing among 4.*\nFAILED: 1 lost/);
+  });
+
+  it("gives no verdict on lost writes if none was flushed", async () => {
+    await plogdb(job);
+    change(file, (data) => data.fill(0, AT));
+    expect(await plogdb(`${job} verify_state_load verify_policy=fsynced`)).toMatch(/^NO VERDICT.*had not flushed/);
   });
 
   it("gives no verdict on a later run or another file, and that file is not overwritten", async () => {
@@ -251,7 +311,7 @@ describe("a saved state", () => {
     );
     const bench = (...words: string[]) => runCommand(["bench", "disk", jobs, `--aux-path=${home}`, ...words]);
     const writer = bench(`--trigger-file=${cut}`, `--trigger=grep -q isFinal.:true ${home}/*.state`);
-    await expect.poll(() => readFileSync(join(home, "a.0.0")).length).toBeGreaterThan(0);
+    await expect.poll(() => readFileSync(join(home, "a.0.0")).some(Boolean)).toBe(true);
     writeFileSync(cut, "");
     expect([(await writer).code, existsSync(cut)]).toEqual([0, false]);
     expect(await bench("--verify_only", "--verify_state_load=1")).toMatchObject({ code: 0 });

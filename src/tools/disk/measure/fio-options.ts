@@ -1,35 +1,56 @@
 /** The options of fio and their values: which are honoured, which have no effect here, and what replaces the others. */
 import { nearest } from "../../../config/units.js";
 import { parsePattern } from "../verify/pattern.js";
-import { parseZipf } from "./jobs.js";
+import { type Options, parseZipf } from "./jobs.js";
 
 const FLAG = /^[01]$/;
 const COUNT = /^\d{1,9}$/;
 const POSITIVE = /^[1-9]\d{0,8}$/;
 const SHARE = /^(\d\d?|100)$/;
 const SIZE = /^([1-9]\d{0,14})(?:([kmgt])(i?))?b?$/i;
-const TIME = /^(\d{1,7})(ms|msec|s|sec|m|min|h|d)?$/i;
+const TIME = /^(\d{1,7})(us|usec|ms|msec|s|sec|m|min|h|d)?$/i;
 const TEXT = /./;
-/** A colon would separate several names. */
-const PATH = /^[^:$\\\0]+$/;
+/** Colons separate several names, unless a backslash precedes them. */
+const PATHS = { test: (value: string) => value !== "-" && pathsOf(value).length > 0 && !/[$\0]|\\(?!:)/.test(value) };
 export const SYNCHRONOUS = /^(sync|psync|vsync|pvsync2?)$/;
 /** A size, or a percentage of the file or device. */
 const PART = { test: (value: string) => SIZE.test(value) || /^([1-9]\d?|100)%$/.test(value) };
 const LEAST_PREFIX = 6;
 const MOST_SIZES = 1024;
-const SECONDS: Readonly<Record<string, number>> = { ms: 0.001, msec: 0.001, m: 60, min: 60, h: 3600, d: 86_400 };
+const SECONDS: Readonly<Record<string, number>> = {
+  us: 1e-6,
+  usec: 1e-6,
+  ms: 0.001,
+  msec: 0.001,
+  m: 60,
+  min: 60,
+  h: 3600,
+  d: 86_400,
+};
 
 function each(form: RegExp, names: string): Record<string, RegExp> {
   return Object.fromEntries(names.split(" ").map((name) => [name, form]));
 }
 
+interface Form {
+  test(value: string): boolean;
+}
+
+const orZero = (form: Form): Form => ({ test: (value) => value === "0" || form.test(value) });
+
+/** Commas separate the values for reads, writes and trims. */
+function perDirection(form: Form): Form {
+  return {
+    test: (value) => /[^,]/.test(value) && value.split(",").every((one, i) => i < 3 && (one === "" || form.test(one))),
+  };
+}
+
 const WITHOUT_EFFECT: readonly (readonly [why: string, options: Record<string, RegExp>])[] = [
   [
-    "Each operation in flight has a thread, which submits it at once",
+    "Each job is a thread with ordinary buffers, which neither polls nor holds operations back",
     {
-      ...each(FLAG, "thread fixedbufs registerfiles userspace_reap serialize_overlap"),
-      ...each(COUNT, "iodepth_batch iodepth_batch_submit iodepth_batch_complete iodepth_batch_complete_min"),
-      ...each(COUNT, "iodepth_batch_complete_max"),
+      ...each(FLAG, "thread fixedbufs registerfiles userspace_reap serialize_overlap hipri sqthread_poll nonvectored"),
+      ...each(TEXT, "iomem mem iomem_align mem_align hugepage-size lockmem"),
     },
   ],
   [
@@ -37,26 +58,36 @@ const WITHOUT_EFFECT: readonly (readonly [why: string, options: Record<string, R
     each(TEXT, "cpus_allowed cpus_allowed_policy cpumask numa_cpu_nodes numa_mem_policy"),
   ],
   [
-    "Each pass visits every block once, with new content",
+    "--seed determines the random choices, and each pass has new ones",
     {
-      ...each(FLAG, "randrepeat allrandrepeat norandommap softrandommap refill_buffers"),
-      ...each(TEXT, "randseed random_generator"),
+      ...each(FLAG, "randrepeat allrandrepeat softrandommap"),
+      ...each(TEXT, "randseed"),
     },
   ],
   [
     "Each job gives one result with all figures, and --report draws their course",
     {
-      ...each(FLAG, "group_reporting new_group gtod_reduce disk_util per_job_logs error_dump"),
+      ...each(
+        FLAG,
+        "group_reporting new_group gtod_reduce disk_util per_job_logs error_dump log_offset log_unix_epoch log_max_value stats",
+      ),
       ...each(FLAG, "clat_percentiles lat_percentiles slat_percentiles"),
       ...each(FLAG, "disable_lat disable_clat disable_slat disable_bw disable_bw_measurement"),
       ...each(TEXT, "eta eta-newline eta-interval status-interval percentile_list unified_rw_reporting clocksource"),
-      ...each(COUNT, "log_avg_msec log_hist_msec bwavgtime iopsavgtime significant_figures unit_base"),
+      ...each(
+        COUNT,
+        "log_avg_msec log_hist_msec log_hist_coarseness bwavgtime iopsavgtime significant_figures unit_base",
+      ),
       ...each(/^/, "write_bw_log write_iops_log write_lat_log write_hist_log"),
     },
   ],
   [
     "Files are prepared before a job, and a mounted device is never written",
-    each(FLAG, "create_serialize create_fsync create_on_open allow_mounted_write"),
+    each(FLAG, "create_serialize create_fsync allow_mounted_write"),
+  ],
+  [
+    "A job does not end early when its speed is steady or too low",
+    each(TEXT, "steadystate ss steadystate_duration ss_dur steadystate_ramp_time ss_ramp rate_min rate_iops_min"),
   ],
   ["A job ends at its size, and never fills a file system", each(FLAG, "fill_device")],
   [
@@ -73,28 +104,44 @@ const ALIASES = new Map(
     readwrite: "rw",
     blocksize: "bs",
     wait_for_previous: "stonewall",
-    fsync_on_close: "end_fsync",
+    timeout: "runtime",
+    nr_files: "nrfiles",
+    ratemin: "rate_min",
+    iodepth_batch_submit: "iodepth_batch",
+    iodepth_batch_complete: "iodepth_batch_complete_min",
     ba: "blockalign",
     fill_fs: "fill_device",
     io_limit: "io_size",
     blocksize_range: "bsrange",
   }),
 );
-const VALUES = new Map<string, { test(value: string): boolean }>(
+const VALUES = new Map<string, Form>(
   Object.entries({
     name: TEXT,
     description: TEXT,
-    directory: PATH,
-    filename: PATH,
+    directory: PATHS,
+    filename: PATHS,
+    filename_format: /^([^$\0]|\$(jobname|jobnum|filenum))+$/,
+    ...each(POSITIVE, "nrfiles openfiles thinktime_blocks"),
+    file_service_type: /^(sequential|roundrobin|random)(:[1-9]\d{0,8})?$/,
     rw: /^(readwrite|(rand)?(read|write|rw))$/,
     rwmixread: SHARE,
     rwmixwrite: SHARE,
-    bs: SIZE,
-    bsrange: { test: (value: string) => sizesOfRange(value).length > 0 },
-    bssplit: { test: (value: string) => sizesOfSplit(value).length > 0 },
+    bs: perDirection(SIZE),
+    bsrange: perDirection({ test: (value) => sizesOfRange(value).length > 0 }),
+    bssplit: perDirection({ test: (value) => sizesOfSplit(value).length > 0 }),
     size: PART,
-    filesize: SIZE,
-    offset: { test: (value: string) => value === "0" || PART.test(value) },
+    filesize: { test: (value: string) => SIZE.test(value) || sizesOfRange(value).length > 0 },
+    offset: orZero(PART),
+    thinktime: TIME,
+    ...each(FLAG, "fsync_on_close create_on_open allow_file_create norandommap zero_buffers refill_buffers"),
+    ...each(COUNT, "iodepth_low iodepth_batch iodepth_batch_complete_min iodepth_batch_complete_max"),
+    ...each(SHARE, "percentage_random buffer_compress_percentage"),
+    buffer_pattern: { test: (value: string) => parsePattern(value)?.offsets.length === 0 },
+    random_generator: /^(tausworthe|tausworthe64|lfsr)$/,
+    fadvise_hint: /^(0|1|random|sequential)$/,
+    rate_process: /^(linear|poisson)$/,
+    continue_on_error: /^(0|1|none|read|write|io|verify|all)$/,
     startdelay: TIME,
     exitall: FLAG,
     end_fsync: FLAG,
@@ -113,28 +160,27 @@ const VALUES = new Map<string, { test(value: string): boolean }>(
     fsync: COUNT,
     fdatasync: COUNT,
     overwrite: FLAG,
-    rate: SIZE,
-    rate_iops: COUNT,
+    rate: perDirection(orZero(SIZE)),
+    rate_iops: perDirection(COUNT),
     random_distribution: { test: (value: string) => value === "random" || parseZipf(value) !== null },
     stonewall: FLAG,
-    offset_increment: { test: (value: string) => value === "0" || PART.test(value) },
+    offset_increment: orZero(PART),
     number_ios: COUNT,
-    blockalign: SIZE,
+    blockalign: perDirection(SIZE),
     invalidate: FLAG,
-    fallocate: /^(0|1|none|native|posix)$/,
-    verify: /^(0|none|null|pattern|meta|md5|xxhash|crc(7|16|32|32c|32c-intel|64)|sha(1|256|512|3-(224|256|384|512)))$/,
+    fallocate: /^(0|1|none|native|posix|truncate)$/,
+    verify:
+      /^(0|none|null|pattern|pattern_hdr|meta|md5|xxhash|crc(7|16|32|32c|32c-intel|64)|sha(1|256|512|3-(224|256|384|512)))$/,
     verify_pattern: { test: (value: string) => parsePattern(value) !== null },
-    verify_backlog: { test: (value: string) => value === "0" || SIZE.test(value) },
+    verify_backlog: orZero(SIZE),
+    verify_policy: /^(completed|fsynced)$/,
     ...each(FLAG, "do_verify verify_only verify_fatal verify_state_save verify_state_load unlink exitall_on_error"),
     ...each(TEXT, "aux-path trigger trigger-file"),
     "trigger-timeout": TIME,
     // With these values, they describe what happens anyway.
-    ...each(/^1$/, "nrfiles openfiles allow_file_create scramble_buffers"),
-    ...each(/^0$/, "zero_buffers thinktime create_only pre_read hipri buffer_compress_percentage dedupe_percentage"),
-    continue_on_error: /^(0|none|verify)$/,
+    scramble_buffers: /^1$/,
+    ...each(/^0$/, "create_only pre_read dedupe_percentage"),
     kb_base: /^1024$/,
-    percentage_random: /^100$/,
-    rate_process: /^linear$/,
     ...Object.fromEntries(WITHOUT_EFFECT.flatMap(([, options]) => Object.entries(options))),
   }),
 );
@@ -145,17 +191,18 @@ const INSTEAD: readonly (readonly [names: RegExp, advice: string])[] = [
     /^(ioengine|pool|rbdname|clientname|clustername)$/,
     "use libaio, io_uring or psync on a file or device; map an image of Ceph with `rbd map`",
   ],
-  [/^(nrfiles|openfiles|file_service_type|filename_format|opendir)$/, "use one file, and numjobs"],
-  [/^(filename|directory)$/, "name one place, or repeat --dir for several disks"],
-  [/^(rw|percentage_random|rw_sequencer|trim_.*)$/, "use rw=read, write, rw, randread, randwrite or randrw"],
+  [/^(filename|directory|opendir)$/, "name files, folders or devices, with colons between them"],
+  [/^(rw|rw_sequencer|trim_.*)$/, "use rw=read, write, rw, randread, randwrite or randrw"],
   [
     /^(bs|bs_unaligned|size|filesize|io_size|offset|offset_increment|kb_base)$/,
     "write one whole size, such as 4k or 1536m",
   ],
-  [/^(thinktime.*|rate_.*|latency_.*|flow.*)$/, "set a fixed load with one number in rate_iops"],
-  [/^(zero_buffers|scramble_buffers|buffer_.*|dedupe_.*)$/, "blocks are random, unless the job has a verify_pattern"],
+  [/^(thinktime_spin|rate_cycle|latency_.*|flow.*)$/, "set a fixed load with one number in rate_iops"],
+  [
+    /^(scramble_buffers|buffer_compress_chunk|dedupe_.*)$/,
+    "use zero_buffers, buffer_pattern or buffer_compress_percentage",
+  ],
   [/^pre_read$/, "a job begins with an empty page cache: leave it out, and use direct=1"],
-  [/^(steadystate.*|ss(_.*)?)$/, "use runtime and ramp_time, or --steady"],
   [/^(minimal|terse-version|append-terse)$/, "use --output-format=json"],
   [/^(nice|prio|prioclass)$/, "start plogdb with nice or ionice"],
   [/^(client|server|trigger-remote)$/, "use --verify write with `plogdb bench disk listen` on the other machine"],
@@ -191,10 +238,41 @@ export function sizesOfSplit(text: string): number[] {
   );
 }
 
-export function secondsOf(text = "0"): number {
-  const [, digits = "", unit = ""] = TIME.exec(text) ?? [];
+export type Direction = "read" | "write";
+
+/** An empty part of a list leaves its direction at the default. */
+export function valueFor(direction: Direction, text = ""): string | undefined {
+  const [read, write = read] = text.split(",");
+  return (direction === "read" ? read : write) || undefined;
+}
+
+/** Equally likely sizes of a block. */
+export function sizesOf({ bs, bsrange, bssplit }: Options, direction: Direction): number[] {
+  const [one = "4k", range, split] = [bs, bsrange, bssplit].map((text) => valueFor(direction, text));
+  return split !== undefined ? sizesOfSplit(split) : sizesOfRange(range ?? `${one}-${one}`);
+}
+
+/** Operations per second of one stream; 0: as many as possible. */
+export function rateOf(options: Options, direction: Direction): number {
+  const [sizes, bytes] = [sizesOf(options, direction), bytesOf(valueFor(direction, options.rate) ?? "")];
+  return (bytes * sizes.length) / sizes.reduce((a, b) => a + b) || Number(valueFor(direction, options.rate_iops) ?? 0);
+}
+
+export function directionsOf(readShare: number): Direction[] {
+  return readShare === 1 ? ["read"] : readShare === 0 ? ["write"] : ["read", "write"];
+}
+
+export function pathsOf(list: string): string[] {
+  return list.split(/(?<!\\):/).flatMap((path) => path.replaceAll("\\:", ":") || []);
+}
+
+export function secondsOf(text = "0", defaultUnit = "s"): number {
+  const [, digits = "", unit = defaultUnit] = TIME.exec(text) ?? [];
   return Number(digits) * (SECONDS[unit.toLowerCase()] ?? 1);
 }
+
+/** The main names of all accepted options. */
+export const FIO_OPTIONS: readonly string[] = [...VALUES.keys()];
 
 /** The option that a word stands for. As on the command line of fio, it may be shortened. */
 export function nameOf(written: string): string {

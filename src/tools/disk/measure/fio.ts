@@ -7,13 +7,15 @@ import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { z } from "zod";
 import { CommandError, EXIT } from "../../common/exit.js";
-import { type Control, mainOperationOf, patternOf, type PlainJob, strideOf } from "./jobs.js";
+import { type Control, mainOperationOf, patternOf, type PlainJob, type Share } from "./jobs.js";
 import { intervalFor } from "./recorder.js";
 import { BUCKETS, type Job, type Latency, type Point, type Timings } from "./results.js";
 
 export const FIO_MISSING = "fio is not installed; get it with: apt-get install fio";
 const POLL_MS = 100;
-const PASSED_ON = ["bsrange", "bssplit", "end_fsync", "fallocate"];
+/** The options of a job that neither name a place nor concern the report. */
+const PASSED_ON =
+  /^(bs.*|blockalign|f(data)?sync.*|end_fsync|fallocate|rate(_iops|_process)?|iodepth_.*|norandommap|random_generator|percentage_random|thinktime.*|openfiles|file_service_type|invalidate|fadvise_hint|.*buffer.*)$/;
 
 const number = z.number();
 const latencyShape = z.object({
@@ -30,6 +32,7 @@ const side = z.object({
   iops_samples: number.default(0),
   runtime: number,
   total_ios: number,
+  io_bytes: number,
   clat_ns: latencyShape,
   lat_ns: latencyShape,
 });
@@ -71,30 +74,39 @@ export function fioVersion(): string | null {
   return status === 0 ? stdout.trim() : null;
 }
 
-function argumentsOf(path: string, job: PlainJob): string[] {
-  const { order, readShare, operations, streams = job.callers } = job;
-  const rates = [readShare, 1 - readShare].map((share) => Math.max(1, Math.round((job.rate * share) / streams)));
+function sectionOf({ regions, totalBytes }: Share): object {
+  const { offset = 0, bytes = 0 } = regions[0] ?? {};
+  const filename = regions.map(({ path }) => resolve(path).replaceAll(":", "\\:")).join(":");
+  return { name: "plogdb", filename, offset, filesize: offset + bytes, io_size: totalBytes };
+}
+
+function argumentsOf(job: PlainJob): string[] {
+  const { order, readShare, operations, shares, callers } = job;
+  const rates = [readShare, 1 - readShare].map((share) => Math.max(1, Math.round((job.rate * share) / callers)));
+  const own =
+    job.options === undefined
+      ? {
+          bs: job.bytes,
+          numjobs: callers,
+          fdatasync: job.flushEvery,
+          ...(job.rate > 0 ? { rate_iops: rates.join() } : {}),
+        }
+      : {
+          ...Object.fromEntries(Object.entries(job.options).filter(([name]) => PASSED_ON.test(name))),
+          iodepth: callers / shares.length,
+          number_ios: Number(job.options.number_ios ?? 0) * Number(job.options.loops ?? 1),
+        };
   const options = {
-    name: "plogdb",
-    filename: resolve(path).replaceAll(":", "\\:"),
-    size: job.regionBytes,
-    offset_increment: job.streams === undefined ? 0 : strideOf(job),
+    ...own,
     rw: patternOf(job),
     rwmixread: Math.round(readShare * 100),
     random_distribution: order === "sequential" || order === 0 ? "random" : `zipf:${order}`,
-    bs: Math.min(job.bytes, ...(job.sizes ?? [])),
-    offset: job.offsetBytes ?? 0,
-    ...Object.fromEntries(Object.entries(job.options ?? {}).filter(([name]) => PASSED_ON.includes(name))),
     direct: Number(job.direct),
     ioengine: job.options?.ioengine ?? "psync",
-    numjobs: streams,
-    iodepth: job.callers / streams,
-    [job.flushesMetadata === true ? "fsync" : "fdatasync"]: job.flushEvery,
     sync: job.options?.sync ?? 0,
     ramp_time: `${(job.rampSeconds ?? 0) * 1000}ms`,
     ...(Number.isFinite(job.seconds) ? { runtime: `${job.seconds * 1000}ms` } : {}),
-    ...(operations === undefined ? { time_based: 1 } : { io_size: operations * job.bytes }),
-    ...(job.rate > 0 ? { rate_iops: rates.join() } : {}),
+    ...(operations === undefined ? { time_based: 1 } : {}),
     thread: 1,
     randrepeat: 0,
     group_reporting: 1,
@@ -103,7 +115,7 @@ function argumentsOf(path: string, job: PlainJob): string[] {
     log_avg_msec: Math.round(intervalFor(job.seconds) * 1000),
     "output-format": "json",
   };
-  return Object.entries(options).map(([name, value]) => `--${name}=${value}`);
+  return [options, ...shares.map(sectionOf)].flatMap(Object.entries).map(([name, value]) => `--${name}=${value}`);
 }
 
 function latencyOf(count: number, { min, max, mean, stddev, percentile = {} }: z.infer<typeof latencyShape>): Latency {
@@ -140,6 +152,7 @@ export function timingsOf({ read, write, sync, ...rest }: FioJob, job: Job, time
     seconds: Math.max(read.runtime, write.runtime) / 1000,
     perSecond: read.iops + write.iops,
     latency,
+    transferred: { read: read.io_bytes, write: write.io_bytes },
     main: mainOperationOf(job),
     timeline,
     buckets: BUCKETS.map(({ table, name }) => rest[table][name] ?? 0),
@@ -148,9 +161,9 @@ export function timingsOf({ read, write, sync, ...rest }: FioJob, job: Job, time
 }
 
 /** After a stop, fio reports what it has measured. */
-export async function runFio(path: string, job: PlainJob, control?: Control): Promise<Timings> {
+export async function runFio(job: PlainJob, control?: Control): Promise<Timings> {
   const logs = mkdtempSync(join(tmpdir(), "plogdb-fio-"));
-  const child = spawn("fio", argumentsOf(path, job), { cwd: logs, stdio: ["ignore", "pipe", "pipe"] });
+  const child = spawn("fio", argumentsOf(job), { cwd: logs, stdio: ["ignore", "pipe", "pipe"] });
   const begun = performance.now();
   const timer = setInterval(() => {
     control?.onProgress((performance.now() - begun) / 1000 / job.seconds);

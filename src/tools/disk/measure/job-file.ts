@@ -1,13 +1,11 @@
 /** Turns a job file or a command line of fio into jobs. fio-options.ts lists the options. */
-import { constants } from "node:fs";
+import { cpus, totalmem } from "node:os";
 import { usage } from "../target.js";
-import { MAX_CALLERS, parseZipf, type PlainJob, spanOf, type Verifying } from "./jobs.js";
+import { jobOf } from "./fio-job.js";
+import { nameOf, refusalOf } from "./fio-options.js";
+import type { Section, Surroundings } from "./fio-regions.js";
+import { type Options, type PlainJob, regionsOf, writes } from "./jobs.js";
 import type { Job } from "./results.js";
-import { bytesOf, nameOf, refusalOf, secondsOf, sizesOfRange, sizesOfSplit, SYNCHRONOUS } from "./fio-options.js";
-import { parsePattern } from "../verify/pattern.js";
-import { writes } from "../verify/streams.js";
-
-type Options = Record<string, string>;
 
 /** An option, or the title of a section. */
 type Line = { readonly where: string } & (
@@ -18,9 +16,6 @@ type Line = { readonly where: string } & (
 /** An option of fio's command line, without its dashes. */
 export type FioOption = readonly [name: string, value: string];
 
-/** The size of the file or device that a job names. Null: there is none. */
-type SizeOfPlace = (options: Options) => number | null;
-
 const COMMAND_LINE = "the command line";
 
 function linesOfFile(text: string, file: string): Line[] {
@@ -28,6 +23,8 @@ function linesOfFile(text: string, file: string): Line[] {
     const line = raw
       .replace(/[;#].*/s, "")
       .replaceAll(/\$\{(\w+)\}/g, (_, name: string) => process.env[name] ?? "")
+      .replaceAll("$ncpus", () => String(cpus().length))
+      .replaceAll("$mb_memory", () => String(Math.floor(totalmem() / 2 ** 20)))
       .trim();
     const [where, title] = [`${file}:${i + 1}`, /^\[(.+)\]$/.exec(line)?.[1]];
     const [written = "", value = "1"] = line.split(/=(.*)/s).map((part) => part.trim());
@@ -63,27 +60,50 @@ function skippedStreamsOf(lines: readonly Line[], names: readonly string[]): num
   );
   const skipped: number[] = [];
   let sum = 0;
-  for (const { name = "", numjobs = 1 } of sectionsOf(counts)) {
-    if (names.includes(name)) skipped.push(sum);
-    else sum += Number(numjobs);
+  for (const { title, options } of sectionsOf(counts)) {
+    if (names.includes(title)) skipped.push(sum);
+    else sum += Number(options.numjobs ?? 1);
   }
   return skipped;
 }
 
-function setOption(options: Options, name: string, value: string): void {
+function setOption(options: Section["options"], name: string, value: string): void {
   if (name === "buffered") options.direct = String(1 - Number(value));
   else if (name === "rwmixwrite") options.rwmixread = String(100 - Number(value));
   else options[name] = value;
 }
 
-function sectionsOf(lines: readonly Line[]): Options[] {
-  const global: Options = {};
-  const sections: Options[] = [];
+/**
+ * Several `filename` lines of a section add up, as in fio. But a section never uses a file that it seems to replace.
+ * `isOwn`: the present file name is not inherited.
+ */
+function setPlace(section: Section, name: string, value: string, isOwn: boolean): void {
+  const { options, notes } = section;
+  const { filename } = options;
+  options[name] = name === "filename" && isOwn ? `${filename}:${value}` : value;
+  if (name === "filename") section.lastFilename = value;
+  if (filename === undefined || isOwn) return;
+  notes.push(
+    name === "filename"
+      ? `has filename=${value} in place of ${filename}; fio would use both.`
+      : `has the global filename in directory=${value}; fio would not move it there.`,
+  );
+}
+
+function sectionsOf(lines: readonly Line[]): Section[] {
+  const global: Section = { title: "global", options: {}, notes: [] };
+  const sections: Section[] = [];
   const problems: string[] = [];
-  let present: Options | undefined;
+  let present: Section | undefined;
+  let hasOwnFile = false;
   for (const line of lines) {
     if ("title" in line) {
-      present = line.title === "global" ? global : { ...global, name: line.title };
+      const { title } = line;
+      hasOwnFile = false;
+      present =
+        title === "global"
+          ? global
+          : { ...global, title, options: { ...global.options, name: title }, notes: [...global.notes] };
       if (present !== global) sections.push(present);
       continue;
     }
@@ -93,7 +113,9 @@ function sectionsOf(lines: readonly Line[]): Options[] {
     else if (name.startsWith("trigger") && where !== COMMAND_LINE)
       problems.push(`${where}: ${written} belongs on the command line`);
     else if (present === undefined) problems.push(`${where}: ${written} stands before the first [section]`);
-    else setOption(present, name, value);
+    else if (name === "filename" || name === "directory") setPlace(present, name, value, hasOwnFile);
+    else setOption(present.options, name, value);
+    hasOwnFile ||= name === "filename";
   }
   if (problems.length > 0)
     usage([...problems.slice(0, 50), "docs/operate/fio.md lists the supported options"].join("\n"));
@@ -101,120 +123,16 @@ function sectionsOf(lines: readonly Line[]): Options[] {
 }
 
 /** Describes a job that fio has run, as far as its options are known here. */
-export function jobOfFio(given: Readonly<Options>, name: string): Job {
-  const options: Options = {};
+export function jobOfFio(given: Options, name: string): Job {
+  const options: Section["options"] = {};
   for (const [written, value] of Object.entries(given)) {
     if (refusalOf(written, value) === null) setOption(options, nameOf(written), value);
   }
-  return jobOf(options, name, 0, null, () => undefined);
-}
-
-function verifyingOf(options: Options, readShare: number): Verifying | undefined {
-  const pattern = parsePattern(options.verify_pattern ?? "");
-  const { verify = pattern === null ? "0" : "pattern" } = options;
-  if (/^(0|none|null)$/.test(verify) || (readShare === 1 && options.do_verify === "0")) return undefined;
-  const [loadsState, backlog] = [options.verify_state_load === "1", bytesOf(options.verify_backlog ?? "") || Infinity];
-  return {
-    ...{ pattern, loadsState, backlog },
-    hasHeaders: verify !== "pattern",
-    onlyChecks: readShare === 1 || loadsState || options.verify_only === "1",
-    readsBack: options.do_verify !== "0" || backlog < Infinity,
-    isFatal: options.verify_fatal === "1",
-    savesState: options.verify_state_save !== "0",
-  };
-}
-
-/** `placeBytes`: see SizeOfPlace. Without a size, a job takes all of that place, but at most `mostBytes`. */
-function regionOf(options: Options, placeBytes: number | null, mostBytes: number, refuse: (why: string) => void) {
-  const { filesize, size = filesize, offset = "", offset_increment: increment = "", numjobs = 1 } = options;
-  const wholeBytes = filesize === undefined ? placeBytes : bytesOf(filesize);
-  const partOf = (name: string, text: string): number => {
-    if (!text.endsWith("%")) return bytesOf(text);
-    if (wholeBytes === null) refuse(`${name}=${text} needs an existing file or device; write a size such as 1g`);
-    return Math.floor(((wholeBytes ?? 0) * Number.parseInt(text, 10)) / 100 / 4096) * 4096;
-  };
-  const [offsetBytes, incrementBytes] = [partOf("offset", offset), partOf("offset_increment", increment)];
-  const restBytes = (wholeBytes ?? Infinity) - offsetBytes - (Number(numjobs) - 1) * incrementBytes;
-  const sizeBytes = size === undefined ? mostBytes : partOf("size", size);
-  const isExact = size !== undefined && !size.endsWith("%");
-  const regionBytes = filesize !== undefined ? restBytes : isExact ? sizeBytes : Math.min(sizeBytes, restBytes);
-  const totalBytes = options.io_size === undefined ? Math.min(sizeBytes, regionBytes) : bytesOf(options.io_size);
-  return { offsetBytes, incrementBytes, regionBytes, totalBytes };
-}
-
-/** Refuses options that do not go together. */
-function checkJob(job: PlainJob, options: Options, refuse: (why: string) => void): void {
-  const { bytes, sizes = [bytes], offsetBytes = 0, incrementBytes = 0, rate, verifying } = job;
-  const has = (option: string): boolean => Number(options[option] ?? 0) > 0;
-  if (
-    !Number.isSafeInteger(
-      (job.operations ?? 0) + offsetBytes + incrementBytes * MAX_CALLERS + job.regionBytes + Math.ceil(rate),
-    )
-  )
-    refuse("size, io_size, loops or rate is too large");
-  const unaligned = [...sizes, offsetBytes, incrementBytes].find((one) => one % 512 !== 0);
-  if ((job.direct || verifying?.hasHeaders === true) && unaligned !== undefined)
-    refuse(`${job.direct ? "direct=1" : "verify"} needs multiples of 512 bytes, but bs or offset has ${unaligned}`);
-  if ((job.streams ?? 1) > MAX_CALLERS) refuse(`numjobs can be at most ${MAX_CALLERS}`);
-  if (has("time_based") && job.seconds === Infinity) refuse("time_based needs a runtime");
-  if (has("fsync") && has("fdatasync")) refuse("use either fsync or fdatasync");
-  if (options.rate !== undefined && has("rate_iops")) refuse("use either rate or rate_iops");
-  if (rate > 0 && job.readShare % 1 !== 0)
-    refuse("rate and rate_iops are not supported for a mix of reads and writes; use one job for each");
-  if (options.blockalign !== undefined && bytesOf(options.blockalign) !== Math.min(...sizes))
-    refuse("blockalign is supported only with the value of bs; shift the blocks with offset");
-  if (options.invalidate === "0" && !job.direct) refuse("invalidate=0 is not supported; leave it out, or use direct=1");
-  if (verifying?.hasHeaders === false && verifying.pattern === null) refuse("verify=pattern needs a verify_pattern");
-  if (verifying === undefined && (has("verify_only") || has("verify_state_load")))
-    refuse("verify_only and verify_state_load need verify, such as verify=crc32c");
-}
-
-function jobOf(
-  options: Options,
-  name: string,
-  defaultBytes: number,
-  placeBytes: number | null,
-  refuse: (why: string) => void,
-): PlainJob {
-  const { rw = "read", bs = "4k", bssplit, bsrange, sync = "0", ioengine = "psync" } = options;
-  const count = (option: string, otherwise = 0): number => Number(options[option] ?? otherwise);
-  const sizes = bssplit !== undefined ? sizesOfSplit(bssplit) : sizesOfRange(bsrange ?? `${bs}-${bs}`);
-  const bytes = Math.round(sizes.reduce((sum, one) => sum + one, 0) / sizes.length);
-  const readShare = /rw|readwrite/.test(rw) ? count("rwmixread", 50) / 100 : Number(rw.endsWith("read"));
-  const [streams, direct, seconds] = [count("numjobs", 1), count("direct") === 1, secondsOf(options.runtime)];
-  // libaio overlaps only direct I/O.
-  const callers =
-    streams * (SYNCHRONOUS.test(ioengine) || (ioengine === "libaio" && !direct) ? 1 : count("iodepth", 1));
-  const rate = options.rate === undefined ? count("rate_iops") : bytesOf(options.rate) / bytes;
-  const verifying = verifyingOf(options, readShare);
-  const mostBytes = placeBytes !== null && (readShare === 1 || verifying !== undefined) ? placeBytes : defaultBytes;
-  const { totalBytes, ...region } = regionOf(options, placeBytes, mostBytes, refuse);
-  const operations = Math.min(Math.floor(totalBytes / bytes), count("number_ios") || Infinity) * count("loops", 1);
-  if (Math.max(...sizes) > Math.min(region.regionBytes, totalBytes)) refuse("bs is larger than size or io_size");
-  const job: PlainJob = {
-    name,
-    options,
-    bytes,
-    ...(sizes.length > 1 ? { sizes } : {}),
-    ...region,
-    ...(verifying === undefined ? {} : { verifying }),
-    delaySeconds: secondsOf(options.startdelay),
-    readShare,
-    streams,
-    callers,
-    direct,
-    order: rw.startsWith("rand") ? (parseZipf(options.random_distribution ?? "") ?? 0) : "sequential",
-    rate: rate * streams,
-    flushEvery: count("fsync") + count("fdatasync"),
-    flushesMetadata: count("fsync") > 0,
-    openFlags: sync === "dsync" ? constants.O_DSYNC : sync === "1" || sync === "sync" ? constants.O_SYNC : 0,
-    fresh: readShare === 0 && count("overwrite") === 0,
-    seconds: seconds === 0 ? Infinity : seconds,
-    rampSeconds: secondsOf(options.ramp_time),
-    ...(count("time_based") === 1 ? {} : { operations }),
-  };
-  checkJob(job, options, refuse);
-  return job;
+  return jobOf({ title: name, options, notes: [] }, name, {
+    defaultBytes: 0,
+    sizeOf: () => null,
+    refuse: () => undefined,
+  });
 }
 
 /** Returns groups of jobs. The jobs of a group run at the same time, and `stonewall` begins a new group. */
@@ -223,7 +141,7 @@ export function parseJobFile(
   file: string,
   defaultBytes: number,
   command: readonly FioOption[] = [],
-  sizeOfPlace: SizeOfPlace = () => null,
+  sizeOfPlace: Surroundings["sizeOf"] = () => null,
 ): PlainJob[][] {
   const wanted = command.flatMap(([name, value]) => (name === "section" ? [value] : []));
   const lines = [...linesOfCommand(command), ...linesOfFile(text, file)];
@@ -231,20 +149,24 @@ export function parseJobFile(
   if (sections.length === 0) usage(`${file} has no job; one begins with [NAME] or --name=NAME`);
   const groups: PlainJob[][] = [];
   const names = new Set<string>();
-  for (const [at, options] of sections.entries()) {
+  // An earlier job may create a file, or make it longer.
+  const ends = new Map<string, number>();
+  const sizeOf = (path: string): number | null => Math.max(sizeOfPlace(path) ?? 0, ends.get(path) ?? 0) || null;
+  for (const [at, section] of sections.entries()) {
+    const { title, options } = section;
+    // As in fio, a title can name the device.
+    if (title.startsWith("/dev/")) options.filename ??= title.replaceAll(":", "\\:");
     const { name: given = "" } = options;
     const name = names.has(given) ? `${given} #${names.size + 1}` : given;
     names.add(name);
     if (groups.length === 0 || options.stonewall === "1") groups.push([]);
-    // An earlier job may create the file, or make it longer.
-    const writers = groups
-      .flat()
-      .filter((job) => options.filename !== undefined && job.options?.filename === options.filename && writes(job));
-    const placeBytes = Math.max(sizeOfPlace(options) ?? 0, ...writers.map(spanOf)) || null;
-    const job = jobOf(options, name, defaultBytes, placeBytes, (why) => usage(`job ${name}: ${why}`));
-    groups.at(-1)?.push(skipped[at] === undefined ? job : { ...job, skippedStreams: skipped[at] });
+    const job = jobOf(section, name, { defaultBytes, sizeOf, refuse: (why) => usage(`job ${name}: ${why}`) });
+    if (job.verifying?.onlyChecks !== true)
+      for (const { path, offset, bytes } of regionsOf(job))
+        ends.set(path, Math.max(ends.get(path) ?? 0, offset + bytes));
+    groups.at(-1)?.push({ ...job, group: groups.length - 1, skippedStreams: skipped[at] ?? 0 });
   }
-  if (sections.some(({ readonly }) => readonly === "1") && groups.flat().some(writes))
+  if (sections.some(({ options }) => options.readonly === "1") && groups.flat().some(writes))
     usage("readonly: a job would write");
   return groups;
 }

@@ -1,48 +1,249 @@
-/** Fits the jobs of fio to the limits of this tool, and says where they do not run exactly as they are written. */
+/** Fits the jobs of fio to the limits of this tool, and says where they do not run exactly as in fio. */
+import { isAbsolute } from "node:path";
+import { groupedBy } from "../../../base/lists.js";
 import { byteSize } from "../units.js";
-import { remarksOn } from "./fio-options.js";
-import { MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob } from "./jobs.js";
+import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS } from "./fio-options.js";
+import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.js";
+import { bytesAt, type JobFile } from "./places.js";
+import { contentOf, overlapOf } from "./plain-options.js";
 import type { Remark } from "./results.js";
 
-/** Lowers all depths of a group by one factor, until its threads and buffers fit. */
+/** A sentence that follows the name of a job, and whether it applies. */
+type Note = readonly [applies: boolean, text: string];
+type Files = ReadonlyMap<string, JobFile>;
+
+const UNUSED_BY_VERIFY =
+  /^(random_.*|norandommap|percentage_random|blockalign|thinktime.*|rate_process|iodepth_.*|.*buffer.*|fadvise_hint|invalidate|continue_on_error)$/;
+
+export function largestOf({ options, bytes, readShare }: PlainJob): number {
+  return options === undefined ? bytes : Math.max(...directionsOf(readShare).flatMap((one) => sizesOf(options, one)));
+}
+
+/** Lowers the depths of a group until its threads, queues and buffers fit. */
 export function withinLimits(group: readonly PlainJob[], remarks: Remark[]): PlainJob[] {
   const sum = (of: (job: PlainJob) => number): number => group.reduce((total, job) => total + job.callers * of(job), 0);
-  const share = Math.min(
-    1,
-    MAX_CALLERS / sum(() => 1),
-    MAX_BUFFER_BYTES / sum(({ bytes, sizes = [] }) => Math.max(bytes, ...sizes)),
-  );
   return group.map((job) => {
-    const { name, callers, streams = 1 } = job;
-    const depth = Math.max(1, Math.floor((callers / streams) * share));
-    const limit = `at most ${MAX_CALLERS} operations and ${byteSize(MAX_BUFFER_BYTES)} can be in flight`;
-    if (depth * streams < callers)
+    const { name, callers, shares } = job;
+    const depthWithin = (operations: number): number =>
+      Math.max(
+        1,
+        Math.floor(
+          (callers / shares.length) * Math.min(1, operations / sum(() => 1), MAX_BUFFER_BYTES / sum(largestOf)),
+        ),
+      );
+    const most = queueOf(job) === "threads" ? MAX_CALLERS : MAX_QUEUED;
+    const depth = depthWithin(most);
+    const limit = `at most ${most} operations and ${byteSize(MAX_BUFFER_BYTES)} can be in flight`;
+    if (depth * shares.length < callers)
       remarks.push({
         level: "warning",
-        text: `"${name}" has iodepth=${depth} in place of ${callers / streams}: ${limit}. Its latencies are lower for that; fio runs the full depth.`,
+        text: `"${name}" has iodepth=${depth} in place of ${callers / shares.length}: ${limit}. Its latencies are lower for that; fio runs the full depth.`,
       });
-    return { ...job, callers: depth * streams };
+    return { ...job, callers: depth * shares.length, threadDepth: depthWithin(MAX_CALLERS) };
   });
 }
 
-function notesOn({ name, options = {}, verifying, callers, regionBytes, order, readShare }: PlainJob): string[] {
-  const notes =
-    (options.size ?? options.filesize) === undefined ? [`has no size, and uses ${byteSize(regionBytes)}.`] : [];
-  if (verifying !== undefined) {
-    const threads = Number(process.env.UV_THREADPOOL_SIZE ?? 4);
-    notes.push("verifies, which can limit its speed.");
-    if (callers > threads)
-      notes.push(`has ${threads} operations at the disk at a time. For all, set UV_THREADPOOL_SIZE=${callers}.`);
-    if (Number(order) > 0) notes.push("visits every block once in each pass, in spite of random_distribution.");
-    if (verifying.loadsState && readShare < 1 && options.verify_only !== "1")
-      notes.push("loads a state, so it only checks.");
-    if (!verifying.onlyChecks && !verifying.readsBack)
-      notes.push("does not read its blocks back: verify_only does that later.");
-  }
-  return notes.map((note) => `"${name}" ${note}`);
+function onVerifying(job: PlainJob): Note[] {
+  const { options = {}, verifying, callers, readShare, sizes, direct } = job;
+  if (verifying === undefined) return [];
+  const { onlyChecks, readsBack, loadsState, hasHeaders } = verifying;
+  const threads = Number(process.env.UV_THREADPOOL_SIZE ?? 4);
+  const unused = Object.keys(options).filter((name) => UNUSED_BY_VERIFY.test(name));
+  return [
+    [
+      true,
+      "verifies, which can limit its speed. It uses threads with pread and pwrite, and gives the page cache no hints.",
+    ],
+    [callers > threads, `has ${threads} operations at the disk at a time. For all, set UV_THREADPOOL_SIZE=${callers}.`],
+    [unused.length > 0, `verifies each block once in a pass, and ignores ${unused.join(", ")}.`],
+    [
+      !direct && (onlyChecks || readsBack || readShare > 0),
+      "reads with direct I/O, because the page cache would hide what the disk holds.",
+    ],
+    [
+      readShare % 1 !== 0,
+      "writes every block, and the reads of its mix come on top; fio divides the blocks between both.",
+    ],
+    [
+      sizes !== undefined || `${options.bs}`.includes(","),
+      "takes its block sizes in a fixed order, and the same ones for reads and writes.",
+    ],
+    [`${options.size}${options.offset}${options.offset_increment}`.includes("%"), "rounds percentages down to 4 KiB."],
+    [!hasHeaders && !onlyChecks, "does not lay out its file, which grows with the writes."],
+    [
+      !hasHeaders && options.verify === undefined,
+      "has blocks without headers, so a misplaced block goes unseen. Headers need version 0.7.0 as the writer, and multiples of 512 bytes.",
+    ],
+    [loadsState && readShare < 1 && options.verify_only !== "1", "loads a state, so it only checks."],
+    [onlyChecks && (readShare < 1 || loadsState), "reads each written block once, whatever its loops and runtime."],
+    [
+      !onlyChecks && readsBack && options.io_size !== undefined,
+      "writes all of io_size; fio also counts the blocks that it reads back.",
+    ],
+    [!onlyChecks && !readsBack, "does not read its blocks back: verify_only does that later."],
+  ];
 }
 
-export function notesOnJobs(jobs: readonly PlainJob[]): Remark[] {
-  const names = new Set(jobs.flatMap(({ options = {} }) => Object.keys(options)));
-  return [...remarksOn(names), ...jobs.flatMap(notesOn)].map((text) => ({ level: "note", text }));
+function onFiles(job: PlainJob, files: Files): Note[] {
+  const { options = {}, regionBytes, verifying, dir, shares } = job;
+  const [regions, least] = [regionsOf(job), Math.min(job.bytes, ...(job.sizes ?? []))];
+  const own = [...new Set(regions.flatMap(({ path }) => files.get(path) ?? []))];
+  const disks = new Set(own.map(({ disk }) => disk)).size;
+  const sizeOf = (path: string): number => Math.max(bytesAt(path) ?? 0, endOf(files.get(path)?.uses ?? []));
+  return [
+    [(options.size ?? options.filesize) === undefined, `has no size, and uses ${byteSize(regionBytes)}.`],
+    [/[-:]/.test(options.filesize ?? ""), "draws other sizes from the range of filesize than fio does."],
+    [
+      regions.some(({ path, offset, bytes }) => bytes % least !== 0 && sizeOf(path) > offset + bytes),
+      "ends with its last whole block; fio can add one that reaches beyond the size.",
+    ],
+    [disks > 1, `has a result for each of its ${disks} disks; fio reports their sum.`],
+    [
+      own[0]?.path === dir && (options.filename === undefined ? regions.length > 1 : regions.length > shares.length),
+      `uses ${dir} in place of all its files.`,
+    ],
+    [
+      options.directory !== undefined && isAbsolute(options.filename ?? options.filename_format ?? ""),
+      "has an absolute file name; fio would put the directory before it.",
+    ],
+    [
+      dir === undefined && own.some(({ isTemporary, path }) => isTemporary && bytesAt(path) !== null),
+      "works on new files, and spares those that have its name; choose them with filename.",
+    ],
+    [
+      own.some(({ isTemporary, layout, path }) => !isTemporary && layout !== null && (bytesAt(path) ?? 0) > 0),
+      "extends a file that is too short; fio would replace it.",
+    ],
+    [
+      options.unlink === "1" &&
+        own.some((file) => (!file.isTemporary && verifying === undefined) || file.uses.length > 1),
+      "does not unlink a file that it has found, or that another job still needs.",
+    ],
+    [options.create_on_open === "1" && job.fresh !== true, "finds its new files filled, in spite of create_on_open."],
+    [
+      options.create_on_open === "1" || regions.length > shares.length,
+      "creates and opens all its files before the clock starts; fio opens and closes them as it goes.",
+    ],
+  ];
+}
+
+function onFlushes(job: PlainJob): Note[] {
+  const { options = {}, flushEvery, readShare, shares } = job;
+  const flushes = flushEvery > 0 && writes(job);
+  const isQueued = /^(io_uring|posixaio)$/.test(options.ioengine ?? "");
+  return [
+    [flushes && readShare > 0, "counts only writes towards a flush; in a mix, fio 3.33 flushes more often."],
+    [
+      flushes && job.verifying !== undefined,
+      "also flushes when its last write completes the count; fio omits that flush.",
+    ],
+    [
+      flushes && options.ioengine === "libaio" && job.callers > shares.length,
+      "makes every flush that is due; fio 3.33 skips some while its queue fills.",
+    ],
+    [
+      flushes && isQueued,
+      `waits for each flush; with ${options.ioengine}, fio 3.33 queues flushes, and makes more of them.`,
+    ],
+    [
+      flushes && regionsOf(job).length > shares.length,
+      "flushes the file of its last write; fio flushes the file whose turn is next.",
+    ],
+    [
+      readShare === 1 && /rw|write/.test(options.rw ?? ""),
+      "never writes, so it opens its files only for reading, and does not flush.",
+    ],
+  ];
+}
+
+/** A pass can take more than `size`: in a larger file, in a sequential mix, or if it visits blocks twice. */
+function restartsEarlierInFio(job: PlainJob): boolean {
+  const {
+    options: { ioengine = "psync", size = "", percentage_random: random = "100" } = {},
+    regionBytes,
+    order,
+    readShare,
+    shares,
+  } = job;
+  const sizeBytes = Math.min(bytesOf(size) || Infinity, regionBytes);
+  const isLonger = order === "sequential" ? readShare % 1 !== 0 : overlapOf(job) !== "never" || random !== "100";
+  return (
+    !SYNCHRONOUS.test(ioengine) && (shares[0]?.totalBytes ?? 0) > sizeBytes && (isLonger || sizeBytes < regionBytes)
+  );
+}
+
+function onLoad(job: PlainJob): Note[] {
+  const { options = {}, operations, rampSeconds = 0, delaySeconds = 0, group = 0, sizes, verifying } = job;
+  const isDeep = Number(options.iodepth) > 1;
+  return [
+    [
+      isDeep && options.ioengine === "libaio" && !job.direct,
+      "has no real depth, as in fio: libaio overlaps only direct I/O.",
+    ],
+    [
+      isDeep && options.ioengine === "posixaio",
+      "has one thread for each file, as posixaio has with glibc. For a deep queue, use libaio.",
+    ],
+    [
+      job.callers > job.shares.length && /[1-9]/.test(options.thinktime ?? ""),
+      "thinks after thinktime_blocks submissions; fio counts completions, and so fills its queue first.",
+    ],
+    [
+      job.readShare % 1 !== 0 && contentOf(options).noiseBytes === 0,
+      "gives every write the chosen content; in a mix, fio writes back what it has read.",
+    ],
+    [
+      restartsEarlierInFio(job),
+      "begins a new pass at the end of its region; with this ioengine, fio begins one when it has done size.",
+    ],
+    [
+      isDeep && Number(options.openfiles) < regionsOf(job).length / job.shares.length,
+      "keeps its full depth; at the limit of openfiles, fio waits for its queue.",
+    ],
+    [isDeep && options.ioengine === "vsync", "makes a call for each block; with vsync, fio can join neighbours."],
+    [
+      verifying === undefined && overlapOf(job) === "unlike fio",
+      "can visit a block twice in a pass, as with norandommap.",
+    ],
+    [Number(job.order) > 0, "has other popular blocks than fio, and only approximates Zipf's distribution."],
+    [
+      operations !== undefined && rampSeconds > 0,
+      verifying === undefined
+        ? "does its whole amount after ramp_time."
+        : "counts the work of ramp_time towards its amount.",
+    ],
+    [
+      Number(options.loops) > 1 && bytesOf(options.io_size ?? "") > job.regionBytes,
+      "multiplies io_size by loops; fio 3.33 does less.",
+    ],
+    [
+      /[1-9]/.test(`${options.rate}${options.rate_iops}`) && verifying === undefined,
+      "has a fixed rate, so its latencies count from the time when an operation was due; fio leaves that wait out.",
+    ],
+    [options.rate !== undefined && sizes !== undefined, "turns its rate into operations of the mean size."],
+    [delaySeconds > 0 && group > 0, "counts startdelay from the start of its group; fio counts from that of the run."],
+    [
+      options.exitall === "1",
+      "ends its own group when all numjobs of a section have ended; in fio, exitall ends each group with its first job.",
+    ],
+  ];
+}
+
+export function notesOnJobs(jobs: readonly PlainJob[], all: readonly JobFile[]): Remark[] {
+  const files = new Map(all.map((file) => [file.path, file]));
+  const notes = jobs.flatMap((job) => {
+    const own = [...onFiles(job, files), ...onVerifying(job), ...onFlushes(job), ...onLoad(job)];
+    return [...(job.notes ?? []), ...own.flatMap(([applies, text]) => (applies ? text : []))].map((text) => ({
+      job,
+      text,
+    }));
+  });
+  const sentences = [...groupedBy(notes, ({ text }) => text)].map(([text, own]) => {
+    const names = [...new Set(own.map(({ job }) => `"${job.name}"`))];
+    return `${names.length > 1 ? "Each of " : ""}${names.join(", ")} ${text}`;
+  });
+  if (all.some(({ isTemporary }) => isTemporary))
+    sentences.push("New files are in a temporary folder, and are removed after their last job; fio would keep them.");
+  const options = new Set(jobs.flatMap((job) => Object.keys(job.options ?? {})));
+  return [...remarksOn(options), ...sentences].map((text) => ({ level: "note", text }));
 }

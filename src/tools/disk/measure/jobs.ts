@@ -2,10 +2,13 @@
 import type { Content } from "../verify/sectors.js";
 import type { Job, Operation } from "./results.js";
 
+/** Threads. */
 export const MAX_CALLERS = 1024;
+/** Operations in the kernel's queues: half of what Linux allows for all processes by default. */
+export const MAX_QUEUED = 32_768;
 /** Of all blocks or values in flight. */
 export const MAX_BUFFER_BYTES = 1 << 30;
-/** A job with a fixed rate may take this many times its duration to work off a backlog. */
+/** A workload with a fixed rate may take this many times its duration to work off a backlog. */
 export const OVERTIME = 2;
 
 export interface TimedJob extends Job {
@@ -13,17 +16,35 @@ export interface TimedJob extends Job {
   readonly seconds: number;
 }
 
+/** Of a section of a job file, under their main names. */
+export type Options = Readonly<Record<string, string>>;
+
+/** The part of a file or device on which a stream works. */
+export interface Region {
+  readonly path: string;
+  readonly offset: number;
+  readonly bytes: number;
+}
+
+/** The work of one stream. It passes over its regions until it has done `totalBytes`; 0: until its time is over. */
+export interface Share {
+  readonly regions: readonly Region[];
+  readonly totalBytes: number;
+}
+
 export interface PlainJob extends TimedJob {
-  /** fio's numjobs. The streams share the callers and the rate, and each has a region of its own. */
-  readonly streams?: number;
-  /** Per stream. The job ends when they are done. */
+  /** One for each stream, which fio calls `numjobs`. The streams divide the callers and the rate among them. */
+  readonly shares: readonly Share[];
+  /** Per stream, if all had the mean size. */
   readonly operations?: number;
   /** Equally likely sizes of a block. `bytes` is their mean. */
   readonly sizes?: readonly number[];
-  /** Where the first region begins. */
-  readonly offsetBytes?: number;
-  /** fio's offset_increment. */
-  readonly incrementBytes?: number;
+  /** The depth of a stream if threads must replace its queue. */
+  readonly threadDepth?: number;
+  /** The place of --dir to which this copy of the job belongs. */
+  readonly dir?: string;
+  /** Where fio would read the section's lines in another way. Each continues a sentence that begins with the job's name. */
+  readonly notes?: readonly string[];
   readonly delaySeconds?: number;
   /** The streams of earlier sections that --section has left out. */
   readonly skippedStreams?: number;
@@ -35,7 +56,7 @@ export interface PlainJob extends TimedJob {
   /** The file is allocated, but not written before the job. */
   readonly fresh?: boolean;
   readonly verifying?: Verifying;
-  /** Only if some job verifies the files of this one. They are not temporary then. */
+  /** The streams of a job that verifies. */
   readonly kept?: readonly Stream[];
 }
 
@@ -48,6 +69,8 @@ export interface Verifying extends Content {
   readonly isFatal: boolean;
   readonly savesState: boolean;
   readonly loadsState: boolean;
+  /** Which writes of a loaded state the disk owes. "by restart": after a restart the flushed ones, and otherwise all. */
+  readonly owed: "flushed" | "completed" | "by restart";
 }
 
 export interface Stream {
@@ -81,13 +104,31 @@ export function patternOf({ order, readShare }: Job): string {
   return (order === "sequential" ? "" : "rand") + (readShare === 1 ? "read" : readShare === 0 ? "write" : "rw");
 }
 
-/** The distance between the regions of streams. As in fio, streams with a file name share one region by default. */
-export function strideOf({ options, regionBytes, incrementBytes = 0, bytes, sizes = [bytes] }: PlainJob): number {
-  return options?.filename === undefined ? regionBytes - (regionBytes % Math.min(...sizes)) : incrementBytes;
+export function writes({ readShare, verifying }: PlainJob): boolean {
+  return readShare < 1 && verifying?.onlyChecks !== true;
 }
 
-export function spanOf(job: PlainJob): number {
-  return (job.offsetBytes ?? 0) + job.regionBytes + ((job.streams ?? 1) - 1) * strideOf(job);
+export function regionsOf({ shares }: Pick<PlainJob, "shares">): Region[] {
+  return shares.flatMap(({ regions }) => regions);
+}
+
+export function endOf(regions: readonly Region[]): number {
+  return regions.reduce((end, { offset, bytes }) => Math.max(end, offset + bytes), 0);
+}
+
+export function withRegions(job: PlainJob, change: (region: Region) => Region): PlainJob {
+  return { ...job, shares: job.shares.map((share) => ({ ...share, regions: share.regions.map(change) })) };
+}
+
+/** A job with one stream, at the beginning of a file. */
+export function inFile(path: string, job: Omit<PlainJob, "shares">): PlainJob {
+  const totalBytes = (job.operations ?? 0) * job.bytes;
+  return { ...job, shares: [{ regions: [{ path, offset: 0, bytes: job.regionBytes }], totalBytes }] };
+}
+
+/** How the job keeps several operations in flight. */
+export function queueOf({ options: { ioengine } = {}, verifying }: PlainJob): "libaio" | "io_uring" | "threads" {
+  return verifying === undefined && (ioengine === "libaio" || ioengine === "io_uring") ? ioengine : "threads";
 }
 
 /** "zipf:1.2" as an exponent. Null: the text is something else. */

@@ -1,115 +1,114 @@
-/** Runs a job with plain system calls, in threads of the addon, and prepares files and devices for it. */
-import { randomFillSync } from "node:crypto";
-import { constants } from "node:fs";
-import { open } from "node:fs/promises";
+/** Runs a job with plain system calls, in threads of the addon. */
+import { closeSync, constants, openSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { getSystemErrorMap } from "node:util";
 import { loadAddon } from "../../../storage/native/addon.js";
+import { type PlainIo, type PlainStream, QUEUES } from "../../../storage/native/disk-tools.js";
 import { CommandError, EXIT } from "../../common/exit.js";
-import { type Control, mainOperationOf, OVERTIME, type PlainJob, spanOf, strideOf } from "./jobs.js";
+import { type Control, mainOperationOf, type PlainJob, queueOf, regionsOf } from "./jobs.js";
+import { plainOptionsOf } from "./plain-options.js";
 import { Recorder } from "./recorder.js";
 import { OPERATIONS, type Timings } from "./results.js";
-import { Random } from "../../../base/random.js";
 
-const POLL_MS = 50;
-const SAMPLES = 100;
-const SAMPLE_BYTES = 4096;
-const FILL_BYTES = 1 << 20;
-/** So that a stop does not wait for much unwritten data. */
-const FLUSH_EVERY_BYTES = 64 * FILL_BYTES;
+const POLL_MS = 20;
+const SAMPLE_NUMBERS = 5;
 
-/** Writes the first `bytes` of a file or device. A block that was never written is slower to write and faster to read. */
-export async function fill(path: string, bytes: number, content: "zeros" | "random", control?: Control): Promise<void> {
-  const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
-  try {
-    const block = Buffer.alloc(FILL_BYTES);
-    for (let at = 0; at < bytes && control?.isStopped() !== true; ) {
-      if (content === "random") randomFillSync(block);
-      at += (await file.write(block, 0, Math.min(FILL_BYTES, bytes - at), at)).bytesWritten;
-      if (at % FLUSH_EVERY_BYTES === 0) await file.datasync();
-      control?.onProgress(at / bytes);
-    }
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+/** What a job has done on one disk. */
+export interface Outcome {
+  readonly timings: Timings;
+  /** The failure that has ended the job. */
+  readonly error?: CommandError;
+  /** Reads and writes that have failed, if the job has continued. */
+  readonly failures?: number;
 }
 
-/** Estimates the share of the job's regions that reads as zeros, as holes and discarded blocks do. */
-export async function emptyShareOf(path: string, job: PlainJob): Promise<number> {
-  const { offsetBytes = 0, streams = 1, regionBytes } = job;
-  const [file, sample, random] = [await open(path, "r"), Buffer.alloc(SAMPLE_BYTES), new Random(1)];
-  let empty = 0;
-  try {
-    for (let i = 0; i < SAMPLES; i++) {
-      const within =
-        Math.floor(((i + random.next32() / 2 ** 32) * regionBytes) / SAMPLES / SAMPLE_BYTES) * SAMPLE_BYTES;
-      await file.read(sample.fill(0), 0, SAMPLE_BYTES, offsetBytes + (i % streams) * strideOf(job) + within);
-      if (sample.every((byte) => byte === 0)) empty++;
-    }
-  } finally {
-    await file.close();
-  }
-  return empty / SAMPLES;
+/** Numbers the disks of a job's files from 0. */
+type DiskOf = (path: string) => number;
+
+function textOf(errno: number): string {
+  return getSystemErrorMap().get(-errno)?.join(": ") ?? `error ${errno}`;
 }
 
-export async function runPlain(path: string, job: PlainJob, control: Control): Promise<Timings> {
+/** Returns an outcome for each disk. */
+export async function runPlain(job: PlainJob, control: Control, diskOf: DiskOf = () => 0): Promise<Outcome[]> {
   const { operations, rampSeconds = 0, ...rest } = job;
-  if (operations === undefined || rampSeconds === 0) return runThreads(path, job, control);
+  if (operations === undefined || rampSeconds === 0) return runOnce(job, control, diskOf);
   // The ramp does not count towards the amount.
-  await runThreads(path, { ...rest, seconds: rampSeconds }, { ...control, onProgress: () => undefined });
-  return runThreads(path, { ...rest, operations }, control);
+  const shares = job.shares.map(({ regions }) => ({ regions, totalBytes: 0 }));
+  const ramp = await runOnce(
+    { ...rest, shares, seconds: rampSeconds },
+    { ...control, onProgress: () => undefined },
+    diskOf,
+  );
+  if (ramp.some(({ error }) => error !== undefined)) return ramp;
+  const outcomes = await runOnce({ ...rest, operations }, control, diskOf);
+  return outcomes.map((one, disk) => ({ ...one, failures: (one.failures ?? 0) + (ramp[disk]?.failures ?? 0) }));
 }
 
-async function runThreads(path: string, job: PlainJob, control: Control): Promise<Timings> {
-  const { streams = 1, rampSeconds = 0, rate, order, sizes = [] } = job;
-  const blockBytes = Math.min(job.bytes, ...sizes);
+/** Containers often forbid io_uring. Linux AIO can replace it only for direct I/O, because it overlaps no other. */
+function start(job: PlainJob, streams: readonly PlainStream[], seed: number): { io: PlainIo; fallback?: string } {
+  const [wanted, fullDepth] = [queueOf(job), job.callers / streams.length];
+  const open = (queue: (typeof QUEUES)[number], depth: number): PlainIo =>
+    new (loadAddon().PlainIo)({ ...plainOptionsOf(job, depth), streams, queue: QUEUES.indexOf(queue), seed });
+  const first = open(wanted, fullDepth);
+  if (first.refusal === 0) return { io: first };
+  const why = `because the kernel has refused ${wanted} (${textOf(first.refusal)})`;
+  const second = wanted === "io_uring" && job.direct ? open("libaio", fullDepth) : first;
+  if (second.refusal === 0) return { io: second, fallback: `libaio, ${why}` };
+  const depth = wanted === "libaio" && !job.direct ? 1 : (job.threadDepth ?? fullDepth);
+  return { io: open("threads", depth), fallback: `threads for a depth of ${depth}, ${why}` };
+}
+
+async function runOnce(job: PlainJob, control: Control, diskOf: DiskOf): Promise<Outcome[]> {
   const access = job.readShare === 1 ? constants.O_RDONLY : constants.O_RDWR | constants.O_CREAT;
-  const file = await open(path, access | (job.direct ? constants.O_DIRECT : 0) | (job.openFlags ?? 0), 0o600);
-  const seconds = job.seconds + rampSeconds;
-  const operations = Math.min(job.operations ?? Infinity, rate > 0 ? Math.ceil((rate / streams) * seconds) : Infinity);
-  const recorder = new Recorder(mainOperationOf(job), job.operations === undefined ? job.seconds : 0);
+  const fds: number[] = [];
   try {
-    const io = new (loadAddon().PlainIo)({
-      fd: file.fd,
-      allocateBytes: job.fresh === true && !/^(0|none)$/.test(job.options?.fallocate ?? "") ? spanOf(job) : 0,
-      blockBytes,
-      blocks: Math.floor(job.regionBytes / blockBytes),
-      sizes,
-      offsetBytes: job.offsetBytes ?? 0,
-      streams,
-      strideBytes: strideOf(job),
-      depth: job.callers / streams,
-      operations: Number.isFinite(operations) ? operations : 0,
-      flushEvery: job.flushEvery,
-      flushesMetadata: job.flushesMetadata === true,
-      random: order !== "sequential",
-      skew: order === "sequential" ? 0 : order,
-      readShare: job.readShare,
-      perSecond: rate / streams,
-      seed: control.seed,
-    });
-    for (const begun = performance.now(); ; ) {
-      await setTimeout(POLL_MS);
-      const elapsed = (performance.now() - begun) / 1000;
-      if (control.isStopped() || elapsed >= seconds * (rate > 0 ? OVERTIME : 1)) io.stop();
-      const { running, errno, samples } = io.take();
-      for (let i = 0; i < samples.length; i += 3) {
-        const at = (samples[i + 1] ?? 0) / 1e9 - rampSeconds;
-        if (at >= 0) recorder.record(OPERATIONS[samples[i] ?? 0] ?? "read", at, samples[i + 2] ?? 0);
-      }
-      control.onProgress(Math.max(elapsed / seconds, recorder.count / streams / operations));
-      if (running) continue;
-      if (errno === 0 && job.options?.end_fsync === "1" && job.readShare < 1) {
-        const since = performance.now();
-        await file.sync();
-        recorder.recordFinalFlush((performance.now() - since) * 1e6);
-      }
-      if (errno === 0) return recorder.finish(rate);
-      const why = getSystemErrorMap().get(-errno)?.join(": ") ?? `error ${errno}`;
-      throw new CommandError(EXIT.io, `I/O with blocks of ${job.bytes} bytes failed: ${why}`);
-    }
+    const streams = job.shares.map((share) => ({
+      ...share,
+      regions: share.regions.map(({ path, offset, bytes }) => {
+        const fd = openSync(path, access | (job.direct ? constants.O_DIRECT : 0) | (job.openFlags ?? 0), 0o600);
+        fds.push(fd);
+        return { fd, offset, bytes, disk: diskOf(path) };
+      }),
+    }));
+    const disks = new Set(regionsOf(job).map(({ path }) => diskOf(path))).size;
+    const { io, ...how } = start(job, streams, control.seed);
+    return (await collect(io, job, disks, control)).map((one) => ({ ...one, timings: { ...one.timings, ...how } }));
   } finally {
-    await file.close();
+    for (const fd of fds) closeSync(fd);
+  }
+}
+
+async function collect(io: PlainIo, job: PlainJob, length: number, control: Control): Promise<Outcome[]> {
+  const { rampSeconds = 0, operations = Infinity, seconds, shares } = job;
+  const disks = Array.from({ length }, () => ({
+    recorder: new Recorder(mainOperationOf(job), operations === Infinity ? seconds : 0),
+    failures: 0,
+    errno: 0,
+  }));
+  for (const begun = performance.now(); ; ) {
+    await setTimeout(POLL_MS);
+    if (control.isStopped()) io.stop();
+    const { running, hasFailed, samples } = io.take();
+    for (let i = 0; i < samples.length; i += SAMPLE_NUMBERS) {
+      const at = (samples[i + 1] ?? 0) / 1e9 - rampSeconds;
+      const bytes = samples[i + 3] ?? 0;
+      const disk = disks[samples[i + 4] ?? 0];
+      if (disk !== undefined && bytes < 0) [disk.errno, disk.failures] = [-bytes, disk.failures + 1];
+      else if (at >= 0) disk?.recorder.record(OPERATIONS[samples[i] ?? 0] ?? "read", at, samples[i + 2] ?? 0, bytes);
+    }
+    const done = disks.reduce((sum, { recorder }) => sum + recorder.count, 0);
+    control.onProgress(
+      Math.max((performance.now() - begun) / 1000 / (seconds + rampSeconds), done / shares.length / operations),
+    );
+    if (running) continue;
+    return disks.map(({ recorder, failures, errno }) => {
+      const timings = recorder.finish((job.rate * recorder.count) / Math.max(1, done));
+      if (!hasFailed || errno === 0) return { timings, failures };
+      return {
+        timings,
+        error: new CommandError(EXIT.io, `I/O with blocks of ${job.bytes} bytes failed: ${textOf(errno)}`),
+      };
+    });
   }
 }

@@ -26,6 +26,7 @@ export class Recorder {
   /** Reads and writes so far. */
   count = 0;
   readonly #whole = { read: createHistogram(), write: createHistogram(), flush: createHistogram() };
+  readonly #bytes = { read: 0, write: 0 };
   readonly #recent = createHistogram();
   readonly #timeline: Point[] = [];
   readonly #buckets = BUCKETS.map(({ ns }) => ({ ns, count: 0 }));
@@ -43,7 +44,7 @@ export class Recorder {
   }
 
   /** `at`: the end of the operation, in seconds since the start. */
-  record(operation: Operation, at: number, latencyNs: number): void {
+  record(operation: Operation, at: number, latencyNs: number, bytes = 0): void {
     while (at > this.#closedAt + this.#interval) this.#closeInterval(this.#closedAt + this.#interval);
     const ns = Math.max(1, Math.round(latencyNs));
     this.#whole[operation].record(ns);
@@ -51,13 +52,9 @@ export class Recorder {
     this.#lastAt = Math.max(this.#lastAt, at);
     if (operation === "flush") return;
     this.count++;
+    this.#bytes[operation] += bytes;
     const bucket = this.#buckets.find((one) => ns < one.ns);
     if (bucket !== undefined) bucket.count++;
-  }
-
-  /** A flush that directly follows the last operation. */
-  recordFinalFlush(latencyNs: number): void {
-    this.record("flush", this.#lastAt + latencyNs / 1e9, latencyNs);
   }
 
   /** `rate`: the fixed one, or 0. The time of n operations at a fixed rate includes the pause after the last one. */
@@ -72,6 +69,7 @@ export class Recorder {
       perSecond: seconds > 0 ? this.count / seconds : 0,
       latency: Object.fromEntries(seen.map((operation) => [operation, latencyOf(this.#whole[operation])])),
       main: seen.includes(this.#main) ? this.#main : (seen[0] ?? this.#main),
+      ...(this.#bytes.read + this.#bytes.write > 0 ? { transferred: this.#bytes } : {}),
       timeline: this.#timeline,
       buckets: this.#buckets.map(({ count }) => (100 * count) / Math.max(1, this.count)),
       usage: this.#usage(),

@@ -49,6 +49,10 @@ const timingsShape = z.object({
   /** Reads and writes. */
   perSecond: amount,
   latency: z.partialRecord(z.enum(OPERATIONS), latencyShape),
+  /** Bytes. Absent: each operation had the size of its job. */
+  transferred: z.object({ read: amount, write: amount }).optional(),
+  /** What has replaced the queue that the job has asked for, and why. */
+  fallback: z.string().optional(),
   /** The operation for which the callers wait longest. */
   main: z.enum(OPERATIONS),
   timeline: z.array(pointShape),
@@ -76,6 +80,8 @@ const jobShape = z.object({
   /** Writes before each flush; 0: no flush. */
   flushEvery: amount,
   direct: z.boolean(),
+  /** The jobs of a job file that run at the same time have the same group. */
+  group: amount.optional(),
   /** Of a job file. */
   options: z.record(z.string(), z.string()).optional(),
 });
@@ -104,6 +110,8 @@ const verificationShape = z.object({
   file: z.string(),
   blocks: amount,
   faults: z.record(z.string(), amount),
+  /** Blocks whose last write was not flushed, and how many of these writes are missing. They are no faults. */
+  unflushed: z.object({ blocks: amount, missing: amount }).optional(),
   result: z.enum(["passed", "failed", "no verdict"]),
   lines: z.array(z.string()),
 });
@@ -114,6 +122,8 @@ const diskShape = z.object({
   facts: factsShape,
   measurements: z.array(measurementShape),
   verifications: z.array(verificationShape).optional(),
+  /** Reads and writes that have failed in jobs with `continue_on_error`. */
+  failures: amount.optional(),
   error: z.string().optional(),
 });
 export type DiskResult = z.infer<typeof diskShape>;
@@ -137,6 +147,13 @@ export type Run = z.infer<typeof runShape>;
 
 export function percentileOf({ latency, main }: Timings, percent: number): number {
   return latency[main]?.percentiles[percent] ?? 0;
+}
+
+/** Of the reads and writes that were made. */
+export function meanBytesOf({ job, transferred, latency: { read, write } }: Measurement): number {
+  return transferred === undefined
+    ? job.bytes
+    : (transferred.read + transferred.write) / ((read?.count ?? 0) + (write?.count ?? 0));
 }
 
 /** Unique within the measurements of a disk. */

@@ -2,7 +2,8 @@
 import { DEFAULT_MERGE } from "../../../storage/store.js";
 import { byteSize, percent } from "../units.js";
 import { RECORD_BYTES } from "./engine.js";
-import { type Control, type PlainJob, spanOf, type TimedJob } from "./jobs.js";
+import { runGroup, type StepControl } from "./group-run.js";
+import { type Control, endOf, type PlainJob, regionsOf, type TimedJob } from "./jobs.js";
 import { measurementOf, titleOf, type Tool } from "./results.js";
 import type { TestedDisk } from "./tested-disk.js";
 import type { Workload } from "./workloads.js";
@@ -11,6 +12,11 @@ export interface Step {
   readonly label: string;
   /** An estimate. */
   readonly seconds: number;
+  readonly run: (disks: readonly TestedDisk[], control: StepControl) => Promise<unknown>;
+}
+
+/** A step that each disk takes for itself. */
+interface DiskStep extends Omit<Step, "run"> {
   readonly run: (disk: TestedDisk, control: Control) => Promise<void>;
 }
 
@@ -30,12 +36,25 @@ const WARM_UP_SHARE = 0.1;
 const FULL_SPEED = "steady state, full speed";
 
 export function stepsOf({ plain, engine, mergeRates }: Workload, tools: readonly Tool[]): Step[] {
-  const steps = plain.flatMap((group) => tools.flatMap((tool) => (tool === "engine" ? [] : fileSteps(tool, group))));
+  const steps = plain.flatMap((group, number) =>
+    tools.flatMap((tool) => (tool === "engine" ? [] : fileSteps(tool, group, number))),
+  );
   if (!tools.includes("engine")) return steps;
   return [
     ...steps,
-    ...engine.flatMap((job) => (mergeRates === undefined ? engineSteps(job) : steadySteps(job, mergeRates))),
+    ...engine
+      .flatMap((job) => (mergeRates === undefined ? engineSteps(job) : steadySteps(job, mergeRates)))
+      .map(onEachDisk),
   ];
+}
+
+function onEachDisk(step: DiskStep): Step {
+  const take = (disk: TestedDisk, control: StepControl): Promise<void> =>
+    step.run(disk, control.newPart()).catch((error: unknown) => control.onFailure(disk, error));
+  return {
+    ...step,
+    run: (disks, control) => Promise.all(disks.filter(({ isHealthy }) => isHealthy).map((disk) => take(disk, control))),
+  };
 }
 
 function secondsOf({ seconds, operations = Infinity, bytes, rate, rampSeconds = 0 }: PlainJob): number {
@@ -43,27 +62,27 @@ function secondsOf({ seconds, operations = Infinity, bytes, rate, rampSeconds = 
   return rampSeconds + Math.min(seconds, operations / perSecond);
 }
 
-function fileSteps(tool: "fio" | "plain", group: readonly PlainJob[]): Step[] {
+function fileSteps(tool: "fio" | "plain", group: readonly PlainJob[], number: number): Step[] {
   return [
-    {
-      label: `preparing ${byteSize(Math.max(...group.map(spanOf)))}`,
+    onEachDisk({
+      label: `preparing ${byteSize(endOf(group.flatMap(regionsOf)))}`,
       seconds: 0,
-      run: (disk, control) => disk.prepareFiles(group, control),
-    },
+      run: (disk, control) => disk.prepareFiles(number, control),
+    }),
     {
-      label: group.map((job) => titleOf({ job, tool })).join(", "),
+      label: [...new Set(group.map((job) => titleOf({ job, tool })))].join(", "),
       seconds: Math.max(...group.map(secondsOf)),
-      run: (disk, control) => disk.measureFiles(tool, group, control),
+      run: (disks, control) => runGroup(tool, group, disks, control),
     },
   ];
 }
 
-function openStep(job: TimedJob): Step {
+function openStep(job: TimedJob): DiskStep {
   return { label: "opening a store", seconds: 0, run: (disk, control) => disk.prepareEngine(job, control) };
 }
 
-function engineSteps(job: TimedJob): Step[] {
-  const fill: Step = {
+function engineSteps(job: TimedJob): DiskStep[] {
+  const fill: DiskStep = {
     label: "writing records",
     seconds: job.regionBytes / GUESSED_BYTES_PER_SECOND,
     run: (disk, control) => disk.engine.load.fill(control),
@@ -79,23 +98,23 @@ function engineSteps(job: TimedJob): Step[] {
   ];
 }
 
-function steadySteps(job: TimedJob, limits: readonly number[]): Step[] {
+function steadySteps(job: TimedJob, limits: readonly number[]): DiskStep[] {
   const passSeconds = job.regionBytes / GUESSED_BYTES_PER_SECOND;
-  const age: Step = {
+  const age: DiskStep = {
     label: "overwriting records, so that merge has work",
     seconds: 3 * passSeconds,
     run: (disk, control) => disk.engine.load.age(AGED_SHARE, control),
   };
   // All limits start from the same state.
-  const restart: Step = {
+  const restart: DiskStep = {
     label: "letting merge catch up",
     seconds: passSeconds / 2,
-    run({ engine }, control) {
+    async run({ engine }, control) {
       engine.store.setMerge({ rate: DEFAULT_MERGE.bytesPerSecond });
-      return engine.load.rewindMerge(control);
+      await engine.load.rewindMerge(control);
     },
   };
-  const measure = (name: string, limit: number, rateOn: (disk: TestedDisk) => number): Step => ({
+  const measure = (name: string, limit: number, rateOn: (disk: TestedDisk) => number): DiskStep => ({
     label: name,
     seconds: job.seconds,
     async run(disk, control) {

@@ -1,42 +1,34 @@
 /** One disk during a run: its files, its store, and its results. */
 import { closeSync, constants, existsSync, rmSync } from "node:fs";
-import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
+import { join, relative } from "node:path";
 import { type KvStore, openStore } from "../../../kv/storage.js";
 import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
 import { eraseContent, openDirect, temporaryIn, wipeAtExit } from "../target.js";
 import { EngineLoad } from "./engine.js";
 import { factsOf, SIMULATED_FACTS } from "./facts.js";
-import { runFio } from "./fio.js";
-import { type Control, MAX_BUFFER_BYTES, type PlainJob, spanOf } from "./jobs.js";
-import { emptyShareOf, fill, runPlain } from "./plain.js";
-import { type DiskResult, type Job, type Measurement, measurementOf, type Verification } from "./results.js";
-import { runVerifying } from "../verify/run.js";
+import { type Control, MAX_BUFFER_BYTES } from "./jobs.js";
+import { fill, layOut } from "./layout.js";
+import type { JobFile, Target } from "./places.js";
+import type { DiskResult, Job, Measurement } from "./results.js";
 import { makeDirectory } from "../../../storage/make-directory.js";
 
 const MAX_READERS = 64;
-const DELAY_POLL_MS = 20;
-
-export interface Target {
-  readonly path: string;
-  /** "device": filled before, and wiped afterwards. "as-is": a place that only the jobs themselves touch. */
-  readonly kind: "directory" | "device" | "as-is" | "simulated";
-}
 
 export class TestedDisk {
   readonly result: DiskResult;
+  /** By the names that the jobs use. */
+  readonly files: ReadonlyMap<string, JobFile>;
+  readonly allowsDirect: boolean = true;
   readonly #kind: Target["kind"];
   /** The file or device, or a temporary directory. */
   readonly #place: string;
   readonly #size: number;
-  readonly #allowsDirect: boolean = true;
-  /** The files of plain I/O, with the bytes that are written. */
-  readonly #files = new Map<string, number>();
-  /** Identifies the writes of the present group of verifying jobs. */
-  #run = 0;
+  /** The files that are laid out. */
+  readonly #ready = new Set<JobFile>();
   #engine: { readonly store: KvStore; readonly load: EngineLoad } | null = null;
 
-  constructor({ path, kind }: Target, size: number) {
+  constructor({ path, kind, bytes: size, files }: Target) {
+    this.files = new Map(files.map((file) => [file.path, file]));
     this.#kind = kind;
     this.#size = size;
     if (kind === "as-is" && !existsSync(path)) makeDirectory(path);
@@ -46,7 +38,8 @@ export class TestedDisk {
     if (kind === "directory") {
       const { fd, direct } = openDirect(join(this.#place, "probe"), constants.O_RDWR | constants.O_CREAT);
       closeSync(fd);
-      this.#allowsDirect = direct;
+      rmSync(join(this.#place, "probe"));
+      this.allowsDirect = direct;
       this.result.facts.details["direct I/O"] = direct ? "yes" : "no";
     }
   }
@@ -61,54 +54,31 @@ export class TestedDisk {
     return this.#engine;
   }
 
-  async prepareFiles(group: readonly PlainJob[], control: Control): Promise<void> {
-    for (const job of group) {
-      const path = job.verifying === undefined && job.readShare > 0 ? job.kept?.[0]?.path : undefined;
-      if (path !== undefined && !existsSync(path)) await fill(path, spanOf(job), "random", control);
-    }
-    if (this.#kind === "as-is") return;
-    this.#removeFiles(group.filter(({ fresh }) => fresh !== true).map((job) => this.#fileOf(job, group)));
-    for (const job of group.filter(({ kept }) => kept === undefined)) {
-      const file = this.#fileOf(job, group);
-      const [written, needed] = [this.#files.get(file) ?? 0, job.fresh === true ? 0 : spanOf(job)];
-      if (written < needed) await fill(file, needed, "random", control);
-      this.#files.set(file, Math.max(written, needed));
+  /** Where a file of the jobs really is. */
+  pathOf(name: string): string {
+    return this.files.get(name)?.isTemporary === true ? join(this.#place, relative(this.result.path, name)) : name;
+  }
+
+  /** A file exists from its first group to its last one. If two tools run its first group, both find it unwritten. */
+  async prepareFiles(group: number, control: Control): Promise<void> {
+    this.#removeFiles(
+      ({ uses, layout }) =>
+        (uses.at(-1)?.group ?? 0) < group || (uses[0]?.group === group && layout?.how !== "written"),
+    );
+    for (const file of this.files.values()) {
+      if (file.uses[0]?.group !== group || this.#ready.has(file) || control.isStopped()) continue;
+      await layOut(this.pathOf(file.path), file, control);
+      this.#ready.add(file);
     }
   }
 
-  async measureFiles(tool: "fio" | "plain", group: readonly PlainJob[], control: Control): Promise<void> {
-    const has = (option: string): boolean => group.some(({ options }) => options?.[option] === "1");
-    this.#run = Math.max(this.#run + 1, Date.now());
-    let isOver = false;
-    const shared = { ...control, isStopped: () => isOver || control.isStopped() };
-    const runs = group.map(async (given) => {
-      const job = { ...given, direct: given.direct && this.#allowsDirect };
-      const dueMs = performance.now() + (job.delaySeconds ?? 0) * 1000;
-      while (performance.now() < dueMs && !shared.isStopped()) await setTimeout(DELAY_POLL_MS);
-      if (shared.isStopped()) return null;
-      const running = this.#measure(tool, this.#fileOf(given, group), job, shared);
-      const [{ status }] = await Promise.allSettled([running]);
-      isOver ||= has("exitall") || (has("exitall_on_error") && (status === "rejected" || this.hasFault));
-      return running;
-    });
-    for (const run of await Promise.allSettled(runs)) {
-      if (run.status === "rejected") throw run.reason;
-      if (run.value !== null) this.add(run.value);
-    }
+  get isHealthy(): boolean {
+    return this.result.error === undefined && !this.hasFault;
   }
 
   /** A verifying job has found a fault. */
   get hasFault(): boolean {
     return this.result.verifications?.some(({ result }) => result === "failed") === true;
-  }
-
-  async #measure(tool: "fio" | "plain", path: string, job: PlainJob, control: Control): Promise<Measurement> {
-    if (job.verifying !== undefined) {
-      const report = (one: Verification): void => void (this.result.verifications ??= []).push(one);
-      return measurementOf(tool, job, await runVerifying(job, job.verifying, this.#run, control, report));
-    }
-    const empty = job.readShare > 0 && !this.#files.has(path) ? { emptyShare: await emptyShareOf(path, job) } : {};
-    return { ...measurementOf(tool, job, await (tool === "fio" ? runFio : runPlain)(path, job, control)), ...empty };
   }
 
   add(measurement: Measurement): void {
@@ -118,7 +88,7 @@ export class TestedDisk {
   async prepareEngine(job: Job, control: Control): Promise<void> {
     let store = this.#engine?.store;
     if (store === undefined) {
-      this.#removeFiles([]);
+      this.#removeFiles(() => true);
       // A store can only be created on an empty device.
       if (this.#kind === "device") {
         await fill(this.#place, this.#size, "zeros", control);
@@ -144,22 +114,10 @@ export class TestedDisk {
     await this.#engine?.store.close();
   }
 
-  /** Jobs with the same file name share a file. */
-  #fileOf(job: PlainJob, group: readonly PlainJob[]): string {
-    if (job.kept?.[0] !== undefined) return job.kept[0].path;
-    if (this.#kind !== "directory") return this.#place;
-    const name = job.options?.filename;
-    return join(
-      this.#place,
-      `${group.findIndex((other) => (name === undefined ? other === job : other.options?.filename === name))}.dat`,
-    );
-  }
-
-  #removeFiles(except: readonly string[]): void {
-    if (this.#kind !== "directory") return;
-    for (const file of [...this.#files.keys()].filter((one) => !except.includes(one))) {
-      rmSync(file, { force: true });
-      this.#files.delete(file);
+  #removeFiles(isDone: (file: JobFile) => boolean): void {
+    for (const file of [...this.#ready].filter((one) => one.isTemporary && isDone(one))) {
+      rmSync(this.pathOf(file.path), { force: true });
+      this.#ready.delete(file);
     }
   }
 }

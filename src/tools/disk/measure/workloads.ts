@@ -3,7 +3,7 @@ import { formatSize } from "../../../config/index.js";
 import { usage } from "../target.js";
 import { RECORD_BYTES } from "./engine.js";
 import { parseJobFile } from "./job-file.js";
-import type { PlainJob, TimedJob } from "./jobs.js";
+import { inFile, type PlainJob, type TimedJob } from "./jobs.js";
 import type { Job } from "./results.js";
 
 export interface WorkloadFlags {
@@ -28,6 +28,8 @@ export interface Workload {
 }
 
 const MIB = 2 ** 20;
+/** Below the temporary folder of each disk. */
+const FILE = "/0.dat";
 const BLOCK_BYTES = 4096;
 const SECONDS = 5;
 const STEADY_SECONDS = 20;
@@ -88,7 +90,10 @@ export function workloadOf(flags: WorkloadFlags, size: number): Workload {
     );
   }
   if (!isSteady)
-    return { plain: [[{ ...job, bytes: Math.ceil(job.bytes / BLOCK_BYTES) * BLOCK_BYTES }]], engine: [job] };
+    return {
+      plain: [[inFile(FILE, { ...job, bytes: Math.ceil(job.bytes / BLOCK_BYTES) * BLOCK_BYTES })]],
+      engine: [job],
+    };
   if (job.readShare === 1) usage("--steady needs writes: without them, merge has nothing to do");
   // Scattered writes fill the cache of a shingled disk, which sequential ones would bypass.
   const operations = Math.floor(size / MIB);
@@ -103,7 +108,7 @@ export function workloadOf(flags: WorkloadFlags, size: number): Workload {
     fresh: true,
   };
   return {
-    plain: [[sustained]],
+    plain: [[inFile(FILE, sustained)]],
     engine: [{ ...job, regionBytes: size }],
     mergeRates: flags.mergeRates ?? MERGE_RATES,
   };
@@ -116,7 +121,9 @@ function standardWorkload(base: TimedJob, size: number): Workload {
   // An eighth of an extent, which is 1/64 of the store.
   const large = Math.min(MIB, Math.floor(size / 64 / 8));
   return {
-    plain: [[{ ...base, name: STANDARD.single }], [{ ...base, name: STANDARD.stream, bytes: MIB }], [reads]],
+    plain: [{ ...base, name: STANDARD.single }, { ...base, name: STANDARD.stream, bytes: MIB }, reads].map((job) => [
+      inFile(FILE, job),
+    ]),
     engine: [
       { ...small, name: STANDARD.single },
       { ...small, name: STANDARD.many, callers: CALLERS },

@@ -13,11 +13,12 @@ const MOST_EMPTY_SHARE = 0.05;
 const SMALL_REGION_BYTES = 2 ** 30;
 
 export function caveatsOf(measurement: Measurement, kind: Facts["kind"] = "unknown"): Caveat[] {
-  const { job, tool, latency, emptyShare = 0 } = measurement;
+  const { job, tool, latency, fallback, emptyShare = 0 } = measurement;
   const all: Caveat[] = [];
   const add = (level: Caveat["level"], code: string, text: string): void => {
     all.push({ level, code, text: `"${titleOf(measurement)}" ${text}` });
   };
+  if (fallback !== undefined) add("warning", "fallback", `ran with ${fallback}.`);
   if (emptyShare > MOST_EMPTY_SHARE)
     add(
       "warning",

@@ -1,5 +1,12 @@
 /** The data of the report's charts. src/console/disk-report/draw.js draws them. */
-import { type DiskResult, type Measurement, OPERATIONS, PERCENTILES, percentileOf } from "../measure/results.js";
+import {
+  type DiskResult,
+  meanBytesOf,
+  type Measurement,
+  OPERATIONS,
+  PERCENTILES,
+  percentileOf,
+} from "../measure/results.js";
 import { byteSize } from "../units.js";
 import { mergeSeries } from "./findings.js";
 import { operationName } from "./tables.js";
@@ -41,7 +48,7 @@ export function chartsOf(all: readonly Labelled[]): Chart[] {
       lines: all.map(({ one, ...line }) => ({
         ...line,
         x: times(one),
-        y: one.timeline.map(({ perSecond }) => perSecond * (inBytes ? one.job.bytes / 2 ** 20 : 1)),
+        y: one.timeline.map(({ perSecond }) => perSecond * (inBytes ? meanBytesOf(one) / 2 ** 20 : 1)),
       })),
     },
     {

@@ -1,9 +1,10 @@
 /** The verdict on a run, in plain words. Each rule looks at the figures of one disk, or compares the disks. */
-import { type DiskResult, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.js";
+import { type DiskResult, meanBytesOf, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.js";
 import { ETCD } from "../measure/workloads.js";
 import { byteSize, duration, figure, percent } from "../units.js";
 import { CLIFF, cliffOf, type Difference, differenceOf, valueOf } from "./statistics.js";
 import { caveatsOf } from "./caveats.js";
+import { type Entry, equalsOf } from "./equals.js";
 
 const LEVELS = ["problem", "warning", "good", "note"] as const;
 
@@ -40,10 +41,13 @@ function singleWriter({ measurements }: DiskResult): Measurement | undefined {
   return all.find(({ tool }) => tool === "plain") ?? all[0];
 }
 
-function judgeFacts({ facts: { kind, details }, error, measurements }: DiskResult): Finding[] {
+function judgeFacts({ facts: { kind, details }, error, failures, measurements }: DiskResult): Finding[] {
   const skipsFlushes = /\b(nobarrier|barrier=0|volatile)\b/.exec(details["mount options"] ?? "")?.[1];
   return [
     error === undefined ? [] : finding("problem", "failed", `The measurement failed at ${error}`),
+    failures === undefined
+      ? []
+      : finding("problem", "failed", `${figure(failures)} reads or writes have failed. The figures leave them out.`),
     error === undefined && measurements.length === 0 ? finding("warning", "empty", "Nothing was measured.") : [],
     kind === "memory" ? finding("problem", "memory", "This is memory, not a disk: a restart loses everything.") : [],
     skipsFlushes === undefined
@@ -126,8 +130,9 @@ function judgeFlushes(disk: DiskResult): Finding[] {
 function judgeCourse(measurement: Measurement): Finding[] {
   const { job, perSecond, latency } = measurement;
   const title = titleOf(measurement);
+  const chance = job.options?.rate_process === "poisson" ? 3 / Math.sqrt(job.rate * measurement.seconds) : 0;
   // fio rounds the rate of each of its threads.
-  if (measurement.tool !== "fio" && perSecond < KEPT_RATE * job.rate) {
+  if (measurement.tool !== "fio" && perSecond < (KEPT_RATE - chance) * job.rate) {
     return finding(
       "warning",
       "rate",
@@ -136,7 +141,7 @@ function judgeCourse(measurement: Measurement): Finding[] {
   }
   const cliff = job.readShare < 1 && job.rate === 0 ? cliffOf(measurement) : null;
   if (cliff !== null) {
-    const bytes = (count: number): string => byteSize(count * job.bytes);
+    const bytes = (count: number): string => byteSize(count * meanBytesOf(measurement));
     return finding(
       "warning",
       "cliff",
@@ -194,12 +199,14 @@ function judgeMerge(disk: DiskResult): Finding[] {
 }
 
 /** The engines of all disks share one thread, so they count only if nothing else was measured. */
-function judgeOddness(disk: DiskResult, others: readonly DiskResult[]): Finding[] {
+function judgeOddness(disk: DiskResult, equals: readonly (readonly Entry[])[]): Finding[] {
   const raw = disk.measurements.filter(({ tool }) => tool !== "engine");
   for (const metric of ["rate", "p99"] as const) {
     for (const own of raw.length > 0 ? raw : disk.measurements) {
       const sign = metric === "rate" ? 1 : -1;
-      const peers = others.flatMap(({ measurements }) => measurements.filter((one) => titleOf(one) === titleOf(own)));
+      const peers = (equals.find((all) => all.some(({ one }) => one === own)) ?? []).flatMap(({ one }) =>
+        one === own ? [] : one,
+      );
       const middle = peers.sort((a, b) => sign * (valueOf(a, metric) - valueOf(b, metric)))[(peers.length - 1) >> 1];
       const best = peers.at(-1);
       if (middle === undefined || best === undefined) continue;
@@ -230,9 +237,15 @@ function judgeData({ verifications = [] }: DiskResult): Finding[] {
   return verifications.flatMap(({ result, lines }) => finding(levels[result], "verify", lines.at(-1) ?? ""));
 }
 
-function judgeSharing({ facts }: DiskResult, others: readonly DiskResult[]): Finding[] {
+function judgeSharing({ facts, measurements }: DiskResult, others: readonly DiskResult[]): Finding[] {
   const { device } = facts.details;
-  const twin = others.find((other) => device !== undefined && other.facts.details.device === device);
+  const groups = new Set(measurements.map(({ job }) => job.group));
+  const twin = others.find(
+    (other) =>
+      device !== undefined &&
+      other.facts.details.device === device &&
+      other.measurements.some(({ job }) => groups.has(job.group)),
+  );
   return twin === undefined
     ? []
     : finding("warning", "same-disk", `${twin.path} is on the same disk, so each got only a part of its speed.`);
@@ -240,6 +253,8 @@ function judgeSharing({ facts }: DiskResult, others: readonly DiskResult[]): Fin
 
 /** The worst finding comes first. */
 export function findingsOf({ disks, interrupted, remarks = [] }: Run): Finding[] {
+  const equals = equalsOf(disks);
+  const compared = new Set(equals.flatMap((own) => (own.length > 1 ? own.map(({ disk }) => disk) : []))).size;
   const all: Finding[] = disks.flatMap((disk) => {
     const others = disks.filter((other) => other !== disk);
     const own = [
@@ -247,7 +262,7 @@ export function findingsOf({ disks, interrupted, remarks = [] }: Run): Finding[]
       judgeFacts(disk),
       judgeSharing(disk, others),
       ...disk.measurements.map((one) => caveatsOf(one, disk.facts.kind)),
-      judgeOddness(disk, others),
+      judgeOddness(disk, equals),
       judgePlatter(disk),
       judgeFlushes(disk),
       // A verifying job changes between writes and reads, which would look like a cliff.
@@ -279,7 +294,7 @@ export function findingsOf({ disks, interrupted, remarks = [] }: Run): Finding[]
           `No stall above ${duration(STALL.ns)} and no lasting drop in speed was seen during this run.`,
         ),
       );
-    if (disks.length > 1 && !has("odd", "same-disk"))
+    if (compared === disks.length && !has("odd", "same-disk"))
       all.push(...finding("good", "alike", `None of the ${disks.length} disks stands out beyond the noise.`));
   }
   if (disks.some(({ facts }) => facts.kind !== "simulated" && facts.kind !== "memory")) {

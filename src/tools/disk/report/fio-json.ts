@@ -10,8 +10,13 @@ export const FIO_JSON_START = /^\s*"plogdb version":/m;
 const SHAPE = "fio-3.33";
 const NO_LATENCY = { min: 0, max: 0, mean: 0, stddev: 0, N: 0 };
 const DEPTHS = [1, 2, 4, 8, 16, 32, 64];
-/** Each call submits and completes one operation, which fio counts as "up to 4". */
-const ONE_PER_CALL = { 0: 0, 4: 100, 8: 0, 16: 0, 32: 0, 64: 0, ">=64": 0 };
+/** fio counts the operations of a call in ranges that end at these numbers. */
+const BATCHES = [0, 4, 8, 16, 32, 64, Infinity];
+
+function batchesOf(size: number): object {
+  const own = BATCHES.find((most) => size <= most);
+  return Object.fromEntries(BATCHES.map((most) => [most === Infinity ? ">=64" : most, most === own ? 100 : 0]));
+}
 
 function latencyOf(latency: Latency | undefined): object {
   if (latency === undefined) return NO_LATENCY;
@@ -25,19 +30,22 @@ function latencyOf(latency: Latency | undefined): object {
 }
 
 /** The timeline does not separate reads from writes, so each direction gets its share of every sample. */
-function directionOf({ job, seconds, perSecond, timeline }: Measurement, latency: Latency | undefined): object {
+function directionOf(one: Measurement, direction?: "read" | "write"): object {
+  const { job, seconds, perSecond, timeline, transferred } = one;
+  const latency = direction && one.latency[direction];
   const count = latency?.count ?? 0;
+  const bytes = (direction && transferred?.[direction]) ?? count * job.bytes;
   const iops = count / seconds;
   const samples = count === 0 ? [] : timeline.map((point) => (point.perSecond * iops) / perSecond);
   const [least, most, kib] = [
     samples.length === 0 ? 0 : Math.min(...samples),
     Math.max(0, ...samples),
-    job.bytes / 1024,
+    bytes / Math.max(1, count) / 1024,
   ];
   return {
-    io_bytes: count * job.bytes,
-    io_kbytes: Math.floor(count * kib),
-    bw_bytes: Math.floor(iops * job.bytes),
+    io_bytes: bytes,
+    io_kbytes: Math.floor(bytes / 1024),
+    bw_bytes: Math.floor(bytes / seconds),
     bw: Math.floor(iops * kib),
     iops,
     runtime: count === 0 ? 0 : Math.ceil(seconds * 1000),
@@ -98,9 +106,9 @@ function jobOf(one: Measurement, jobname: string, groupid: number, { path, verif
     eta: 0,
     elapsed: Math.ceil(seconds),
     "job options": Object.fromEntries(Object.entries(given).map(([name, value]) => [name, String(value)])),
-    read: directionOf(one, latency.read),
-    write: directionOf(one, latency.write),
-    trim: directionOf(one, undefined),
+    read: directionOf(one, "read"),
+    write: directionOf(one, "write"),
+    trim: directionOf(one),
     sync: { total_ios: latency.flush?.count ?? 0, lat_ns: latencyOf(latency.flush) },
     job_runtime: Math.ceil(seconds * 1000),
     usr_cpu: usage.user,
@@ -111,8 +119,8 @@ function jobOf(one: Measurement, jobname: string, groupid: number, { path, verif
     iodepth_level: Object.fromEntries(
       DEPTHS.map((least) => [least === 64 ? ">=64" : least, least === level ? 100 : 0]),
     ),
-    iodepth_submit: ONE_PER_CALL,
-    iodepth_complete: ONE_PER_CALL,
+    iodepth_submit: batchesOf(Math.min(depth, Number(job.options?.iodepth_batch ?? 1) || depth)),
+    iodepth_complete: batchesOf(Math.min(depth, Number(job.options?.iodepth_batch_complete_min) || 1)),
     ...bucketsOf(one),
     latency_depth: depth,
     latency_target: 0,
@@ -134,7 +142,11 @@ export function fioJsonOf(run: Run): string {
     .sort((a, b) => Number(a.one.tool !== "plain") - Number(b.one.tool !== "plain"))
     .map(({ one, disk }, group) => {
       const name = one.tool === "plain" ? one.job.name : titleOf(one);
-      return jobOf(one, run.disks.length > 1 ? `${name} on ${disk.path}` : name, group, disk);
+      const isAmbiguous =
+        run.disks.length > 1 &&
+        (one.job.options === undefined ||
+          all.some((other) => other.disk !== disk && titleOf(other.one) === titleOf(one)));
+      return jobOf(one, isAmbiguous ? `${name} on ${disk.path}` : name, group, disk);
     });
   const date = new Date(run.startedAt);
   const times = { timestamp: Math.floor(date.getTime() / 1000), timestamp_ms: date.getTime(), time: timeOf(date) };

@@ -1,11 +1,20 @@
 /** The report as one HTML page that needs no other file. Text and tables work without its script. */
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { type DiskResult, type Measurement, percentileOf, type Run, titleOf, TOOLS } from "../measure/results.js";
+import {
+  type DiskResult,
+  meanBytesOf,
+  type Measurement,
+  percentileOf,
+  type Run,
+  titleOf,
+  TOOLS,
+} from "../measure/results.js";
 import { byteSize, duration, escapeMarkup, figure, percent } from "../units.js";
 import { type Chart, chartsOf, mergeChartsOf } from "./charts.js";
+import { equalsOf, titleOfEquals } from "./equals.js";
 import { findingsOf, headlineOf, mergeSeries } from "./findings.js";
-import { byJob, describe, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows, operationName } from "./tables.js";
+import { byJob, describe, diskRows, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows, operationName } from "./tables.js";
 
 export const PAGE_START = /<meta name="generator" content="plogdb bench disk">/;
 export const SAVED_IN_PAGE = /<script type="application\/json" id="run">([^<]*)</;
@@ -41,7 +50,7 @@ function leading(own: readonly Measurement[]): Measurement[] {
 }
 
 function tileOf(one: Measurement): string {
-  const detail = `${byteSize(one.perSecond * one.job.bytes)}/s · ${operationName(one)} p99 ${duration(percentileOf(one, 99))}`;
+  const detail = `${byteSize(one.perSecond * meanBytesOf(one))}/s · ${operationName(one)} p99 ${duration(percentileOf(one, 99))}`;
   return `<div>${text("span", titleOf(one))}${text("b", `${figure(one.perSecond)} ops/s`)}${text("span", detail)}</div>`;
 }
 
@@ -74,15 +83,13 @@ function diskPart(disk: DiskResult): string {
 }
 
 function sideBySide({ disks }: Run): string {
-  const sections = [...byJob(disks.flatMap(({ measurements }) => measurements)).values()]
-    .flatMap(leading)
-    .map((lead) => {
-      const all = disks.flatMap(({ path, measurements }, colour) =>
-        measurements.filter((one) => titleOf(one) === titleOf(lead)).map((one) => ({ one, label: path, colour })),
-      );
-      const rows = all.flatMap(({ one, label }) => figureRows(one).map((row, i) => row.with(0, i === 0 ? label : "")));
-      return section(titleOf(lead), describe(lead.job), chartsOf(all), [FIGURES_HEAD, ...rows]);
-    });
+  const leads = new Set(disks.flatMap(({ measurements }) => [...byJob(measurements).values()].flatMap(leading)));
+  const sections = equalsOf(disks).flatMap((equals) => {
+    const lead = equals.find(({ one }) => leads.has(one));
+    if (lead === undefined) return [];
+    const charts = chartsOf(equals.map(({ one, disk }) => ({ one, label: disk.path, colour: disks.indexOf(disk) })));
+    return section(titleOfEquals(equals), describe(lead.one.job), charts, [FIGURES_HEAD, ...equals.flatMap(diskRows)]);
+  });
   return text("h2", "All disks") + sections.join("\n");
 }
 

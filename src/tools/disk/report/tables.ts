@@ -1,7 +1,8 @@
 /** The tables that the terminal and the page share. */
-import { type DiskResult, type Job, type Measurement, OPERATIONS } from "../measure/results.js";
+import { type DiskResult, type Job, meanBytesOf, type Measurement, OPERATIONS } from "../measure/results.js";
 import { STANDARD } from "../measure/workloads.js";
 import { byteSize, duration, figure, percent } from "../units.js";
+import type { Entry } from "./equals.js";
 import { mergeSeries } from "./findings.js";
 
 const SHOWN = [50, 99, 99.9, 99.99];
@@ -32,13 +33,18 @@ export function figureRows(one: Measurement): string[][] {
   const head = [
     `${one.tool}, ${byteSize(one.job.bytes)}`,
     figure(one.perSecond),
-    `${byteSize(one.perSecond * one.job.bytes)}/s`,
+    `${byteSize(one.perSecond * meanBytesOf(one))}/s`,
   ];
   return OPERATIONS.filter((operation) => operation in one.latency).map((operation, i) => [
     ...head.map((cell) => (i === 0 ? cell : "")),
     operationName(one, operation),
     ...latencyCells(one, operation),
   ]);
+}
+
+/** The same rows, under the name of the disk. */
+export function diskRows({ disk, one }: Entry): string[][] {
+  return figureRows(one).map((row, i) => row.with(0, i === 0 ? disk.path : ""));
 }
 
 export function mergeRows(disk: DiskResult): string[][] {

@@ -1,9 +1,10 @@
 /** The short form of the report. */
 import { type Output, table } from "../../common/output.js";
-import type { DiskResult, Measurement, Run } from "../measure/results.js";
+import type { Measurement, Run } from "../measure/results.js";
+import { equalsOf, titleOfEquals } from "./equals.js";
 import { findingsOf, headlineOf } from "./findings.js";
 import { meanOf, type Metric, partsOf } from "./statistics.js";
-import { byJob, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows } from "./tables.js";
+import { byJob, diskRows, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows } from "./tables.js";
 
 const BARS = "▁▂▃▄▅▆▇█";
 const SPARK_COLUMNS = 10;
@@ -15,19 +16,17 @@ function sparkline({ timeline }: Measurement, metric: Metric): string {
   return top > 0 ? values.map((value) => BARS[Math.round((value / top) * (BARS.length - 1))]).join("") : "";
 }
 
-function printFigures({ measurements }: DiskResult, output: Output): void {
+function withSparklines(rows: readonly string[][], one: Measurement): string[][] {
+  return rows.map((row, i) => (i === 0 ? [...row, sparkline(one, "rate"), sparkline(one, "p99")] : row));
+}
+
+function printFigures(sections: readonly (readonly [title: string, rows: string[][]])[], output: Output): void {
+  if (sections.length === 0) return;
   const titles = new Map<number, string>();
   const rows: string[][] = [];
-  for (const [name, own] of byJob(measurements)) {
-    titles.set(rows.length, name);
-    for (const one of own) {
-      rows.push(
-        ...figureRows(one).map((row, i) => [
-          ...row,
-          ...(i === 0 ? [sparkline(one, "rate"), sparkline(one, "p99")] : []),
-        ]),
-      );
-    }
+  for (const [title, own] of sections) {
+    titles.set(rows.length, title);
+    rows.push(...own);
   }
   const [head = "", ...lines] = table([[...FIGURES_HEAD, "ops/s →", "p99 →"], ...rows]);
   output.line(output.dim(`  ${head}`));
@@ -44,9 +43,25 @@ export function printRun(run: Run, output: Output): void {
     const facts = ["device", "model", "capacity", "write cache", "file system"].flatMap((name) => details[name] ?? []);
     output.line("");
     output.line(`${output.bold(disk.path)}: ${[kind, ...facts].join(", ")}`);
-    if (disk.measurements.length > 0) printFigures(disk, output);
+    printFigures(
+      [...byJob(disk.measurements)].map(([name, own]) => [
+        name,
+        own.flatMap((one) => withSparklines(figureRows(one), one)),
+      ]),
+      output,
+    );
     const merge = mergeRows(disk);
     if (merge.length > 0) for (const line of ["", ...table([MERGE_HEAD, ...merge])]) output.line(line);
+  }
+  if (run.disks.length > 1) {
+    for (const line of ["", output.bold("All disks")]) output.line(line);
+    printFigures(
+      equalsOf(run.disks).map((equals) => [
+        titleOfEquals(equals),
+        equals.flatMap((entry) => withSparklines(diskRows(entry), entry.one)),
+      ]),
+      output,
+    );
   }
   const findings = findingsOf(run);
   output.line("");

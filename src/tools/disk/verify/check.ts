@@ -4,10 +4,10 @@ import { SECTOR_BYTES } from "../crash/blocks.js";
 import { differenceOf, hasRestarted, otherPlace, placeOf, scopeOf } from "../crash/circumstances.js";
 import type { FaultKind } from "../crash/rounds.js";
 import { FaultTally } from "../crash/fault-tally.js";
-import type { Stream } from "../measure/jobs.js";
+import type { Stream, Verifying } from "../measure/jobs.js";
 import type { Verification } from "../measure/results.js";
 import { type Content, examine, type Found, TORN, type Version } from "./sectors.js";
-import type { Block } from "./sequence.js";
+import { type Block, Sequence } from "./sequence.js";
 import type { State } from "./state.js";
 
 /** What is known of the writes. */
@@ -53,13 +53,22 @@ export class Check {
   readonly #knowledge: Knowledge;
   /** Without a state: the intact blocks by version, each noted as stale in case that a newer version appears. */
   readonly #versions = new Map<string, Seen>();
+  /** The disk owes the writes below this serial. */
+  readonly #owed: number;
+  readonly #passBlocks: number;
+  readonly #unflushed = { blocks: 0, missing: 0 };
   #firstFault = Infinity;
   #lastOwn = -1;
   #hasOwnRun = false;
   #hasLaterRun = false;
   #hasFioBlock = false;
 
-  constructor(stream: Stream, content: Content, knowledge: Knowledge) {
+  constructor(stream: Stream, content: Verifying, knowledge: Knowledge) {
+    const { of, state } = knowledge;
+    const mayBeCut =
+      of === "saved state" && (content.owed === "by restart" ? hasRestarted(state.place) : content.owed === "flushed");
+    this.#owed = mayBeCut ? state.flushed : Infinity;
+    this.#passBlocks = state === undefined ? Infinity : new Sequence(state.geometry).blocks;
     this.#stream = stream;
     this.#content = content;
     this.#knowledge = knowledge;
@@ -73,16 +82,29 @@ export class Check {
 
   add(block: Block, data: Buffer | "unreadable" | "beyond the end"): void {
     this.blocks++;
+    const found = this.#identify(block, data);
+    let damage = found.damage ?? this.#judgeVersions(block, found);
+    if (block.serial >= this.#owed) {
+      this.#unflushed.blocks++;
+      if (damage === null) return;
+      // The disk still owes the last write to this block that was flushed, if there is one.
+      const pass = block.pass - 1 - Math.floor((block.serial - this.#owed) / this.#passBlocks);
+      damage = pass < 0 ? null : (found.damage ?? this.#judgeVersions({ ...block, pass }, found));
+      if (damage === null) this.#unflushed.missing++;
+    }
+    if (damage !== null) this.#addFault(block, damage.kind, damage.found);
+  }
+
+  #identify(block: Block, data: Buffer | "unreadable" | "beyond the end"): Found {
     if (typeof data === "string") {
-      this.#addFault(block, data === "unreadable" ? "corrupt" : "lost", `it is ${data}`);
-      return;
+      const damage = { kind: data === "unreadable" ? "corrupt" : "lost", found: `it is ${data}` } as const;
+      return { isOurs: false, damage, versions: [], isMixed: false };
     }
     const found = this.#examine(block, data);
     this.#hasOwnRun ||= found.versions.some(({ run }) => run === this.#knowledge.state?.run);
     if (found.isOurs) this.#lastOwn = Math.max(this.#lastOwn, block.serial);
     else this.#hasFioBlock ||= data.length > 1 && data.readUInt16LE() === FIO_MAGIC;
-    const damage = found.damage ?? this.#judgeVersions(block, found);
-    if (damage !== null) this.#addFault(block, damage.kind, damage.found);
+    return found;
   }
 
   /** Accepts what a later job has written over the block. */
@@ -175,9 +197,9 @@ export class Check {
         : null;
     }
     if (this.#hasLaterRun && !isOverwritten) return "the file has writes of a later run than the state";
+    if (this.#owed === 0 && this.#unflushed.missing > 0)
+      return `the job had not flushed any write, so a power cut was free to take ${this.#unflushed.missing} of them; add fsync=1, sync=1 or end_fsync=1`;
     if (!hasRestarted(state.place)) return null;
-    if (hasFaults && this.#firstFault >= state.flushed)
-      return `${this.faults.summary()}, but the job had not flushed these writes, so a power cut may take them; add fsync=1, sync=1 or end_fsync=1`;
     return !hasFaults && state.isBeside && !state.isFinal
       ? "the state was on the tested disk, so both can have lost the same writes; keep it elsewhere with --aux-path"
       : null;
@@ -207,23 +229,38 @@ export class Check {
         `The blocks are from ${older.length + 1} runs. If the last one wrote them all, the others are stale: verify_state_load decides that.`,
       );
     const [doubt, file] = [this.#doubt(isComplete), this.#stream.path];
-    const facts = { job, file, blocks: this.blocks, faults: this.faults.counts };
+    const unflushed = this.#unflushed;
+    const facts = {
+      job,
+      file,
+      blocks: this.blocks,
+      faults: this.faults.counts,
+      ...(unflushed.blocks > 0 ? { unflushed } : {}),
+    };
+    const apart =
+      unflushed.blocks === 0
+        ? ""
+        : `; apart from that, ${unflushed.missing} missing among ${counted(unflushed.blocks, "unflushed write")}`;
+    if (unflushed.missing > 0)
+      this.notes.add(
+        "A disk owes only flushed writes. If it has not lost power, judge all with verify_policy=completed, as fio does.",
+      );
     if (doubt !== null) return { ...facts, result: "no verdict", lines: [`NO VERDICT on ${file}: ${doubt}`] };
     const amount = `${counted(this.blocks, "block")} read from ${file}`;
     if (this.faults.total === 0) {
-      const last = `PASSED: ${amount}, 0 wrong; ${scopeOf([state?.place])}`;
+      const last = `PASSED: ${amount}, 0 wrong${apart}; ${scopeOf([state?.place])}`;
       return { ...facts, result: "passed", lines: [...this.notes, ...this.#limitsOfSuccess(), last] };
     }
     if (state === undefined)
       this.notes.add("This assumes that the writing job came to its end. If it did not, use verify_state_load.");
-    else if (of === "saved state" && this.#firstFault >= state.flushed)
+    else if (of === "saved state" && this.#owed === Infinity && this.#firstFault >= state.flushed)
       this.notes.add(
-        "The job had not flushed these writes. If the disk has lost power since, it was free to drop them.",
+        "The job had not flushed these writes. If the disk has lost power since, it was free to drop them: use verify_policy=fsynced.",
       );
     return {
       ...facts,
       result: "failed",
-      lines: [...this.faults.lines(), ...this.notes, `FAILED: ${this.faults.summary()} among ${amount}`],
+      lines: [...this.faults.lines(), ...this.notes, `FAILED: ${this.faults.summary()} among ${amount}${apart}`],
     };
   }
 }

@@ -9,7 +9,7 @@ import { hasCode } from "../target.js";
 import type { Block, Sequence } from "./sequence.js";
 import { flushFolderOf } from "./state.js";
 
-export type Timed = <T>(operation: Operation, call: () => Promise<T>) => Promise<T>;
+export type Timed = <T>(operation: Operation, bytes: number, call: () => Promise<T>) => Promise<T>;
 
 export class JobIo {
   /** Direct I/O was refused. */
@@ -27,7 +27,7 @@ export class JobIo {
     this.#job = job;
     this.#sequence = sequence;
     this.#timed = timed;
-    const length = job.callers / (job.streams ?? 1);
+    const length = job.callers / job.shares.length;
     const bytes = Math.ceil(Math.max(...sequence.geometry.sizes) / BLOCK_BYTES) * BLOCK_BYTES;
     const memory = alignedBuffer(length * bytes);
     this.#buffers = Array.from({ length }, (_, i) => memory.subarray(i * bytes, (i + 1) * bytes));
@@ -41,7 +41,7 @@ export class JobIo {
 
   #writer(): Promise<FileHandle> {
     const { direct, openFlags = 0 } = this.#job;
-    return this.#open(constants.O_WRONLY | constants.O_CREAT | (direct ? constants.O_DIRECT : 0) | openFlags);
+    return this.#open(constants.O_RDWR | constants.O_CREAT | (direct ? constants.O_DIRECT : 0) | openFlags);
   }
 
   /** Makes the name of a new file durable. */
@@ -68,14 +68,14 @@ export class JobIo {
 
   async write({ offset, bytes }: Block, buffer: Buffer): Promise<void> {
     const file = await this.#writer();
-    await this.#timed("write", async () => {
+    await this.#timed("write", bytes, async () => {
       for (let at = 0; at < bytes; ) at += (await file.write(buffer, at, bytes - at, offset + at)).bytesWritten;
     });
   }
 
-  async flush(): Promise<void> {
+  async flush(what: "all" | "data"): Promise<void> {
     const file = await this.#writer();
-    await this.#timed("flush", () => (this.#job.flushesMetadata === true ? file.sync() : file.datasync()));
+    await this.#timed("flush", 0, () => (what === "all" ? file.sync() : file.datasync()));
   }
 
   /** Also a buffered job reads directly: the page cache would hide what the disk holds. */
@@ -83,7 +83,9 @@ export class JobIo {
     const isDirect = !this.usesCache;
     try {
       const file = await this.#open(constants.O_RDONLY | (isDirect ? constants.O_DIRECT : 0));
-      const { bytesRead } = await this.#timed("read", () => file.read(buffer, 0, block.bytes, block.offset));
+      const { bytesRead } = await this.#timed("read", block.bytes, () =>
+        file.read(buffer, 0, block.bytes, block.offset),
+      );
       return bytesRead < block.bytes ? "beyond the end" : buffer.subarray(0, block.bytes);
     } catch (error) {
       if (hasCode(error, "EIO", "ENODATA", "EILSEQ")) return "unreadable";

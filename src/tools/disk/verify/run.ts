@@ -39,10 +39,10 @@ export async function runVerifying(
   const begun = performance.now() / 1000 + (job.rampSeconds ?? 0);
   const elapsed = (): number => performance.now() / 1000 - begun;
   const expected =
-    (job.operations ?? Infinity) * (job.streams ?? 1) * (verifying.readsBack && !verifying.onlyChecks ? 2 : 1);
-  const timed: Timed = async (operation, call) => {
+    (job.operations ?? Infinity) * job.shares.length * (verifying.readsBack && !verifying.onlyChecks ? 2 : 1);
+  const timed: Timed = async (operation, bytes, call) => {
     const [since, result, at] = [elapsed(), await call(), elapsed()];
-    if (at >= 0) recorder.record(operation, at, (at - since) * 1e9);
+    if (at >= 0) recorder.record(operation, at, (at - since) * 1e9, bytes);
     control.onProgress(Math.max(at / job.seconds, recorder.count / expected));
     return result;
   };
@@ -65,7 +65,14 @@ function knowledgeOf(stream: Stream, { job, verifying, run }: Parts): Knowledge 
   const progress = { completed: 0, flushed: 0, isFinal: false, isBeside: false };
   return {
     of: "own writes",
-    state: { run, geometry: geometryOf(job, stream), ...progress, isShared, place: placeOf(path) },
+    state: {
+      run,
+      geometry: geometryOf(job, stream),
+      ...progress,
+      hasHeaders: verifying.hasHeaders,
+      isShared,
+      place: placeOf(path),
+    },
   };
 }
 
@@ -123,8 +130,8 @@ class StreamRun {
   };
 
   async #pace(): Promise<void> {
-    const { rate, streams = 1, rampSeconds = 0 } = this.#parts.job;
-    const early = rate > 0 ? (this.#paced++ * streams) / rate - rampSeconds - this.#parts.elapsed() : 0;
+    const { rate, shares, rampSeconds = 0 } = this.#parts.job;
+    const early = rate > 0 ? (this.#paced++ * shares.length) / rate - rampSeconds - this.#parts.elapsed() : 0;
     if (early > 0) await setTimeout(early * 1000);
   }
 
@@ -178,15 +185,17 @@ class StreamRun {
   /** A pass begins when the one before has ended, so no block has two writes at a time. None begins after a fault. */
   async #writePasses(state: State): Promise<void> {
     const [{ job, verifying }, { blocks }] = [this.#parts, this.#sequence];
-    const flushesAtEnd = job.options?.end_fsync === "1";
+    const flushesAtEnd = job.options?.end_fsync === "1" || job.options?.fsync_on_close === "1";
     for (let from = 0; from < this.#writes && !this.#isOver(); from = state.completed) {
       if (from % blocks === 0 && this.#check.hasFailed) break;
       const to = Math.min(this.#writes, from + verifying.backlog, from - (from % blocks) + blocks);
       await this.#io.each(from, to, this.#isOver, (block, buffer) => this.#write(block, buffer, state));
+      const endsPass = state.completed % blocks === 0 || state.completed === this.#writes;
+      if (flushesAtEnd && endsPass && !this.#isStopped()) await this.#flush(state, "all");
       if (verifying.readsBack) await this.#io.each(from, state.completed, this.#isStopped, this.#read);
     }
     this.#isComplete = !this.#isStopped();
-    if (flushesAtEnd && this.#isComplete) await this.#flush(state);
+    if (flushesAtEnd && this.#isComplete && state.flushed < state.completed) await this.#flush(state, "all");
   }
 
   async #write(block: Block, buffer: Buffer, state: State): Promise<void> {
@@ -197,16 +206,17 @@ class StreamRun {
     this.#early.add(block.serial);
     while (this.#early.delete(state.completed)) state.completed++;
     if ((job.openFlags ?? 0) !== 0) state.flushed = state.completed;
-    if (job.flushEvery > 0 && (state.completed + this.#early.size) % job.flushEvery === 0) await this.#flush(state);
+    if (job.flushEvery > 0 && (state.completed + this.#early.size) % job.flushEvery === 0)
+      await this.#flush(state, job.flushesMetadata === true ? "all" : "data");
     // The reads of a mix go to blocks that this pass has written.
     const first = block.pass * this.#sequence.blocks;
     while (state.completed > first && this.#random.next32() < job.readShare * 2 ** 32)
       await this.#read(this.#sequence.at(first + this.#random.below(state.completed - first)), buffer);
   }
 
-  async #flush(state: State): Promise<void> {
+  async #flush(state: State, what: "all" | "data"): Promise<void> {
     const { completed } = state;
-    await this.#io.flush();
+    await this.#io.flush(what);
     state.flushed = Math.max(state.flushed, completed);
   }
 }

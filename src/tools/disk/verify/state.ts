@@ -13,6 +13,8 @@ const stateShape = z.object({
   /** The writes below these serials have ended, and were flushed. */
   completed: z.int().min(0),
   flushed: z.int().min(0),
+  /** Absent up to version 0.6.0. */
+  hasHeaders: z.boolean().optional(),
   /** Other streams have written the same blocks. All passes then have the number 0. */
   isShared: z.boolean(),
   /** The writer has stopped in order. */

@@ -1,43 +1,83 @@
-/** Gives verifying jobs their files, which stay after the run and have fio's names, and protects other data in them. */
+/** Gives verifying jobs their streams and states, and recognizes the data of earlier runs in their files. */
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
-import { basename, resolve } from "node:path";
+import { resolve } from "node:path";
 import { SECTOR_BYTES } from "../crash/blocks.js";
-import type { PlainJob, Stream } from "../measure/jobs.js";
-import { isBlockDevice, usage } from "../target.js";
-import { examine } from "./sectors.js";
-import { type Geometry, Sequence } from "./sequence.js";
+import { type PlainJob, type Region, regionsOf, type Stream, writes } from "../measure/jobs.js";
+import { hasCode, usage } from "../target.js";
+import { type Content, examine } from "./sectors.js";
+import { type Block, type Geometry, Sequence } from "./sequence.js";
 import { loadState } from "./state.js";
 
-/** The file that fio would use. `dir` replaces its directory. */
-export function fileOf(options: PlainJob["options"], stream: number, dir?: string): string {
-  const { directory = ".", name = "", filename = `${name}.${stream}.0` } = options ?? {};
-  if (dir === undefined) return resolve(directory, filename);
-  return isBlockDevice(dir) ? dir : resolve(dir, basename(filename));
-}
+/** So many blocks show whether a file has headers. */
+const SAMPLED_BLOCKS = 64;
+const HEADERS: Content = { pattern: null, hasHeaders: true };
 
-export function writes({ readShare, verifying }: PlainJob): boolean {
-  return readShare < 1 && verifying?.onlyChecks !== true;
-}
-
-export function geometryOf({ regionBytes, bytes, sizes = [bytes], order }: PlainJob, { offset }: Stream): Geometry {
+export function geometryOf(
+  { regionBytes, bytes, sizes = [bytes], order }: PlainJob,
+  { offset }: Pick<Region, "offset">,
+): Geometry {
   return { offset, bytes: regionBytes - (regionBytes % Math.min(...sizes)), sizes, isRandom: order !== "sequential" };
 }
 
-/** Adds `kept` to the jobs that verify, and to those that use the same files. */
-export function withStreams(groups: readonly (readonly PlainJob[])[], dir?: string): PlainJob[][] {
+/** Version 0.6.0 took `verify_pattern` without `verify` for a pattern without headers. Null: this is no such job. */
+function oldContentOf({ options, verifying }: PlainJob): Content | null {
+  return verifying === undefined || options?.verify !== undefined
+    ? null
+    : { pattern: verifying.pattern, hasHeaders: false };
+}
+
+/** A loaded state knows who has written the blocks. Otherwise the first blocks show it. */
+function hasOldBlocks(job: PlainJob, region: Region, stateFile: string): boolean {
+  const content = oldContentOf(job);
+  if (content === null || !existsSync(region.path)) return false;
+  if (job.verifying?.loadsState === true) return existsSync(stateFile) && loadState(stateFile).hasHeaders !== true;
+  let [count, isOld] = [0, false];
+  for (const [data, block] of blocksOf(region, job)) {
+    if (count++ === SAMPLED_BLOCKS) break;
+    if (data === null) continue;
+    if (data.length % SECTOR_BYTES === 0 && examine(data, block, HEADERS).isOurs) return false;
+    // Zeros are also what a disk shows that has lost everything.
+    isOld ||= examine(data, block, content).isOurs && data.some((byte) => byte !== 0);
+  }
+  return isOld;
+}
+
+function partsOf(groups: readonly (readonly PlainJob[])[]) {
   let count = 0;
-  const all = groups.flatMap((jobs, group) =>
+  return groups.flatMap((jobs, group) =>
     jobs.flatMap((job) =>
-      Array.from({ length: job.streams ?? 1 }, (_, stream) => {
-        const offset = (job.offsetBytes ?? 0) + stream * (job.incrementBytes ?? 0);
+      job.shares.flatMap(({ regions }) => {
         const index = count++ + (job.skippedStreams ?? 0);
         const name = `local-${(job.options?.name ?? "").replaceAll("/", ".")}-${index}-verify.state`;
         const stateFile = resolve(job.options?.["aux-path"] ?? ".", name);
-        return { job, group, stateFile, path: fileOf(job.options, stream, dir), offset, end: offset + job.regionBytes };
+        return regions.map((region) => ({ ...region, job, group, stateFile, end: region.offset + region.bytes }));
       }),
     ),
   );
-  const verified = new Set(all.filter(({ job }) => job.verifying !== undefined).map(({ path }) => path));
+}
+
+function withOldContent(groups: readonly (readonly PlainJob[])[]): PlainJob[][] {
+  const written = new Set(
+    groups
+      .flat()
+      .filter(writes)
+      .flatMap(regionsOf)
+      .map(({ path }) => path),
+  );
+  const old = partsOf(groups).filter((one) => !written.has(one.path) && hasOldBlocks(one.job, one, one.stateFile));
+  return groups.map((jobs) =>
+    jobs.map((job) =>
+      job.verifying !== undefined && old.some((one) => one.job === job)
+        ? { ...job, verifying: { ...job.verifying, hasHeaders: false } }
+        : job,
+    ),
+  );
+}
+
+/** Adds `kept` to the jobs that verify. */
+export function withStreams(given: readonly (readonly PlainJob[])[]): PlainJob[][] {
+  const groups = withOldContent(given);
+  const all = partsOf(groups);
   type Part = (typeof all)[number];
   const writersAt = (own: Part): Part[] =>
     all.filter(
@@ -61,7 +101,7 @@ export function withStreams(groups: readonly (readonly PlainJob[])[], dir?: stri
     const contentOf = ({ verifying, options }: PlainJob): string =>
       `${verifying?.hasHeaders} ${options?.verify_pattern}`;
     const spoiler = beside.find((one) => writes(one.job) && (!writes(job) || contentOf(one.job) !== contentOf(job)));
-    if (job.verifying !== undefined && spoiler !== undefined)
+    if (spoiler !== undefined)
       usage(`job ${job.name} would verify blocks while job ${spoiler.job.name} changes them; add stonewall`);
     return {
       path,
@@ -78,34 +118,45 @@ export function withStreams(groups: readonly (readonly PlainJob[])[], dir?: stri
     };
   };
   return groups.map((jobs) =>
-    jobs.map((job) => {
-      const own = all.filter((one) => one.job === job && verified.has(one.path));
-      return own.length === 0 ? job : { ...job, kept: own.map(streamOf) };
-    }),
+    jobs.map((job) =>
+      job.verifying === undefined ? job : { ...job, kept: all.filter((one) => one.job === job).map(streamOf) },
+    ),
   );
 }
 
-/** True if an earlier run has written the region. One header shows that, but other files can begin with a bare pattern. */
-export function holdsTestData(stream: Stream, job: PlainJob): boolean {
-  const [sector, fd] = [Buffer.alloc(SECTOR_BYTES), openSync(stream.path, "r")];
+/** The blocks of a region up to the end of its file. Null: unreadable. */
+function* blocksOf(region: Region, job: PlainJob): Generator<[Buffer | null, Block]> {
+  const sequence = new Sequence({ ...geometryOf(job, region), isRandom: false });
+  const [buffer, fd] = [Buffer.alloc(Math.max(...sequence.geometry.sizes)), openSync(region.path, "r")];
   try {
-    readSync(fd, sector, 0, SECTOR_BYTES, stream.offset);
-    if (examine(sector, stream, { pattern: null, hasHeaders: true }).isOurs) return true;
-    return sector.some((byte) => byte !== 0) && holdsOnlyPattern(fd, stream, job);
+    for (let serial = 0; serial < sequence.blocks; serial++) {
+      const block = sequence.at(serial);
+      try {
+        const bytes = readSync(fd, buffer, 0, block.bytes, block.offset);
+        if (bytes === 0) return;
+        yield [buffer.subarray(0, bytes), block];
+      } catch (error) {
+        if (!hasCode(error, "EIO", "ENODATA", "EILSEQ")) throw error;
+        yield [null, block];
+      }
+    }
   } finally {
     closeSync(fd);
   }
 }
 
-function holdsOnlyPattern(fd: number, stream: Stream, job: PlainJob): boolean {
-  if (job.verifying?.hasHeaders !== false) return false;
-  const sequence = new Sequence({ ...geometryOf(job, stream), isRandom: false });
-  const buffer = Buffer.alloc(Math.max(...sequence.geometry.sizes));
-  for (let serial = 0; serial < sequence.blocks; serial++) {
-    const block = sequence.at(serial);
-    const bytes = readSync(fd, buffer, 0, block.bytes, block.offset);
-    if (bytes === 0) break;
-    if (examine(buffer.subarray(0, bytes), block, job.verifying).damage !== null) return false;
+/** True if an earlier run has written the region. One header shows that, but other files can begin with a bare pattern. */
+export function holdsTestData(region: Region, job: PlainJob): boolean {
+  const [sector, fd] = [Buffer.alloc(SECTOR_BYTES), openSync(region.path, "r")];
+  try {
+    readSync(fd, sector, 0, SECTOR_BYTES, region.offset);
+  } finally {
+    closeSync(fd);
   }
+  if (examine(sector, region, HEADERS).isOurs) return true;
+  const content = job.verifying?.hasHeaders === false ? job.verifying : oldContentOf(job);
+  if (content === null || sector.every((byte) => byte === 0)) return false;
+  for (const [data, block] of blocksOf(region, job))
+    if (data === null || examine(data, block, content).damage !== null) return false;
   return true;
 }
