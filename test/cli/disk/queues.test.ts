@@ -1,0 +1,70 @@
+// Goal: every kind of queue does the same work, also when the kernel refuses it. Method: small real jobs, and strace.
+import { execFileSync, spawnSync } from "node:child_process";
+import { readFileSync, truncateSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { deflateSync } from "node:zlib";
+import { beforeEach, describe, expect, it } from "vitest";
+import { DRAWN, NOT_DRAWN } from "../../../scripts/diff-fio/jobs.mjs";
+import { FIO_OPTIONS } from "../../../src/tools/disk/measure/fio-options.js";
+import { COMMAND } from "../../support/built.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { planOf, runJobs } from "./run-jobs.js";
+
+const MIB = 1 << 20;
+let file = "";
+
+beforeEach(() => {
+  file = join(temporaryDirectory(), "data");
+  writeFileSync(file, Buffer.alloc(3 * MIB, 1));
+});
+
+const plan = (line: string) => planOf(`name=a filename=${file} size=1m iodepth=32 direct=1 ${line}`, { destroy: true });
+
+describe.each(["psync", "libaio", "io_uring"])("ioengine=%s", (engine) => {
+  it.each(["bs=4k", "bsrange=4k-32k iodepth_batch=5 iodepth_low=3", "bs=64k rate_iops=500 rate_process=poisson"])(
+    "writes exactly its region with %s",
+    async (more) => {
+      const [disk] = await runJobs(plan(`ioengine=${engine} rw=randwrite offset=1m zero_buffers ${more}`));
+      expect(disk?.measurements).toMatchObject([{ transferred: { write: MIB } }]);
+      expect(readFileSync(file).equals(Buffer.alloc(3 * MIB, 1).fill(0, MIB, 2 * MIB))).toBe(true);
+    },
+  );
+
+  it("counts the writes of the whole queue towards a flush", async () => {
+    const [disk] = await runJobs(plan(`ioengine=${engine} rw=write fdatasync=50 end_fsync=1`));
+    expect(disk?.measurements).toMatchObject([{ latency: { write: { count: 256 }, flush: { count: 6 } } }]);
+  });
+
+  it("ends at a failed read, or counts it with continue_on_error", async () => {
+    const [strict, lenient] = [
+      plan(`ioengine=${engine} continue_on_error=write`),
+      plan(`ioengine=${engine} continue_on_error=read`),
+    ];
+    truncateSync(file, 200 * 4096);
+    await expect(runJobs(strict)).rejects.toThrow("EIO");
+    expect(await runJobs(lenient)).toMatchObject([
+      { failures: 56, measurements: [{ latency: { read: { count: 200 } } }] },
+    ]);
+  });
+});
+
+it("blocks compress as buffer_compress_percentage says", async () => {
+  await runJobs(plan("rw=write buffer_compress_percentage=70"));
+  expect(deflateSync(readFileSync(file)).length / MIB).toBeCloseTo(0.3, 1);
+});
+
+it.runIf(spawnSync("strace", ["true"]).status === 0).each([
+  ["io_uring_setup", "ran with libaio"],
+  ["io_uring_setup,io_setup", "ran with threads for a depth of 32"],
+])("without %s, a job says that it %s (needs strace)", (calls, warning) => {
+  const strace = `-f --seccomp-bpf -o /dev/null -e trace=${calls} -e inject=${calls}:error=EPERM`;
+  const job = "bench disk --name=a --size=1m --rw=write --direct=1 --ioengine=io_uring --iodepth=32 --fsync=50";
+  const words = [...job.split(" "), `--filename=${file}`, "--destroy", "--output-format=json"];
+  const printed = String(execFileSync("strace", [...strace.split(" "), process.execPath, COMMAND, ...words]));
+  expect(JSON.parse(printed).jobs).toMatchObject([{ write: { total_ios: 256 }, sync: { total_ios: 5 } }]);
+  expect(printed).toContain(warning);
+});
+
+it("the comparison with fio draws every option that a job file can have", () => {
+  expect(FIO_OPTIONS.filter((name) => !DRAWN.has(name)).sort()).toEqual(NOT_DRAWN.toSorted());
+});
