@@ -42,10 +42,10 @@ async function drain(word: "on" | "off", through: number): Promise<void> {
   expect([run.exitCode, run.stdout, run.stderr]).toEqual([0, expect.stringContaining('"drained":'), ""]);
 }
 
-/** True if every node lists the drained node last. */
-async function isLastEverywhere(): Promise<boolean> {
+/** True if no node names the drained one as a master. */
+async function isMasterNowhere(): Promise<boolean> {
   const views = await Promise.all(cluster.nodes.map((_, i) => listed(cluster, i)));
-  return views.every((bySlot) => bySlot.every((nodes) => !nodes.includes(DRAINED) || nodes.at(-1) === DRAINED));
+  return views.every((bySlot) => bySlot.every((nodes) => nodes[0] !== DRAINED));
 }
 
 describe("the map of six nodes", { tags: "slow" }, () => {
@@ -56,7 +56,7 @@ describe("the map of six nodes", { tags: "slow" }, () => {
   it("drains a node on request, and all nodes report it", async () => {
     await drain("on", 3);
     await all(`2: ${ID}`);
-    expect(await isLastEverywhere()).toBe(true);
+    expect(await isMasterNowhere()).toBe(true);
     const status = await runCommand(["cluster", "status", "--config", cluster.node(4).plan.configFile], cluster.dir);
     expect(status.stdout.split("\n").find((line) => line.startsWith(ID))).toContain("voter, drained");
   });

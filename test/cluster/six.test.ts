@@ -50,9 +50,14 @@ describe("six nodes in groups of three", { tags: "slow" }, () => {
       expect(await lost(cluster, bySlot, load.acknowledged)).toEqual([]);
 
       // All nodes redirect clients correctly, also one without a connection to the dead node.
-      await until("n4, which shares no group with it, lists the dead node last", async () =>
-        (await listed(cluster, 3)).every((nodes) => !nodes.includes(DEAD) || nodes[2] === DEAD),
+      await until("n4, which shares no group with it, no longer names the dead node as a master", async () =>
+        (await listed(cluster, 3)).every((nodes) => nodes[0] !== DEAD),
       );
+
+      await until("at least four nodes are the masters of its slots", async () => {
+        const heirs = (await listed(cluster, 3)).filter((_, slot) => bySlot[slot]?.[0] === DEAD);
+        return new Set(heirs.map(([master]) => master)).size >= 4;
+      });
 
       const { dataDir } = cluster.node(DEAD).plan;
       rmSync(dataDir, { recursive: true });

@@ -1,9 +1,13 @@
 // Goal: with `masters: all`, cluster clients use every node of a single group, and both kinds of clients list all keys.
-// Method: three servers in this process.
-import { expect, it } from "vitest";
-import { until } from "../support/processes.mjs";
+// Method: three or six servers in this process.
+import { expect, it, onTestFinished } from "vitest";
+import { Cluster } from "ioredis";
+import { openClient } from "./harness.js";
+import { errorLike } from "./sessions.js";
+import { freePorts, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { TestCluster } from "../support/test-cluster.js";
+import { slotOfKey } from "../../src/base/hash-slot.js";
 import { PastShares } from "../../src/server/state/past-shares.js";
 import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
 
@@ -77,8 +81,57 @@ it("keeps SCAN complete on a new connection of a client that has not noticed the
     time.nowUs < 60e6 ? [own, other] : [own],
   );
   time.runUntil(120e6);
-  const client = { connectedTick: 100_000 };
+  const client = { connectedTick: 100_000, routedTick: 100_000 };
   expect(shares.scannedBy(client, [own])).toEqual([own, other]);
+  expect(shares.listedFor(client, [own])).toEqual([own]);
+  expect(shares.scannedBy({ ...client, routedTick: 4_000_000 }, [own])).toEqual([own]);
   shares.onAskedForMasters(client, 120_001);
   expect(shares.scannedBy(client, [own])).toEqual([own]);
+});
+
+it("gives each of six nodes one role, and brings clients back to a node that has returned", {
+  tags: "slow",
+}, async () => {
+  const ports = await freePorts(6);
+  const cluster = await TestCluster.start(6, { settings: { groups: "separate" }, clusterClientPorts: ports });
+  await cluster.fill(
+    0,
+    KEYS.map((key) => [key, "v"]),
+  );
+  const untilMasters = (count: number, clients: readonly RespClient[]) =>
+    until("all name the masters", async () =>
+      (await Promise.all(clients.map(countMasters))).every((one) => one === count),
+    );
+  const connectToOthers = () => ports.toSpliced(2, 1).map((port) => openClient(port));
+  const [observers, idle] = [connectToOthers(), connectToOthers()];
+  const replicas = async () => {
+    const ranges = (await openClient(ports[0]).must("CLUSTER", "SLOTS")) as [number, number, ...[string, number][]][];
+    return ranges.flatMap(([, , , ...others]) => others.map(([, port]) => port));
+  };
+
+  await cluster.stop(2);
+  await untilMasters(5, idle);
+  await expect.poll(replicas).toEqual([ports[2]]);
+  const client = new Cluster([{ host: "127.0.0.1", port: ports[0] }]);
+  onTestFinished(() => client.disconnect());
+  await Promise.all(KEYS.map((key) => client.get(key)));
+  const atFirst = KEYS.filter((key) => client.slots[slotOfKey(Buffer.from(key))]?.join() === `127.0.0.1:${ports[0]}`);
+  await cluster.open(2);
+  await untilMasters(6, observers);
+  await expect.poll(replicas).toEqual([]);
+
+  expect(new Set(await scan(...idle)), "a client that only scans").toEqual(new Set(KEYS));
+  expect(new Set((await Promise.all(idle.map((one) => one.must("KEYS", "*")))).flat())).toEqual(new Set(KEYS));
+  const [first, plain] = [openClient(ports[0]), cluster.connect(0)];
+  await expect
+    .poll(() => Promise.all(atFirst.map((key) => first.ask("GET", key))), { timeout: 60_000 })
+    .toContainEqual(errorLike(new RegExp(`^MOVED .*:${ports[2]}$`)));
+  await plain.must("CLUSTER", "SLOTS");
+  for (const key of KEYS) expect(await plain.must("GET", key)).toBe("v");
+  const replies = await client.pipeline(atFirst.map((key) => ["set", key, "v"])).exec();
+  expect(replies, "ioredis cannot follow a part of a pipeline").toEqual(atFirst.map(() => [null, "OK"]));
+  await until("ioredis uses all nodes", async () => {
+    for (const key of KEYS) expect(await client.get(key)).toBe("v");
+    return client.nodes("master").length === 6;
+  });
 });

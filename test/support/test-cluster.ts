@@ -20,6 +20,7 @@ export interface TestClusterOptions {
   /** The zones of further nodes, which know the cluster only by `join`. */
   readonly spares?: readonly string[];
   readonly store?: "memory" | "mechanical" | "files";
+  readonly clusterClientPorts?: readonly number[];
   /** Sections of the configuration files. */
   readonly settings?: object;
   /** Further sections for one node. */
@@ -61,7 +62,12 @@ export class TestCluster {
     this.#options = options;
     this.#members = Array.from({ length: ports.length / 3 }, (_, i) => ({
       id: `n${i + 1}`,
-      entry: { peer: at(3 * i), client: at(3 * i + 1), zone: options.spares?.[i - count] ?? "abc".charAt(i % 3) },
+      entry: {
+        peer: at(3 * i),
+        client: at(3 * i + 1),
+        zone: options.spares?.[i - count] ?? "abc".charAt(i % 3),
+        clusterClientPort: options.clusterClientPorts?.[i],
+      },
       http: at(3 * i + 2),
       disk: freshDisk(++this.#disks),
       node: null,

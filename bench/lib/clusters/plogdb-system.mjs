@@ -1,4 +1,5 @@
 // A new plogdb cluster of real nodes, with the interface that the benchmarks use.
+import { holdersBySlot } from "../../../test/support/slot-holders.mjs";
 import { Cluster } from "../../../test/support/cluster.mjs";
 import { cpuSecondsOf } from "../../../test/support/processes.mjs";
 
@@ -55,12 +56,8 @@ export async function startPlogdb(
     },
     /** The ports of the nodes that hold each slot. */
     async portsBySlot() {
-      const bySlot = [];
-      for (const [first, last, ...holders] of await cluster.node(0).ask(["CLUSTER", "SLOTS"])) {
-        const ports = holders.map(([, port]) => Number(port));
-        for (let slot = Number(first); slot <= Number(last); slot++) bySlot[slot] = ports;
-      }
-      return bySlot;
+      const ports = cluster.nodes.map(({ plan }) => plan.clusterClientPort ?? plan.clientPort);
+      return (await holdersBySlot(cluster, 0)).map((nodes) => nodes.map((node) => ports[node]));
     },
     /** Null: the node does not reply. */
     statusOf: (index) =>

@@ -9,7 +9,14 @@ import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
 import { digitsAt, NOT_INTEGER } from "../../redis/plans/arguments.js";
-import { clusterNodeId, type Member, members, type SlotRange, slotRanges, slotsServed } from "../state/cluster-view.js";
+import {
+  clusterNodeId,
+  type Member,
+  members,
+  type SlotRange,
+  shownRanges,
+  slotsServed,
+} from "../state/cluster-view.js";
 import { ANY_TIME, AS_CONNECTION, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.js";
 import { type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
@@ -32,7 +39,7 @@ const info = reply((out, context) => {
     cluster_slots_pfail: 0,
     cluster_slots_fail: SLOTS - served,
     cluster_known_nodes: all.size,
-    cluster_size: new Set(slotRanges(context, all).map((range) => range.members[0]?.id)).size,
+    cluster_size: new Set(shownRanges(context, all).map((range) => range.members[0]?.id)).size,
     cluster_current_epoch: epoch,
     cluster_my_epoch: epoch,
   };
@@ -48,7 +55,7 @@ function epochOf({ node }: ServerContext): number {
 const myId = reply((out, { config }) => out.text(clusterNodeId(config.clusterId, config.nodeId)));
 
 const slots = reply((out, context) => {
-  const listed = slotRanges(context).map((range) => [
+  const listed = shownRanges(context).map((range) => [
     ...[range.first, range.last],
     ...range.members.map(({ host, port, id }) => [host, port, id, []]),
   ]);
@@ -57,7 +64,7 @@ const slots = reply((out, context) => {
 
 /** One shard per master, with all its ranges. Each node is in one shard, in the role that CLUSTER NODES gives it. */
 const shards = reply((out, context) => {
-  const ranges = slotRanges(context);
+  const ranges = shownRanges(context);
   const byMaster = new Map<Member, { readonly slots: number[]; readonly nodes: Member[] }>();
   for (const {
     first,
@@ -86,7 +93,7 @@ function shardMember({ id, host, port, health }: Member, place: number): ReplyDa
 /** One line per node, with the slots for which clients should ask this node first. */
 const nodes = reply((out, context) => {
   const all = members(context);
-  const ranges = slotRanges(context, all);
+  const ranges = shownRanges(context, all);
   out.verbatim([...all.values()].map((member) => `${nodeLine(member, ranges, epochOf(context))}\n`).join(""));
 });
 

@@ -10,7 +10,7 @@ import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
 import { permittedPlan, refusalByRules } from "./permissions.js";
 import { cString, wrongArity } from "../../redis/plans/arguments.js";
-import { Routing } from "../state/cluster-view.js";
+import { type RoutedClient, Routing } from "./routing.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
 import { firstKey, lastKey } from "../../redis/plans/key-places.js";
 import { change, type Handler, LOADING, NO_GROUPS, type Plan, usersUnknown } from "../calls/plan.js";
@@ -40,11 +40,12 @@ const WHILE_SUBSCRIBED: ReadonlySet<string> = new Set([
   ...["subscribe", "psubscribe", "unsubscribe", "punsubscribe", "ssubscribe", "sunsubscribe", "ping", "quit", "reset"],
 ]);
 
-export interface Sender extends TransactionOwner {
+export interface Sender extends TransactionOwner, Pick<RoutedClient, "isCommandAlone"> {
   /** The command of the latest plan. Null: it was refused or queued. */
   command: Command | null;
   lastCommand: string;
   knowsCluster: boolean;
+  routedTick: number;
 }
 
 /** Commands that only cluster clients send. */

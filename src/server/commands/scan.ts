@@ -78,13 +78,13 @@ function planAlone(request: ListRequest, client: ClientFacts, { cluster }: Serve
     case "flush":
       return flushPlan(request.databases);
     case "keys":
-      return keysPlan(request.filter, slots);
+      return keysPlan(request.filter, slots === ALL_SLOTS ? slots : cluster.pastShares.listedFor(client, slots));
     case "count":
       return countPlan(request.filter, slots);
     case "random":
       return ask((keys) => keys.randomKey(request.filter), writeKey);
     case "scan": {
-      const scanned = cluster.pastShares.scannedBy(client, slots);
+      const scanned = slots === ALL_SLOTS ? slots : cluster.pastShares.scannedBy(client, slots);
       return ask((keys) => keys.page(request.filter, request.from, request.count, scanned), writePage);
     }
   }

@@ -152,6 +152,10 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     );
   }
 
+  get isCommandAlone(): boolean {
+    return !this.isInPipeline && !this.#parser.hasIncompleteCommand;
+  }
+
   get queuedReplies(): number {
     return this.#pipeline.queuedReplies;
   }

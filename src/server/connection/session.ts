@@ -30,6 +30,7 @@ export class Session {
   transaction: Transaction | null = null;
   command: Command | null = null;
   knowsCluster: boolean;
+  routedTick: number;
   tracker: Tracker | null = null;
   readonly #serverOrder: CommandOrderName;
   readonly #context: ServerContext;
@@ -41,7 +42,7 @@ export class Session {
     this.audience = audience;
     this.mode = audience === "cluster" || audience === "sentinel" ? audience : usual;
     this.knowsCluster = audience === "cluster";
-    this.connectedTick = context.clock.tick();
+    this.connectedTick = this.routedTick = context.clock.tick();
     this.writtenKeys = new WrittenKeys(this.connectedTick);
     this.user = context.users.initial;
     this.#serverOrder = context.settings.parameters["command-order"];

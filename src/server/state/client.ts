@@ -33,6 +33,8 @@ export interface ClientFacts {
    * clients send.
    */
   readonly knowsCluster: boolean;
+  /** If its masters had changed before this tick, its last commands could have got -MOVED. At first `connectedTick`. */
+  readonly routedTick: number;
   /** True after HELLO 3. */
   readonly resp3: boolean;
   /** CLIENT ORDER. */

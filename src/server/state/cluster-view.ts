@@ -1,7 +1,7 @@
 /**
  * The order in which cluster clients should try the nodes of each slot, and the keys that a node lists. Every replica
- * of a group serves all keys of the group, so the order is only a preference. Nodes outside of the group redirect
- * cluster clients (-MOVED), and pass the commands of all other clients to a member.
+ * of a group serves all keys of the group, so the order is only a preference. commands/routing.ts redirects cluster clients
+ * that ask another node.
  *
  * Cluster clients list keys by asking each node that is first for some slot, and each key must come once:
  * - In a cluster of one group, each node lists all keys. So one node is first for all slots.
@@ -11,13 +11,8 @@
  */
 import { createHash } from "node:crypto";
 import type { GroupInUse } from "../../node/index.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
-import { slotOfKey } from "../../map/index.js";
-import type { ClientFacts } from "./client.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "./server-context.js";
-import type { Command } from "../../redis/plans/command-table.js";
 
 export interface Member {
   /** 40 hex digits, equal at every node and after every start. */
@@ -39,6 +34,8 @@ export interface SlotRange {
   readonly last: number;
   /** The node to ask first, then the others. */
   readonly members: readonly Member[];
+  /** The first node stands in for one that is down, slow or drained. */
+  readonly isLent?: boolean;
 }
 
 /** The id of a node in the form that cluster clients expect. */
@@ -91,7 +88,8 @@ export function sharesOf({ first, last }: Pick<SlotRange, "first" | "last">, all
   });
   const begin = (share: number): number => first + Math.ceil((share * count) / orders.length);
   return orders.map((order, share) => {
-    return { first: begin(share), last: begin(share + 1) - 1, members: ranked(order) };
+    const members = ranked(order);
+    return { first: begin(share), last: begin(share + 1) - 1, members, isLent: members[0] !== order[0] };
   });
 }
 
@@ -136,6 +134,24 @@ function withLeaving(ranges: SlotRange[], leaving: readonly Member[]): SlotRange
   return [...ranges.slice(0, -1), { ...last, members: [...last.members, ...online] }];
 }
 
+/**
+ * The ranges as clients see them. As in Redis, a node is either a master, or the replica of one master: redis-py keeps the
+ * role that it reads first. It also demotes a master that redirects to a replica of the same slot, so lent ranges have none.
+ */
+export function shownRanges(context: ClusterFacts, all = members(context)): SlotRange[] {
+  const ranges = slotRanges(context, all);
+  if (hasOneMaster(context)) return ranges;
+  const masters = new Set(ranges.map(({ members: [master] }) => master));
+  const places = new Map<Member, SlotRange>();
+  for (const range of [...ranges.filter(({ isLent }) => isLent !== true), ...ranges]) {
+    for (const one of range.members) if (!masters.has(one) && !places.has(one)) places.set(one, range);
+  }
+  return ranges.map((range) => ({
+    ...range,
+    members: range.members.filter((one, at) => at === 0 || places.get(one) === range),
+  }));
+}
+
 function membersOf(group: GroupInUse | undefined, all: ReadonlyMap<string, Member>): Member[] {
   return (group?.members ?? []).flatMap((id) => all.get(id) ?? []);
 }
@@ -163,8 +179,6 @@ export function slotsServed(
   }
   return slots;
 }
-
-const CROSSSLOT = error("CROSSSLOT Keys in request don't hash to the same slot");
 
 /** For redirection and for listing keys, the ranges are computed at most this often. */
 const REFRESH_MS = 100;
@@ -198,71 +212,15 @@ export function listedSlots(context: ClusterFacts): readonly boolean[] | null {
   return hasOneMaster(context) ? null : recentRanges(context).own;
 }
 
-/** The same as intervals. Null: the node lists all keys of the cluster, as one in no group does. */
+export function rangeAt(context: ClusterFacts, slot: number): SlotRange | undefined {
+  return recentRanges(context).ranges.find(({ first, last }) => slot >= first && slot <= last);
+}
+
+/** `listedSlots` as intervals. Null: the node lists all keys of the cluster, as one in no group does. */
 export function listedIntervals(context: ClusterFacts): readonly SlotRange[] | null {
   if (hasOneMaster(context) || !context.layout.isMember(context.config.nodeId)) return null;
   const { ranges, own } = recentRanges(context);
   return ranges.filter((range) => range.members.slice(0, own === null ? undefined : 1).some(({ isSelf }) => isSelf));
-}
-
-export interface RoutedClient extends Pick<ClientFacts, "audience" | "watch"> {
-  /**
-   * The client can follow redirections: it uses the port for cluster clients, or has sent a command that only cluster
-   * clients send.
-   */
-  readonly knowsCluster: boolean;
-}
-
-/** Redirects cluster clients that ask for slots of other nodes. */
-export class Routing {
-  readonly #context: ServerContext;
-  /** The group of each slot when `#own` was computed. */
-  #bySlot: readonly GroupInUse[] | null = null;
-  /** For each slot, whether this node serves it. Null: the node serves all slots. */
-  #own: boolean[] | null = null;
-
-  constructor(context: ServerContext) {
-    this.#context = context;
-  }
-
-  #ownSlots(): readonly boolean[] | null {
-    const { layout, config } = this.#context;
-    if (layout.bySlot === this.#bySlot) return this.#own;
-    const own = layout.groupsWith(config.nodeId);
-    this.#bySlot = layout.bySlot;
-    this.#own = own.length === layout.groups.length ? null : layout.bySlot.map((group) => own.includes(group));
-    // Slots that are moving to a group of this node count as its own, because clients can learn of the takeover before
-    // this node does.
-    for (const { first, last, to } of layout.moving) {
-      if (layout.membersOf(to).includes(config.nodeId)) this.#own?.fill(true, first, last + 1);
-    }
-    return this.#own;
-  }
-
-  /** -MOVED or -CROSSSLOT for keys of another node; null: this node serves the command. */
-  refusal(command: Command, args: Arguments, { knowsCluster, audience, watch }: RoutedClient): ErrorPlan | null {
-    const own = this.#ownSlots();
-    if (own === null || command.spec.keys.length === 0) return null;
-    const passesOn = audience === "single" || command.spec.name !== "plog";
-    // A client is not redirected between WATCH and EXEC, even if the slot has moved meanwhile. The node that has read
-    // the watched version completes the transaction.
-    const mayFollow = knowsCluster && watch === null;
-    if (passesOn && !mayFollow && this.#context.service?.servesAllKeys === true) return null;
-    let first = -1;
-    let isElsewhere = false;
-    let isOneSlot = true;
-    for (const index of command.keyIndexes(args)) {
-      const slot = slotOfKey(args.bytes(index));
-      if (first < 0) first = slot;
-      else if (slot !== first) isOneSlot = false;
-      if (own[slot] !== true) isElsewhere = true;
-    }
-    if (!isElsewhere) return null;
-    if (!isOneSlot) return CROSSSLOT;
-    const { ranges } = recentRanges(this.#context);
-    const [to] = ranges.find((range) => first >= range.first && first <= range.last)?.members ?? [];
-    return to === undefined ? null : error(`MOVED ${first} ${to.host}:${to.port}`);
-  }
 }
 
 /** The nodes of the cluster and their state. */

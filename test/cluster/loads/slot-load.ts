@@ -5,6 +5,7 @@ import type { Cluster } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { RespFailure } from "../../support/resp.mjs";
+import { holdersBySlot as listed } from "../../support/slot-holders.mjs";
 import { Load, REPLY_MS, type Sent } from "./load.js";
 
 export const CALLERS = 24;
@@ -14,21 +15,10 @@ export interface FirstFailure {
   readonly why: string;
 }
 
-/** The nodes of each slot in the order in which a node lists them. The first one should be used first. */
-export async function listed(cluster: Cluster, through: number): Promise<number[][]> {
-  const ranges = await cluster.node(through).ask(["CLUSTER", "SLOTS"]);
-  if (!Array.isArray(ranges)) throw new Error("CLUSTER SLOTS must return an array");
-  const bySlot: number[][] = new Array<number[]>(SLOTS).fill([]);
-  for (const range of ranges as [number, number, ...[string, number, string][]][]) {
-    const [first, last, ...members] = range;
-    const nodes = members.map(([, port]) => cluster.nodes.findIndex(({ plan }) => plan.clientPort === port));
-    bySlot.fill(nodes, first, last + 1);
-  }
-  return bySlot;
-}
+export { listed };
 
 /**
- * The same, as soon as all nodes are first for equal shares. A node that has just started, or whose last flushes were slow,
+ * The nodes of each slot, as soon as all nodes are first for equal shares. A node that has just started, or whose last flushes were slow,
  * is listed later. So clients write meanwhile.
  */
 export async function listedEvenly(cluster: Cluster, through: number): Promise<number[][]> {

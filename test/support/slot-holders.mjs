@@ -1,0 +1,27 @@
+// @ts-check
+// The nodes that hold each slot. CLUSTER SLOTS names no master as a replica, so the others come from the configuration.
+import { loadConfig } from "../../dist/config/index.js";
+
+/**
+ * Indexes of nodes: the master that the node `through` names, the other masters of the slot's first group, then its replicas.
+ * @param {import("./cluster.mjs").Cluster} cluster
+ * @param {number} through
+ * @returns {Promise<number[][]>}
+ */
+export async function holdersBySlot(cluster, through) {
+  const reply = await cluster.node(through).ask(["CLUSTER", "SLOTS"]);
+  const ranges = /** @type {[number, number, [string, number]][]} */ (reply);
+  const { groups } = loadConfig(cluster.node(0).plan.configFile, {}, {}).placement;
+  const plans = cluster.nodes.map(({ plan }) => plan);
+  const masters = ranges.map(([, , [, port]]) =>
+    plans.findIndex((plan) => (plan.clusterClientPort ?? plan.clientPort) === Number(port)),
+  );
+  return ranges.flatMap(([first, last], at) => {
+    const master = masters[at] ?? -1;
+    const ids = groups.find((group) => group.first <= first && first <= group.last)?.members ?? [];
+    const others = ids.map((id) => plans.findIndex((plan) => plan.id === id)).filter((node) => node !== master);
+    if (at % 2 === 1) others.reverse(); // the two shares of a node go to different ones
+    others.sort((a, b) => Number(masters.includes(b)) - Number(masters.includes(a)));
+    return Array.from({ length: last - first + 1 }, () => [master, ...others]);
+  });
+}
