@@ -14,6 +14,7 @@ metadata:
 data:
   # The node's own name comes from the name of its pod. Add `users` and certificates before others may reach the ports:
   # docs/operate/operations.md shows how. `protectedMode: false` trusts the NetworkPolicy below.
+  # Nodes notice renewed certificates in a Secret by themselves. Mount it without subPath, or its files never change.
   plogdb.yaml: |
     cluster: plogdb
     node: plogdb-0

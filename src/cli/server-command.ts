@@ -81,6 +81,22 @@ function skipLookUps(code: number): void {
   if (process.getActiveResourcesInfo().includes("GetAddrInfoReqWrap")) loadAddon().exitAtOnce(code);
 }
 
+function reloadServer(server: RunningServer, read: () => ServerConfig, log: Logger): void {
+  try {
+    const config = read();
+    const { applied, needsRestart } = server.reload(config);
+    // The operator has asked, so a higher level does not hide the answer.
+    const answer = log.level === "silent" ? log : log.child({}, { level: "info" });
+    for (const warning of config.warnings ?? []) answer.warn(warning);
+    answer.info({ applied }, `users and certificates are reloaded; applied changes: ${applied.join(", ") || "none"}`);
+    if (needsRestart.length > 0)
+      answer.warn({ needsRestart }, `these changes need a restart: ${needsRestart.join(", ")}`);
+  } catch (error) {
+    if (!(error instanceof ConfigError || error instanceof OpenError)) throw error;
+    log.error(`the new configuration was not applied: ${error.message}`);
+  }
+}
+
 async function runNode(config: ServerConfig, options: ServerOptions, log: Logger): Promise<ExitCode> {
   tuneGarbageCollector();
   const read = (): ServerConfig => readConfig(options);
@@ -88,14 +104,7 @@ async function runNode(config: ServerConfig, options: ServerOptions, log: Logger
   let isReloadWaiting = false;
   const reload = (): void => {
     isReloadWaiting = running === null;
-    if (running === null) return; // the node is still opening with the former configuration
-    try {
-      running.reload(read());
-      log.info("users and certificates are reloaded; other settings need a restart");
-    } catch (error) {
-      if (!(error instanceof ConfigError || error instanceof OpenError)) throw error;
-      log.error(`the new configuration was not applied: ${error.message}`);
-    }
+    if (running !== null) reloadServer(running, read, log); // else it is still opening with the former configuration
   };
   const stop = watchStopSignals(exitNow, reload);
   if (options.stopWithStdin) stopWithStdin(stop);

@@ -11,7 +11,7 @@ import type { PeerAddress } from "../net/options.js";
 import { NO_NAMESPACE } from "../storage/namespace.js";
 import { decodeMap, encodeMap, firstMap } from "./stored-map.js";
 import { areSeparate, NO_PLACEMENT, type Placement } from "./placement.js";
-import { isReplacedIn } from "./replacement.js";
+import { isReplacedIn, withOwnAddresses } from "./replacement.js";
 import {
   BOOTSTRAP_GROUP,
   type ClusterMap,
@@ -46,7 +46,7 @@ export type HeldSlots = Pick<SlotRange, "first" | "last" | "group">;
 export class KnownMap {
   /** The nodes that have just announced their stop. They are no part of the map. */
   readonly stopping = new Set<string>();
-  readonly #configured: readonly MapNode[];
+  #configured: readonly MapNode[];
   readonly #routeListeners: (() => void)[] = [];
   readonly #listeners = new Set<() => void>();
   #current: ClusterMap;
@@ -218,6 +218,26 @@ export class KnownMap {
     return group === undefined ? null : this.addressesOf(group);
   }
 
+  isConfigured(nodeId: string): boolean {
+    return this.#configured.some(({ id }) => id === nodeId);
+  }
+
+  /** Replaces the entries of configured nodes. Only their addresses may differ, so no route changes. */
+  readdress(nodes: readonly MapNode[]): void {
+    this.#configured = this.#configured.map((old) => nodes.find(({ id }) => id === old.id) ?? old);
+    this.#nodes = this.readdressed(this.#nodes);
+  }
+
+  /** The configuration wins, so that operators can change an address: they edit all files, and reload them. */
+  readdressed(nodes: readonly MapNode[]): MapNode[] {
+    return nodes.map((node) => this.#configured.find(({ id }) => id === node.id) ?? node);
+  }
+
+  /** True if the stored map has other addresses for this member. */
+  hasMoved(node: MapNode): boolean {
+    return this.isMember(node.id) && withOwnAddresses(this.#current, node) !== this.#current;
+  }
+
   /** Takes a stored map over if it is newer. Returns false if the bytes are not a map. */
   offer(bytes: Uint8Array): boolean {
     const map = this.readNewer(bytes);
@@ -261,8 +281,7 @@ export class KnownMap {
 
   #route(map: ClusterMap): void {
     this.#routes = map;
-    // The configuration wins, so that operators can change an address: they edit all files, and restart the nodes.
-    this.#nodes = (map.nodes ?? []).map((node) => this.#configured.find(({ id }) => id === node.id) ?? node);
+    this.#nodes = this.readdressed(map.nodes ?? []);
     this.#groups = map.groups.map((group) => groupInUse(map, group));
     this.#byNumber = new Map(this.#groups.map((group) => [group.number, group]));
     this.#ranges = holders(map);

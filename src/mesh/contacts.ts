@@ -7,6 +7,8 @@
  * In a cluster with added or separate groups or workers, and in a very large one, all members are connected. So slots
  * can move between any two groups, and a new map reaches every node at once. map-trust.ts decides which maps count.
  *
+ * A member at a new address connects to all nodes until the map has that address. Its peers know it by its disk.
+ *
  * In other clusters, the members of a zone are connected, so that calls on keys stay in their zone. These *shortcuts*
  * carry no other relayed messages.
  */
@@ -68,6 +70,8 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   readonly #storageIds = new Map<string, Map<number, string | undefined>>();
   /** The disks of connected nodes that have the address which this node knows for them. */
   readonly #atKnownAddress = new Map<string, string | undefined>();
+  /** The addresses of connected peers that run on the disks which this node remembers. */
+  readonly #addresses = new Map<string, DialledAddress>();
   readonly #stopListening: () => void;
   readonly #writer = new ByteWriter();
   readonly #maps: MapSender;
@@ -212,6 +216,13 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     return known?.host === peer.host && known.port === peer.port;
   }
 
+  /** Where to connect to a node. The configuration wins, then what the node says, then the map. */
+  addressOf(nodeId: string): DialledAddress | undefined {
+    const { map } = this.#parts;
+    const introduced = map.isConfigured(nodeId) ? undefined : this.#addresses.get(nodeId);
+    return introduced ?? map.nodes.find(({ id }) => id === nodeId)?.peer;
+  }
+
   #needsMap(): boolean {
     const { map, self } = this.#parts;
     return this.#isCutOff || !map.isMember(self.id);
@@ -226,7 +237,8 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     const { map, self, join } = this.#parts;
     const { nodes, nodeIds, areAllConnected } = map;
     const earlier = areAllConnected ? nodes.slice(0, nodeIds.indexOf(self.id)) : [];
-    const asksAll = this.#needsMap() || (!areAllConnected && (this.#isStarting || !this.#isConfirmed()));
+    const asksAll =
+      this.#needsMap() || map.hasMoved(self) || (!areAllConnected && (this.#isStarting || !this.#isConfirmed()));
     const near = this.#nearNodes();
     this.#shortcuts = new Map(near.map(({ id }) => [id, this.#shortcuts.get(id) ?? 0]));
     const wanted = asksAll ? nodes.filter(({ id }) => id !== self.id) : [...earlier, ...near];
@@ -324,6 +336,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
 
   onClosed(nodeId: string): void {
     this.#introduced.delete(nodeId);
+    this.#addresses.delete(nodeId);
     this.#storageIds.delete(nodeId);
     this.#atKnownAddress.delete(nodeId);
   }
@@ -341,6 +354,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
         this.#storageIds.set(nodeId, disks.set(nonce, storageId));
         if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
         if (this.#hasKnownAddress(nodeId, node)) this.#atKnownAddress.set(nodeId, storageId);
+        if (this.#parts.replicas.storageIdsOf(nodeId).includes(storageId ?? "")) this.#addresses.set(nodeId, node.peer);
         if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
         return;
       }

@@ -74,4 +74,6 @@ export interface GroupOptions {
   readonly random: Random;
   /** True if this node has further groups in common with that node. */
   readonly sharesGroups?: (nodeId: string) => boolean;
+  /** Where that node is now. It counts before the address in `nodes`. */
+  readonly addressOf?: (nodeId: string) => Pick<PeerAddress, "host" | "port"> | undefined;
 }

@@ -78,9 +78,9 @@ export class PeerNames {
       slow.cancel();
       name.isLookingUp = false;
       const before = textOf(name.known);
-      // ENOTFOUND is an answer: the name is gone, and its address may belong to a stranger now.
-      if (error === null || error.code === "ENOTFOUND") name.known = error === null ? found : [];
-      if (error !== null) this.#report(host, name, `has failed with ${error.code ?? error.message}`);
+      // ENOTFOUND erases nothing: glibc also reports it for a dead name server, if another source follows in nsswitch.conf.
+      if (error === null) name.known = found;
+      else this.#report(host, name, `has failed with ${error.code ?? error.message}`);
       if (textOf(name.known) !== before) this.onChange();
       for (const answer of name.waiting.splice(0)) answer(error);
     });

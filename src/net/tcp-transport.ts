@@ -159,7 +159,8 @@ export class TcpTransport implements Transport, GroupTransport {
     if (this.#closed || started === null || peer.address.replica > this.#options.self) return;
     assert(peer.link === null && peer.dial === null, "one connection per pair");
     const isShared = this.#options.sharesGroups?.(peer.address.nodeId);
-    peer.dial = this.#port.dial(peer.address, peer.address.replica, ++this.#attempts, this, isShared);
+    const address = this.#options.addressOf?.(peer.address.nodeId) ?? peer.address;
+    peer.dial = this.#port.dial(address, peer.address.replica, ++this.#attempts, this, isShared);
     this.#links.add(peer.dial);
   }
 

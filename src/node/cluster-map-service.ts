@@ -168,7 +168,8 @@ export class ClusterMapService {
    * old node has answered its clients.
    */
   replace(nodeId: string, by: MapNode, done: OnChanged): void {
-    this.change((map) => withReplacement(map, this.#parts, nodeId, by), done);
+    const { nodes, placement, known } = this.#parts;
+    this.change((map) => withReplacement(map, { nodes: known.readdressed(nodes), placement }, nodeId, by), done);
   }
 
   /** Changes the newest map. `edit` may be called repeatedly, and `done` is called once, later. */

@@ -187,7 +187,8 @@ function start(parts: Parts, opened: OnGroups): void {
   const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf, firstCall: seed });
   const background = newBackground(clock, parts.repair);
   const facts = { ...parts, epoch: EPOCH, background, reachability };
-  const set = new ReplicaSet({ facts, layout: map, shared, spaces, port, clock, time, seed, moves });
+  const addressOf = (id: string): DialledAddress | undefined => contacts.addressOf(id);
+  const set = new ReplicaSet({ facts, layout: map, shared, spaces, port, clock, time, seed, moves, addressOf });
   reportFailureWithoutReplica(parts, set);
   const random = new Random(seed - 1);
   const limits = new StoreLimits(map, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));

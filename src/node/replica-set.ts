@@ -6,6 +6,7 @@ import { clusterMapKey } from "../base/key.js";
 import { Random } from "../base/random.js";
 import type { PeerAddress } from "../net/options.js";
 import type { PeerPort } from "../net/peer-port.js";
+import type { DialledAddress } from "../net/sockets.js";
 import { TcpTransport } from "../net/tcp-transport.js";
 import { NO_NAMESPACE } from "../storage/namespace.js";
 import type { SharedStore } from "../storage/shared-store.js";
@@ -32,6 +33,7 @@ export interface ReplicaSetParts {
   readonly time: ClusterTime;
   readonly seed: number;
   readonly moves: MoveChannel;
+  readonly addressOf: (nodeId: string) => DialledAddress | undefined;
 }
 
 type OnFollowed = (problem: Error | null) => void;
@@ -200,7 +202,7 @@ export class ReplicaSet {
 
   #start(group: GroupInUse, opened: OnReplica): void {
     const { number, space, isAdded } = group;
-    const { facts, layout, shared, port, clock, time, seed } = this.#parts;
+    const { facts, layout, shared, port, clock, time, seed, addressOf } = this.#parts;
     const relay = new SinkRelay();
     const random = new Random(seed + number);
     const nodes = layout.addressesOf(group);
@@ -213,7 +215,10 @@ export class ReplicaSet {
       layout.groups.filter(({ replicas }) => replicas.includes(id) && replicas.includes(facts.nodeId)).length > 1;
     const connect = (members: readonly PeerAddress[] | null): TcpTransport => {
       const all = members ?? nodes;
-      return new TcpTransport({ self: selfOf({ ...own, nodes: all }), nodes: all, random, sharesGroups }, port);
+      return new TcpTransport(
+        { self: selfOf({ ...own, nodes: all }), nodes: all, random, sharesGroups, addressOf },
+        port,
+      );
     };
     startReplica(own, shared.open(space, relay), relay, connect, random, clock, opened);
   }

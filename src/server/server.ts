@@ -19,8 +19,9 @@ import type { ConfigSource } from "../services/common/lone-node.js";
 import type { OpenError } from "../services/common/open-error.js";
 import type { NodeFacts, RunningNode } from "../services/replica.js";
 import { ServerContext } from "./state/server-context.js";
-import { certificatesOf, checkRenewal } from "../services/monitoring/certificates.js";
+import { certificatesOf } from "../services/monitoring/certificates.js";
 import { type Probe, ProbeListener } from "./http/probe-port.js";
+import { followSettings } from "./reload.js";
 import { failureOf } from "./log-output.js";
 import { isReady, settledCheck } from "../services/monitoring/readiness.js";
 
@@ -42,8 +43,9 @@ export interface RunningServer {
   /** Resolves with the reason if a client sends SHUTDOWN or REPLICA RESTART. The caller must then close the server. */
   readonly shutdownAsked: Promise<string>;
   /**
-   * Applies the parts of a new configuration that can change at run time: users and certificates. Throws an OpenError
-   * and changes nothing if they are invalid.
+   * Applies the parts of a new configuration that can change at run time: users, certificates, the addresses of other nodes,
+   * `logLevel` and `limits.maxClients`. Returns the changed keys by their names in the file. Throws an OpenError and changes
+   * nothing if they are invalid.
    *
    * @example
    * ```js
@@ -52,7 +54,7 @@ export interface RunningServer {
    * server.reload(loadConfig("n1.yaml", process.env, {}));
    * ```
    */
-  reload(config: ServerConfig): void;
+  reload(config: ServerConfig): { readonly applied: readonly string[]; readonly needsRestart: readonly string[] };
   /**
    * Completes pending requests, then closes the ports and the replica. It may be called again.
    *
@@ -132,14 +134,7 @@ export async function startServer(
     failed: replica.failed,
     shutdownAsked,
     adopt: (socket) => resp.adopt(socket),
-    reload: ({ users, tls, httpTls, peerTls }) => {
-      const certificates = checkRenewal(config, { ...config, tls, httpTls, peerTls });
-      context.users.replace(users);
-      context.vitals.certificates = certificates;
-      if (peerTls !== null) replica.renewCertificates(peerTls);
-      if (tls !== null) resp.renewCertificates(tls);
-      if (httpTls !== null) http?.renewCertificates(httpTls);
-    },
+    reload: followSettings({ context, replica, resp, http, log }),
     close,
     [Symbol.asyncDispose]: close,
   };

@@ -28,6 +28,8 @@ import { MessageStreams } from "./notifications/message-streams.js";
 import { Publisher } from "./notifications/publisher.js";
 import { type RemoteChangesHost, RemoteChanges } from "./notifications/remote-changes.js";
 import { Orders } from "./orders/orders.js";
+import { reportAddresses } from "./orders/own-addresses.js";
+import { isReady } from "./monitoring/readiness.js";
 import { whyNeeded } from "./orders/replace-machine.js";
 import { SlotSizes } from "./orders/slot-sizes.js";
 import type { NodeSettings, RunningNode } from "./replica.js";
@@ -121,6 +123,8 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const flush = new Flush({ ...parts, requestMs, random }, clusterKeys);
   executor.lister = clusterKeys;
   const orders = new Orders({ config, source, layout, map, spares, queries, slotSizes, clock }, calls);
+  const own = config.nodes.find(({ id }) => id === nodeId);
+  if (own !== undefined) reportAddresses({ ...background, map, isReady: () => isReady(reported) }, own);
   // A refused read ends the waits for its key.
   const health = watchHealth(reported, { onGroupCutOff: () => feed.waits?.readAll(), onCutOff }, settings.log);
   return {

@@ -56,7 +56,7 @@ describe.runIf(canMakeCertificates)("a node with users and TLS", () => {
 
     configure("second");
     running.child.kill("SIGHUP");
-    await until("the users are reloaded", () => running.stderr.includes("reloaded"));
+    await until("the users are reloaded", () => running.stderr.includes("reloaded; applied changes: users.ops"));
     expect((await run("cluster", "status", ...asOps("first"))).text).toContain("WRONGPASS");
     expect(await run("verify", "--now", ...asOps("second"))).toMatchObject({ code: 0 });
     const backup = join(home, "backup");

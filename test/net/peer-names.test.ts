@@ -41,13 +41,13 @@ it("attempts share a slow look-up, and later ones do not wait for the next", () 
   expect(warnings).toEqual([expect.stringContaining("look-up of the peer n1.test takes more than a second")]);
 });
 
-it("a new address counts at once, outlasts a failure, and ends with its name", () => {
+it("a new address counts at once, and outlasts every kind of failure", () => {
   const { dial, find, fail, answers } = setUp();
   for (const outcome of ["127.0.0.2", "127.0.0.3", "EAI_AGAIN", "ENOTFOUND"]) {
     dial();
     (outcome.startsWith("E") ? fail : find)(outcome);
   }
-  expect(answers).toEqual(["127.0.0.2", "127.0.0.3", "127.0.0.3", "ENOTFOUND"]);
+  expect(answers).toEqual(["127.0.0.2", "127.0.0.3", "127.0.0.3", "127.0.0.3"]);
 });
 
 const unshare = (...words: string[]) => spawnSync("unshare", ["--net", "--mount", ...words], { encoding: "utf8" });

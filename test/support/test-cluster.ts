@@ -34,7 +34,7 @@ export interface TestClusterOptions {
 
 interface Member {
   readonly id: string;
-  readonly entry: { readonly peer: string; readonly client: string; readonly zone: string };
+  entry: { readonly peer: string; readonly client: string; readonly zone: string };
   readonly http: string;
   disk: MemoryDisk;
   node: RunningNode | null;
@@ -133,6 +133,17 @@ export class TestCluster {
   openEmptied(node: number): Promise<RunningServer> {
     this.#member(node).disk = freshDisk(++this.#disks);
     return this.open(node);
+  }
+
+  /** Gives a stopped node other ports, writes them into the files that list it, and reloads those. Returns the port for clients. */
+  async readdress(node: number): Promise<number> {
+    const [member, [peer, client = 0]] = [this.#member(node), await freePorts(2)];
+    member.entry = { ...member.entry, peer: `127.0.0.1:${peer}`, client: `127.0.0.1:${client}` };
+    for (const one of this.#members) {
+      this.#configure(one, one.id, this.#founders.includes(one) ? "founds" : "joins");
+      one.server?.reload(loadConfig(join(this.directory, `${one.id}.yaml`), {}, {}));
+    }
+    return client;
   }
 
   async stop(node: number): Promise<void> {

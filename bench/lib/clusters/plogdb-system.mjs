@@ -57,7 +57,7 @@ export async function startPlogdb(
     /** The ports of the nodes that hold each slot. */
     async portsBySlot() {
       const ports = cluster.nodes.map(({ plan }) => plan.clusterClientPort ?? plan.clientPort);
-      return (await holdersBySlot(cluster, 0)).map((nodes) => nodes.map((node) => ports[node]));
+      return (await holdersBySlot(cluster, 0)).map((holders) => holders.map((node) => ports[node]));
     },
     /** Null: the node does not reply. */
     statusOf: (index) =>

@@ -6,6 +6,7 @@ import type { ReplicaService } from "../../replica/service.js";
 import { Admission } from "../../services/common/admission.js";
 import type { OpenError } from "../../services/common/open-error.js";
 import { realPlatform } from "../../services/common/platform.js";
+import { watchCertificates } from "../../services/monitoring/certificate-watch.js";
 import { certificatesOf } from "../../services/monitoring/certificates.js";
 import type { CertificateReport } from "../../services/monitoring/cluster-report.js";
 import { Vitals } from "../../services/monitoring/vitals.js";
@@ -59,7 +60,7 @@ export async function openServing(config: NodeSettings, log: Logger): Promise<Se
 }
 
 export function serve(
-  node: ServedNode & Pick<RunningNode, "failed" | "close">,
+  node: ServedNode & Pick<RunningNode, "failed" | "close" | "renewCertificates">,
   config: NodeSettings,
   log: Logger,
   certificates: readonly CertificateReport[] = [],
@@ -77,6 +78,13 @@ export function serve(
   const feed = new ChangeFeed();
   feed.attach(service, clock);
   const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });
+  watchCertificates({
+    ...{ vitals, log, clock: services.background },
+    config: () => ({ ...config, tls: null, httpTls: null }),
+    renew: ({ peerTls }) => {
+      if (peerTls !== null) node.renewCertificates(peerTls);
+    },
+  });
   const haveAnswered = otherGroupsAnswer(node, config.nodeId);
   return {
     ...{ service, clock, feed, admission, failed, requestMs },

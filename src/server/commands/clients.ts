@@ -127,7 +127,9 @@ const kill: Handler = (args, self, server) => {
   const { filters, skipsSelf } = parsed;
   const closeHere = ({ clients }: ServerState): number => {
     const found = [...clients].filter((one) => !(skipsSelf && one === self) && matchesAll(one, filters));
-    closeAll(found, self);
+    // This is the last step of changing a password, which must leave no write without its reply.
+    if (filters.some(([field]) => field === "user")) for (const one of found) one.dismiss();
+    else closeAll(found, self);
     return found.length;
   };
   // Users belong to the cluster. The other filters alone select at this node, as its CLIENT LIST shows them.

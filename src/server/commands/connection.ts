@@ -4,7 +4,7 @@ import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
 import type { Client, ClientFacts } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { User } from "../state/users.js";
+import type { Login } from "../state/users.js";
 import {
   BAD_NAME,
   cString,
@@ -84,7 +84,7 @@ function authenticate(
   const known = server.users.find(name);
   // The stored users are not known yet, and clients give up after WRONGPASS.
   if (!server.users.areKnown && (known?.entry ?? null) === null) return usersUnknown(server);
-  let verdict: User | "wrong" | "busy" = "wrong";
+  let verdict: Login | "wrong" | "busy" = "wrong";
   return {
     kind: "authenticate",
     begin: (answer, { users }) => {
@@ -98,10 +98,10 @@ function authenticate(
       if (verdict === "busy") out.error("BUSY too many passwords are being checked; try again");
       // The restore may bring this user.
       else if (verdict === "wrong" && restoreHold.isHeld && !known?.entry) out.error(`LOADING ${HELD}`);
-      // The users may have changed since the check: then `find` returns another user, or none.
-      else if (verdict === "wrong" || users.find(name) !== verdict) out.error(WRONG_PASSWORD.text);
+      // The users may have changed since the check.
+      else if (verdict === "wrong" || !users.isValid(verdict)) out.error(WRONG_PASSWORD.text);
       else {
-        client.authenticateAs(verdict);
+        client.authenticateAs(verdict.user, verdict.password);
         welcome(out, client);
       }
     },

@@ -36,7 +36,7 @@ import { showMonitors } from "../state/monitors.js";
 import { noteSlow } from "../state/slow-log.js";
 import { RespParser } from "../../redis/resp/resp-parser.js";
 import type { Flushable, ServerContext } from "../state/server-context.js";
-import type { User } from "../state/users.js";
+import type { Login, User } from "../state/users.js";
 import { Backlog } from "./backlog.js";
 import { ConnectionState } from "./connection-state.js";
 import { Session } from "./session.js";
@@ -61,6 +61,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   isInPipeline = false;
   /** The rights under which the client has filled its cache. */
   #cachedUnder: User["rights"] | undefined;
+  #password: Login["password"];
+  #isDismissed = false;
   readonly #messages: MessageQueue;
   readonly #context: ServerContext;
   readonly #dispatcher: Dispatcher;
@@ -195,7 +197,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#pipeline.work.unblock(reply);
   }
 
-  authenticateAs(user: User | null): void {
+  authenticateAs(user: User | null, password?: Login["password"]): void {
+    this.#password = password;
     this.user = user;
     this.#checkCache();
     const { monitors, feed, users } = this.#context;
@@ -210,10 +213,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     if (user === null) return;
     this.#checkCache();
     const waiting = this.#plan === null || this.command === null ? [] : [{ command: this.command, args: this.#parser }];
-    if (mayStay(this, user, [...waiting, ...blockingCommands(this.#pipeline.replies)], this.#context)) return;
-    // The client that has made the change still gets its reply.
-    if (this.lastCommand.startsWith("acl|") && this.pendingReplies > 0) this.quit();
-    else this.destroy();
+    const login = { user, password: this.#password };
+    if (!mayStay(this, login, [...waiting, ...blockingCommands(this.#pipeline.replies)], this.#context)) this.dismiss();
   }
 
   /** BCAST no longer names the keys that new rules hide. */
@@ -491,7 +492,9 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     if (!this.state.takesInput) this.#endWaits();
     if (this.#canContinue()) this.#schedule();
     else if (this.state.isClientGone && !this.#hasWork()) this.#gone();
-    if (this.state.phase === "draining" && pipeline.isEmpty && this.#failurePause === null) this.#endOutput();
+    if (this.state.phase !== "draining" || this.#failurePause !== null) return;
+    // A VWAIT must not keep a dismissed client, or show it a later value.
+    if (pipeline.isEmpty || (this.#isDismissed && !pipeline.isReady && !pipeline.hasWork)) this.#endOutput();
   }
 
   #write(): void {
@@ -571,6 +574,17 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.state.enter("leaving");
     if (this.isBlocked) this.end();
     else if (this.state.mayContinue) this.release();
+  }
+
+  dismiss(): void {
+    const { clients, monitors, feed, tracking } = this.#context;
+    this.#isDismissed = true;
+    for (const all of [clients, monitors]) all.delete(this);
+    feed.subscriptions.forget(this);
+    tracking.disable(this);
+    this.quit();
+    this.#pipeline.work.unblock("close");
+    this.#schedule();
   }
 
   abandon(): void {

@@ -71,6 +71,13 @@ export class RespListener {
       ...further("sentinel", sentinelPort, "sentinelPort"),
       ...further("single", standalonePort, "standalonePort"),
     ];
+    this.applyLimit();
+  }
+
+  /** The limit of a TLS port includes clients that are still in their handshake. They do not count towards `maxClients` yet. */
+  applyLimit(): void {
+    for (const { secure } of this.#ports)
+      if (secure !== null) secure.maxConnections = this.#context.limits.maxClients + MAX_HANDSHAKES;
   }
 
   #portFor(audience: Audience, address: Address, key: string): ClientPort {
@@ -95,8 +102,6 @@ export class RespListener {
       context.refusedClients.onHandshake(error, socket.remoteAddress);
       socket.destroy();
     });
-    // This limit includes clients that are still in their TLS handshake. They do not count towards `maxClients` yet.
-    secure.maxConnections = context.limits.maxClients + MAX_HANDSHAKES;
     return { audience, address, key, server: secure, secure };
   }
 

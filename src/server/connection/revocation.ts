@@ -4,7 +4,7 @@ import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { SubscriptionKind } from "../../services/notifications/subscriptions.js";
 import type { Client } from "../state/client.js";
 import type { ServerContext } from "../state/server-context.js";
-import type { User } from "../state/users.js";
+import type { Login } from "../state/users.js";
 import type { PendingReply } from "./pending-reply.js";
 
 interface Waiting {
@@ -12,9 +12,9 @@ interface Waiting {
   readonly args: Arguments;
 }
 
-export function mayStay(client: Client, user: User, waiting: readonly Waiting[], server: ServerContext): boolean {
-  if (server.users.find(user.name) !== user || (client.isMonitor && !server.users.mayRun(user, "monitor")))
-    return false;
+export function mayStay(client: Client, login: Login, waiting: readonly Waiting[], server: ServerContext): boolean {
+  const { user } = login;
+  if (!server.users.isValid(login) || (client.isMonitor && !server.users.mayRun(user, "monitor"))) return false;
   if (waiting.some(({ command, args }) => user.rights.denial(command.rule, args, client.database) !== null))
     return false;
   return forbiddenSubscriptions(client, server).length === 0;

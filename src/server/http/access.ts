@@ -12,7 +12,7 @@ import { assert } from "../../base/assert.js";
 import { TextArguments } from "../../redis/resp/stored-arguments.js";
 import { HELD } from "../state/restore-hold.js";
 import type { ServerContext } from "../state/server-context.js";
-import type { User } from "../state/users.js";
+import type { Login, User } from "../state/users.js";
 import { HttpError } from "./http-error.js";
 import type { RequestTarget } from "./request-target.js";
 import { recovering } from "./key-operations.js";
@@ -38,17 +38,17 @@ export function checkHost({ config }: Pick<ServerContext, "config">, { host }: P
 }
 
 /** The user of the request's Basic credentials. Rejects with an HttpError. */
-export async function userOf(
+export async function loginOf(
   { users, counters, refusedClients, restoreHold }: ServerContext,
   { headers, socket }: IncomingMessage,
-): Promise<User> {
+): Promise<Login> {
   const [, encoded = ""] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(headers.authorization ?? "") ?? [];
   const credentials = Buffer.from(encoded, "base64").toString("latin1");
   const colon = credentials.indexOf(":");
   const name = credentials.slice(0, colon);
   const isKnown = colon >= 0 && (users.areKnown || Boolean(users.find(name)?.entry));
   // While there are no users, credentials are ignored. A proxy may pass its own on.
-  if (users.initial !== null && (colon < 0 || users.all.length === 1)) return users.initial;
+  if (users.initial !== null && (colon < 0 || users.all.length === 1)) return { user: users.initial };
   if (colon < 0) throw new HttpError(401, "NOAUTH", "Authentication required");
   if (!isKnown) throw recovering();
   const verdict = await users.verify(name, credentials.slice(colon + 1));
@@ -69,10 +69,11 @@ export async function accessOf(
   request: IncomingMessage,
 ): Promise<{ user: User; permit: Permit }> {
   const { commands, users, refusedClients, node } = context;
-  const user = await userOf(context, request);
+  const login = await loginOf(context, request);
+  const { user } = login;
   if (node === null) throw recovering();
   const permit: Permit = (words, database = 0) => {
-    if (users.find(user.name) !== user) throw new HttpError(401, "WRONGPASS", "the user was removed or replaced");
+    if (!users.isValid(login)) throw new HttpError(401, "WRONGPASS", "the user was removed or replaced");
     const args = new TextArguments(words);
     const command = commands.resolve(args);
     assert(command !== null, "a route names a command that exists");

@@ -9,13 +9,13 @@ import type { Socket } from "node:net";
 const SPARE_CONNECTIONS = 256;
 
 export class HttpConnections {
-  readonly #maxClients: number;
+  readonly #maxClients: () => number;
   readonly #onRefused: () => void;
   readonly #clients = new Map<string, Socket>();
   /** The oldest first. */
   readonly #others = new Map<string, Socket>();
 
-  constructor(maxClients: number, onRefused: () => void) {
+  constructor(maxClients: () => number, onRefused: () => void) {
     this.#maxClients = maxClients;
     this.#onRefused = onRefused;
   }
@@ -27,7 +27,7 @@ export class HttpConnections {
     socket.once("close", () => {
       for (const all of [this.#clients, this.#others]) if (all.get(name) === socket) all.delete(name);
     });
-    if (this.#clients.size + this.#others.size <= this.#maxClients + SPARE_CONNECTIONS) return;
+    if (this.#clients.size + this.#others.size <= this.#maxClients() + SPARE_CONNECTIONS) return;
     const [oldest] = this.#others;
     if (oldest === undefined) return;
     this.#others.delete(oldest[0]);
@@ -40,7 +40,7 @@ export class HttpConnections {
     const name = nameOf(socket);
     const tcp = this.#others.get(name);
     if (tcp === undefined) return true; // a client already, or closed
-    if (this.#clients.size >= this.#maxClients) {
+    if (this.#clients.size >= this.#maxClients()) {
       this.#onRefused();
       return false;
     }

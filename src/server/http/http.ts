@@ -10,7 +10,7 @@ import type { Logger } from "pino";
 import type { Address, TlsFiles } from "../../config/index.js";
 import type { ServerLimits } from "../../redis/limits.js";
 import { type Check, readinessChecks, settledCheck } from "../../services/monitoring/readiness.js";
-import { userOf } from "./access.js";
+import { loginOf } from "./access.js";
 import { CONSOLE_HEADERS, consoleFile, consolePage } from "./console-files.js";
 import { clusterRoute, respondCluster } from "./http-cluster.js";
 import { HttpConnections } from "./http-connections.js";
@@ -102,7 +102,8 @@ export class HttpListener {
     this.#server.on("checkContinue", respond);
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket) => this.#endMalformed(error, socket));
     let warnedMs = Number.NEGATIVE_INFINITY;
-    this.#connections = new HttpConnections(context.limits.maxHttpClients, () => {
+    const maxClients = (): number => context.limits.maxHttpClients;
+    this.#connections = new HttpConnections(maxClients, () => {
       context.counters.rejectedConnections++;
       if (performance.now() < warnedMs + WARN_MS) return;
       warnedMs = performance.now();
@@ -209,7 +210,7 @@ export class HttpListener {
       return;
     }
     try {
-      await userOf(this.#context, request);
+      await loginOf(this.#context, request);
       sendText(request, response, { status: 200, ...page, headers: CONSOLE_HEADERS });
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;

@@ -31,7 +31,7 @@ export class ProbeListener {
         response.end(`${text}\n`);
       });
     });
-    const connections = new HttpConnections(0, onRejected);
+    const connections = new HttpConnections(() => 0, onRejected);
     this.#server.on("connection", (socket) => connections.add(socket));
   }
 

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.js";
 import type { Subscriber, Audience } from "../../services/notifications/subscriptions.js";
 import type { Tracker } from "./tracker.js";
 import type { WrittenKeys } from "./written-keys.js";
-import type { User } from "./users.js";
+import type { Login, User } from "./users.js";
 import type { CommandOrderName } from "../../config/server-config.js";
 
 /** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
@@ -95,7 +95,7 @@ export interface Client extends ClientFacts, Subscriber {
   database: number;
   watch: Watch | null;
   tracker: Tracker | null;
-  authenticateAs(user: User | null): void;
+  authenticateAs(user: User | null, password?: Login["password"]): void;
   /** Closes the connection if its user is gone, or may no longer receive what it waits for. */
   onUsersChanged(): void;
   beginTransaction(): void;
@@ -113,6 +113,8 @@ export interface Client extends ClientFacts, Subscriber {
   quit(): void;
   /** Closes because the node cannot serve. Writes under way get -UNKNOWN. A command without a reply has changed nothing. */
   abandon(): void;
+  /** Closes because the client has lost its rights. It gets no further message, but the replies of the commands under way. */
+  dismiss(): void;
   /** Closes at once. */
   destroy(): void;
 }

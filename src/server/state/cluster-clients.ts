@@ -136,7 +136,7 @@ export class ClusterClients {
       const found = [...clients].filter(
         (client) => client.connectedTick <= tick && matchesAll(client, request.filters),
       );
-      for (const client of found) client.destroy();
+      for (const client of found) client.dismiss();
       return { total: found.length };
     }
     if (request.call === "reset-log") accessLog.entries = [];

@@ -11,7 +11,8 @@ const MAX_WAITING = 64;
  */
 const MAX_CACHED = 1000;
 
-export type Verdict = "ok" | "wrong" | "busy";
+/** The hash that matches, or why there is none. */
+export type Verdict = PasswordHash | "wrong" | "busy";
 
 export class PasswordChecks {
   readonly #secret = randomBytes(32);
@@ -25,7 +26,8 @@ export class PasswordChecks {
     const keyed = hashes.map(({ hash }) =>
       createHmac("sha256", this.#secret).update(hash).update(password).digest("base64"),
     );
-    if (keyed.some((one) => this.#cached.has(one))) return Promise.resolve("ok");
+    const known = hashes.find((_, at) => this.#cached.has(keyed[at] ?? ""));
+    if (known !== undefined) return Promise.resolve(known);
     const login = `${keyed.join()} ${name}`;
     const check =
       this.#underWay.get(login) ?? this.#check(password, hashes, keyed).finally(() => this.#underWay.delete(login));
@@ -42,7 +44,7 @@ export class PasswordChecks {
         if (!(await verifyPassword(password, hash))) continue;
         if (this.#cached.size >= MAX_CACHED) this.#cached.clear();
         this.#cached.add(keyed[at] ?? "");
-        return "ok";
+        return hash;
       }
       return "wrong";
     } catch {

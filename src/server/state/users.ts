@@ -27,6 +27,12 @@ export interface User {
   readonly entry: UserEntry | null;
 }
 
+export interface Login {
+  readonly user: User;
+  /** The password of the configuration that the client has given. */
+  readonly password?: PasswordHash | undefined;
+}
+
 /** These prepare a connection, or show why the node waits. So does SENTINEL. */
 const BEFORE_USERS: ReadonlySet<string> = new Set([
   ...["auth", "hello", "quit", "reset", "ping", "echo", "select", "client|setname", "client|setinfo"],
@@ -152,19 +158,29 @@ export class Users {
   }
 
   /** An unknown name takes as long as a wrong password. */
-  async verify(name: string, password: string): Promise<User | "wrong" | "busy"> {
+  async verify(name: string, password: string): Promise<Login | "wrong" | "busy"> {
     const user = this.find(name);
     const given = Buffer.from(hashOf(password));
     const isRight = user?.rules.passwords?.some((hash) => timingSafeEqual(Buffer.from(hash), given)) ?? true;
-    if (user?.rules.isOn === true && isRight) return user;
+    if (user?.rules.isOn === true && isRight) return { user };
     const any = this.#configured[0]?.[0].password;
     if (any === undefined) return "wrong";
     const entry = user?.rules.isOn === true ? user.entry : null;
     const decoy = { ...any, hash: Buffer.alloc(any.hash.length) };
     const verdict = await this.#checks.verify(name, password, entry === null ? [decoy] : hashesOf(entry));
-    if (verdict !== "ok") return verdict;
+    if (typeof verdict === "string") return verdict;
     // The configuration can have changed in the meantime.
-    return user !== null && this.find(name) === user ? user : "wrong";
+    return user !== null && this.isValid({ user, password: verdict }) ? { user, password: verdict } : "wrong";
+  }
+
+  /** False if the user was removed or replaced, or the configuration no longer has that password. */
+  isValid({ user, password }: Login): boolean {
+    if (this.find(user.name) !== user) return false;
+    return (
+      password === undefined ||
+      user.entry === null ||
+      hashesOf(user.entry).some(({ hash }) => hash.equals(password.hash))
+    );
   }
 }
 
@@ -172,11 +188,11 @@ function hashesOf({ password, otherPasswords = [] }: UserEntry): readonly Passwo
   return [password, ...otherPasswords];
 }
 
-/** Connections stay open if their user keeps its role and all its passwords. */
+/** A user stays the same while it keeps its role and one of its passwords. */
 function continues(old: UserEntry | null, next: UserEntry | null): boolean {
   if (old === null || next === null) return old === next;
   return (
-    old.role === next.role && hashesOf(old).every(({ hash }) => hashesOf(next).some((one) => one.hash.equals(hash)))
+    old.role === next.role && hashesOf(old).some(({ hash }) => hashesOf(next).some((one) => one.hash.equals(hash)))
   );
 }
 

@@ -40,6 +40,7 @@ const KINDS = [
   "catch-up",
   "steadiness",
   "stopping",
+  "addresses",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

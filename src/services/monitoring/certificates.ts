@@ -1,5 +1,5 @@
 /** Judges the configured certificates: for how long they are valid, and whether other nodes would accept this one's. */
-import { X509Certificate } from "node:crypto";
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import type { ServerConfig } from "../../config/index.js";
 import type { CertificateReport } from "./cluster-report.js";
 import { whyInvalid } from "./problems.js";
@@ -7,10 +7,10 @@ import { OpenError } from "../common/open-error.js";
 import { peerTlsOf, readSetting, secureOptions } from "../common/tls.js";
 import { machineOf } from "../../base/workers.js";
 
-type Files = Pick<ServerConfig, "tls" | "httpTls" | "peerTls">;
-type Names = Partial<Pick<ServerConfig, "clusterId" | "nodeId">>;
+export type Files = Pick<ServerConfig, "tls" | "httpTls" | "peerTls">;
+export type Names = Partial<Pick<ServerConfig, "clusterId" | "nodeId">>;
 
-const SECTIONS = ["tls", "httpTls", "peerTls"] as const;
+export const SECTIONS = ["tls", "httpTls", "peerTls"] as const;
 const PEM = /-----BEGIN [A-Z0-9 ]*CERTIFICATE-----[^-]+-----END [A-Z0-9 ]*CERTIFICATE-----/g;
 
 /** Throws an OpenError. */
@@ -59,6 +59,7 @@ export function checkFiles(config: Files & Names): void {
   if (tls !== null) secureOptions("tls", tls);
   if (httpTls !== null) secureOptions("httpTls", httpTls);
   if (peerTls !== null) peerTlsOf(peerTls);
+  for (const name of SECTIONS) checkWhole(name, config[name]);
   for (const one of certificatesOf(config)) {
     const why = whyInvalid(one, Date.now());
     if (why === null) continue;
@@ -67,6 +68,32 @@ export function checkFiles(config: Files & Names): void {
   }
   const why = whyPeersRefuse(config);
   if (why !== null) throw new OpenError("CONFIG", `peerTls.cert: ${why}, so the other nodes refuse it`);
+}
+
+/** Certificate, key, and the authorities that the node itself uses. */
+export function pathsOf(files: Files[keyof Files]): string[] {
+  if (files === null) return [];
+  return [files.cert, files.key, "clientCa" in files ? files.clientCa : files.ca].flatMap((path) => path ?? []);
+}
+
+/** OpenSSL accepts a list of authorities that is cut off, and a key of another algorithm than the certificate's. */
+function checkWhole(name: string, files: Files[keyof Files]): void {
+  if (files === null) return;
+  for (const path of pathsOf(files)) {
+    const text = readSetting(name, path).toString("latin1");
+    if (text.lastIndexOf("-----BEGIN") > text.lastIndexOf("-----END"))
+      throw new OpenError("CONFIG", `${name}: ${path} is cut off`);
+  }
+  if (read(name, files.cert)[0]?.checkPrivateKey(keyIn(name, files.key)) !== true)
+    throw new OpenError("CONFIG", `${name}: ${files.cert} and ${files.key} do not make a certificate with its key`);
+}
+
+function keyIn(name: string, path: string): KeyObject {
+  try {
+    return createPrivateKey(readSetting(name, path));
+  } catch (error) {
+    throw new OpenError("CONFIG", `${name}.key: ${path} contains no key`, error);
+  }
 }
 
 /** Checks that a running server can change to the files of `next`, and reports on them. Throws an OpenError. */

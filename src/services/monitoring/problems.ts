@@ -35,7 +35,7 @@ const NOTED_UNCACHED_KEYS = 1000;
 /** The intents of a dead node end within seconds. */
 const NOTED_INTENT_MS = 30_000;
 
-export const RENEW = "Renew it and send SIGHUP to the node: see docs/operate/operations.md#encrypt-connections.";
+export const RENEW = "Renew its files: see docs/operate/operations.md#encrypt-connections.";
 const MAKE_SPACE =
   "Delete keys, or enlarge the store or its file system: see docs/operate/operations.md#manage-disk-space.";
 

@@ -77,10 +77,11 @@ export class Orders {
 
   async #carryOut(command: MoveCommand): Promise<OrderResult> {
     const context = this.#context;
+    const config = { ...context.config, nodes: context.layout.readdressed(context.config.nodes) };
     const known = [...context.layout.memberIds, ...context.spares().map(({ id }) => id)];
     const refusal = await (command.kind === "replace"
       ? replaceMachine(context, command.node, command.by)
-      : orderMoves(context, command));
+      : orderMoves({ ...context, config }, command));
     if (refusal === null) return { version: context.map.map.version };
     return { refusal, lacksNode: newNodesOf(command).some((id) => !known.includes(id)) };
   }

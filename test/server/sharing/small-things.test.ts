@@ -97,5 +97,5 @@ it("a pool of 1,000 connections logs in at once", async () => {
   const checks = new PasswordChecks();
   const { password } = await userEntry("app", "write");
   const logins = Array.from({ length: 1000 }, (_, at) => checks.verify("app", at % 10 > 0 ? "app" : "old", [password]));
-  expect(await Promise.all(logins)).toEqual(logins.map((_, at) => (at % 10 > 0 ? "ok" : "wrong")));
+  expect(await Promise.all(logins)).toEqual(logins.map((_, at) => (at % 10 > 0 ? password : "wrong")));
 });

@@ -1,0 +1,58 @@
+/** The settings that change while a server runs: by a new configuration, or by renewed certificate files. */
+import type { Logger } from "pino";
+import { changedKeys } from "../config/changed-keys.js";
+import type { ServerConfig } from "../config/index.js";
+import { limitsFrom } from "../redis/limits.js";
+import { watchCertificates } from "../services/monitoring/certificate-watch.js";
+import { checkRenewal, type Files } from "../services/monitoring/certificates.js";
+import type { RunningNode } from "../services/replica.js";
+import type { RespListener } from "./connection/listener.js";
+import type { HttpListener } from "./http/http.js";
+import type { ServerContext } from "./state/server-context.js";
+
+interface Parts {
+  readonly context: ServerContext;
+  readonly replica: Pick<RunningNode, "renewCertificates">;
+  readonly resp: RespListener;
+  readonly http: HttpListener | null;
+  readonly log: Logger;
+}
+
+type Reload = (next: ServerConfig) => { applied: string[]; needsRestart: string[] };
+
+/** Begins to watch the certificates of an open server, and returns its `reload`. */
+export function followSettings({ context, replica, resp, http, log }: Parts): Reload {
+  let inUse = context.config;
+  const renew = ({ tls, httpTls, peerTls }: Files): void => {
+    if (peerTls !== null) replica.renewCertificates(peerTls);
+    if (tls !== null) resp.renewCertificates(tls);
+    if (httpTls !== null) http?.renewCertificates(httpTls);
+  };
+  const { vitals, node } = context;
+  if (node !== null) watchCertificates({ config: () => inUse, renew, vitals, log, clock: node.background });
+  return (next) => {
+    const [before, after] = [inUse, withChangeable(inUse, next)];
+    const certificates = checkRenewal(before, after);
+    context.users.replace(after.users);
+    renew(after);
+    vitals.certificates = certificates;
+    context.layout.readdress(after.nodes);
+    // A program can have passed a logger with a level of its own.
+    if (after.logLevel !== before.logLevel) log.level = after.logLevel;
+    const { maxClients, maxHttpClients } = limitsFrom(after);
+    context.limits = { ...context.limits, maxClients, maxHttpClients };
+    resp.applyLimit();
+    inUse = after;
+    return { applied: changedKeys(before, after), needsRestart: changedKeys(after, next) };
+  };
+}
+
+function withChangeable(running: ServerConfig, next: ServerConfig): ServerConfig {
+  const { users, tls, httpTls, peerTls, logLevel } = next;
+  const nodes = running.nodes.map((node) => {
+    const other = next.nodes.find(({ id }) => id === node.id && id !== running.nodeId);
+    return other === undefined ? node : { ...other, zone: node.zone, replica: node.replica };
+  });
+  const limits = { ...running.limits, maxClients: next.limits.maxClients };
+  return { ...running, users, tls, httpTls, peerTls, logLevel, nodes, limits };
+}

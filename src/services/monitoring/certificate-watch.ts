@@ -1,0 +1,63 @@
+/**
+ * Notices renewed certificate files. It compares their contents, because Kubernetes and certbot swap links, for which the
+ * files get no event. Each section of the configuration is renewed by itself, and only with files that pass all checks.
+ */
+import { createHash } from "node:crypto";
+import { readFile } from "node:fs/promises";
+import type { Logger } from "pino";
+import type { Clock } from "../../base/clock.js";
+import { OpenError } from "../common/open-error.js";
+import { certificatesOf, checkFiles, type Files, type Names, pathsOf, SECTIONS } from "./certificates.js";
+import type { Vitals } from "./vitals.js";
+
+/** Files count when they are equal at two looks in a row, so that their writer has ended. */
+const LOOK_MS = 1000;
+
+export interface CertificateUser {
+  readonly config: () => Files & Names;
+  /** Takes the sections that are not null into use. Throws an OpenError. */
+  readonly renew: (files: Files) => void;
+  readonly vitals: Pick<Vitals, "certificates">;
+  /** The watch ends with its timers. */
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export function watchCertificates(user: CertificateUser): void {
+  for (const section of SECTIONS) if (user.config()[section] !== null) watchSection(section, user);
+}
+
+function watchSection(section: keyof Files, { config, renew, vitals, clock, log }: CertificateUser): void {
+  // The files can have changed during the start, so none count as used yet.
+  let [seen, used, refused] = ["", "", ""];
+  const use = (): void => {
+    const files = { ...config(), tls: null, httpTls: null, peerTls: null, [section]: config()[section] };
+    try {
+      checkFiles(files);
+      const reports = certificatesOf(files);
+      renew(files);
+      vitals.certificates = vitals.certificates.map(
+        (old) => reports.find(({ setting }) => setting === old.setting) ?? old,
+      );
+      if (used !== "" || refused !== "") log.info(`${section}: new connections use the renewed certificate files`);
+      used = seen;
+    } catch (error) {
+      if (!(error instanceof OpenError)) throw error;
+      if (refused !== seen) log.warn(`the node keeps the certificates that it has: ${error.message}`);
+      refused = seen; // they are tried again, because a certificate can become valid later
+    }
+  };
+  const look = async (): Promise<void> => {
+    const before = seen;
+    seen = await digestOf(pathsOf(config()[section]));
+    if (seen === before && seen !== used) use();
+    clock.after(LOOK_MS, () => void look());
+  };
+  void look();
+}
+
+async function digestOf(paths: readonly string[]): Promise<string> {
+  const hash = createHash("sha256");
+  for (const path of paths) hash.update(await readFile(path).catch(String));
+  return hash.digest("hex");
+}
