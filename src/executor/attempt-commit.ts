@@ -118,12 +118,12 @@ export class AttemptCommit {
   }
 
   /**
-   * A call that was refused at its deadline must not commit (C31). A run whose values have expired meanwhile is repeated
+   * A call that was refused at its deadline, or withdrawn, must not commit (C31, C32). A run whose values have expired meanwhile is repeated
    * with a new time, but only once: their lives may be shorter than any commit (C30).
    */
   mayDecide({ changes }: RunResult): boolean {
     const { jobs, nowMs: ranMs } = this.#final;
-    if (jobs.some(({ isOver }) => isOver)) return false;
+    if (jobs.some(({ isOver, isWithdrawn }) => isOver || isWithdrawn)) return false;
     const nowMs = this.#parts.wallMs();
     if (nowMs - ranMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
     const isOutdated = [...changes.values()].some(

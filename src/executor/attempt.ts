@@ -194,7 +194,7 @@ export class Attempt implements Errand {
     for (const [at, call] of run.calls.entries()) jobs[at]?.guest?.onRun(call);
     this.#isOverworked ||= run.tasks?.isOverworked === true;
     const hasMisses = run.missedKeys.length > 0 && (run.spoilers.length === 0 || run.usedKeys.length <= MAX_RUN_KEYS);
-    if (jobs.some(({ guest, isOver }) => guest !== null && isOver)) this.#end(() => null);
+    if (jobs.some(({ guest, isOver, isWithdrawn }) => isWithdrawn || (guest !== null && isOver))) this.#end(() => null);
     else if (run.hasTooManyKeys === true && ++this.#runsPastLimit > 1)
       this.#failAlone({ status: "thrown", error: run.calls[0]?.value });
     else if (!run.isVoid && !hasMisses) this.#decide(run);

@@ -67,6 +67,12 @@ export const LATE: Extract<CallFailure, { status: "not-applied" }> = {
   message: "the call was not done in time, because of other calls or changes of its keys; nothing was changed",
 };
 
+export const GIVEN_UP: CallFailure = {
+  status: "not-applied",
+  code: "BUSY",
+  message: "the client has closed its connection after waiting for the call; nothing was changed",
+};
+
 export const STALLED: CallFailure = {
   status: "not-applied",
   code: "NOQUORUM",
@@ -85,6 +91,8 @@ export interface CallHandle {
   readonly losses: number;
   /** Has the effect of the timeout. A run that is under way can still succeed (C23). */
   cancel(): void;
+  /** Its caller has given up. It changes nothing, unless its decision has begun (C32). */
+  withdraw(): void;
 }
 
 /** Thrown for a call that an older release could not follow. */

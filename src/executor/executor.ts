@@ -11,7 +11,7 @@ import type { SeenKey } from "../codec/call-message.js";
 import type { KeyState } from "../values/content.js";
 import { Attempt, type AttemptParts, type Ending } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
-import { type Call, type CallFailure, type CallHandle, type CallOutcome, LATE } from "./call.js";
+import { type Call, type CallFailure, type CallHandle, type CallOutcome, GIVEN_UP, LATE } from "./call.js";
 import { Contention } from "./contention.js";
 import { Deadlines, JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
@@ -266,8 +266,9 @@ export class Executor {
     attempt.begin();
   }
 
-  #outcomeWithoutRun({ provisional, isCancelled, clock }: Job, tick: number): CallOutcome | null {
+  #outcomeWithoutRun({ provisional, isCancelled, isWithdrawn, clock }: Job, tick: number): CallOutcome | null {
     if (this.#isClosed) return CLOSED;
+    if (isWithdrawn) return GIVEN_UP;
     if (provisional !== null) return isCancelled ? provisional : null;
     return clock.isSpent(tick, this.#parts.requestTicks) ? LATE : null;
   }

@@ -39,6 +39,7 @@ export class Job implements CallHandle {
   provisional: CallOutcome | null = null;
   timer: TimerHandle | null = null;
   isCancelled = false;
+  isWithdrawn = false;
   /** It has its outcome. If that came from its deadline, a queue or an attempt may still hold the job. */
   isOver = false;
   /** An attempt took so long that a value which it wrote would have expired before its commit (C30). */
@@ -67,6 +68,10 @@ export class Job implements CallHandle {
   cancel(): void {
     this.isCancelled = true;
     this.#onCancel(this);
+  }
+
+  withdraw(): void {
+    this.isWithdrawn = true;
   }
 
   /** The next run will probably use these keys. The job must not be in a queue. */

@@ -52,10 +52,10 @@ export class Trip implements Errand {
     this.heardTick = tick;
   }
 
-  /** Its blocked client has left or timed out, and the call has not been allowed to take anything yet (C23). */
+  /** Its client has left or timed out, and the call has not been allowed to change anything yet (C23, C32). */
   get isUnwanted(): boolean {
     const { job, confirmed, isRecalled } = this;
-    return job.isCancelled && job.isWaiting && confirmed === null && !isRecalled;
+    return (job.isWithdrawn || (job.isCancelled && job.isWaiting)) && confirmed === null && !isRecalled;
   }
 
   /** The host reports its progress by messages. */

@@ -40,6 +40,7 @@ import type { Login, User } from "../state/users.js";
 import { Backlog } from "./backlog.js";
 import { ConnectionState } from "./connection-state.js";
 import { Session } from "./session.js";
+import { Trickle, TRICKLE_COMMANDS } from "./trickle.js";
 import { StallWatch } from "./stall-watch.js";
 import type { HeldConnection } from "../state/input-share.js";
 import { encodeMessage, MessageQueue } from "./messages.js";
@@ -75,6 +76,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   #plan: Plan | null = null;
   #isScheduled = false;
   #failurePause: FailurePause | null = null;
+  #trickle: Trickle | null = null;
   readonly #backlog: Backlog;
   readonly #stalls: StallWatch;
   /** This connection's part of the server's total of unfinished input. */
@@ -111,7 +113,10 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#messages = new MessageQueue(context.clock, () => this.#schedule());
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
-    stream.onEnd = () => this.end();
+    stream.onEnd = () => {
+      this.#pipeline.work.awaited.onClientLeft();
+      this.end();
+    };
     stream.onSent = () => {
       this.#giveBack();
       this.flush();
@@ -124,6 +129,11 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   get idleMs(): number {
     return Math.floor((this.#context.nowUs() - this.#lastInputUs) / 1000);
+  }
+
+  get silentMs(): number {
+    const { state } = this;
+    return (state.isStopped ? this.#readsAhead() : state.takesInput && state.input === "reading") ? this.idleMs : 0;
   }
 
   get localAddress(): string {
@@ -250,6 +260,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     if (!this.state.takesInput) return;
     const nowUs = this.#context.nowUs();
     this.#lastInputUs = nowUs;
+    this.#pipeline.work.awaited.onInput();
     this.#failurePause?.onInput(chunk.length);
     this.#hasWritten &&= !this.#pipeline.isEmpty || this.isInPipeline;
     this.#parser.feed(isBorrowed ? this.#copyOf(chunk) : chunk);
@@ -372,6 +383,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#plan = hasBegun ? null : plan;
     if (!hasBegun) return;
     this.#commands++;
+    if (this.queuedCommands === TRICKLE_COMMANDS) this.#trickle ??= this.#newTrickle();
     this.#hasWritten ||= command?.role === "write" || (plan?.kind === "program" && plan.access === "write");
     this.isInPipeline =
       this.#parser.hasIncompleteCommand && (this.isInPipeline || command?.runsDuringRecovery !== true);
@@ -486,6 +498,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     counters.outputBytes += out.length;
     if (pipeline.order.hasFailed && this.state.beginsCommands)
       this.#failurePause ??= new FailurePause(this.#context.clock, this, this.#context.limits.maxOutputBytes / 2);
+    if (this.#trickle !== null) this.#checkTrickle(this.#trickle);
     if (out.length > 0) this.#write();
     this.#borrow();
     pipeline.advance();
@@ -501,9 +514,27 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const { out } = this.#context;
     if (this.state.isClientGone) out.discard();
     else if (this.#failurePause !== null) this.#failurePause.hold(out.take());
+    else if (this.#trickle !== null) this.#trickle.write(out.take());
     // Without a copy, these replies would keep those of other connections in memory.
     else if (this.#borrowedBytes > 0) this.#stream.write(out.take());
     else out.sendTo(this.#stream);
+  }
+
+  #newTrickle(): Trickle {
+    return new Trickle(this.#context.clock, {
+      isWorking: () => this.state.isActive && (!this.#pipeline.isEmpty || this.state.input !== "reading"),
+      write: (bytes) => {
+        if (this.state.isActive && !this.state.isClientGone) this.#stream.write(bytes);
+      },
+    });
+  }
+
+  #checkTrickle(trickle: Trickle): void {
+    const { isEmpty, isWaiting } = this.#pipeline;
+    const isNeeded = !isEmpty || isWaiting || this.transaction !== null;
+    if (isNeeded && this.state.takesInput && this.#failurePause === null) return;
+    this.#trickle = null;
+    trickle.end();
   }
 
   /** Clients that give up must not use up the connections, and commands that wait at the gate must not run later. */
@@ -557,6 +588,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
       return;
     }
     this.#context.clients.delete(this);
+    this.#pipeline.work.awaited.onClientLeft();
     for (const chunk of this.#stream.takeHeld()) if (state.takesInput) this.#parser.feed(chunk);
     state.enter(state.beginsCommands ? "orphaned" : "settling");
     this.flush();

@@ -13,6 +13,7 @@ import { ProgramCall } from "../calls/program-call.js";
 import { failureText, lacksScript, missingScripts, NO_SCRIPT, withScripts } from "../calls/program-plan.js";
 import type { Client } from "../state/client.js";
 import type { ServerContext } from "../state/server-context.js";
+import { AwaitedCalls, type Caller } from "./awaited-calls.js";
 import { idOfTag, indexOfTag, type PendingReply, tagOf } from "./pending-reply.js";
 import { type RouteFacts, routeOf } from "./routes.js";
 import type { Services } from "../../services/services.js";
@@ -65,6 +66,7 @@ export interface WorkOwner extends Waiter {
 }
 
 export class NodeWork implements ReplySink, RouteFacts {
+  readonly awaited: AwaitedCalls;
   readonly #context: ServerContext;
   readonly #client: Client;
   readonly #owner: WorkOwner;
@@ -73,7 +75,8 @@ export class NodeWork implements ReplySink, RouteFacts {
   #hasStoppedScript = false;
   #blocking: { readonly handle: CallHandle; ending: Unblocking } | null = null;
 
-  constructor(context: ServerContext, client: Client, owner: WorkOwner) {
+  constructor(context: ServerContext, client: Client & Caller, owner: WorkOwner) {
+    this.awaited = new AwaitedCalls(context.clock, client);
     this.#context = context;
     this.#client = client;
     this.#owner = owner;
@@ -366,6 +369,7 @@ export class NodeWork implements ReplySink, RouteFacts {
     const handle = executor.submit(call, (outcome) => {
       if (round.length > 1)
         this.#context.roundSize.onRound(round.length, this.#context.nowUs() - startUs, handle.losses);
+      this.awaited.remove(handle);
       const ending = this.#blocking?.ending;
       admission.end(call.operations);
       this.#blocking = null;
@@ -384,6 +388,7 @@ export class NodeWork implements ReplySink, RouteFacts {
       );
     });
     if (call.wait !== undefined) this.#blocking = { handle, ending: "timeout" };
+    else if (call.access === "write") this.awaited.add(handle);
   }
 
   /** A call that has taken much time or memory ends before its last command. Later rounds should not load values in vain. */

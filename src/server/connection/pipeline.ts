@@ -24,6 +24,7 @@ import { programOf } from "../calls/program-plan.js";
 import { failWatch } from "../commands/transactions.js";
 import type { Client } from "../state/client.js";
 import type { ServerContext } from "../state/server-context.js";
+import type { Caller } from "./awaited-calls.js";
 import { CommandOrder, isOnData, type OrderOwner } from "./command-order.js";
 import { Linger } from "./linger.js";
 import { NodeWork, type WorkOwner } from "./node-work.js";
@@ -44,7 +45,7 @@ const CROWDED_REPLIES = 64;
 /** Decay of #expectedBytes per reply. */
 const SIZE_DECAY = 0.95;
 
-export interface PipelineOwner extends Client {
+export interface PipelineOwner extends Client, Caller {
   /** The next reply can be written, or a waiting plan may be able to begin. */
   onReady(): void;
   /** The node can take the connection's next commands. */
@@ -149,6 +150,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   close(): void {
     this.isClosed = true;
     this.work.unblock("timeout");
+    this.work.awaited.close();
     this.#context.admission.leave(this);
     this.#turns.rest();
     this.order.advance();
