@@ -104,21 +104,24 @@ it("gives each of six nodes one role, and brings clients back to a node that has
     );
   const connectToOthers = () => ports.toSpliced(2, 1).map((port) => openClient(port));
   const [observers, idle] = [connectToOthers(), connectToOthers()];
-  const replicas = async () => {
-    const ranges = (await openClient(ports[0]).must("CLUSTER", "SLOTS")) as [number, number, ...[string, number][]][];
+  const replicas = async (library = "ioredis") => {
+    const asker = openClient(ports[0]);
+    await asker.must("CLIENT", "SETINFO", "LIB-NAME", library);
+    const ranges = (await asker.must("CLUSTER", "SLOTS")) as [number, number, ...[string, number][]][];
     return ranges.flatMap(([, , , ...others]) => others.map(([, port]) => port));
   };
 
   await cluster.stop(2);
   await untilMasters(5, idle);
-  await expect.poll(replicas).toEqual([ports[2]]);
+  await expect.poll(() => replicas()).toEqual([ports[2]]);
+  expect(await replicas(""), "redis-py 4 would keep that role").toEqual([]);
   const client = new Cluster([{ host: "127.0.0.1", port: ports[0] }]);
   onTestFinished(() => client.disconnect());
   await Promise.all(KEYS.map((key) => client.get(key)));
   const atFirst = KEYS.filter((key) => client.slots[slotOfKey(Buffer.from(key))]?.join() === `127.0.0.1:${ports[0]}`);
   await cluster.open(2);
   await untilMasters(6, observers);
-  await expect.poll(replicas).toEqual([]);
+  await expect.poll(() => replicas()).toEqual([]);
 
   expect(new Set(await scan(...idle)), "a client that only scans").toEqual(new Set(KEYS));
   expect(new Set((await Promise.all(idle.map((one) => one.must("KEYS", "*")))).flat())).toEqual(new Set(KEYS));

@@ -11,6 +11,7 @@ import type { ServerContext } from "../state/server-context.js";
 import { digitsAt, NOT_INTEGER } from "../../redis/plans/arguments.js";
 import {
   clusterNodeId,
+  hasOneMaster,
   type Member,
   members,
   type SlotRange,
@@ -54,13 +55,26 @@ function epochOf({ node }: ServerContext): number {
 
 const myId = reply((out, { config }) => out.text(clusterNodeId(config.clusterId, config.nodeId)));
 
-const slots = reply((out, context) => {
-  const listed = shownRanges(context).map((range) => [
-    ...[range.first, range.last],
-    ...range.members.map(({ host, port, id }) => [host, port, id, []]),
-  ]);
-  writeData(out, listed);
-});
+/**
+ * A node that others stand in for is listed as a replica, because ioredis drops its requests at a node that is not listed. But
+ * redis-py 4, which gives no name, would never scan that node again. So it is left out there, as a failed replica is in Redis.
+ */
+const slots: Handler = (_args, { libName, name }) =>
+  reply((out, context) => {
+    const { layout } = context;
+    const all = members(context);
+    const keepsRoles = libName === "" && !name.startsWith("ioredis") && !hasOneMaster(context);
+    const hidden = new Set(
+      keepsRoles ? layout.ranges.flatMap(({ group }) => layout.membersOf(group).map((id) => all.get(id))) : [],
+    );
+    const listed = shownRanges(context, all).map((range) => [
+      ...[range.first, range.last],
+      ...range.members
+        .filter((one, at) => at === 0 || !hidden.has(one))
+        .map(({ host, port, id }) => [host, port, id, []]),
+    ]);
+    writeData(out, listed);
+  });
 
 /** One shard per master, with all its ranges. Each node is in one shard, in the role that CLUSTER NODES gives it. */
 const shards = reply((out, context) => {
@@ -180,7 +194,7 @@ const CLUSTER = [
     ["cluster|myid", 2, "3.0.0", "Returns this node's id.", () => myId],
     ["cluster|nodes", 2, "3.0.0", "Describes the nodes, one per line.", () => nodes, VARYING],
     ["cluster|shards", 2, "7.0.0", "Returns each master with its slots and replicas.", () => shards, VARYING],
-    ["cluster|slots", 2, "3.0.0", "Returns the nodes to ask for each range of slots.", () => slots, VARYING],
+    ["cluster|slots", 2, "3.0.0", "Returns the nodes to ask for each range of slots.", slots, VARYING],
   ]),
   ...keylessEntries("cluster", flags("stale"), [
     ["cluster|countkeysinslot", 3, "3.0.0", "Counts the keys of a slot at this node.", countKeysInSlot, ORDERED],

@@ -86,9 +86,13 @@ export function sharesOf({ first, last }: Pick<SlotRange, "first" | "last">, all
     const [own, ...others] = onwards;
     return own === undefined || all.length < 3 ? [onwards] : [onwards, [own, ...others.toReversed()]];
   });
+  // A node that starts or is cut off takes the others for dead. It must not claim their shares.
+  const isInformed = 2 * all.filter(({ health }) => health === "online").length > all.length;
   const begin = (share: number): number => first + Math.ceil((share * count) / orders.length);
   return orders.map((order, share) => {
-    const members = ranked(order);
+    const members = isInformed
+      ? ranked(order)
+      : order.toSorted((a, b) => Number(isEmbedded(a)) - Number(isEmbedded(b)));
     return { first: begin(share), last: begin(share + 1) - 1, members, isLent: members[0] !== order[0] };
   });
 }
@@ -97,8 +101,14 @@ function ranked(order: readonly Member[]): Member[] {
   return order.toSorted((a, b) => rankOf(a) - rankOf(b)); // a stable sort
 }
 
-function rankOf({ health, isSlow, isDrained, port, peerPort }: Member): number {
-  if (port === peerPort) return 4; // a node inside a program has no port for clients
+/** A node inside a program has no port for clients. */
+function isEmbedded({ port, peerPort }: Member): boolean {
+  return port === peerPort;
+}
+
+function rankOf(member: Member): number {
+  const { health, isSlow, isDrained } = member;
+  if (isEmbedded(member)) return 4;
   if (health === "failed") return 3;
   if (isDrained) return 2;
   return isSlow ? 1 : 0;
