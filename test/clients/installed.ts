@@ -9,8 +9,8 @@ export function missing(program: string): string {
   return spawnSync(program, ["--version"]).status === 0 ? "" : ` (skipped: ${program} is not installed)`;
 }
 
-/** A Python with the library redis. The system's comes first, because the distribution installs the library there. */
-export const PYTHON = ["/usr/bin/python3", "python3"].find(
+/** A Python with the library redis. Unless PLOGDB_PYTHON names one, the system's comes first: it has the distribution's library. */
+export const PYTHON = [process.env["PLOGDB_PYTHON"] ?? "/usr/bin/python3", "python3"].find(
   (one) => spawnSync(one, ["-c", "import redis"]).status === 0,
 );
 

@@ -1,6 +1,9 @@
 // Goal: unmodified python3-redis works with both protocols, if it supports them. Method: a script with a real node. If
 // the library is not installed, the test is skipped, and its name says so.
-import { describe, expect, it } from "vitest";
+import { appendFileSync } from "node:fs";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { Cluster } from "../support/cluster.mjs";
+import { freePort } from "../support/processes.mjs";
 import { startHttpNode } from "../server/http/http-harness.js";
 import { NO_PYTHON, PYTHON, run } from "./installed.js";
 
@@ -49,5 +52,22 @@ describe.skipIf(NO_PYTHON !== "")(`python3-redis${NO_PYTHON}`, () => {
   it("reads, writes, scans, watches and inspects", async () => {
     const { client } = (await startHttpNode()).server;
     expect((await run(PYTHON ?? "", ["-c", SCRIPT, String(client.port)])).stdout).toBe("done\n");
+  });
+
+  it("applies large pipelines once, despite its timeout and its retries", {
+    tags: "long",
+    timeout: 1_200_000,
+  }, async () => {
+    const [cluster, port] = [
+      await Cluster.plan({ storage: "{ size: 1GiB }", extra: "mode: standalone" }),
+      await freePort(),
+    ];
+    onTestFinished(() => cluster.destroy());
+    const { configFile, clientPort } = cluster.node(0).plan;
+    appendFileSync(configFile, `sentinelPort: ${port}\n`);
+    await cluster.startAll();
+    const counts = [10_000, 40_000, 100_000];
+    const { stdout } = await run(PYTHON ?? "", ["test/clients/bulk.py", clientPort, port, ...counts].map(String));
+    expect(stdout).toBe(counts.map((count) => `defaults ${count} {1}\nrecipe ${count} {1}\n`).join(""));
   });
 });

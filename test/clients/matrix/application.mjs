@@ -13,6 +13,8 @@ export class Application {
   errors = new Map();
   /** How often each job has run. @type {Map<number, number>} */
   runs = new Map();
+  /** Those that have ended without an error. @type {{ keys: number, masters: number }[]} */
+  scans = [];
   /** The longest time between two successes. */
   pauseMs = 0;
   #successMs = 0;
@@ -56,6 +58,7 @@ export class Application {
     if (kind === "version") this.version = word;
     else if (kind === "ok") this.acknowledged.push(n);
     else if (kind === "failed") this.errors.set(n, rest.join(" "));
+    else if (kind === "scanned") this.scans.push({ keys: n, masters: Number(rest[0]) });
     else if (kind === "ran") this.runs.set(n, (this.runs.get(n) ?? 0) + 1);
     if (kind !== (this.client.worker ? "ran" : "ok")) return;
     if (this.#successMs > 0) this.pauseMs = Math.max(this.pauseMs, performance.now() - this.#successMs);
@@ -65,6 +68,7 @@ export class Application {
   beginCounting() {
     this.acknowledged = this.acknowledged.slice(-1);
     this.errors.clear();
+    this.scans = [];
     this.pauseMs = this.workerEnds = 0;
   }
 

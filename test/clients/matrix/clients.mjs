@@ -18,6 +18,7 @@ const SHARE = join(INSTALLED, "debian/usr/share");
  * @property {() => boolean} prepare false: it is not installed
  * @property {readonly string[]} command
  * @property {readonly string[]} [worker] of a queue
+ * @property {boolean} [isCluster] it finds the nodes by CLUSTER SLOTS, and also scans
  * @property {boolean} [canIdle] a second worker gets no jobs, and must survive
  * @property {string} [outlasts] a fault that it cannot leave, because it never gets past a silent Sentinel
  */
@@ -88,7 +89,7 @@ function goRedis() {
     writeFileSync(join(module, "go.mod"), "module count\n");
     return compile("env", ...settings, go, "build", "-o", program, "count");
   };
-  return { name: "go-redis", prepare, command: [program] };
+  return { name: "go-redis", prepare, command: [program, "sentinel"] };
 }
 
 /** @returns {Client} */
@@ -117,6 +118,16 @@ function redisRs() {
   return { name: "redis-rs", prepare, command: [join(INSTALLED, "target/debug/count"), version], outlasts: "freeze" };
 }
 
+/** @type {(client: Client, from: string, ...words: string[]) => Client} `words` replace its command from the word `from` on */
+function asCluster({ name, prepare, command }, from, ...words) {
+  return {
+    name: `${name}/cluster`,
+    prepare,
+    isCluster: true,
+    command: [...command.slice(0, command.indexOf(from)), ...words],
+  };
+}
+
 /** @type {readonly Client[]} */
 export const CLIENTS = [
   ...[node("ioredis"), node("iovalkey"), node("node-redis", "redis")],
@@ -130,4 +141,8 @@ export const CLIENTS = [
     command: ["perl", "count.pl"],
     outlasts: "freeze",
   },
+  asCluster(node("ioredis"), "count.mjs", "cluster.mjs", "ioredis"),
+  asCluster(node("node-redis", "redis"), "count.mjs", "cluster.mjs", "redis"),
+  ...python("redis-py", "redis").map((one) => asCluster(one, "count.py", "cluster.py")),
+  asCluster(goRedis(), "sentinel", "cluster"),
 ];

@@ -1,10 +1,12 @@
 // @ts-check
 // Takes real clients through the faults of their node, and counts lost, doubled and failed commands.
 //   node test/clients/matrix/matrix.mjs [--faults restart,kill,freeze,cut] [--clients go-redis,Jedis] [--master test-n1] [--workers 2]
+// With --write, a run that leaves nothing out replaces the table of the manual.
 //
 // Each program gets the name of the master, a prefix and the Sentinels, and has the options of its recipe. Its request N increments
 // the key PREFIX + N, or adds the job N. It prints "version V", then "ok N" or "failed N ERROR". A worker prints "ran N".
 // The fault hits the node that is both the master and the first Sentinel, and lasts until all clients work again.
+// Cluster clients get six nodes of their own. They also scan "stock:*" all the time, and print "scanned KEYS MASTERS".
 import { appendFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 import { Cluster, runCommand } from "../../support/cluster.mjs";
@@ -13,11 +15,13 @@ import { freePorts, pause, until } from "../../support/processes.mjs";
 import { RespClient } from "../../support/resp-client.mjs";
 import { Application } from "./application.mjs";
 import { CLIENTS } from "./clients.mjs";
+import { writeTable } from "./table.mjs";
 
 /** While all programs start, requests can miss their timeouts. Those do not count. */
 const WARMUP_MS = 5000;
 /** A worker takes at most so many jobs at once. */
 const TAKEN_JOBS = 4;
+const STOCK = 900;
 const RESUME_MS = 120_000;
 /** Replies that were on their way do not show that a client works again. */
 const SHORTEST_FAULT_MS = 3000;
@@ -56,8 +60,11 @@ const { values } = parseArgs({
     clients: { type: "string" },
     master: { type: "string", default: "test" },
     workers: { type: "string", default: "1" },
+    write: { type: "boolean", default: false },
   },
 });
+/** @type {import("./table.mjs").Cell[]} */
+const cells = [];
 
 /** Returns those that complete no new request in time. @param {readonly Application[]} applications */
 async function stuckAmong(applications) {
@@ -81,6 +88,27 @@ async function startWithSentinels(cluster) {
   return { master, sentinels: [...all.slice(master), ...all.slice(0, master)] };
 }
 
+/** The same for cluster clients. @param {Cluster} cluster */
+async function startWithStock(cluster) {
+  await cluster.startAll();
+  await runCommand(["cluster", "wait", "--config", "n1.yaml"], cluster.dir);
+  await cluster.node(0).insist(["MSET", ...Array.from({ length: STOCK }, (_, at) => [`stock:${at}`, "1"]).flat()]);
+  return { master: 0, sentinels: cluster.nodes.map(({ plan }) => `${plan.host.address}:${plan.clusterClientPort}`) };
+}
+
+/**
+ * After the fault, each scan must be complete, and one must use all nodes.
+ * @param {Application} application
+ * @param {number} masters
+ */
+async function problemOfScans({ scans }, masters) {
+  const from = scans.length + 1; // one can be under way
+  const usesAll = () => scans.slice(from).some((scan) => scan.masters === masters);
+  await until("it uses all nodes", usesAll, RESUME_MS).catch(() => undefined);
+  if (scans.slice(from).some(({ keys }) => keys < STOCK)) return "a scan has missed keys";
+  return usesAll() ? undefined : "it does not use all nodes";
+}
+
 /**
  * @param {string} fault
  * @param {Application} application
@@ -101,13 +129,16 @@ function problemOf(fault, { client, errors, death }, { lost, doubled }) {
 async function measure(fault, clients) {
   const begin = FAULTS[fault];
   if (begin === undefined) throw new Error(`there is no fault ${fault}`);
-  const network = fault === "cut" ? Network.create(3) : undefined;
-  const settings = { storage: "{ size: 64MiB }", extra: "mode: standalone\nprotectedMode: false" };
+  const isCluster = clients.some((client) => client.isCluster);
+  const nodes = isCluster ? 6 : 3;
+  const network = fault === "cut" ? Network.create(nodes) : undefined;
+  const extra = `mode: standalone\nprotectedMode: false${isCluster ? "\ngroups: separate" : ""}`;
+  const settings = { nodes, clusterClientPorts: isCluster, storage: "{ size: 64MiB }", extra };
   const cluster = await Cluster.plan({ ...settings, workers: Number(values.workers), hosts: network?.hosts ?? [] });
   /** @type {Application[]} */
   const applications = [];
   try {
-    const { master, sentinels } = await startWithSentinels(cluster);
+    const { master, sentinels } = await (isCluster ? startWithStock : startWithSentinels)(cluster);
     applications.push(...clients.map((client, at) => new Application(client, values.master, `c${at}-`, sentinels)));
     const [broken] = await stuckAmong(applications);
     if (broken)
@@ -121,12 +152,19 @@ async function measure(fault, clients) {
     await pause(SHORTEST_FAULT_MS);
     const acknowledged = applications.map((one) => [...one.acknowledged]);
     stuck.push(...(await stuckAmong(applications)));
+    const masters = nodes * Number(values.workers);
+    const ofScans = isCluster ? await Promise.all(applications.map((one) => problemOfScans(one, masters))) : [];
     const rows = [];
     for (const [at, one] of applications.entries()) {
       const counts = await one.count(acknowledged[at] ?? [], cluster.node(0));
       const [client, error = ""] = [`${one.client.name} ${one.version}`, ...one.errors.values()];
-      rows.push({ fault, client, ...counts, pauseMs: Math.round(one.pauseMs), error: error.slice(0, 50) });
-      const problem = problemOf(fault, one, counts) ?? (stuck.includes(one) ? "it does not go on" : undefined);
+      const scans = isCluster
+        ? { scans: one.scans.length, short: one.scans.filter(({ keys }) => keys < STOCK).length }
+        : {};
+      const figures = [counts.lost, counts.doubled, counts.failed, ...(isCluster ? [scans.short] : [])].join(" / ");
+      cells.push({ fault, client, text: one.client.outlasts === fault ? "stays at the node" : figures });
+      rows.push({ fault, client, ...counts, ...scans, pauseMs: Math.round(one.pauseMs), error: error.slice(0, 50) });
+      const problem = problemOf(fault, one, counts) ?? (stuck.includes(one) ? "it does not go on" : ofScans[at]);
       if (problem === undefined) continue;
       console.error(`FAILED: ${client}, ${fault}: ${problem}`);
       process.exitCode = 1;
@@ -150,8 +188,11 @@ const installed = wanted.filter(({ prepare }) => prepare());
 if (installed.length === 0) throw new Error("none of these clients is installed");
 for (const fault of values.faults.split(",")) {
   const obstacle = fault === "cut" ? whyNoNetwork() : "";
-  if (obstacle === "") await measure(fault, installed);
+  const kinds = [undefined, true].map((kind) => installed.filter(({ isCluster }) => isCluster === kind));
+  if (obstacle === "") for (const clients of kinds.filter(({ length }) => length > 0)) await measure(fault, clients);
   else leaveOut(`the cut (${obstacle})`);
 }
 for (const { name, command } of wanted.filter((one) => !installed.includes(one)))
   leaveOut(`${name} (${command[0]}); test/clients/matrix/clients.mjs says how to install it`);
+if (values.write && cells.length === CLIENTS.length * Object.keys(FAULTS).length) writeTable(cells);
+else if (values.write) leaveOut("the table of the manual, which needs all clients and faults");
