@@ -120,3 +120,11 @@ groups:
         annotations:
           summary: "A flush at {{ $labels.instance }} takes {{ $value | humanizeDuration }}"
           action: "Look for other load on the disk. plogdb cluster drain moves work to the other nodes."
+      # A node that was away knows only an earlier backup, so the youngest counts. The limit suits daily backups.
+      - alert: PlogdbBackupMissing
+        expr: min by (job, name) (plogdb_backup_age_seconds * on (job, instance) group_left (name) plogdb_cluster_info) > 26 * 3600
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The last complete backup of {{ $labels.name }} is {{ $value | humanizeDuration }} old"
+          action: "Read the log of the timer or CronJob plogdb-backup. +Inf means that there has been no backup."

@@ -62,6 +62,14 @@ export function openBackup(directory: string): OpenedBackup {
   };
 }
 
+/** Reads all files, and compares them with the manifest. Throws a BackupError. */
+export async function verifyBackup(
+  { directory, manifest }: OpenedBackup,
+  onBytes: (bytes: number) => void = () => undefined,
+): Promise<void> {
+  for (const file of manifest.files.concat(manifest.corrections ?? [])) await verifyFile(directory, file, onBytes);
+}
+
 function readTable(path: string, { table }: Manifest): Uint8Array {
   try {
     const bytes = readFileSync(path);

@@ -4,7 +4,7 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import { constants } from "node:fs";
-import { chmod, copyFile, type FileHandle, link, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { chmod, copyFile, type FileHandle, link, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { makeDirectory } from "../storage/make-directory.js";
 import { BackupError } from "./backup-error.js";
@@ -33,6 +33,16 @@ export async function prepareDirectory(directory: string): Promise<DirectoryClai
   }
 }
 
+/** Deletes a backup, also an unfinished one. False: the directory holds other files too, and stays as it is. */
+export async function removeBackup(directory: string): Promise<boolean> {
+  const entries = await readdir(directory, { withFileTypes: true });
+  if (!entries.every((one) => one.isFile() && (OWN_FILE.test(one.name) || CLAIM_FILE.test(one.name)))) return false;
+  // The manifest goes first, so that an interruption leaves nothing that looks complete.
+  for (const name of [MANIFEST, ...entries.map((one) => one.name)]) await rm(join(directory, name), { force: true });
+  await rmdir(directory);
+  return true;
+}
+
 async function leftoversIn(directory: string): Promise<readonly string[]> {
   const names = (await readdir(directory)).filter((name) => !CLAIM_FILE.test(name));
   if (names.includes(MANIFEST)) {
@@ -43,6 +53,13 @@ async function leftoversIn(directory: string): Promise<readonly string[]> {
     throw new BackupError("usage", `${directory} holds other files, such as ${JSON.stringify(other)}: name a new one`);
   }
   return names;
+}
+
+/** Replaces a file at once and durably. The caller has claimed the directory. */
+export async function replaceWhole(directory: string, name: string, content: string): Promise<void> {
+  await rm(join(directory, name + PARTIAL), { force: true });
+  await writeWhole(directory, name, content);
+  await flushDirectory(directory);
 }
 
 /** Makes new names in the directory durable. */

@@ -26,7 +26,7 @@ import { failureOf } from "./log-output.js";
 import { isReady, settledCheck } from "../services/monitoring/readiness.js";
 
 /** The parts of a replica that a server uses. */
-export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "notes" | "failed" | "renewCertificates" | "close">;
+export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "close">;
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
 export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;
@@ -92,7 +92,7 @@ export async function startServer(
   });
   logScripts(context, log);
   if (source?.startsScripts === true) context.scripts.warmUp();
-  context.refusedClients.log = log;
+  context.log = context.refusedClients.log = log;
   const resp = new RespListener(context, new Dispatcher(context, commands), log);
   const http = config.http === null ? null : new HttpListener(context, log);
   const probes = probesOf(context, log);

@@ -36,7 +36,8 @@ import type { NodeSettings, RunningNode } from "./replica.js";
 import { ChangeStreams } from "./notifications/change-streams.js";
 
 /** The parts of an open node that the services use. */
-export interface ServedNode extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings"> {
+export interface ServedNode
+  extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings" | "notes"> {
   readonly service: KeyService & ReachedParts & { readonly clusterLevel: number };
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
@@ -136,7 +137,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
     steadyCopies: new SteadyCopies({ ...background, steadyMs: () => changeStreams.source.steadyMs() }),
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),
     publisher: new Publisher(feed, streams, messaging),
-    backups: new BackupCalls({ ...background, commits, pages, mapVersion: () => map.map.version }),
+    backups: new BackupCalls({ ...background, commits, pages, notes: node.notes, mapVersion: () => map.map.version }),
     leave: () => announceStop({ ...parts, others, requestMs }),
     close() {
       health.cancel();

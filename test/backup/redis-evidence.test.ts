@@ -161,3 +161,13 @@ describe.runIf(hasRedis)("an export", () => {
     expect(Object.values(lost).reduce((sum, count) => sum + count, kept)).toBe(401);
   });
 });
+
+it.runIf(hasRedis)("an import warns of a source that evicts keys, and of no other", async () => {
+  const [cluster, redis] = [await TestCluster.start(1), await startRedis(["--maxmemory-policy", "allkeys-lru"])];
+  for (const limit of ["0", "100mb"]) {
+    const printed = new Printed();
+    await run(redis.client, `config set maxmemory ${limit}`);
+    expect(await importOnce(cluster, redis.address, printed)).toBe(0);
+    expect(printed.lines.join().includes("evicts keys (allkeys-lru")).toBe(limit !== "0");
+  }
+});

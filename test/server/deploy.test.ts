@@ -70,7 +70,17 @@ describe("the alerts", () => {
   const healthy = cluster("pods", "a", "runs", "runs", "runs", "runs", "runs");
   const problem = (labels: string) => [...healthy, { series: `plogdb_problem{${labels}}`, values: "1x40" }];
 
+  const backups = (...hours: number[]) => [
+    ...healthy,
+    ...hours.map((age, at) => ({
+      series: `plogdb_backup_age_seconds{job="pods",instance="a-${at}"}`,
+      values: `${age * 3600}x40`,
+    })),
+  ];
+
   it.runIf(hasPromtool).each([
+    ["one node has missed a backup", backups(2, 2, 50), []],
+    ["backups have stopped", backups(27, 27, 50), ["BackupMissing"]],
     ["another program dies", [...healthy, { series: 'up{job="pods",instance="x"}', values: "0x40" }], []],
     ["a pod gets a new address", cluster("pods", "a", "runs", "runs", "runs", "vanishes"), []],
     ["one node dies", cluster("pods", "a", "runs", "runs", "dies"), ["NodeDown"]],

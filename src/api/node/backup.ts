@@ -3,6 +3,7 @@ import { resolve } from "node:path";
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
 import { BackupError } from "../../backup/backup-error.js";
 import { type BackupSource, ClusterBackup } from "../../backup/cluster/cluster-backup.js";
+import { reportCompletion } from "../../backup/cluster/completion.js";
 import { MemberLink, NotNow } from "../../backup/cluster/members.js";
 import { NotServed, Outpaced } from "../../backup/cluster/retry-limit.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -44,9 +45,11 @@ export async function backUp(
   const since = options.since === undefined ? undefined : resolve(pathOf("since", options.since));
   const settings = { to, since, rate: rateOf(options.rate), workers: WORKERS, signal, onProblem: () => undefined };
   try {
-    const backup = await ClusterBackup.create(sourceOf(services, signal), settings);
-    const { keys, unreadable } = await backup.run();
-    return { keys, keysRead: backup.writer.items, unreadable };
+    const source = sourceOf(services, signal);
+    const backup = await ClusterBackup.create(source, settings);
+    const manifest = await backup.run();
+    await reportCompletion(source, manifest);
+    return { keys: manifest.keys, keysRead: backup.writer.items, unreadable: manifest.unreadable };
   } catch (error) {
     throw converted(error);
   }

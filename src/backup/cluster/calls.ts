@@ -63,6 +63,8 @@ export const requestShape = z.union([
     z.object({ call: z.literal("intents"), group: z.int(), session, round: whole, from: whole }),
     z.object({ call: z.literal("pause"), ms: whole.max(PAUSE_MS) }),
     z.object({ call: z.literal("end"), session }),
+    // A whole backup has ended, which began so long ago. A release before 0.7.0 does not know this call.
+    z.object({ call: z.literal("done"), ageMs: whole }),
     // The bytes are a part of a structure (structure-parts.ts). Parts count from 0.
     z.object({
       call: z.literal("write"),

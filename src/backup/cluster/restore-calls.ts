@@ -13,6 +13,8 @@ export const restoreRequestShape = z.object({
   policy: z.enum(["missing", "keep", "replace"]),
   /** With "finish": lets clients in, unless the policy "missing" has met such a user. */
   releases: z.boolean(),
+  /** For the log: what is about to be written. A release before 0.7.0 ignores it. */
+  begins: z.string().max(1000).optional(),
 });
 export type RestoreRequest = z.infer<typeof restoreRequestShape>;
 

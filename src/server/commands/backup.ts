@@ -12,6 +12,7 @@ import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans
 import { type Entry as CommandEntry, VARYING } from "../../redis/plans/command-entry.js";
 import { itemsOf, OLDER_BACKUP } from "../../services/backup/items.js";
 import { type Handler, reply } from "../calls/plan.js";
+import { logAction } from "../state/client-lines.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { readRefused } from "../../redis/plans/replies.js";
 
@@ -69,7 +70,8 @@ const exportKeys: Handler = (args, _client, server) => {
 };
 
 /** The request comes in pieces, because it can be longer than an argument. */
-const backup: Handler = (args, { user }, { users }) => {
+const backup: Handler = (args, client, { users }) => {
+  const { user } = client;
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(requestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
@@ -81,7 +83,8 @@ const backup: Handler = (args, { user }, { users }) => {
   return {
     kind: "ask",
     overlaps: true,
-    begin: (answer, { backups }) => {
+    begin: (answer, { backups }, { log }) => {
+      if (request.call === "done") logAction(log, client, "has completed a backup", "info");
       void backups.serve(request, request.bytes, known).then((bytes) => answer(bytes.toString("latin1")));
     },
     render: (out, answer) => writeData(out, Buffer.from(answer, "latin1")),

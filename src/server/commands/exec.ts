@@ -20,6 +20,7 @@ import {
 } from "../calls/program-plan.js";
 import type { Client, Watch } from "../state/client.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { flushText, isFlush, logAction } from "../state/client-lines.js";
 import { showMonitors } from "../state/monitors.js";
 import type { ServerContext } from "../state/server-context.js";
 import { answerNow, change, isKeyPlan, isStepPlan, type KeyPlan, type Plan, reply } from "../calls/plan.js";
@@ -85,6 +86,10 @@ class Execution {
     const onKeys = this.#onKeys;
     const context = this.#context;
     if (watch === null && onKeys.length === 0) return change((out) => this.#renderAll(out, () => undefined));
+    for (const { command, database } of onKeys) {
+      const { name } = command.spec;
+      if (isFlush(name)) logAction(context.log, this.#client, `has sent ${flushText(name, database)} in a transaction`);
+    }
     const hasStamps = context.node?.executor.isEnabled === true;
     const watched = [...(watch?.keys ?? [])];
     const keys = [...new Set(onKeys.flatMap(({ plan }) => keysOf(plan)).concat(watched.map(([key]) => key)))];

@@ -7,6 +7,7 @@ import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
 import { error } from "../../redis/plans/data-plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
 import { awaiting, type Handler } from "../calls/plan.js";
+import { logAction } from "../state/client-lines.js";
 import type { RestoreHold } from "../state/restore-hold.js";
 import type { Users } from "../state/users.js";
 
@@ -54,7 +55,8 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
 }
 
 /** The request comes in pieces, because it can be longer than an argument. */
-const restore: Handler = (args, { user }, { users }) => {
+const restore: Handler = (args, client, { users }) => {
+  const { user } = client;
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(restoreRequestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
@@ -65,7 +67,10 @@ const restore: Handler = (args, { user }, { users }) => {
       "NOPERM this user may not run ACL SETUSER: restore as an admin, or leave the users out with --no-users",
     );
   return awaiting(
-    (server) => carryOut(request, server),
+    (server) => {
+      if (request.begins !== undefined) logAction(server.log, client, `begins a restore of ${request.begins}`);
+      return carryOut(request, server);
+    },
     (out, answer) => writeData(out, encodeCall(answer)),
   );
 };

@@ -9,6 +9,7 @@ import type { ClusterKeys } from "../../services/keys/cluster-keys.js";
 import type { KeyFilter, KeyPage } from "../../values/key-lists.js";
 import { type AskPlan, type Handler, type ServerFacts, type ServerState, tasked } from "../calls/plan.js";
 import type { ClientFacts } from "../state/client.js";
+import { flushText, logAction } from "../state/client-lines.js";
 import { listedIntervals } from "../state/cluster-view.js";
 
 /** The head of an array has at most this size. */
@@ -58,10 +59,13 @@ export function keysPlan(filter: KeyFilter, slots: Slots, most = Infinity): AskP
   });
 }
 
-function flushPlan(databases: readonly number[]): AskPlan {
+function flushPlan(databases: readonly number[], client: ClientFacts): AskPlan {
   return {
     kind: "ask",
-    begin: (answer, { flush }) => flush.begin(databases, (problem) => answer(problem ?? "")),
+    begin: (answer, { flush }, { log }) => {
+      logAction(log, client, `has sent ${flushText(databases.length > 1 ? "flushall" : "flushdb", databases[0] ?? 0)}`);
+      flush.begin(databases, (problem) => answer(problem ?? ""));
+    },
     render: (out, problem, { tracking }, { writtenKeys }) => {
       tracking.onFlushed();
       writtenKeys.hasForgotten = true;
@@ -76,7 +80,7 @@ function planAlone(request: ListRequest, client: ClientFacts, { cluster }: Serve
   const slots = (client.knowsCluster ? listedIntervals(cluster) : null) ?? ALL_SLOTS;
   switch (request.kind) {
     case "flush":
-      return flushPlan(request.databases);
+      return flushPlan(request.databases, client);
     case "keys":
       return keysPlan(request.filter, slots === ALL_SLOTS ? slots : cluster.pastShares.listedFor(client, slots));
     case "count":

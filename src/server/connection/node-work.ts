@@ -19,7 +19,7 @@ import { type RouteFacts, routeOf } from "./routes.js";
 import type { Services } from "../../services/services.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import type { ScriptTrace } from "../../redis/calls/script-call.js";
-import { userNameOf } from "../state/client-lines.js";
+import { isFlush, logAction, userNameOf } from "../state/client-lines.js";
 import { changesPart, isPaged, needsPages, onlyIfPlain, readByCall, writeByCall } from "../../executor/paged-calls.js";
 import { asStep } from "../../redis/plans/plan-steps.js";
 import { runTask } from "../../base/task.js";
@@ -425,9 +425,11 @@ export class NodeWork implements ReplySink, RouteFacts {
     this.#client.quit();
   }
 
-  #onScript({ denials = [], read }: ScriptTrace, { sinceUs, program }: PendingReply): void {
+  #onScript({ denials = [], read, commands }: ScriptTrace, { sinceUs, program }: PendingReply): void {
     const [{ refusedClients, tracking }, client] = [this.#context, this.#client];
     for (const denial of denials) refusedClients.onDenial(denial, userNameOf(client), client, "lua");
+    for (const [name, calls] of commands)
+      if (calls > 0 && isFlush(name)) logAction(this.#context.log, client, `has run ${name.toUpperCase()} in a script`);
     // Clients file the reply of a script under its declared keys.
     if (read !== undefined && read.length > 0)
       tracking.onScript(client, new Set([...read, ...(program?.keys ?? [])]), sinceUs);

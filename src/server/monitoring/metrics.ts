@@ -101,6 +101,8 @@ function nodeMetrics(page: Page, context: ServerContext): void {
   page.one("plogdb_cluster_map_version", "gauge", "Version of the cluster's map.", map?.map.version ?? 0);
   const isDrained = map?.isDrained(stats.nodeId) === true;
   page.one("plogdb_drained", "gauge", "1 while this node is drained.", isDrained ? 1 : 0);
+  const backupSeconds = context.node?.backups.last.ageSeconds ?? Infinity;
+  page.one("plogdb_backup_age_seconds", "gauge", "Seconds since the last complete backup began.", backupSeconds);
   page.one("plogdb_keys", "gauge", "Keys with a value at this node.", service.countKeys());
   for (const { row, metric } of NUMBERS) {
     const name = `plogdb_node_${metric.name ?? snakeCase(row)}${metric.kind === "counter" ? "_total" : ""}`;

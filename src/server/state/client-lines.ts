@@ -1,9 +1,32 @@
-/** A connection as CLIENT LIST and ACL LOG describe it. */
+/** A connection as CLIENT LIST, ACL LOG and the log describe it. */
+import type { Logger } from "pino";
 import type { ClientFacts } from "./client.js";
 
 /** As in Redis, a connection belongs to "default" until it authenticates. */
 export function userNameOf({ user }: ClientFacts): string {
   return user?.name ?? "default";
+}
+
+/** Records who has done something to all keys. */
+export function logAction(
+  log: Logger | null,
+  client: ClientFacts,
+  action: string,
+  level: "info" | "warn" = "warn",
+): void {
+  const [user, { remoteAddress, name }] = [userNameOf(client), client];
+  log?.[level](
+    { audit: true, user, client: remoteAddress, clientName: name },
+    `the user ${user} at ${remoteAddress} ${action}`,
+  );
+}
+
+export function isFlush(command: string): boolean {
+  return command === "flushall" || command === "flushdb";
+}
+
+export function flushText(command: string, database: number): string {
+  return command === "flushall" ? "FLUSHALL" : `FLUSHDB of database ${database}`;
 }
 
 /** -1: CLIENT TRACKING is off. 0: the connection gets its invalidations itself. */

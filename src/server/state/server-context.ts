@@ -1,4 +1,5 @@
 /** State that all connections of one server share. It is created once per server. */
+import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.js";
 import { empty } from "../../base/lists.js";
 import type { ServerConfig } from "../../config/index.js";
@@ -58,6 +59,7 @@ export class ServerContext {
   readonly settings: Settings;
   readonly users: Users;
   readonly refusedClients: RefusedClients = new RefusedClients(this);
+  log: Logger | null = null;
   readonly accessLog = new AccessLog();
   readonly clusterClients: ClusterClients = new ClusterClients(this);
   readonly rates = new Rates();

@@ -26,6 +26,7 @@ import { readSetting } from "../common/shared-setting.js";
 import type { DiskPage, GroupKeys, KeyPage } from "../../replica/group-keys.js";
 import { DiskPages } from "./disk-pages.js";
 import { IntentNotes } from "./intent-notes.js";
+import { LastBackup, type LastBackupHost } from "./last-backup.js";
 import { itemOf, itemsOf, OLDER_BACKUP } from "./items.js";
 import { StructureWrites, type WriteHost } from "./structure-writes.js";
 import { GROWTH_LEVEL } from "../../base/levels.js";
@@ -45,9 +46,11 @@ const ANSWER_BYTES = 512 << 10;
 const NO_MEMBER = { problem: "LOADING this node does not serve the group" };
 
 type Host = Pick<KeysHost, "service" | "calls" | "admission" | "layout" | "nodeId"> &
+  LastBackupHost &
   WriteHost & { readonly mapVersion: () => number; readonly service: ReachedParts & { readonly clusterLevel: number } };
 
 export class BackupCalls {
+  readonly last: LastBackup;
   readonly #host: Host;
   readonly #process = randomUUID();
   readonly #account: Account;
@@ -57,6 +60,7 @@ export class BackupCalls {
 
   constructor(host: Host) {
     this.#host = host;
+    this.last = new LastBackup(host);
     this.#account = host.service.budget.account("backup");
     this.#notes = new IntentNotes(host.clock);
     this.#diskPages = new DiskPages(host.clock);
@@ -99,6 +103,9 @@ export class BackupCalls {
         const held = this.#host.service.groupKeys(request.group);
         return held === null ? NO_MEMBER : this.#notes.report(held, request);
       }
+      case "done":
+        this.last.onCompleted(request.ageMs);
+        return {};
       case "pause":
         this.#host.commits.delay(request.ms);
         return {};

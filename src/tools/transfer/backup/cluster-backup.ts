@@ -1,6 +1,10 @@
 /** `plogdb backup`: reads a running cluster through its Redis ports, and shows the progress and the result. */
 import { workerCount } from "../../../backup/cluster/bucket-ranges.js";
 import { ClusterBackup } from "../../../backup/cluster/cluster-backup.js";
+import { BackupError } from "../../../backup/backup-error.js";
+import { reportCompletion } from "../../../backup/cluster/completion.js";
+import { openBackup, verifyBackup } from "../../../backup/directory.js";
+import { backupsIn, Rotation } from "../../../backup/rotation.js";
 import type { Manifest } from "../../../backup/manifest.js";
 import type { BackupWriter } from "../../../backup/writer.js";
 import { DIGEST_BUCKETS } from "../../../storage/store.js";
@@ -12,35 +16,84 @@ import { Progress, shownBytes } from "./progress.js";
 
 export interface BackupOptions extends AdminOptions {
   readonly to: string;
-  readonly since?: string;
+  readonly since?: string | undefined;
+  /** `to` is a folder of so many backups. Each builds on the last one, unless `full` is set. */
+  readonly keep?: number | undefined;
+  readonly full?: boolean;
   /** Bytes per second, 0 = no limit. */
   readonly rate: number;
 }
 
+interface Written {
+  readonly manifest: Manifest;
+  readonly writer: BackupWriter;
+  readonly seconds: number;
+}
+
 export async function backupCluster(options: BackupOptions, output: Output): Promise<ExitCode> {
   const nodes = await Nodes.of(options);
-  const progress = new Progress(output);
+  const complete = async (written: Written): Promise<ExitCode> => {
+    await reportCompletion(nodes, written.manifest);
+    return report(written, output);
+  };
   try {
-    const workers = workerCount(nodes.entries.length);
-    const backup = await ClusterBackup.create(nodes, { ...options, workers, onProblem: progress.onProblem });
-    const { writer } = backup;
-    if (options.since !== undefined && writer.earlier === null) {
-      output.line("the nodes of the cluster have changed since the earlier backup, so this one reads all keys");
-    }
-    const all = nodes.groups.length * DIGEST_BUCKETS;
-    const done = () => ({
-      share: writer.soFar("buckets") / all,
-      keys: writer.soFar("items"),
-      bytes: writer.soFar("bytes"),
+    const { keep } = options;
+    if (keep === undefined) return await complete(await write(nodes, options, output));
+    return await Rotation.use(options.to, nodes.clusterId, async (rotation) => {
+      const written = await writeNext(rotation, nodes, options, output);
+      const code = await complete(written);
+      output.line(`It is in ${written.writer.directory}`);
+      if (code === EXIT.ok) await rotation.keepLast(keep);
+      const { removed, spared } = rotation;
+      output.event("rotated", { removed, spared });
+      for (const path of removed) output.line(`Deleted: ${path}`);
+      for (const path of spared) output.line(`Not deleted, because it has other contents now: ${path}`);
+      return code;
     });
-    const manifest = await progress.during("backup", done, () => backup.run());
-    return report(manifest, writer, Number(progress.seconds.toFixed(1)), output);
   } finally {
     await nodes.close();
   }
 }
 
-function report(manifest: Manifest, writer: BackupWriter, seconds: number, output: Output): ExitCode {
+/** Older backups are deleted next, so the new one is read back. */
+async function writeNext(rotation: Rotation, nodes: Nodes, options: BackupOptions, output: Output): Promise<Written> {
+  const add = (since?: string): Promise<Written> =>
+    rotation.add(async (to) => {
+      const written = await write(nodes, { ...options, to, since }, output);
+      await verifyBackup(openBackup(to));
+      return written;
+    });
+  const since = options.full === true ? undefined : backupsIn(options.to).at(-1);
+  try {
+    return await add(since);
+  } catch (error) {
+    if (since === undefined || !(error instanceof BackupError) || error.code !== "data") throw error;
+    const text = `this backup reads all keys, because the last one is of no use (${error.message})`;
+    output.event("warning", { text });
+    output.line(text);
+    return add();
+  }
+}
+
+async function write(nodes: Nodes, options: BackupOptions, output: Output): Promise<Written> {
+  const progress = new Progress(output);
+  const workers = workerCount(nodes.entries.length);
+  const backup = await ClusterBackup.create(nodes, { ...options, workers, onProblem: progress.onProblem });
+  const { writer } = backup;
+  if (options.since !== undefined && writer.earlier === null) {
+    output.line("the nodes of the cluster have changed since the earlier backup, so this one reads all keys");
+  }
+  const all = nodes.groups.length * DIGEST_BUCKETS;
+  const done = () => ({
+    share: writer.soFar("buckets") / all,
+    keys: writer.soFar("items"),
+    bytes: writer.soFar("bytes"),
+  });
+  const manifest = await progress.during("backup", done, () => backup.run());
+  return { manifest, writer, seconds: Number(progress.seconds.toFixed(1)) };
+}
+
+function report({ manifest, writer, seconds }: Written, output: Output): ExitCode {
   const { keys, startedAt, unreadable, users } = manifest;
   const { directory: to, items: keysRead, bytes: bytesRead, earlier } = writer;
   output.event("backup", {

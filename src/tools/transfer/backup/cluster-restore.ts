@@ -4,8 +4,8 @@
  */
 import { databaseKey, type Key } from "../../../base/key.js";
 import { isStructure } from "../../../codec/key-value.js";
-import { openBackup, type OpenedBackup } from "../../../backup/directory.js";
-import { verifyFile } from "../../../backup/files.js";
+import { openBackup, type OpenedBackup, verifyBackup } from "../../../backup/directory.js";
+import { backupsIn } from "../../../backup/rotation.js";
 import { type SavedKey, savedKeys } from "../../../backup/saved-keys.js";
 import { digestOfParts, partsOf } from "../../../backup/structure-parts.js";
 import type { BackupFile } from "../../../backup/manifest.js";
@@ -22,6 +22,8 @@ import { Rate } from "../../../backup/cluster/rate.js";
 import { shareWork } from "../../../backup/cluster/share-work.js";
 import { RESTORE_CLIENT } from "../../../backup/cluster/restore-calls.js";
 import { type AccessOptions, RestoreAccess } from "./restore-access.js";
+import { DryRun, MOST_NAMED } from "./dry-run.js";
+import { Selection, textOf } from "./selection.js";
 import { SlotSums } from "./slot-sums.js";
 import { copyLibraries, functionCallOf, librariesOf } from "./libraries.js";
 
@@ -33,16 +35,22 @@ const KEYS_AT_ONCE = 1000;
  * backup, verification reads only the keys of the backup.
  */
 const MOST_OTHERS = 4;
-/** So many keys that differ are named. With --json, all are. */
-const MOST_NAMED = 100;
 
 export interface RestoreOptions extends AdminOptions, AccessOptions {
   readonly from: string;
+  readonly dryRun?: boolean;
   /** Bytes per second, 0 = no limit. */
   readonly rate: number;
 }
 
 export async function restoreCluster(options: RestoreOptions, output: Output): Promise<ExitCode> {
+  // After an accident, the newest backup can be the wrong one. So the operator chooses.
+  const newest = backupsIn(options.from).at(-1);
+  if (newest !== undefined)
+    throw new CommandError(
+      EXIT.usage,
+      `${options.from} is a folder of backups: name one, such as the newest, ${newest}`,
+    );
   const backup = openBackup(options.from);
   if (backup.manifest.kind !== "cluster") {
     throw new CommandError(EXIT.usage, `${options.from} is a backup of a store: restore it with store.restore()`);
@@ -87,7 +95,7 @@ class ClusterRestore {
   readonly #files: readonly BackupFile[];
   readonly #corrected = new Set<Key>();
   readonly #allBytes: number;
-  readonly #prefix: string;
+  readonly #selection: Selection;
   readonly #progress: Progress;
   #done = { keys: 0, bytes: 0 };
   /** The cluster had no keys, so none needs to be compared before it is written. */
@@ -108,7 +116,7 @@ class ClusterRestore {
     this.#backup = backup;
     this.#output = output;
     this.#rate = new Rate(options.rate);
-    this.#prefix = Buffer.from(options.prefix).toString("latin1");
+    this.#selection = new Selection(options);
     this.#files = backup.manifest.files.concat(backup.manifest.corrections ?? []);
     this.#allBytes = this.#files.reduce((sum, { bytes }) => sum + bytes, 0);
     this.#progress = new Progress(output);
@@ -117,18 +125,14 @@ class ClusterRestore {
 
   async run(): Promise<ExitCode> {
     const startedMs = performance.now();
-    await this.#phase("check", async () => {
-      for (const file of this.#files) {
-        await verifyFile(this.#options.from, file, (bytes) => {
-          this.#done.bytes += bytes;
-        });
-      }
-    });
+    await this.#phase("check", () => verifyBackup(this.#backup, (bytes) => (this.#done.bytes += bytes)));
     const { corrections } = this.#backup.manifest;
     for await (const saved of corrections === undefined ? [] : savedKeys(this.#options.from, corrections.name)) {
       for (const { database, key } of saved) this.#corrected.add(databaseKey(database, key));
     }
     const access = new RestoreAccess(this.#nodes, this.#backup.manifest, this.#options, this.#output);
+    const libraries = librariesOf(this.#selection.isAll ? (this.#backup.manifest.libraries ?? []) : []);
+    if (this.#options.dryRun === true) return this.#dryRun(access, libraries.size);
     await access.begin();
     const before = await this.#nodes.countKeys();
     this.#isEmpty = before.keys === 0 && before.nodes === this.#nodes.entries.length;
@@ -140,7 +144,6 @@ class ClusterRestore {
     await this.#verify(keys);
     this.#expired = expired;
     const seconds = Number(((performance.now() - startedMs) / 1000).toFixed(1));
-    const libraries = librariesOf(this.#prefix === "" ? (this.#backup.manifest.libraries ?? []) : []);
     const hasLibraries = await copyLibraries(
       functionCallOf(this.#nodes),
       libraries,
@@ -148,7 +151,25 @@ class ClusterRestore {
       this.#output,
     );
     const code = this.#report(keys, seconds);
-    return access.finish(hasLibraries ? code : EXIT.failed);
+    return access.finish(this.#hasNamedKeys() && hasLibraries ? code : EXIT.failed);
+  }
+
+  async #dryRun(access: RestoreAccess, libraries: number): Promise<ExitCode> {
+    await access.check();
+    const run = new DryRun(this.#client, this.#options.policy, this.#output);
+    await this.#phase("compare", () => this.#each((items) => Promise.all(items.map((item) => run.add(item)))));
+    run.report({ expired: this.#expired, users: access.userCount, libraries });
+    return this.#hasNamedKeys() ? EXIT.ok : EXIT.failed;
+  }
+
+  /** Reports those of --key that cannot be restored. */
+  #hasNamedKeys(): boolean {
+    const { notFound, database = 0 } = this.#selection;
+    for (const key of notFound) {
+      this.#output.event("not-found", { key, database });
+      this.#output.line(`Not in the backup, or expired since: ${JSON.stringify(key)} in database ${database}`);
+    }
+    return notFound.length === 0;
   }
 
   /**
@@ -180,7 +201,7 @@ class ClusterRestore {
       const comparison = await compareKey(this.#client, item);
       if (comparison === "equal") return;
       const [{ database }, isMissing] = [item, comparison === "absent"];
-      const key = Buffer.from(item.key, "latin1").toString();
+      const key = textOf(item.key);
       if (isMissing) this.#missing++;
       this.#output.event("different", { key, database, isMissing });
       if (++this.#different > MOST_NAMED) return;
@@ -217,9 +238,9 @@ class ClusterRestore {
   }
 
   #reportComparison(keys: number): ExitCode {
-    const { policy, prefix } = this.#options;
+    const { policy } = this.#options;
     const different = this.#different - this.#missing;
-    const which = prefix === "" ? "" : ` that begin with ${JSON.stringify(prefix)}`;
+    const which = this.#selection.text;
     if (keys === 0) this.#output.line(`Nothing was restored: the backup has no keys${which}.`);
     else if (this.#different === 0) {
       this.#output.line(`Verified: the cluster has all keys of the backup${which}, with its values and expiry times.`);
@@ -253,7 +274,6 @@ class ClusterRestore {
     const { name, group } = file;
     const { table, manifest } = this.#backup;
     const isValid = ({ bucket, database, key, kind }: SavedKey): boolean => {
-      if (!key.startsWith(this.#prefix)) return false;
       if (file === manifest.corrections) return kind !== "absent";
       if (table.files[table.at(group, bucket)] !== number) return false;
       return this.#corrected.size === 0 || !this.#corrected.has(databaseKey(database, key));
@@ -261,9 +281,10 @@ class ClusterRestore {
     for await (const items of savedKeys(this.#options.from, name)) {
       for (let at = 0; at < items.length; at += KEYS_AT_ONCE) {
         const some = items.slice(at, at + KEYS_AT_ONCE);
-        const valid = some.filter(isValid);
+        const valid = some.filter((item) => this.#selection.has(item) && isValid(item));
         const present = valid.filter((item) => !isExpired(item));
         this.#expired += valid.length - present.length;
+        this.#selection.onFound(present);
         await step(present.map(itemOf));
         const bytes = some.reduce((sum, item) => sum + item.bytes, 0);
         this.#done.keys += valid.length;

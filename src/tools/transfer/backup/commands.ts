@@ -1,6 +1,7 @@
 /** The subcommands `backup` and `restore`, and their options. */
 import { availableParallelism, constants, getPriority, loadavg, setPriority } from "node:os";
 import type { Command } from "commander";
+import { DATABASES } from "../../../base/key.js";
 import { parseSize } from "../../../config/index.js";
 import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.js";
 import { CommandError, EXIT, type ExitCode, finish } from "../../common/exit.js";
@@ -9,13 +10,17 @@ import type { Policy } from "./key-writer.js";
 
 /** Waiting processes for each processor. */
 const OVERLOAD = 2;
+const MOST_KEPT = 100_000;
 
 interface CommonFlags extends ClusterFlags {
   readonly rate?: string;
 }
 
 interface BackupFlags extends CommonFlags {
-  readonly to: string;
+  readonly to?: string;
+  readonly keep?: string;
+  readonly full?: boolean;
+  readonly check?: string;
   readonly since?: string;
 }
 
@@ -28,25 +33,32 @@ interface RestoreFlags extends CommonFlags {
   readonly replace?: boolean;
   readonly keepNewer?: boolean;
   readonly prefix?: string;
+  readonly key?: readonly string[];
+  readonly database?: string;
+  readonly dryRun?: boolean;
 }
 
 export function addBackup(program: Command): void {
   withCommonOptions(program.command("backup"))
     .description("write all keys of a running cluster into a directory")
-    .requiredOption("--to <directory>", "new directory for the backup")
+    .option("--to <directory>", "new directory for the backup")
     .option("--since <directory>", "earlier backup: only changed parts are read, unchanged files are shared with it")
-    .action(async (flags: BackupFlags) => {
-      refuseAddresses(flags.to, flags.since ?? "");
-      yieldProcessor();
-      const { backupCluster } = await import("./cluster-backup.js");
-      finish(await backupCluster({ ...flags, rate: rateOf(flags) }, makeOutput(flags)));
-    });
+    .option("--keep <count>", "make the next backup inside the directory of --to, and keep so many there")
+    .option("--full", "with --keep: share no files with the last backup")
+    .option("--check <directory>", "only check the files of a backup, or of all that --keep has made; needs no cluster")
+    .action(async (flags: BackupFlags) => finish(await backup(flags)));
   withCommonOptions(program.command("restore"))
     .description("write the keys of a backup into a running cluster; repeat it to continue after an interruption")
     .option("--from <directory>", "directory of the backup")
     .option("--replace", "overwrite keys that the cluster has with other values")
     .option("--keep-newer", "keep such keys: what was written to the cluster counts as newer than the backup")
     .option("--prefix <text>", "restore only keys that begin with this text")
+    .option("--key <name>", "restore only this key; can be repeated", (key: string, keys?: string[]) => [
+      ...(keys ?? []),
+      key,
+    ])
+    .option("--database <number>", "restore only keys of this database (default: all, and 0 with --key)")
+    .option("--dry-run", "write nothing, and name the keys that would change")
     .option("--exclusive", "keep clients out until the restore has ended without an error")
     .option("--end", "restore nothing, and let the clients in that are kept out")
     .option("--no-users", "leave out the users of the backup")
@@ -54,12 +66,43 @@ export function addBackup(program: Command): void {
     .action(async (flags: RestoreFlags) => finish(await restore(flags)));
 }
 
-async function restore({ from, end = false, ...flags }: RestoreFlags): Promise<ExitCode> {
-  if (end && from !== undefined) throw new CommandError(EXIT.usage, "--from and --end exclude each other");
-  if (end) return (await import("./restore-access.js")).letClientsIn(flags, makeOutput(flags));
+async function backup({ to, check, ...flags }: BackupFlags): Promise<ExitCode> {
+  refuseAddresses(to ?? "", check ?? "", flags.since ?? "");
+  exclude({ check, to });
+  exclude({ check, keep: flags.keep, since: flags.since });
+  exclude({ check, full: flags.full, since: flags.since });
+  if (check !== undefined) return (await import("./check.js")).checkBackups(check, makeOutput(flags));
+  if (to === undefined) throw new CommandError(EXIT.usage, "required option '--to <directory>' not specified");
+  const options = { ...flags, to, keep: numberOf("keep", flags.keep, 1, MOST_KEPT), rate: rateOf(flags) };
+  yieldProcessor();
+  return (await import("./cluster-backup.js")).backupCluster(options, makeOutput(flags));
+}
+
+/** At most one of these options may be given. */
+function exclude(options: Readonly<Record<string, unknown>>): void {
+  const [first = "", second] = Object.keys(options).filter((name) => options[name] !== undefined);
+  if (second !== undefined) throw new CommandError(EXIT.usage, `--${first} and --${second} exclude each other`);
+}
+
+function numberOf(option: string, text: string | undefined, least: number, most: number): number | undefined {
+  if (text === undefined) return undefined;
+  if (/^\d+$/.test(text) && Number(text) >= least && Number(text) <= most) return Number(text);
+  throw new CommandError(EXIT.usage, `--${option}: give a whole number from ${least} to ${most}`);
+}
+
+async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promise<ExitCode> {
+  exclude({ from, end });
+  exclude({ "dry-run": flags.dryRun, end });
+  exclude({ key: keys, prefix: flags.prefix });
+  if (end === true) return (await import("./restore-access.js")).letClientsIn(flags, makeOutput(flags));
   if (from === undefined) throw new CommandError(EXIT.usage, "required option '--from <directory>' not specified");
   refuseAddresses(from);
-  const options = { ...flags, from, policy: policyOf(flags), prefix: flags.prefix ?? "", rate: rateOf(flags) };
+  const selection = {
+    keys,
+    prefix: flags.prefix ?? "",
+    database: numberOf("database", flags.database, 0, DATABASES - 1),
+  };
+  const options = { ...flags, ...selection, from, policy: policyOf(flags), rate: rateOf(flags) };
   const { restoreCluster } = await import("./cluster-restore.js");
   return restoreCluster(options, makeOutput(flags));
 }
@@ -95,9 +138,7 @@ function withCommonOptions(command: Command): Command {
 }
 
 function policyOf({ replace, keepNewer }: RestoreFlags): Policy {
-  if (replace === true && keepNewer === true) {
-    throw new CommandError(EXIT.usage, "--replace and --keep-newer exclude each other");
-  }
+  exclude({ replace, "keep-newer": keepNewer });
   return replace === true ? "replace" : keepNewer === true ? "keep" : "missing";
 }
 

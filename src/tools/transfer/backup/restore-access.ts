@@ -11,14 +11,14 @@ import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import type { Policy } from "./key-writer.js";
 import { isUnknownCommand, Nodes, piecesOf, transientProblem } from "./nodes.js";
+import { Selection, type SelectionOptions } from "./selection.js";
 
+const LOGGED_CHARACTERS = 500;
 const RETRY_MS = 100;
 const NOTHING: RestoreRequest = { step: "check", users: [], policy: "missing", releases: false };
 
-export interface AccessOptions {
+export interface AccessOptions extends SelectionOptions {
   readonly policy: Policy;
-  /** Only keys that begin with this text; "" = all. */
-  readonly prefix: string;
   /** Keeps clients out until the restore has ended well. */
   readonly exclusive?: boolean;
   /** False leaves the users of the backup out. */
@@ -96,6 +96,7 @@ export class RestoreAccess {
   readonly #options: AccessOptions;
   readonly #output: Output;
   readonly #request: RestoreRequest;
+  readonly #selection: Selection;
   #survey = new Survey();
   #isHeld = false;
 
@@ -104,12 +105,17 @@ export class RestoreAccess {
     this.#manifest = manifest;
     this.#options = options;
     this.#output = output;
-    const users = options.users !== false && options.prefix === "" ? (manifest.users ?? []) : [];
+    this.#selection = new Selection(options);
+    const users = options.users !== false && this.#selection.isAll ? (manifest.users ?? []) : [];
     this.#request = { ...NOTHING, users, policy: options.policy };
   }
 
-  /** Comes before the first write. Throws a CommandError, and then nothing has changed. */
-  async begin(): Promise<void> {
+  get userCount(): number {
+    return this.#request.users.length;
+  }
+
+  /** Changes nothing. Throws a CommandError if the restore is refused. `holds`: it must keep clients out. */
+  async check(): Promise<{ readonly holds: boolean }> {
     const { exclusive = false, allowOpen = false } = this.#options;
     const survey = (this.#survey = await Survey.of(this.#nodes, this.#request));
     const refuse = (why: string): CommandError => new CommandError(EXIT.usage, `nothing was restored: ${why}`);
@@ -131,18 +137,27 @@ export class RestoreAccess {
       throw refuse(
         "clients are kept out, and the nodes know a restore by its name; allow +client|setname for this user",
       );
+    return { holds };
+  }
+
+  /** Comes before the first write. Throws a CommandError, and then nothing has changed. */
+  async begin(): Promise<void> {
+    const [{ holds }, survey] = [await this.check(), this.#survey];
+    const how = this.#options.policy === "replace" ? ", with --replace" : "";
+    const begins = `all keys${this.#selection.text.slice(0, LOGGED_CHARACTERS)} from the backup of ${this.#manifest.startedAt}${how}`;
+    await Promise.allSettled([...survey.answers.keys()].map((id) => askNode(this.#nodes, id, { ...NOTHING, begins })));
     if (holds) await survey.order(this.#nodes, { ...NOTHING, step: "hold" });
     this.#isHeld = holds || survey.some("isHeld");
     if (this.#isHeld) {
       const until = this.#mayRelease()
         ? " until this restore has ended without an error"
-        : ", also after this restore of a prefix";
+        : ", also after this restore of some keys";
       this.#output.line(`Clients are kept out${until}.`);
     }
   }
 
   #mayRelease(): boolean {
-    return this.#options.prefix === "" || this.#options.exclusive === true;
+    return this.#selection.isAll || this.#options.exclusive === true;
   }
 
   /** `code` is the result for the keys. Returns that of the whole restore. */
@@ -151,7 +166,7 @@ export class RestoreAccess {
     const releases = this.#isHeld && code === EXIT.ok && this.#mayRelease();
     const request = { ...this.#request, step: "finish", releases } as const;
     const answer = users.length > 0 || releases ? await this.#survey.order(this.#nodes, request) : null;
-    if (this.#options.prefix === "") this.#reportUsers(answer);
+    if (this.#selection.isAll) this.#reportUsers(answer);
     if (this.#isHeld) {
       const isHeld = answer?.isHeld ?? true;
       const ways = "Run the restore again, or let them in with `plogdb restore --end`.";

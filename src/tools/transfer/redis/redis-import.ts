@@ -187,6 +187,12 @@ class RedisImport {
   async #checkSource(keys: RedisKeys): Promise<void> {
     const { isOnce, isVerified } = this.#options;
     const name = nameOf(keys.address);
+    const { evictionPolicy, evictedKeys } = await keys.state();
+    if (evictionPolicy !== null || evictedKeys > 0) {
+      const facts = `${evictionPolicy ?? "no longer"}; ${counted(evictedKeys, "key")} so far`;
+      const fix = "give the keys of a cache an expiry time, and plan storage.size for all of them";
+      this.#warn(`${name} evicts keys (${facts}). plogdb evicts nothing, and refuses writes when it is full: ${fix}`);
+    }
     try {
       const { isWritableReplica, needsReplicas } = await currentState(keys);
       if (isOnce) return;

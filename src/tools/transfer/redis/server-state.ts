@@ -23,6 +23,8 @@ export interface ServerState {
   /** `min-replicas-to-write` is set. */
   readonly needsReplicas: boolean;
   readonly evictedKeys: number;
+  /** By which it removes keys when its memory is full. Null: it has no limit, or refuses writes then. */
+  readonly evictionPolicy: string | null;
 }
 
 /** The master of a replica cannot be asked, so it is unknown whether the replica is current. */
@@ -46,6 +48,7 @@ export async function stateOf(connection: Connection, address: RedisAddress): Pr
   const [host, streamId = ""] = [info.get("master_host"), info.get("master_replid")];
   const master = host === undefined ? null : { ...address, host, port: Number(info.get("master_port")) };
   if (master !== null && info.get("master_link_status") !== "up") throw staleReplica(address, master);
+  const policy = info.get("maxmemory_policy") ?? "noeviction";
   return {
     identity: `${info.get("run_id") ?? ""} ${master === null ? "" : streamId}`,
     master,
@@ -54,6 +57,7 @@ export async function stateOf(connection: Connection, address: RedisAddress): Pr
     isWritableReplica: master !== null && info.get("slave_read_only") === "0",
     needsReplicas: info.has("min_slaves_good_slaves"),
     evictedKeys: Number(info.get("evicted_keys") ?? 0),
+    evictionPolicy: policy === "noeviction" || info.get("maxmemory") === "0" ? null : policy,
   };
 }
 

@@ -1,0 +1,29 @@
+/** `plogdb backup --check`: reads a backup, or all of a rotation, without a cluster. */
+import { BackupError } from "../../../backup/backup-error.js";
+import { openBackup, verifyBackup } from "../../../backup/directory.js";
+import { backupsIn } from "../../../backup/rotation.js";
+import { EXIT, type ExitCode } from "../../common/exit.js";
+import { counted, type Output } from "../../common/output.js";
+
+/** Throws a BackupError that names all damaged backups. */
+export async function checkBackups(folder: string, output: Output): Promise<ExitCode> {
+  const several = backupsIn(folder);
+  const problems: string[] = [];
+  let code: ExitCode = EXIT.ok;
+  for (const directory of several.length > 0 ? several : [folder]) {
+    try {
+      const backup = openBackup(directory);
+      await verifyBackup(backup);
+      const { keys, unreadable, startedAt } = backup.manifest;
+      const missing = unreadable === 0 ? "" : `; it lacks ${counted(unreadable, "key")}, damaged when it was made`;
+      output.event("checked", { directory, keys, unreadable, startedAt });
+      output.line(`${directory} is intact: ${counted(keys, "key")} of ${startedAt}${missing}`);
+      if (unreadable > 0) code = EXIT.failed;
+    } catch (error) {
+      if (!(error instanceof BackupError)) throw error;
+      problems.push(error.message);
+    }
+  }
+  if (problems.length > 0) throw new BackupError("data", problems.join("; "));
+  return code;
+}
