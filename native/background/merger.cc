@@ -21,6 +21,7 @@ constexpr uint64_t kMostSeekingChunkBytes = uint64_t{8} << 20;
 // Each walk visits all keys of the volume for one extent. With more extents, reading is cheaper.
 constexpr uint32_t kMaxWalkedExtents = 512;
 constexpr uint64_t kWalkEntries = 4096;    // visited in one step
+constexpr uint64_t kWalkUnits = 128;       // a step also ends with so many units
 constexpr uint32_t kReadsBeforeWalk = 16;  // extents to read after a walk found too many uncached values
 constexpr uint32_t kMostUnreadable = 16;   // blocks per chunk; records after them stay in place
 constexpr uint64_t kIdleUs = 100'000;      // callers count as idle after this time without writes
@@ -124,7 +125,7 @@ UnitOp* Merger::Add(UnitOpKind kind, std::string_view key, uint64_t hash, const 
   return op;
 }
 
-// Like Take, for records whose values are cached. Runs under a lock of the index, so it must not call the index.
+// Like Take, for records whose values are cached. Runs under a lock of the index.
 void Merger::TakeFromIndex(const KeyEntry& entry) {
   const auto here = [this](RecordPlace place) { return volume_.geometry.extent_of(place.block) == victim_.extent; };
   if (!volume_.Has(entry.hash)) return;
@@ -140,16 +141,16 @@ void Merger::TakeFromIndex(const KeyEntry& entry) {
   bool rewritten = false;
   for (uint32_t i = 0; i < entry.slots; ++i) {
     if (!here(entry.slot[i].place) || entry.slot[i].corrupt || rewritten) continue;
-    const bool upper_serves = decided && entry.slot[1].cached != nullptr;
+    const bool upper_serves = decided && entry.slot[1].cached != 0;
     const Slot& slot = entry.slot[upper_serves ? 1 : i];
-    if (slot.cached == nullptr) {
+    if (slot.cached == 0) {
       ++walked_uncached_;
       continue;
     }
     ++walked_cached_;
     rewritten = upper_serves;
     const UnitOpKind kind = upper_serves ? UnitOpKind::kRewrite : UnitOpKind::kCopy;
-    Add(kind, entry.key, entry.hash, slot, ValueRef::Of(slot.cached))->erased_below = entry.erased_below;
+    Add(kind, entry.key, entry.hash, slot, index_->CopyInWalk(entry, slot))->erased_below = entry.erased_below;
   }
 }
 
@@ -159,7 +160,10 @@ bool Merger::ShouldWalk() const {
 
 void Merger::WalkIndex() {
   oldest_watermark_ = OldestWatermark();
-  cursor_ = index_->VisitSome(cursor_, kWalkEntries, [this](const KeyEntry& entry) { TakeFromIndex(entry); });
+  // Each unit has about kUnitBytes or one large value, and holds copies of the cached values.
+  for (uint64_t seen = 0; seen < kWalkEntries && cursor_ != kIterationEnd && copies_.size() < kWalkUnits;
+       seen += kWalkUnits)
+    cursor_ = index_->VisitSome(cursor_, kWalkUnits, [this](const KeyEntry& entry) { TakeFromIndex(entry); });
   for (const auto& [key, lsn] : tombstones_) DropTombstone(key, lsn, index_, volume_.extents);
   tombstones_.clear();
   if (cursor_ != kIterationEnd) return;

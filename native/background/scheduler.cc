@@ -11,6 +11,7 @@ namespace {
 constexpr uint64_t kSampleUs = 1'000'000;
 constexpr uint64_t kWaitingUs = 5'000;
 constexpr uint64_t kLowOnSpaceUs = 100'000;
+constexpr uint64_t kTrimDelayUs = 500'000;
 constexpr uint64_t kHoursUs = 60'000'000;
 constexpr uint64_t kFlashChunkBytes = 1 << 20;
 constexpr uint64_t kPlatterChunkBytes = 16 << 20;
@@ -107,6 +108,17 @@ void BackgroundScheduler::TakeOptions(uint64_t now_us) {
     volume.merger.SetOptions(merge_, now_us);
     volume.scrubber.SetOptions(scrub_);
   }
+}
+
+// Idle memory waits a moment, because writes often need it again (D35).
+bool BackgroundScheduler::Trim(uint64_t now_us, uint64_t* due_us) {
+  if (trim_us_ != 0 && now_us >= trim_us_) {
+    if (index_->Trim()) return true;
+    trim_us_ = 0;
+  }
+  if (ShouldTrim()) trim_us_ = now_us + (index_->is_cache_too_large() ? 1 : kTrimDelayUs);
+  if (trim_us_ != 0) *due_us = std::min(*due_us, trim_us_.load());
+  return false;
 }
 
 bool BackgroundScheduler::MergeAllowed() const {
@@ -206,6 +218,7 @@ bool BackgroundScheduler::Step(uint64_t* due_us) {
       if (extent != kNoExtent) Examine(volume.parts, extent);
     }
   }
+  worked |= Trim(now, due_us);
   // Some events free space without a wake-up, such as the end of a read. So stalled batches are checked periodically.
   if (waiting && !worked) {
     on_idle_();

@@ -53,6 +53,11 @@ class BackgroundScheduler {
   // True while merge waits for its copies to become durable.
   bool awaits_copies() const { return awaits_copies_.load(std::memory_order_relaxed); }
 
+  // True if the index has memory to return, and no step is due for that.
+  bool ShouldTrim() const {
+    return index_->is_cache_too_large() || (index_->has_idle_memory() && trim_us_.load() == 0);
+  }
+
   // One step of every merger and scrubber. False when there is nothing to do before *due_us.
   bool Step(uint64_t* due_us);
 
@@ -80,6 +85,7 @@ class BackgroundScheduler {
   };
 
   void TakeOptions(uint64_t now_us);
+  bool Trim(uint64_t now_us, uint64_t* due_us);
   bool MergeAllowed() const;
   bool Merge(Volume* volume, bool allowed, bool waiting, uint64_t* due_us);
   bool ReadWithinBudget(Volume* volume, uint64_t* due_us);
@@ -92,6 +98,8 @@ class BackgroundScheduler {
   std::deque<Volume> volumes_;
   KeyIndex* const index_;
   Reader* const reader_;
+
+  std::atomic<uint64_t> trim_us_{0};  // when idle memory is returned; 0 = there is none
 
   // Relaxed: hints.
   std::atomic<bool> waiting_{false};

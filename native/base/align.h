@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/system_memory.h"
 #include "include/block_device.h"
 
 namespace plogdb {
@@ -39,6 +40,7 @@ class AlignedBuffer {
   }
 
   void Free() {
+    if (capacity_ >= 2 * kHugePageBytes) DiscardPages(data_, capacity_);  // smaller ones are soon used again
     std::free(std::exchange(allocated_, nullptr));
     data_ = nullptr;
     capacity_ = 0;

@@ -31,6 +31,7 @@ enum class Mutant : uint8_t {
   kEchoOmitsDeletions,      // D27
   kEchoedReferenceIgnored,  // D27
   kObsoleteValueLoaded,     // D29
+  kSupersededFreedEarly,    // D36: its space is reused before the record above was rewritten
 };
 
 #ifdef PLOGDB_MUTANTS

@@ -47,16 +47,6 @@ std::span<const uint8_t> ValueOf(const Completion& completion) {
   return {reinterpret_cast<const uint8_t*>(text.data()), text.size()};
 }
 
-// Returns whether the slot's value is copied to the slab, and if so adds its size to `*total`. Cached values are copied
-// in the order of keys and slots, up to kMaxInlineBytes. JavaScript reads the remaining values separately.
-bool Inlined(const SlotView& slot, size_t* total) {
-  if (!slot.value.present()) return false;
-  const size_t bytes = AlignUp(slot.value.size(), kSlabAlign);
-  if (*total + bytes > kMaxInlineBytes) return false;
-  *total += bytes;
-  return true;
-}
-
 }  // namespace
 
 bool ToSafeInteger(double value, uint64_t* out) {
@@ -130,14 +120,6 @@ const char* DecodeKeys(std::span<const uint8_t> buffer, size_t count, std::vecto
   return nullptr;
 }
 
-size_t InlineBytes(std::span<const LoadedKey> keys) {
-  size_t total = 0;
-  for (const LoadedKey& key : keys) {
-    for (size_t i = 0; i < key.slots; i++) (void)Inlined(key.slot[i], &total);
-  }
-  return total;
-}
-
 int32_t EncodeNewest(NewestValue newest) {
   // A value has at most a quarter of an extent, so 31 bits are enough.
   const auto bytes = static_cast<int32_t>(newest.bytes);
@@ -156,8 +138,7 @@ int32_t EncodeNewest(NewestValue newest) {
   return kGetCorrupt;
 }
 
-void EncodeLoaded(std::span<const LoadedKey> keys, std::span<uint8_t> result, Slab* slab) {
-  size_t total = 0;
+void EncodeLoaded(std::span<const LoadedKey> keys, std::span<uint8_t> result, const Slab& slab) {
   for (size_t k = 0; k < keys.size(); k++) {
     const LoadedKey& key = keys[k];
     const std::span<uint8_t> to = result.subspan(k * kLoadedBytes, kLoadedBytes);
@@ -170,9 +151,9 @@ void EncodeLoaded(std::span<const LoadedKey> keys, std::span<uint8_t> result, Sl
       PutDouble(at, kSlotPosition, slot.position);
       PutDouble(at, kSlotFloor, slot.lowest_retained);
       PutDouble(at, kSlotLsn, slot.lsn);
-      const bool in_slab = Inlined(slot, &total);
+      const bool in_slab = slot.copy != nullptr;
       PutSize(at, kSlotInSlab, in_slab ? 1 : 0);
-      PutSize(at, kSlotOffset, in_slab ? Place(slot.value.bytes(), slab) : 0);
+      PutSize(at, kSlotOffset, in_slab ? static_cast<size_t>(slot.copy - slab.bytes.data()) : 0);
       PutSize(at, kSlotBytes, slot.value_bytes);
       std::memcpy(at.data() + kSlotHeader, slot.header.data(), kHeaderBytes);
     }

@@ -33,14 +33,11 @@ struct Slab {
   size_t at = 0;  // a multiple of kSlabAlign, at most bytes.size()
 };
 
-// Slab space that EncodeLoaded needs for the values of `keys`.
-size_t InlineBytes(std::span<const LoadedKey> keys);
-
 // Returns the result of get, see batch_layout.h.
 int32_t EncodeNewest(NewestValue newest);
 
-// Writes kLoadedBytes per key into `result`. Precondition: result and slab are large enough.
-void EncodeLoaded(std::span<const LoadedKey> keys, std::span<uint8_t> result, Slab* slab);
+// Writes kLoadedBytes per key into `result`, which must be large enough. The values have been copied into `slab`.
+void EncodeLoaded(std::span<const LoadedKey> keys, std::span<uint8_t> result, const Slab& slab);
 
 // Encodes completions until `events` or the slab is full, then stores the end of the used part of the slab. Returns the
 // number of encoded completions. If not even the first value fits, returns 0 and sets `*needed` to the bytes that it

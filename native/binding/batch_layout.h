@@ -139,6 +139,8 @@ inline constexpr Statistic kStatistics[] = {
     {"statLoadProgress", Field<&StoreStats::load_progress>},
     {"statLoadSecondsLeft", Field<&StoreStats::load_seconds_left>},
     {"statRotates", Field<&StoreStats::rotates>},
+    {"statIdleBytes", Field<&StoreStats::idle_bytes>},
+    {"statKeyBytes", Field<&StoreStats::key_bytes>},
 };
 inline constexpr size_t kStatClasses = std::size(kStatistics);
 inline constexpr size_t kStatCount = kStatClasses + 256;

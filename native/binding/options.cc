@@ -112,6 +112,7 @@ bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
   if (!ReadScrub(env, object.Get("scrub"), &out->scrub)) return false;
   if (!ReadDigestOffset(object, &out->digest_offset)) return false;
   out->echoes = out->is_replica();  // a loss of unknown keys costs a replica all its votes
+  out->hides_superseded = out->is_replica();
   return true;
 }
 

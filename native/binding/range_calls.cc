@@ -30,22 +30,21 @@ double EncodePage(Store* store, const KeyList& keys, bool more, bool values, con
   size_t count = 0;
   for (LoadedKey loaded; count < keys.size() && uncached < kMostUncachedBytes; ++count) {
     const auto key = AsBytes(keys[count]);
-    store->Load(key, &loaded);
+    ValueSpace space{slab.bytes.subspan(std::min(at + sizeof(ItemHead) + key.size(), slab.bytes.size()))};
+    store->Load(key, &loaded, values ? 1 : 0, &space);
     ItemHead head{0, static_cast<uint16_t>(key.size()), loaded.corrupt ? kItemWithoutValue : kItemGone, 0};
-    std::span<const uint8_t> value;
     if (loaded.slots > 0 && !loaded.corrupt) {
       const SlotView& newest = loaded.slot[loaded.slots - 1];
       head.header_class = newest.header[0];
-      head.state = values && newest.value.present() ? kItemWithValue : kItemWithoutValue;
-      if (head.state == kItemWithValue) value = newest.value.bytes();
-      if (values) uncached += newest.value_bytes - value.size();
-      head.value_bytes = static_cast<uint32_t>(value.size());
+      head.state = newest.copy != nullptr ? kItemWithValue : kItemWithoutValue;
+      head.value_bytes = static_cast<uint32_t>(space.needed);
+      if (values) uncached += newest.value_bytes - head.value_bytes;
     }
-    const size_t bytes = sizeof(head) + key.size() + value.size();
+    const size_t bytes = sizeof(head) + key.size() + head.value_bytes;
     if (at + bytes > slab.bytes.size() && count == 0) return -static_cast<double>(1 + bytes);
     if (at + bytes > slab.bytes.size()) break;
     std::memcpy(&slab.bytes[at], &head, sizeof(head));
-    std::ranges::copy(value, std::ranges::copy(key, &slab.bytes[at + sizeof(head)]).out);
+    std::ranges::copy(key, &slab.bytes[at + sizeof(head)]);
     at += bytes;
   }
   slab.bytes[slab.at] = more || count < keys.size() ? 1 : 0;

@@ -54,16 +54,13 @@ Napi::Value StoreCalls::Load(const Napi::CallbackInfo& info) {
   const char* error = DecodeKeys(request, count, &keys_);
   if (error != nullptr) return Refuse(env, error);
   if (loaded_.size() < count) loaded_.resize(count);
-  store_->LoadAll(keys_, newest_values, loaded_.data());
-  const std::span<const LoadedKey> loaded(loaded_.data(), count);
-  const size_t needed = InlineBytes(loaded);
-  const bool fits = needed <= slab.bytes.size() - slab.at;
-  if (fits) EncodeLoaded(loaded, result, &slab);
-  // A reference keeps a value in memory even after the cache evicted it, so release it at once.
-  for (size_t i = 0; i < count; i++) {
-    for (SlotView& slot : loaded_[i].slot) slot.value = ValueRef();
-  }
-  return Napi::Number::New(env, fits ? static_cast<double>(slab.at) : -static_cast<double>(needed));
+  // JavaScript reads the values beyond kMaxInlineBytes separately.
+  ValueSpace space{slab.bytes.subspan(slab.at), kMaxInlineBytes};
+  store_->LoadAll(keys_, newest_values, loaded_.data(), &space);
+  const size_t needed = AlignUp(space.needed, kSlabAlign);
+  if (needed > space.bytes.size()) return Napi::Number::New(env, -static_cast<double>(needed));
+  EncodeLoaded({loaded_.data(), count}, result, slab);
+  return Napi::Number::New(env, static_cast<double>(slab.at + needed));
 }
 
 Napi::Value StoreCalls::Get(const Napi::CallbackInfo& info) {
@@ -237,6 +234,18 @@ Napi::Value StoreCalls::SetMerge(const Napi::CallbackInfo& info) {
   if (!RequireStore(info.Env(), "setMerge") || !ReadMerge(info.Env(), info[0], &options)) return info.Env().Undefined();
   store_->SetMerge(options);
   return info.Env().Undefined();
+}
+
+Napi::Value StoreCalls::LimitMemory(const Napi::CallbackInfo& info) {
+  const Napi::Env env = info.Env();
+  if (!RequireStore(env, "limitMemory")) return env.Undefined();
+  const Arguments arguments(info);
+  uint64_t total_bytes = 0;
+  size_t is_short = 0;
+  if (!arguments.SafeInteger(0, &total_bytes) || !arguments.Size(1, 1, &is_short))
+    return Refuse(env, "limitMemory takes (bytes, 0 or 1)");
+  store_->LimitMemory({total_bytes, is_short == 1});
+  return env.Undefined();
 }
 
 Napi::Value StoreCalls::SetScrub(const Napi::CallbackInfo& info) {

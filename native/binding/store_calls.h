@@ -60,6 +60,8 @@ class StoreCalls {
   // setMerge(options) and setScrub(options) take the same objects as open.
   Napi::Value SetMerge(const Napi::CallbackInfo& info);
   Napi::Value SetScrub(const Napi::CallbackInfo& info);
+  // limitMemory(totalBytes, isShort as 0 or 1)
+  Napi::Value LimitMemory(const Napi::CallbackInfo& info);
 
   Napi::Value LoadCache(const Napi::CallbackInfo& info);
   // readBulk(request, requestBytes) starts reads like submit, in the class of bulk reads.

@@ -59,6 +59,7 @@ Napi::Function StoreObject::Define(Napi::Env env) {
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SetScrub>>("setScrub"),
+                         InstanceMethod<&StoreObject::Forward<&StoreCalls::LimitMemory>>("limitMemory"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::LoadCache>>("loadCache"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::ReadBulk>>("readBulk"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::ListPlaces>>("listPlaces"),

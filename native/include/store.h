@@ -111,6 +111,7 @@ struct StoreOptions {
   uint32_t digest_offset = kNoDigestOffset;
   bool is_replica() const { return digest_offset != kNoDigestOffset; }
   bool echoes = false;                      // later runs repeat the keys of each run (D27)
+  bool hides_superseded = false;            // Load leaves out a superseded record below a chosen one (D36)
   DeviceFactory* device_factory = nullptr;  // null = files and block devices; must outlive the store
   uint64_t seed = 0;                        // tests: makes the storage id reproducible; 0 = random
   // Monotonic microseconds. Null = the system's steady clock.
@@ -197,7 +198,28 @@ struct SlotView {
   uint64_t lsn = 0;
   uint32_t value_bytes = 0;
   std::array<uint8_t, kHeaderBytes> header{};
-  ValueRef value;  // absent when it is not cached
+  // A cached value is in one of these: in the second if the caller has given a ValueSpace.
+  ValueRef value;
+  const uint8_t* copy = nullptr;
+};
+
+// The caller's memory for the values of a load. Each value begins at a multiple of 8 bytes.
+struct ValueSpace {
+  std::span<uint8_t> bytes;
+  size_t most = SIZE_MAX;  // values beyond this many bytes count as not cached
+  size_t needed = 0;       // if it exceeds the space afterwards, values are missing
+
+  uint8_t* Take(size_t size) {
+    const size_t at = (needed + 7) / 8 * 8;
+    if (at + size > most) return nullptr;
+    needed = at + size;
+    return needed <= bytes.size() ? bytes.data() + at : nullptr;
+  }
+};
+
+struct MemoryLimit {
+  uint64_t total_bytes = UINT64_MAX;  // for index and cache together; only the cache yields
+  bool is_short = false;              // merge removes tombstones as soon as that pays at all
 };
 
 struct LoadedKey {
@@ -240,6 +262,8 @@ struct StoreStats {
   uint64_t corrupt_keys = 0;
   StoreState state = StoreState::kOpen;
   uint64_t index_bytes = 0;  // memory of the index, without cached values (D15)
+  uint64_t idle_bytes = 0;   // memory that neither index nor cache uses, and that was not returned yet (D35)
+  uint64_t key_bytes = 0;    // the most that the index needs for its keys, also while the store opens (D36)
   uint64_t cache_hits = 0;
   uint64_t cache_misses = 0;
   uint64_t bytes_usable = 0;  // without the reserved extents
@@ -324,12 +348,15 @@ class Store {
   // Appends all ready completions to `*out` and returns their number.
   virtual size_t DrainCompletions(std::vector<Completion>* out) = 0;
 
-  // Returns the durable state of a key, from memory. No slots and not corrupt: the key is absent.
-  virtual void Load(std::span<const uint8_t> key, LoadedKey* out) = 0;
+  // Returns the durable state of a key, from memory. No slots and not corrupt: the key is absent. The newest `values`
+  // records get copies of their cached values.
+  virtual void Load(std::span<const uint8_t> key, LoadedKey* out, uint32_t values, ValueSpace* space) = 0;
+  void Load(std::span<const uint8_t> key, LoadedKey* out) { Load(key, out, 2, nullptr); }
   // The same for several keys, whose accesses to memory overlap. Unless `newest_values` is kAllValues, only that many
   // keys at the front get a value, and only that of their newest record.
   static constexpr size_t kAllValues = SIZE_MAX;
-  virtual void LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out) = 0;
+  virtual void LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out,
+                       ValueSpace* space) = 0;
   // Copies the newest value of a key to the front of `buffer`, from memory.
   virtual NewestValue CopyNewest(std::span<const uint8_t> key, std::span<uint8_t> buffer) = 0;
 
@@ -405,6 +432,8 @@ class Store {
   // Effective immediately.
   virtual void SetMerge(const MergeOptions& options) = 0;
   virtual void SetScrub(const ScrubOptions& options) = 0;
+  // The cache shrinks in the background. The engine refuses nothing for a lack of memory; its caller does (D37).
+  virtual void LimitMemory(const MemoryLimit& limit) = 0;
 
   // Stepped mode: serves the waiting reads, and does one step of merge, scrub and every writer. Returns false if there
   // was nothing to do. `*due_us`, if not null, is then the time at which the next step is due, or UINT64_MAX.

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <bit>
 #include <type_traits>
+#include <utility>
 
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -17,14 +18,20 @@ constexpr uint8_t kTombstoneCorrupt = 8;
 constexpr uint8_t kErasedBelow = 16;
 
 // In the flags of a slot, bits 0 to 2 encode the width of the position. Bits 3 and 4 hold the width of the value's
-// length, minus one.
+// length, minus one. Bits 5 and 6 encode the width of the LSN.
 constexpr unsigned kValueWidthShift = 3;
-constexpr uint16_t kWideLsn = 1 << 5;
-constexpr uint16_t kRetainsBelow = 1 << 6;
-constexpr uint16_t kCorrupt = 1 << 7;
-constexpr uint16_t kDecided = 1 << 8;
-constexpr uint16_t kPayloadCrc = 1 << 9;
-constexpr uint16_t kCached = 1 << 10;
+constexpr unsigned kLsnWidthShift = 5;
+constexpr uint16_t kRetainsBelow = 1 << 7;
+constexpr uint16_t kCorrupt = 1 << 8;
+constexpr uint16_t kDecided = 1 << 9;
+constexpr uint16_t kPayloadCrc = 1 << 10;
+constexpr uint16_t kCached = 1 << 11;
+constexpr uint16_t kHidden = 1 << 12;
+constexpr uint16_t kMasked = 1 << 13;
+
+constexpr std::array<uint8_t, 4> kLsnWidths = {4, 5, 6, 8};
+constexpr unsigned LsnWidth(uint64_t control) { return kLsnWidths[control >> kLsnWidthShift & 3]; }
+constexpr unsigned ValueWidth(uint64_t control) { return (control >> kValueWidthShift & 3) + 1; }
 
 constexpr std::array<uint8_t, 8> kPositionWidths = {0, 1, 2, 3, 4, 6, 8, 0};
 constexpr unsigned kOneBelow = 7;  // the position is one below that of the next slot
@@ -50,6 +57,50 @@ uint64_t Get(unsigned width, const uint8_t** at) {
   return value & ((uint64_t{1} << (8 * width)) - 1);
 }
 
+using HeaderBytes = std::array<uint8_t, kCallerHeaderBytes>;
+
+// Bit i is set if byte i is not zero.
+uint64_t MaskOf(const HeaderBytes& header) {
+  constexpr uint64_t kLowBits = 0x7f7f'7f7f'7f7f'7f7f;
+  constexpr uint64_t kGather = 0x0002'0408'1020'4081;  // moves the high bits of all bytes into the highest byte
+  uint64_t mask = 0;
+  for (size_t at = 0; at < header.size(); at += 8) {
+    uint64_t word;
+    std::memcpy(&word, &header[at], sizeof(word));
+    const uint64_t high_bits = (((word & kLowBits) + kLowBits) | word) & ~kLowBits;
+    mask |= (high_bits * kGather >> 56) << at;
+  }
+  return mask;
+}
+
+// Returns kMasked or 0.
+unsigned PutHeader(const HeaderBytes& header, uint8_t** at) {
+  const uint64_t mask = MaskOf(header);
+  const auto trimmed_bytes = static_cast<int>(std::bit_width(mask));
+  if (trimmed_bytes <= 8 || trimmed_bytes <= 8 + std::popcount(mask)) {
+    std::memcpy(*at, header.data(), header.size());  // the next field overwrites the excess
+    *at += trimmed_bytes;
+    return 0;
+  }
+  Put(mask, 8, at);
+  uint8_t* to = *at;
+  for (uint64_t left = mask; left != 0; left &= left - 1) *to++ = header[static_cast<size_t>(std::countr_zero(left))];
+  *at = to;
+  return kMasked;
+}
+
+// Unpacks the first bytes of a header. `head` has the first four bytes of the slot.
+template <size_t kBytes>
+void GetHeader(uint64_t head, const uint8_t* from, std::array<uint8_t, kBytes>* header) {
+  header->fill(0);
+  if ((head & kMasked) == 0) {
+    std::copy_n(from, std::min<size_t>(head >> 16 & 0xff, kBytes), header->data());
+    return;
+  }
+  for (uint64_t left = Get(8, &from) & UINT64_MAX >> (64 - kBytes); left != 0; left &= left - 1)
+    (*header)[static_cast<size_t>(std::countr_zero(left))] = *from++;
+}
+
 // Packs a slot, or a record as the slot that it would become. A record has neither a decided bit nor a cached value.
 template <typename RecordLike>
 void PutSlot(const RecordLike& slot, const Slot* next, bool payload_crc, uint8_t** at) {
@@ -59,28 +110,29 @@ void PutSlot(const RecordLike& slot, const Slot* next, bool payload_crc, uint8_t
   const bool one_below = next != nullptr && next->position - slot.position == 1;
   const unsigned code = one_below ? kOneBelow : PositionCode(slot.position);
   const unsigned value_width = slot.value_bytes == 0 ? 1 : WidthOf(slot.value_bytes);
-  const unsigned lsn_width = WidthOf(slot.lsn) > 6 ? 8 : 6;
-  unsigned control = code | (value_width - 1) << kValueWidthShift;
-  if (lsn_width == 8) control |= kWideLsn;
+  const unsigned lsn_code = std::clamp(WidthOf(slot.lsn), 4u, 7u) - 4;
+  unsigned control = code | (value_width - 1) << kValueWidthShift | lsn_code << kLsnWidthShift;
   if (slot.lowest_retained != slot.position) control |= kRetainsBelow;
   if (slot.corrupt) control |= kCorrupt;
   if constexpr (kIsSlot) {
     if (slot.decided) control |= kDecided;
-    if (slot.cached != nullptr) control |= kCached;
+    if (slot.hidden) control |= kHidden;
+    if (slot.cached != 0) control |= kCached;
   }
   if (payload_crc) control |= kPayloadCrc;
-  const size_t header_bytes = TrimmedHeaderBytes(slot.header);
-  Put(control | header_bytes << 16 | uint64_t{slot.head_bytes} << 24, 4, at);
+  uint8_t* const begin = std::exchange(*at, *at + 4);
   Put(slot.position, kPositionWidths[code], at);
-  Put(slot.lsn, lsn_width, at);
+  Put(slot.lsn, LsnWidth(control), at);
   Put(slot.place.block | uint64_t{slot.place.offset} << 32, 6, at);
   Put(slot.value_bytes, value_width, at);
   if (payload_crc) Put(slot.payload_crc, 4, at);
   if constexpr (kIsSlot) {
-    if (slot.cached != nullptr) Put(std::bit_cast<uint64_t>(slot.cached), 8, at);
+    if (slot.cached != 0) Put(slot.cached, sizeof(CacheRef), at);
   }
-  std::memcpy(*at, slot.header.data(), slot.header.size());  // the next field overwrites the excess
-  *at += header_bytes;
+  const uint8_t* const header = *at;
+  control |= PutHeader(slot.header, at);
+  const uint32_t head = control | static_cast<uint32_t>(*at - header) << 16 | slot.head_bytes << 24;
+  std::memcpy(begin, &head, sizeof(head));
 }
 
 // Returns true if the position is not stored, because it is one below that of the next slot.
@@ -91,24 +143,22 @@ bool GetSlot(const uint8_t** at, Slot* slot) {
   slot->head_bytes = static_cast<uint32_t>(head >> 24);
   slot->corrupt = (control & kCorrupt) != 0;
   slot->decided = (control & kDecided) != 0;
+  slot->hidden = (control & kHidden) != 0;
   slot->position = Get(kPositionWidths[code], at);
   slot->lowest_retained = slot->position - ((control & kRetainsBelow) != 0 ? 1 : 0);
-  slot->lsn = Get((control & kWideLsn) != 0 ? 8 : 6, at);
+  slot->lsn = Get(LsnWidth(control), at);
   const uint64_t place = Get(6, at);
   slot->place = {static_cast<uint32_t>(place), static_cast<uint16_t>(place >> 32)};
-  slot->value_bytes = static_cast<uint32_t>(Get((control >> kValueWidthShift & 3) + 1u, at));
+  slot->value_bytes = static_cast<uint32_t>(Get(ValueWidth(control), at));
   slot->payload_crc = (control & kPayloadCrc) != 0 ? static_cast<uint32_t>(Get(4, at)) : 0;
-  slot->cached = (control & kCached) != 0 ? std::bit_cast<ValueBlock*>(Get(8, at)) : nullptr;
-  const size_t header_bytes = head >> 16 & 0xff;
-  slot->header.fill(0);
-  std::memcpy(slot->header.data(), *at, header_bytes);
-  *at += header_bytes;
+  slot->cached = (control & kCached) != 0 ? static_cast<CacheRef>(Get(sizeof(CacheRef), at)) : 0;
+  GetHeader(head, *at, &slot->header);
+  *at += head >> 16 & 0xff;
   return code == kOneBelow;
 }
 
 }  // namespace
 
-static_assert(sizeof(ValueBlock*) == 8);
 static_assert(std::endian::native == std::endian::little);
 
 void PackedEntry::WriteAround(uint8_t* item) const {
@@ -170,9 +220,10 @@ NewestPeek PeekNewest(const uint8_t* item) {
     const uint64_t head = Get(4, &at);
     peek.present = true;
     peek.corrupt |= (head & kCorrupt) != 0;
-    at += kPositionWidths[head & 7] + ((head & kWideLsn) != 0 ? 8 : 6) + 6 + (head >> kValueWidthShift & 3) + 1;
+    at += kPositionWidths[head & 7] + LsnWidth(head) + 6;
+    peek.cached.bytes = static_cast<uint32_t>(Get(ValueWidth(head), &at));
     if ((head & kPayloadCrc) != 0) at += 4;
-    peek.cached = (head & kCached) != 0 ? std::bit_cast<ValueBlock*>(Get(8, &at)) : nullptr;
+    peek.cached.ref = (head & kCached) != 0 ? static_cast<CacheRef>(Get(sizeof(CacheRef), &at)) : 0;
     at += head >> 16 & 0xff;
   }
   return peek;
@@ -188,14 +239,14 @@ uint32_t PeekDeadline(const uint8_t* item) {
   for (unsigned left = flags & kSlots; left > 0; --left) {
     const uint64_t head = Get(4, &at);
     at += kPositionWidths[head & 7];
-    const uint64_t lsn = Get((head & kWideLsn) != 0 ? 8 : 6, &at);
-    at += 6 + (head >> kValueWidthShift & 3) + 1;
+    const uint64_t lsn = Get(LsnWidth(head), &at);
+    at += 6 + ValueWidth(head);
     if ((head & kPayloadCrc) != 0) at += 4;
-    if ((head & kCached) != 0) at += 8;
+    if ((head & kCached) != 0) at += sizeof(CacheRef);
     const size_t header_bytes = head >> 16 & 0xff;
     if (lsn >= newest) {
-      std::array<uint8_t, kDeadlineOffset + sizeof(deadline)> front{};  // the item omits trailing zeros
-      std::memcpy(front.data(), at, std::min(header_bytes, front.size()));
+      std::array<uint8_t, kDeadlineOffset + sizeof(deadline)> front;
+      GetHeader(head, at, &front);
       deadline = (head & kCorrupt) != 0 ? kNoDeadline : DeadlineOf(front.data());
       newest = lsn;
     }

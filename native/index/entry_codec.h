@@ -1,11 +1,14 @@
 // The packed form of a key's entry in memory (D15). It is compact, because there may be a hundred million entries:
-// fields have the width that their values need, rare fields are optional, and headers lose their trailing zeros.
+// fields have the width that their values need, rare fields are optional, and headers lose their zeros.
 //
 // An entry, with sizes in bytes and optional fields in brackets: flags (1), key bytes (2), key, [erased below (8)],
 // [tombstone: block (4), offset (2), head bytes (1)], slots.
 //
 // A slot, which describes one current record: widths and flags (2), header bytes (1), head bytes (1), position (0 to
-// 8), LSN (6 or 8), block (4), offset (2), value bytes (1 to 4), [payload CRC (4)], [cached value (8)], header.
+// 8), LSN (4 to 8), block (4), offset (2), value bytes (1 to 4), [payload CRC (4)], [cached value (4)], header.
+//
+// A header has the shorter of two forms: its bytes without the trailing zeros, or a mask (8) and the bytes that are not
+// zero.
 //
 // This form is never written to a disk.
 #pragma once
@@ -69,7 +72,7 @@ size_t PackAlone(const Record& record, bool payload_crc, uint8_t* to);
 struct NewestPeek {
   bool present = false;
   bool corrupt = false;  // one of the key's records is damaged
-  ValueBlock* cached = nullptr;
+  CachedValue cached;
 };
 NewestPeek PeekNewest(const uint8_t* item);
 

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "include/store.h"
 
 namespace plogdb {
 namespace {
@@ -51,9 +52,20 @@ Slot* KeyEntry::Find(uint64_t position) {
 void KeyEntry::ReleaseSlot(uint32_t index, DeadRecords* dead) {
   PLOGDB_ASSERT(index < slots, "D5");
   dead->Add(slot[index].place, BytesOf(slot[index]));
-  if (slot[index].cached != nullptr) released[released_count++] = slot[index].cached;
+  ReleaseValue(&slot[index]);
   if (index == 0 && slots == 2) slot[0] = slot[1];
   --slots;
+}
+
+void KeyEntry::ReleaseValue(Slot* of) {
+  if (of->cached != 0) released[released_count++] = of->value();
+  of->cached = 0;
+}
+
+void KeyEntry::HideSuperseded() {
+  if (superseded().bytes == 0 || Newest() != &slot[1] || (slot[1].header[kFlagsOffset] & kChosenFlag) == 0) return;
+  slot[0].hidden = true;
+  slot[0].header.fill(0);
 }
 
 void KeyEntry::ReleaseTombstone(DeadRecords* dead) {

@@ -11,10 +11,20 @@
 
 namespace plogdb {
 
+// Identifies a value in the cache of its shard, while the shard's lock is held; 0 = none.
+using CacheRef = uint32_t;
+struct CachedValue {
+  CacheRef ref = 0;
+  uint32_t bytes = 0;
+};
+
 // A current record of a key, with its present header. The checksum is set only if digests need it (D20).
 struct Slot : StoredRecord {
-  bool decided = false;          // a header update declared the record below superseded (D5); not durable
-  ValueBlock* cached = nullptr;  // the cache holds the reference
+  bool decided = false;  // a header update declared the record below superseded (D5); not durable
+  bool hidden = false;   // superseded, and without a header: only merge and scrub still see the record (D36)
+  CacheRef cached = 0;
+
+  CachedValue value() const { return {cached, value_bytes}; }
 };
 
 // A record that is no longer current: its bytes on disk are obsolete.
@@ -67,7 +77,7 @@ struct KeyEntry {
   };
 
   // Cached values of removed slots. The cache must release them.
-  std::array<ValueBlock*, 2> released{};
+  std::array<CachedValue, 2> released{};
   uint32_t released_count = 0;
 
   // Returns true if the record is current afterwards; its value is not cached yet. Merge makes copies of a record with
@@ -83,6 +93,7 @@ struct KeyEntry {
     if (slots < 2 || !slot[1].decided) return {};
     return {slot[1].place, key.size() + slot[0].value_bytes};
   }
+  bool IsNeeded(const Slot& of) const { return !of.hidden && (&of != &slot[0] || superseded().bytes == 0); }
   uint64_t BytesOf(const Slot& of) const { return RecordBytes(of.head_bytes, key.size(), of.value_bytes); }
   uint64_t TombstoneBytes() const { return RecordBytes(tombstone_head_bytes, key.size(), 0); }
   StoredRecord TombstoneRecord() const {
@@ -93,6 +104,10 @@ struct KeyEntry {
   }
 
   void ReleaseTombstone(DeadRecords* dead);
+  void ReleaseSlot(uint32_t index, DeadRecords* dead);
+  void ReleaseValue(Slot* of);
+  // Hides the record below a chosen one, if it is superseded (D36).
+  void HideSuperseded();
 
   // For an entry made by a single record: returns that record without its value.
   Record OnlyRecord() const;
@@ -100,7 +115,6 @@ struct KeyEntry {
  private:
   bool ApplyDrop(const Record& record, DeadRecords* dead, const PlaceOrder* order);
   bool ApplyTwin(const Record& record, Slot* same, DeadRecords* dead, const PlaceOrder* order);
-  void ReleaseSlot(uint32_t index, DeadRecords* dead);
   void Erase(uint64_t below, DeadRecords* dead);
   void Insert(const Record& record);
 };

@@ -8,13 +8,13 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "include/heap_bytes.h"
 #include "index/digest.h"
 
 namespace plogdb {
 namespace {
 
 constexpr uint64_t kUsualItemBytes = 40;  // entry with a short key
-constexpr int kEvictionsPerVisit = 8;     // in another shard, before its lock is released
 
 }  // namespace
 
@@ -24,8 +24,8 @@ KeyIndex::KeyIndex(uint64_t cache_bytes, uint32_t digest_offset, uint64_t least_
       least_cache_bytes_(least_cache_bytes),
       budget_(cache_bytes, kShards) {
   PLOGDB_ASSERT(digest_offset == kNoDigestOffset || digest_offset <= kCallerHeaderBytes - 8, "D20");
-  for (auto& shard : shards_)
-    shard = std::make_unique<LockedShard>(&budget_, &pages_, &slots_, &tombstones_, &order_, digest_offset);
+  const KeyShard::Shared shared{&budget_, &pages_, &slots_, &tombstones_, &order_, digest_offset};
+  for (uint32_t i = 0; i < kShards; ++i) shards_[i] = std::make_unique<LockedShard>(shared, i);
 }
 
 KeyIndex::~KeyIndex() = default;
@@ -38,6 +38,8 @@ void KeyIndex::Reserve(uint64_t keys) {
 
 void KeyIndex::Fit() {
   for (const auto& shard : shards_) Locked(*shard)->Fit();
+  while (Trim()) {
+  }
 }
 
 void KeyIndex::Prefetch(uint64_t hash) const { shards_[ShardOfHash(hash)]->shard.table().Prefetch(TagOfHash(hash)); }
@@ -50,7 +52,7 @@ void KeyIndex::PrefetchEntry(uint64_t hash) const {
 void KeyIndex::PrefetchValue(uint64_t hash) const { Lock(hash)->PrefetchValue(TagOfHash(hash)); }
 
 bool KeyIndex::Apply(const Record& record, uint64_t hash, bool push, DeadRecords* dead, const PlaceOrder* order) {
-  if (push) EvictFor(hash, record.value);
+  if (push && record.value.present()) EvictFor(hash, record.value.size());
   if (names_.has_crowded()) SplitNames();
   const Locked shard = Lock(hash);
   KeyShard::Edit edit;
@@ -58,8 +60,8 @@ bool KeyIndex::Apply(const Record& record, uint64_t hash, bool push, DeadRecords
   const Superseded before = edit.entry.superseded();
   const bool lives = edit.entry.Apply(record, dead, order);
   dead->superseded = {before, edit.entry.superseded()};
-  Slot* fresh = lives && record.kind == RecordKind::kPut ? edit.entry.Find(record.position) : nullptr;
-  shard->End(&edit, fresh, record.value);
+  const bool has_value = lives && record.kind == RecordKind::kPut && record.value.present();
+  shard->End(&edit, has_value ? edit.entry.Find(record.position) : nullptr, record.value.bytes());
   return lives;
 }
 
@@ -114,44 +116,27 @@ void KeyIndex::LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed
   KeyShard::Edit edit;
   shard->Begin(alone.key, hash, &edit);
   DeadRecords dead;
-  edit.entry.Apply(alone.OnlyRecord(), &dead, observer->OrderOf(hash));
-  shard->End(&edit);
+  const uint64_t erased_below = edit.entry.erased_below;
+  const bool lives = edit.entry.Apply(alone.OnlyRecord(), &dead, observer->OrderOf(hash));
+  // In an old store, most records are obsolete and change nothing.
+  if (lives || dead.count > 1 || edit.entry.erased_below != erased_below) shard->End(&edit);
   observer->OnDead(hash, dead);
 }
 
-// Frees cache space before `value` is cached, so that `value` itself cannot be evicted. A small value evicts from its
-// own shard if that shard exceeds its share of the budget. Otherwise all shards evict in turn.
-void KeyIndex::EvictFor(uint64_t hash, const ValueRef& value) {
-  if (!value.present()) return;
-  const uint64_t charge = CacheCharge(value.size());
-  constexpr uint32_t kValuesPerFit = 8192;
-  if (values_seen_.fetch_add(1, std::memory_order_relaxed) % kValuesPerFit == 0) FitCache();
-  if (budget_.HasSpace(charge) || !budget_.Admits(charge)) return;
-  if (charge <= budget_.share() / 4) {
-    const Locked own = Lock(hash);
-    while (!budget_.HasSpace(charge) && own->cache_bytes() + charge > budget_.share() && own->EvictOne()) {
-    }
-    own->Compact();
-  }
-  for (size_t idle = 0; !budget_.HasSpace(charge) && idle < kShards; ++idle) {
-    const Locked shard(*shards_[next_to_evict_.fetch_add(1, std::memory_order_relaxed) % kShards]);
-    for (int i = 0; i < kEvictionsPerVisit && !budget_.HasSpace(charge) && shard->EvictOne(); ++i) idle = 0;
-    shard->Compact();
-  }
-}
-
 void KeyIndex::SetHeader(std::span<const uint8_t> key, uint64_t hash, uint64_t position,
-                         std::span<const uint8_t, kCallerHeaderBytes> header, bool decided, SupersededChange* change) {
+                         std::span<const uint8_t, kCallerHeaderBytes> header, bool decided, DeadRecords* dead) {
   const Locked shard = Lock(hash);
   KeyShard::Edit edit;
   if (!shard->Begin(AsText(key), hash, &edit)) return;
   const Superseded before = edit.entry.superseded();
   Slot* slot = edit.entry.Find(position);
-  if (slot != nullptr && !slot->corrupt) {
+  if (slot != nullptr && !slot->corrupt && !slot->hidden) {
     std::copy(header.begin(), header.end(), slot->header.begin());
     slot->decided |= decided;
   }
-  if (change != nullptr) *change = {before, edit.entry.superseded()};
+  if (hides_superseded_) edit.entry.HideSuperseded();
+  if (MutantOn(Mutant::kSupersededFreedEarly) && edit.entry.superseded().bytes > 0) edit.entry.ReleaseSlot(0, dead);
+  if (dead != nullptr) dead->superseded = {before, edit.entry.superseded()};
   shard->End(&edit);
 }
 
@@ -163,6 +148,7 @@ void KeyIndex::MarkChosen(std::string_view key, uint64_t hash, uint64_t lsn, Ext
   if (top.lsn != lsn || top.decided) return;
   top.header[kFlagsOffset] |= kChosenFlag;
   top.decided = true;
+  if (hides_superseded_) edit.entry.HideSuperseded();
   // Under the shard's lock, because the writer subtracts these bytes again when merge moves the record.
   const Superseded below = edit.entry.superseded();
   if (below.bytes > 0) extents->AddSuperseded(below.upper.block, below.bytes);
@@ -176,7 +162,7 @@ KeyState KeyIndex::StateOf(std::span<const uint8_t> key, uint64_t hash) const {
   return {true, edit.entry.lowest_retained(), edit.entry.erased_below, edit.entry.slots == 0, 0};
 }
 
-void KeyIndex::Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out, uint32_t values) {
+void KeyIndex::Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out, uint32_t values, ValueSpace* space) {
   const Locked shard = Lock(hash);
   out->slots = 0;
   out->corrupt = false;
@@ -186,44 +172,40 @@ void KeyIndex::Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out,
   out->corrupt = edit.entry.corrupt();
   for (uint32_t i = 0; i < edit.entry.slots; ++i) {
     const Slot& slot = edit.entry.slot[i];
-    if (slot.corrupt) continue;
+    if (slot.corrupt || slot.hidden) continue;
     SlotView& view = out->slot[out->slots++];
     view.position = slot.position;
     view.lowest_retained = slot.lowest_retained;
     view.lsn = slot.lsn;
     view.value_bytes = slot.value_bytes;
     view.header = slot.header;
-    ValueBlock* const wanted = i + values >= edit.entry.slots ? slot.cached : nullptr;
-    view.value = ValueRef::Of(wanted);
-    if (wanted != nullptr) wanted->visited = true;
+    view.value = ValueRef();
+    view.copy = nullptr;
+    if (slot.cached == 0 || i + values < edit.entry.slots) continue;
+    shard->cache().NoteHit(slot.cached);
+    if (i + 1 == edit.entry.slots) ++shard->sums().hits;
+    if (space == nullptr) {
+      view.value = shard->cache().Copy(slot.value());
+    } else if (uint8_t* const to = space->Take(slot.value_bytes); to != nullptr) {
+      shard->cache().CopyTo(slot.value(), to);
+      view.copy = to;
+    }
   }
-  if (out->slots > 0 && out->slot[out->slots - 1].value.present()) ++shard->sums().hits;
 }
 
-// Short values are copied under the lock, because this costs less than counting references.
 NewestValue KeyIndex::CopyNewest(std::span<const uint8_t> key, uint64_t hash, std::span<uint8_t> buffer) {
-  constexpr size_t kSmallBytes = 2048;
-  ValueRef large;
-  {
-    const Locked shard = Lock(hash);
-    const uint8_t* item = shard->Item(AsText(key), hash);
-    if (item == nullptr) return {NewestState::kAbsent, 0};
-    const NewestPeek newest = PeekNewest(item);
-    if (newest.corrupt) return {NewestState::kCorrupt, 0};
-    if (!newest.present) return {NewestState::kAbsent, 0};
-    ValueBlock* value = newest.cached;
-    if (value == nullptr) return {NewestState::kOnDisk, 0};
-    if (value->size > buffer.size()) return {NewestState::kBufferTooSmall, value->size};
-    if (!value->visited) value->visited = true;
-    ++shard->sums().hits;
-    if (value->size <= kSmallBytes) {
-      std::memcpy(buffer.data(), value->data(), value->size);
-      return {NewestState::kHere, value->size};
-    }
-    large = ValueRef::Of(value);
-  }
-  std::memcpy(buffer.data(), large.bytes().data(), large.size());
-  return {NewestState::kHere, static_cast<uint32_t>(large.size())};
+  const Locked shard = Lock(hash);
+  const uint8_t* item = shard->Item(AsText(key), hash);
+  if (item == nullptr) return {NewestState::kAbsent, 0};
+  const NewestPeek newest = PeekNewest(item);
+  if (newest.corrupt) return {NewestState::kCorrupt, 0};
+  if (!newest.present) return {NewestState::kAbsent, 0};
+  if (newest.cached.ref == 0) return {NewestState::kOnDisk, 0};
+  if (newest.cached.bytes > buffer.size()) return {NewestState::kBufferTooSmall, newest.cached.bytes};
+  shard->cache().NoteHit(newest.cached.ref);
+  ++shard->sums().hits;
+  shard->cache().CopyTo(newest.cached, buffer.data());
+  return {NewestState::kHere, newest.cached.bytes};
 }
 
 ReadPlan KeyIndex::PlanRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, ExtentMap* extents) {
@@ -237,10 +219,10 @@ ReadPlan KeyIndex::PlanRead(std::span<const uint8_t> key, uint64_t hash, uint64_
     plan.found = plan.corrupt;
     return plan;
   }
-  plan = {*slot, true, ValueRef::Of(slot->cached)};
+  plan = {*slot, true, shard->cache().Copy(slot->value())};
   if (plan.corrupt) return plan;
-  if (slot->cached != nullptr) {
-    slot->cached->visited = true;
+  if (slot->cached != 0) {
+    shard->cache().NoteHit(slot->cached);
     ++shard->sums().hits;
     return plan;
   }
@@ -266,13 +248,13 @@ ReadPlan KeyIndex::PlanCheck(std::span<const uint8_t> key, uint64_t hash, uint64
 }
 
 void KeyIndex::AfterRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, uint64_t lsn,
-                         const ValueRef& value) {
-  EvictFor(hash, value);
+                         std::span<const uint8_t> value) {
+  EvictFor(hash, value.size());
   const Locked shard = Lock(hash);
   KeyShard::Edit edit;
   if (!shard->Begin(AsText(key), hash, &edit)) return;
   Slot* slot = edit.entry.Find(position);
-  const bool fits = slot != nullptr && slot->lsn == lsn && !slot->corrupt && slot->cached == nullptr;
+  const bool fits = slot != nullptr && slot->lsn == lsn && !slot->corrupt && slot->cached == 0;
   shard->End(&edit, fits ? slot : nullptr, value);
 }
 
@@ -285,15 +267,15 @@ bool KeyIndex::Offer(const ParsedRecord& record, bool push) {
     KeyShard::Edit edit;
     if (!shard->Begin(record.key, hash, &edit)) return true;
     Slot* slot = edit.entry.Find(record.position);
-    if (slot == nullptr || slot->corrupt || slot->cached != nullptr) return true;
+    if (slot == nullptr || slot->corrupt || slot->cached != 0) return true;
     if (slot->lsn != record.lsn && !MutantOn(Mutant::kObsoleteValueLoaded)) return true;
-    if (slot == &edit.entry.slot[0] && edit.entry.superseded().bytes > 0) return true;
+    if (!edit.entry.IsNeeded(*slot) || slot->value_bytes != record.content.size()) return true;
     if (budget_.HasSpace(charge)) {
-      shard->End(&edit, slot, ValueRef::Copy(record.content));
+      shard->End(&edit, slot, record.content);
       return true;
     }
   }
-  if (push) AfterRead(AsBytes(record.key), hash, record.position, record.lsn, ValueRef::Copy(record.content));
+  if (push) AfterRead(AsBytes(record.key), hash, record.position, record.lsn, record.content);
   return false;
 }
 
@@ -308,8 +290,7 @@ bool KeyIndex::MarkCorrupt(std::span<const uint8_t> key, uint64_t hash, uint64_t
     news = !std::exchange(entry.tombstone_corrupt, true);
   } else if (slot != nullptr && slot->lsn == lsn) {
     news = !std::exchange(slot->corrupt, true);
-    ValueBlock* cached = std::exchange(slot->cached, nullptr);
-    if (cached != nullptr) entry.released[entry.released_count++] = cached;
+    entry.ReleaseValue(slot);
   }
   shard->End(&edit);
   return news;
@@ -364,10 +345,8 @@ Verdict KeyIndex::Judge(std::span<const uint8_t> key, uint64_t hash, uint64_t ls
     verdict.above = i > 0;
     if (!verdict.lower) continue;
     verdict.upper = entry.slot[i + 1];
-    if (want_value) verdict.upper_value = ValueRef::Of(verdict.upper.cached);
+    if (want_value && verdict.superseded()) verdict.upper_value = shard->cache().Copy(verdict.upper.value());
   }
-  verdict.slot.cached = nullptr;
-  verdict.upper.cached = nullptr;
   return verdict;
 }
 
@@ -421,18 +400,12 @@ void KeyIndex::Digests(uint32_t first, std::span<uint64_t> out) const {
   }
 }
 
-void KeyIndex::FitCache() {
-  if (least_cache_bytes_ >= most_cache_bytes_) return;
-  StoreStats stats;
-  AddStats(&stats);
-  budget_.set_limit(most_cache_bytes_ - std::min(stats.index_bytes, most_cache_bytes_ - least_cache_bytes_));
-}
-
 void KeyIndex::AddStats(StoreStats* stats) const {
-  stats->index_bytes += sizeof(*this) + pages_.memory_bytes() + slots_.memory_bytes() + order_.memory_bytes();
+  stats->index_bytes += sizeof(*this) + slots_.memory_bytes() + order_.memory_bytes();
   stats->index_bytes += names_.memory_bytes();
   stats->cache_limit += budget_.limit();
   stats->tombstones += tombstones_.records.load(std::memory_order_relaxed);
+  uint64_t used_pool_bytes = 0;
   for (const auto& one : shards_) {
     const Locked shard(*one);
     const KeyShard::Sums& sums = shard->sums();
@@ -441,7 +414,10 @@ void KeyIndex::AddStats(StoreStats* stats) const {
     stats->uncached_keys += sums.uncached_keys;
     stats->cache_hits += sums.hits;
     stats->cache_misses += sums.misses;
-    stats->cache_bytes += shard->cache_bytes();
+    stats->cache_bytes += shard->cache().bytes();
+    stats->key_bytes += sums.key_bytes;
+    stats->idle_bytes += shard->cache().arena().heap_bytes();
+    used_pool_bytes += shard->pool_bytes();
     stats->index_bytes += HeapBytes(sizeof(LockedShard)) + shard->index_bytes();
     for (size_t word = 0; word < sums.classes_seen.size(); ++word) {
       for (uint64_t bits = sums.classes_seen[word]; bits != 0; bits &= bits - 1) {
@@ -450,6 +426,7 @@ void KeyIndex::AddStats(StoreStats* stats) const {
       }
     }
   }
+  stats->idle_bytes += std::max(pages_.memory_bytes(), used_pool_bytes) - used_pool_bytes;
 }
 
 }  // namespace plogdb

@@ -43,7 +43,7 @@ struct Verdict {
   bool above = false;      // the upper of two records
   Slot slot;               // with the present header; `decided`: the record below is superseded
   Slot upper;
-  ValueRef upper_value;  // if requested and cached
+  ValueRef upper_value;  // if requested and cached, for a superseded record
 
   // True for a lower record that is no longer needed. It becomes obsolete once the upper record is durably rewritten
   // with its own position as the lowest retained position.
@@ -67,6 +67,9 @@ class KeyIndex {
                     uint64_t least_cache_bytes = UINT64_MAX);
   ~KeyIndex();
 
+  // From now on, superseded records below chosen ones are hidden (D36). Only before the first change.
+  void HideSuperseded() { hides_superseded_ = true; }
+
   void Reserve(uint64_t keys);  // reserves memory for about this many keys
   void Fit();                   // frees reserved memory that was not used
 
@@ -88,14 +91,19 @@ class KeyIndex {
 
   // Updates the header in memory. `decided` also declares the record below superseded, permanently.
   void SetHeader(std::span<const uint8_t> key, uint64_t hash, uint64_t position,
-                 std::span<const uint8_t, kCallerHeaderBytes> header, bool decided, SupersededChange* change = nullptr);
+                 std::span<const uint8_t, kCallerHeaderBytes> header, bool decided, DeadRecords* dead = nullptr);
 
   // Flags the key's highest record as chosen and decided, if it has this LSN and the key is not damaged (D32).
   void MarkChosen(std::string_view key, uint64_t hash, uint64_t lsn, ExtentMap* extents);
 
   KeyState StateOf(std::span<const uint8_t> key, uint64_t hash) const;
-  // Returns the cached values of the newest `values` records.
-  void Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out, uint32_t values = 2);
+  // See Store::Load.
+  void Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out, uint32_t values = 2,
+            ValueSpace* space = nullptr);
+  // Only within a walk, for a record of the visited entry. Absent if the value is not cached.
+  ValueRef CopyInWalk(const KeyEntry& entry, const Slot& slot) const {
+    return shards_[ShardOfHash(entry.hash)]->shard.cache().Copy(slot.value());
+  }
 
   // See Store::CopyNewest.
   NewestValue CopyNewest(std::span<const uint8_t> key, uint64_t hash, std::span<uint8_t> buffer);
@@ -103,13 +111,21 @@ class KeyIndex {
   // Pins the record's extent in `extents` if the value must be read from disk.
   ReadPlan PlanRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, ExtentMap* extents);
   // Caches a value that was read from disk.
-  void AfterRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, uint64_t lsn, const ValueRef& value);
+  void AfterRead(std::span<const uint8_t> key, uint64_t hash, uint64_t position, uint64_t lsn,
+                 std::span<const uint8_t> value);
   // Caches the value of a record that was found on the disk, if the record is intact, current and not superseded. With
   // `push`, other values are evicted for it. Returns false if the cache is full.
   bool Offer(const ParsedRecord& record, bool push);
   double cache_fill() const { return static_cast<double>(budget_.used()) / static_cast<double>(budget_.limit() + 1); }
   // Takes the memory of the index from that of the cache, down to its least size (D15). Writes repeat this.
   void FitCache();
+  // See Store::LimitMemory.
+  void LimitMemory(const MemoryLimit& limit);
+  bool is_cache_too_large() const { return budget_.used() > budget_.limit(); }
+  bool has_idle_memory() const { return pages_.has_surplus(); }
+  // One short step: evicts values above the limit of the cache, and returns idle memory to the system (D35). Returns
+  // false when nothing is left to do.
+  bool Trim();
   // Like PlanRead, but for a read that ignores the cache. Finds nothing if the record no longer exists or is known to
   // be damaged. A tombstone has the position 0.
   ReadPlan PlanCheck(std::span<const uint8_t> key, uint64_t hash, uint64_t position, ExtentMap* extents) const;
@@ -178,9 +194,7 @@ class KeyIndex {
 
  private:
   struct LockedShard {
-    LockedShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
-                uint32_t digest_offset)
-        : shard(budget, pages, slots, tombstones, order, digest_offset) {}
+    LockedShard(const KeyShard::Shared& shared, uint32_t number) : shard(shared, number) {}
     std::mutex mutex;  // guards shard
     KeyShard shard;
   };
@@ -200,7 +214,8 @@ class KeyIndex {
   static constexpr uint64_t kWalkSlice = 128;  // entries visited before the lock is released
 
   Locked Lock(uint64_t hash) const { return Locked(*shards_[ShardOfHash(hash)]); }
-  void EvictFor(uint64_t hash, const ValueRef& value);
+  void EvictFor(uint64_t hash, size_t value_bytes);
+  void EvictInTurn(uint64_t charge, uint64_t most_values);
   bool SampleNames(size_t limit);
   void SplitNames();  // the caller holds no lock
   void PrefetchNames(std::span<const uint32_t> hashes) const;
@@ -229,9 +244,11 @@ class KeyIndex {
   const uint32_t digest_offset_;
   const uint64_t most_cache_bytes_;
   const uint64_t least_cache_bytes_;
+  bool hides_superseded_ = false;
+  std::atomic<uint64_t> most_total_bytes_{UINT64_MAX};
   std::atomic<uint32_t> values_seen_{0};
   CacheBudget budget_;
-  PagePool pages_{SlabArena::kPageBytes};  // outlives the shards, as do the counts
+  PagePool pages_;  // outlives the shards, as do the counts
   SlotCounts slots_;
   TombstoneTotal tombstones_;
   KeyOrder order_;

@@ -5,9 +5,25 @@
 #include <cstring>
 
 #include "base/assert.h"
+#include "include/heap_bytes.h"
 
 namespace plogdb {
 static_assert(kEntryReadAhead <= SlabArena::kReadAhead);
+
+namespace {
+
+// The most memory that a key needs until it is deleted. An opening finds two records with whole headers (D36).
+uint64_t MostBytesOf(std::string_view key, const Contribution& entry) {
+  constexpr size_t kTwoRecordsBytes = 124;
+  constexpr size_t kTombstoneBytes = 15;
+  constexpr size_t kTableBytes = 12;
+  constexpr size_t kNameBytes = 6;
+  const size_t front = kEntryKeyOffset + key.size();
+  if (entry.live != 0) return SlabArena::CostOf(front + kTwoRecordsBytes) + kTableBytes + kNameBytes;
+  return entry.tombstone_bytes == 0 ? 0 : SlabArena::CostOf(front + kTombstoneBytes) + kTableBytes;
+}
+
+}  // namespace
 
 uint64_t DigestOfEntry(const KeyEntry& entry, uint32_t digest_offset) {
   for (uint32_t i = entry.slots; i-- > 0;) {
@@ -25,7 +41,7 @@ Contribution ContributionOf(const KeyEntry& entry, uint32_t digest_offset) {
   const Slot* newest = entry.Newest();
   if (newest == nullptr) return out;
   out.live = 1;
-  out.uncached = entry.slot[entry.slots - 1].cached == nullptr ? 1 : 0;
+  out.uncached = entry.slot[entry.slots - 1].cached == 0 ? 1 : 0;
   out.header_class = newest->header[0];
   out.deadline = DeadlineOf(newest->header.data());
   out.digest = DigestOfEntry(entry, digest_offset);
@@ -48,15 +64,13 @@ Contribution ContributionOf(const Record& record, uint64_t hash, uint32_t digest
   return out;
 }
 
-KeyShard::KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
-                   uint32_t digest_offset)
-    : digest_offset_(digest_offset),
-      budget_(budget),
-      slots_(digest_offset == kNoDigestOffset ? nullptr : slots),
-      tombstones_(tombstones),
-      order_(order),
-      arena_(pages),
-      cache_(budget) {}
+KeyShard::KeyShard(const Shared& shared, uint32_t number)
+    : digest_offset_(shared.digest_offset),
+      slots_(digest_offset_ == kNoDigestOffset ? nullptr : shared.slots),
+      tombstones_(shared.tombstones),
+      order_(shared.order),
+      arena_(shared.pages, 2 * number),
+      cache_(shared.budget, shared.pages, 2 * number + 1) {}
 
 const uint8_t* KeyShard::Item(std::string_view key, uint64_t hash) const {
   const uint32_t tag = TagOfHash(hash);
@@ -103,6 +117,7 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   if (after.live > before.live && order_->enabled()) order_->Insert(key);
   if (after.live < before.live && order_->enabled()) order_->Erase(key);
   tombstones_->Change(before.tombstone_bytes, after.tombstone_bytes);
+  if (before.live == 0 || after.live == 0) sums_.key_bytes += MostBytesOf(key, after) - MostBytesOf(key, before);
   sums_.live_keys += uint64_t{after.live} - before.live;
   sums_.corrupt_keys += uint64_t{after.corrupt} - before.corrupt;
   sums_.uncached_keys += uint64_t{after.uncached} - before.uncached;
@@ -194,53 +209,59 @@ bool KeyShard::InsertAlone(const LoadItem& item, const uint8_t* packed) {
   return true;
 }
 
-void KeyShard::End(Edit* edit, Slot* fresh, const ValueRef& value) {
+void KeyShard::End(Edit* edit, Slot* fresh, std::span<const uint8_t> value) {
   KeyEntry& entry = edit->entry;
-  const bool wanted = fresh != nullptr && value.present();
+  if (entry.superseded().bytes > 0) entry.ReleaseValue(&entry.slot[0]);
+  const bool wanted = fresh != nullptr && entry.IsNeeded(*fresh);
+  if (wanted) PLOGDB_ASSERT(value.size() == fresh->value_bytes, "D35");
   for (uint32_t i = 0; i < entry.released_count; ++i) {
-    ValueBlock* block = entry.released[i];
-    if (wanted && fresh->cached == nullptr && SieveQueue::Overwrite(block, value)) {
-      fresh->cached = block;
+    if (wanted && fresh->cached == 0 && cache_.Overwrite(entry.released[i], value)) {
+      fresh->cached = entry.released[i].ref;
     } else {
-      cache_.Remove(block);
+      cache_.Remove(entry.released[i]);
     }
   }
   entry.released_count = 0;
-  if (wanted && fresh->cached == nullptr) {
-    const uint64_t charge = CacheCharge(value.size());
-    if (budget_->Admits(charge) && budget_->Take(charge)) fresh->cached = cache_.Insert(value, TagOfHash(entry.hash));
-  }
+  if (wanted && fresh->cached == 0) fresh->cached = cache_.Insert(value, TagOfHash(entry.hash));
   Count(entry.key, entry.hash, edit->before, ContributionOf(entry));  // before Store, which can free the key's memory
   if (TagOfHash(entry.hash) < named_below_) names_->Change(entry.key, entry.hash, edit->presence, PresenceOf(entry));
   Store(edit);
   Compact();
 }
 
-bool KeyShard::EvictOne() {
-  ValueBlock* block = cache_.Victim();
-  if (block == nullptr) return false;
-  for (size_t at = table_.Find(block->tag); table_.Has(at, block->tag); ++at) {
-    Edit edit;
-    edit.at = at;
-    edit.ref = table_.Ref(at);
-    edit.bytes = UnpackEntry(arena_.At(edit.ref), &edit.entry);
-    for (uint32_t i = 0; i < edit.entry.slots; ++i) {
-      Slot& slot = edit.entry.slot[i];
-      if (slot.cached != block) continue;
-      slot.cached = nullptr;
-      if (i + 1 == edit.entry.slots) ++sums_.uncached_keys;
-      Store(&edit);
-      cache_.Remove(block);
-      return true;
+Slot* KeyShard::FindOwner(uint32_t lowest_tag, CacheRef value, Edit* out) const {
+  for (out->at = table_.NextFrom(table_.Find(lowest_tag));; out->at = table_.NextFrom(out->at + 1)) {
+    PLOGDB_ASSERT(out->at < table_.end() && table_.Tag(out->at) <= (lowest_tag | ValueCache::kLostTagBits), "D35");
+    out->ref = table_.Ref(out->at);
+    out->entry.erased_below = 0;  // UnpackEntry expects a new entry
+    out->bytes = UnpackEntry(arena_.At(out->ref), &out->entry);
+    for (uint32_t i = 0; i < out->entry.slots; ++i) {
+      if (out->entry.slot[i].cached == value) return &out->entry.slot[i];
     }
   }
-  PLOGDB_ASSERT(false, "D15");
-  return false;
+}
+
+bool KeyShard::EvictOne() {
+  const CacheRef victim = cache_.Victim();
+  if (victim == 0) return false;
+  Edit edit;
+  Slot* const slot = FindOwner(cache_.LowestTagOf(victim), victim, &edit);
+  cache_.Remove(slot->value());
+  slot->cached = 0;
+  if (slot == &edit.entry.slot[edit.entry.slots - 1]) ++sums_.uncached_keys;
+  Store(&edit);
+  Compact();
+  return true;
 }
 
 void KeyShard::Compact() {
-  arena_.Compact([this](uint32_t old, uint32_t now, const uint8_t* item) {
-    const uint32_t tag = TagOfHash(KeyHash(AsBytes(KeyOfItem(item))));
+  cache_.Compact([this](CacheRef old, CacheRef now) {
+    Edit edit;
+    FindOwner(cache_.LowestTagOf(now), old, &edit)->cached = now;
+    Store(&edit);
+  });
+  arena_.Compact([this](uint32_t old, uint32_t now) {
+    const uint32_t tag = TagOfHash(KeyHash(AsBytes(KeyOfItem(arena_.At(now)))));
     size_t at = table_.Find(tag);
     while (table_.Has(at, tag) && table_.Ref(at) != old) ++at;
     PLOGDB_ASSERT(table_.Has(at, tag), "D15");
@@ -278,19 +299,20 @@ void KeyShard::PrefetchFrom(uint32_t tag) const {
 void KeyShard::PrefetchEntry(uint32_t tag) const {
   const size_t at = table_.Find(tag);
   // The entries of a replica have two records with long headers.
-  if (table_.Has(at, tag)) PrefetchLines(arena_.At(table_.Ref(at)), digest_offset_ == kNoDigestOffset ? 1 : 4);
+  if (table_.Has(at, tag)) PrefetchLines(arena_.At(table_.Ref(at)), digest_offset_ == kNoDigestOffset ? 1 : 3);
 }
 
 void KeyShard::PrefetchValue(uint32_t tag) const {
   const size_t at = table_.Find(tag);
-  const ValueBlock* value = table_.Has(at, tag) ? PeekNewest(arena_.At(table_.Ref(at))).cached : nullptr;
-  if (value != nullptr) PrefetchLines(value, 4);
+  const CacheRef value = table_.Has(at, tag) ? PeekNewest(arena_.At(table_.Ref(at))).cached.ref : 0;
+  if (value != 0) cache_.Prefetch(value);
 }
 
 uint64_t KeyShard::index_bytes() const {
   const uint64_t digests = digests_ == nullptr ? 0 : HeapBytes(kShardBuckets * sizeof(uint64_t));
   const uint64_t deadlines = earliest_ == nullptr ? 0 : HeapBytes(kShardBuckets * sizeof(uint32_t));
-  return table_.memory_bytes() + arena_.memory_bytes() + digests + deadlines - cache_.count() * kValueRefBytes;
+  const uint64_t entries = arena_.page_bytes() + arena_.heap_bytes() - cache_.count() * sizeof(CacheRef);
+  return table_.memory_bytes() + entries + digests + deadlines;
 }
 
 }  // namespace plogdb

@@ -77,6 +77,7 @@ class KeyShard {
     uint64_t live_keys = 0;
     uint64_t corrupt_keys = 0;
     uint64_t uncached_keys = 0;
+    uint64_t key_bytes = 0;  // see StoreStats
     std::array<uint64_t, 256> by_class{};
     std::array<uint64_t, 4> classes_seen{};  // one bit per class; most stores use only a few
     uint64_t hits = 0;
@@ -93,8 +94,17 @@ class KeyShard {
     Presence presence = Presence::kAbsent;  // before the change, in the index of names
   };
 
-  KeyShard(CacheBudget* budget, PagePool* pages, SlotCounts* slots, TombstoneTotal* tombstones, KeyOrder* order,
-           uint32_t digest_offset);
+  // What all shards share.
+  struct Shared {
+    CacheBudget* budget;
+    PagePool* pages;
+    SlotCounts* slots;
+    TombstoneTotal* tombstones;
+    KeyOrder* order;
+    uint32_t digest_offset;
+  };
+
+  KeyShard(const Shared& shared, uint32_t number);
 
   // For KeyLoader: the table grows at most once for the next `more` keys.
   void ReserveMore(size_t more) { table_.ReserveMore(more); }
@@ -114,15 +124,14 @@ class KeyShard {
   // Like Get, but begins a change, which End must complete.
   bool Begin(std::string_view key, uint64_t hash, Edit* out);
   // Stores the changed entry, or removes it if it is empty. Releases the cached values of the records that the change
-  // removed. If `fresh` is not null and the budget allows it, caches `value` for that record. The new value may reuse
-  // the memory of a released one.
-  void End(Edit* edit, Slot* fresh, const ValueRef& value);
-  void End(Edit* edit) { End(edit, nullptr, ValueRef()); }
+  // removed or superseded. If `fresh` is not null and the budget allows it, caches `value` for that record.
+  void End(Edit* edit, Slot* fresh = nullptr, std::span<const uint8_t> value = {});
 
   // Evicts one value. Returns false if there is none.
   bool EvictOne();
-  // Moves entries to reduce unused memory, which invalidates all Edits. Needed after evictions; End calls it itself.
-  void Compact();
+  // See SlabArena::MovePage. Each shard has two arenas.
+  static size_t ShardOf(PagePool::Owner owner) { return owner.arena / 2; }
+  void MovePage(PagePool::Owner owner) { (owner.arena % 2 == 0 ? arena_ : cache_.arena()).MovePage(owner.number); }
 
   // For iteration: the sorted table, and the entry of one of its slots.
   const KeyTable& table() const { return table_; }
@@ -146,7 +155,9 @@ class KeyShard {
 
   Sums& sums() { return sums_; }
   const Sums& sums() const { return sums_; }
-  uint64_t cache_bytes() const { return cache_.bytes(); }
+  ValueCache& cache() { return cache_; }
+  // The part of the pool that index_bytes and the bytes of the cache count.
+  uint64_t pool_bytes() const { return arena_.page_bytes() + cache_.bytes() - cache_.count() * sizeof(CacheRef); }
   // Memory of table, entries and digests. CacheCharge covers the memory for cached values.
   uint64_t index_bytes() const;
   // `bucket` counts from the first one of this shard.
@@ -159,9 +170,12 @@ class KeyShard {
   void Count(std::string_view key, uint64_t hash, const Contribution& before, const Contribution& after);
   void NoteDeadline(uint32_t bucket, uint32_t deadline);
   void Store(Edit* edit);
+  // Moves entries and values to reduce unused memory, which invalidates all Edits.
+  void Compact();
+  // Unpacks the entry that refers to a value, and returns its slot.
+  Slot* FindOwner(uint32_t lowest_tag, CacheRef value, Edit* out) const;
 
   const uint32_t digest_offset_;
-  CacheBudget* const budget_;
   SlotCounts* const slots_;           // of all shards; null for stores that do not count by slot
   TombstoneTotal* const tombstones_;  // of all shards
   KeyOrder* const order_;             // of all shards
@@ -169,7 +183,7 @@ class KeyShard {
   uint64_t named_below_ = 0;          // it has the keys with lower tags
   KeyTable table_;
   SlabArena arena_;
-  SieveQueue cache_;
+  ValueCache cache_;
   Sums sums_;
   std::unique_ptr<uint64_t[]> digests_;  // allocated with the first key
   // For each bucket, a lower bound on the deadlines of its keys. Allocated with the first deadline.

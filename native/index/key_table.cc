@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/system_memory.h"
 #include "include/heap_bytes.h"
 
 namespace plogdb {
@@ -35,7 +36,7 @@ void Populate([[maybe_unused]] TableSlot* slots, [[maybe_unused]] size_t count) 
 
 KeyTable::KeyTable() { Rebuild(kFirstBuckets, kFirstBuckets); }
 
-KeyTable::~KeyTable() { std::free(slots_); }
+KeyTable::~KeyTable() { FreeToSystem(slots_, end() * sizeof(TableSlot)); }
 
 uint64_t KeyTable::memory_bytes() const { return HeapBytes(Capacity() * sizeof(TableSlot)); }
 
@@ -48,7 +49,7 @@ size_t KeyTable::FindFar(size_t from, uint32_t tag) const {
 
 // One pass in order moves each slot to its bucket, or directly after the previous slot.
 void KeyTable::Rebuild(uint32_t buckets, uint32_t overflow) {
-  const TableSlot* old = slots_;
+  TableSlot* const old = slots_;
   const size_t old_end = old == nullptr ? 0 : end();
   buckets_ = buckets;
   overflow_ = overflow;
@@ -65,10 +66,10 @@ void KeyTable::Rebuild(uint32_t buckets, uint32_t overflow) {
       if (fits) slots_[next++] = old[from];
     }
     if (fits) break;
-    std::free(slots_);  // too many equal tags at the end
+    FreeToSystem(slots_, end() * sizeof(TableSlot));  // too many equal tags at the end
     overflow_ *= 2;
   }
-  std::free(const_cast<TableSlot*>(old));
+  FreeToSystem(old, old_end * sizeof(TableSlot));
   published_slots_.store(slots_, std::memory_order_relaxed);
   published_buckets_.store(buckets_, std::memory_order_relaxed);
 }

@@ -1,74 +1,43 @@
-// Each chunk is aligned to its size and begins with its head, so a page's address gives its chunk. The first bytes of
-// an idle page link to the next one.
+// The places of pages count through all chunks, in the order in which the chunks were mapped.
 #include "index/page_pool.h"
 
 #include <sys/mman.h>
 
-#include <cstdlib>
+#include <algorithm>
 #include <cstring>
-#include <utility>
 
 #include "base/assert.h"
+#include "base/system_memory.h"
 
 namespace plogdb {
 namespace {
 
 constexpr size_t kChunkBytes = size_t{2} << 20;
+constexpr size_t kChunkPages = kChunkBytes / PagePool::kPageBytes;
 constexpr uint64_t kSmallChunks = 16;
-constexpr size_t kSmallPageBytes = 4096;
-constexpr size_t kAlignment = 16;
+// So many pages may be idle, plus this share of all.
+constexpr size_t kSparePages = 64;
+constexpr size_t kSparePageShare = 256;
 
-// The kernel aligns a mapping only to small pages. So this function maps twice the size, and unmaps everything outside
-// the aligned chunk.
+// The kernel aligns a mapping only to small pages. So this function maps twice the size, and keeps the highest aligned
+// chunk. That one usually borders on the chunk before, and they count as one mapping, of which a process has 65,530.
 uint8_t* MapChunk() {
   void* const mapped = mmap(nullptr, 2 * kChunkBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-  if (mapped == MAP_FAILED) std::abort();
+  PLOGDB_ASSERT(mapped != MAP_FAILED, "memory");
   auto* const begin = static_cast<uint8_t*>(mapped);
-  const size_t before = (kChunkBytes - reinterpret_cast<uintptr_t>(begin) % kChunkBytes) % kChunkBytes;
-  if (before > 0) munmap(begin, before);
-  munmap(begin + before + kChunkBytes, kChunkBytes - before);
-  return begin + before;
+  const size_t after = reinterpret_cast<uintptr_t>(begin) % kChunkBytes;
+  uint8_t* const chunk = begin + kChunkBytes - after;
+  munmap(begin, kChunkBytes - after);
+  if (after > 0) munmap(chunk + kChunkBytes, after);
+  return chunk;
 }
 
 }  // namespace
 
-struct alignas(kAlignment) PagePool::Chunk {
-  Chunk* next = nullptr;
-  Chunk* previous = nullptr;
-  uint8_t* idle = nullptr;  // the page that was given back last
-  size_t untouched = 0;     // offset of the first page that was never taken
-  uint32_t taken = 0;
-  bool huge = false;
-
-  static Chunk* Of(uint8_t* page) {
-    return reinterpret_cast<Chunk*>(reinterpret_cast<uintptr_t>(page) & ~uintptr_t{kChunkBytes - 1});
-  }
-  bool full(size_t stride) const { return idle == nullptr && untouched + stride > kChunkBytes; }
-};
-
-PagePool::PagePool(size_t page_bytes)
-    : stride_((page_bytes + kAlignment - 1) / kAlignment * kAlignment), small_chunks_(kSmallChunks) {
-  PLOGDB_ASSERT(page_bytes >= sizeof(void*) && stride_ < kChunkBytes / 2, "D15");
-}
+PagePool::PagePool() : small_chunks_(kSmallChunks) {}
 
 PagePool::~PagePool() {
-  while (available_ != nullptr) {
-    PLOGDB_ASSERT(available_->taken == 0, "D15");
-    DropChunk(available_);
-  }
-  PLOGDB_ASSERT(chunks_ == 0, "D15");
-}
-
-void PagePool::Link(Chunk* chunk) {
-  chunk->previous = nullptr;
-  chunk->next = available_;
-  if (available_ != nullptr) available_->previous = chunk;
-  available_ = chunk;
-}
-
-void PagePool::Unlink(Chunk* chunk) {
-  (chunk->previous == nullptr ? available_ : chunk->previous->next) = chunk->next;
-  if (chunk->next != nullptr) chunk->next->previous = chunk->previous;
+  for (const Chunk& chunk : chunks_) munmap(chunk.memory, kChunkBytes);
 }
 
 void PagePool::Expect(uint64_t bytes) {
@@ -76,69 +45,89 @@ void PagePool::Expect(uint64_t bytes) {
   small_chunks_ = bytes > kSmallChunks * kChunkBytes ? 0 : kSmallChunks;
 }
 
+PagePool::Page PagePool::PageAt(size_t place) const {
+  return {chunks_[place / kChunkPages].memory + place % kChunkPages * kPageBytes, static_cast<uint32_t>(place)};
+}
+
 // The first chunks use small pages. In a small store, the unused part of a huge page would exceed the bound for the
 // memory per key (D15).
 void PagePool::AddChunk() {
-  uint8_t* const memory = MapChunk();
-  const bool huge = chunks_++ >= small_chunks_;
-  if (huge) (void)madvise(memory, kChunkBytes, MADV_HUGEPAGE);  // only a hint
-  auto* const chunk = new (memory) Chunk;
-  chunk->untouched = sizeof(Chunk);
-  chunk->huge = huge;
-  touched_bytes_ += huge ? kChunkBytes : sizeof(Chunk);
-  Link(chunk);
+  const Chunk chunk{MapChunk(), chunks_.size() >= small_chunks_};
+  chunks_.push_back(chunk);
+  if (!chunk.huge) return;
+  (void)madvise(chunk.memory, kChunkBytes, MADV_HUGEPAGE);  // only a hint
+  touched_pages_ = chunks_.size() * kChunkPages;
 }
 
-void PagePool::DropChunk(Chunk* chunk) {
-  Unlink(chunk);
-  --chunks_;
-  touched_bytes_ -= chunk->huge ? kChunkBytes : chunk->untouched;
-  munmap(chunk, kChunkBytes);
+void PagePool::ClaimIdle(uint32_t place, Owner owner) {
+  const uint32_t at = owners_[place].number;
+  idle_[at] = idle_.back();
+  owners_[idle_[at]].number = at;
+  idle_.pop_back();
+  owners_[place] = owner;
 }
 
-uint8_t* PagePool::Take() {
+PagePool::Page PagePool::Take(Owner owner) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (available_ == nullptr) AddChunk();
-  Chunk* const chunk = available_;
-  if (chunk == spare_) spare_ = nullptr;
-  ++chunk->taken;
-  uint8_t* page = chunk->idle;
-  if (page != nullptr) {
-    std::memcpy(&chunk->idle, page, sizeof(chunk->idle));
-  } else {
-    page = reinterpret_cast<uint8_t*>(chunk) + std::exchange(chunk->untouched, chunk->untouched + stride_);
-    if (!chunk->huge) touched_bytes_ += stride_;
+  if (!idle_.empty()) {
+    const Page page = PageAt(idle_.back());
+    ClaimIdle(page.place, owner);
+    return page;
   }
-  if (chunk->full(stride_)) Unlink(chunk);
-  return page;
+  if (owners_.size() == chunks_.size() * kChunkPages) AddChunk();
+  owners_.push_back(owner);
+  touched_pages_ = std::max(touched_pages_, owners_.size());
+  return PageAt(owners_.size() - 1);
 }
 
-// Returns the chunk's memory to the system, except for its first small page.
-void PagePool::Renew(Chunk* chunk) {
-  auto* const begin = reinterpret_cast<uint8_t*>(chunk);
-  (void)madvise(begin + kSmallPageBytes, kChunkBytes - kSmallPageBytes, MADV_DONTNEED);
-  touched_bytes_ -= std::exchange(chunk->untouched, sizeof(Chunk)) - sizeof(Chunk);
-  chunk->idle = nullptr;
-}
-
-// An unused huge chunk is unmapped only when another chunk has free pages. Otherwise one page that is taken and given
-// back again and again could map a new chunk each time.
-void PagePool::Give(uint8_t* page) {
+void PagePool::Give(uint32_t place) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  Chunk* const chunk = Chunk::Of(page);
-  PLOGDB_ASSERT(chunk->taken > 0, "D15");
-  if (chunk->full(stride_)) Link(chunk);
-  std::memcpy(page, &chunk->idle, sizeof(chunk->idle));
-  chunk->idle = page;
-  --chunk->taken;
-  if (chunk->taken == 0 && chunk->huge) spare_ = chunk;
-  if (chunk->taken == 0 && !chunk->huge) Renew(chunk);
-  if (spare_ != nullptr && available_->next != nullptr) DropChunk(std::exchange(spare_, nullptr));
+  PLOGDB_ASSERT(owners_[place].arena != kNobody, "D35");
+  owners_[place] = {kNobody, static_cast<uint32_t>(idle_.size())};
+  idle_.push_back(place);
+  if (idle_.size() > kSparePages + owners_.size() / kSparePageShare)
+    has_surplus_.store(true, std::memory_order_relaxed);
+}
+
+std::optional<PagePool::Owner> PagePool::Shrink() {
+  for (;;) {  // one chunk at a time, so that writers get the lock in between
+    std::unique_lock<std::mutex> lock(mutex_);
+    const auto has_unused_chunk = [this] { return owners_.size() + kChunkPages <= chunks_.size() * kChunkPages; };
+    while (!has_unused_chunk() && !owners_.empty() && owners_.back().arena == kNobody) {
+      ClaimIdle(static_cast<uint32_t>(owners_.size() - 1), {});
+      owners_.pop_back();
+    }
+    if (has_unused_chunk()) {
+      uint8_t* const unused = chunks_.back().memory;
+      chunks_.pop_back();
+      touched_pages_ = chunks_.size() * kChunkPages;
+      lock.unlock();
+      munmap(unused, kChunkBytes);
+      continue;
+    }
+    if (!idle_.empty()) return owners_.back();
+    if (touched_pages_ > owners_.size() && !chunks_.back().huge) {
+      DiscardPages(PageAt(owners_.size()).memory, (touched_pages_ - owners_.size()) * kPageBytes);
+      touched_pages_ = owners_.size();
+    }
+    has_surplus_.store(false, std::memory_order_relaxed);
+    return std::nullopt;
+  }
+}
+
+std::optional<PagePool::Page> PagePool::MoveLast(Owner owner) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (idle_.empty() || owners_.back() != owner) return std::nullopt;
+  const Page page = PageAt(idle_.back());
+  ClaimIdle(page.place, owner);
+  std::memcpy(page.memory, PageAt(owners_.size() - 1).memory, kPageBytes);
+  owners_.pop_back();
+  return page;
 }
 
 uint64_t PagePool::memory_bytes() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return touched_bytes_;
+  return touched_pages_ * kPageBytes + owners_.capacity() * sizeof(Owner) + idle_.capacity() * sizeof(uint32_t);
 }
 
 }  // namespace plogdb

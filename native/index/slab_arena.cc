@@ -1,17 +1,23 @@
 // New items go to the fullest pages, so that the emptiest ones become free without moving items.
 #include "index/slab_arena.h"
 
-#include <bit>
+#include <algorithm>
 #include <cstdlib>
 #include <cstring>
 
 #include "base/assert.h"
+#include "base/system_memory.h"
 #include "include/heap_bytes.h"
 
 namespace plogdb {
 namespace {
 
-constexpr uint64_t kIdleShare = 8;  // 1/8 of a class plus one page may be unused
+constexpr uint64_t kIdleShare = 32;      // this share of a class plus one page may be unused
+constexpr size_t kLargeStepBytes = 512;  // so that most changes of a large item leave it in its place
+
+bool IsWasteful(uint64_t items, uint64_t live, uint64_t page_items) {
+  return items - live > items / kIdleShare + page_items;
+}
 
 uint8_t* HeapAllocate(size_t bytes) {
   auto* memory = static_cast<uint8_t*>(std::malloc(bytes));
@@ -21,16 +27,28 @@ uint8_t* HeapAllocate(size_t bytes) {
 
 }  // namespace
 
-SlabArena::SlabArena(PagePool* pool) : pool_(pool) {}
+constinit const std::array<SlabArena::Size, SlabArena::kLargestUnits + 1> SlabArena::kSizes = [] {
+  std::array<Size, kLargestUnits + 1> sizes;
+  uint8_t size_class = 0;
+  for (uint32_t units = 0; units <= kLargestUnits; ++units) {
+    const uint32_t items = kLargestUnits / std::max(units, kSmallestUnits);
+    if (units > 0 && items != sizes[units - 1].items) ++size_class;
+    sizes[units] = {static_cast<uint16_t>(kLargestUnits / items), static_cast<uint16_t>(PagePool::kPageBytes / items),
+                    static_cast<uint8_t>(items), size_class};
+  }
+  if (size_class >= kClasses) std::abort();  // fails the compilation
+  return sizes;
+}();
+
+size_t SlabArena::CostOf(size_t bytes) {
+  return IsLarge(bytes) ? ((bytes + kReadAhead) / kLargeStepBytes + 1) * kLargeStepBytes : SizeOf(bytes).cost;
+}
 
 SlabArena::~SlabArena() {
-  for (uint8_t* page : memory_) {
-    if (page != nullptr) pool_->Give(page);
-  }
   for (uint8_t* item : large_) std::free(item);
 }
 
-uint64_t SlabArena::memory_bytes() const {
+uint64_t SlabArena::heap_bytes() const {
   return large_bytes_ + HeapBytes(memory_.capacity() * sizeof(memory_[0])) +
          HeapBytes(pages_.capacity() * sizeof(pages_[0])) + HeapBytes(idle_pages_.capacity() * sizeof(idle_pages_[0])) +
          HeapBytes(large_.capacity() * sizeof(large_[0])) + HeapBytes(large_idle_.capacity() * sizeof(large_idle_[0]));
@@ -43,12 +61,12 @@ SlabArena::Ref SlabArena::AllocateLarge(size_t bytes) {
   }
   const uint32_t index = large_idle_.back();
   large_idle_.pop_back();
-  large_[index] = HeapAllocate(bytes + kReadAhead);
-  large_bytes_ += HeapBytes(bytes + kReadAhead);
+  large_[index] = HeapAllocate(CostOf(bytes));
+  large_bytes_ += CostOf(bytes);
   return kLarge + index;
 }
 
-uint32_t SlabArena::TakePage(uint32_t units) {
+uint32_t SlabArena::TakePage(Size size) {
   if (memory_.empty()) {  // page 0 does not exist
     memory_.push_back(nullptr);
     pages_.emplace_back();
@@ -61,22 +79,24 @@ uint32_t SlabArena::TakePage(uint32_t units) {
   }
   const uint32_t number = idle_pages_.back();
   idle_pages_.pop_back();
-  memory_[number] = pool_->Take();
+  const PagePool::Page taken = pool_->Take({id_, number});
+  ++page_count_;
+  memory_[number] = taken.memory;
   Page& page = pages_[number];
-  page = Page{};
-  page.units = static_cast<uint8_t>(units);
-  page.items = static_cast<uint16_t>(kPageUnits / units);
+  page = {.place = taken.place, .items = size.items, .units = size.units, .size_class = size.size_class};
   for (uint32_t item = 0; item < page.items; ++item) page.idle[item / 64] |= uint64_t{1} << (item % 64);
-  classes_[units].items += page.items;
+  classes_[size.size_class].items += page.items;
   Link(number);
   return number;
 }
 
 void SlabArena::FreePage(uint32_t number) {
   Page& page = pages_[number];
-  classes_[page.units].items -= page.items;
+  classes_[page.size_class].items -= page.items;
+  classes_[page.size_class].live -= page.live;
   page.units = 0;
-  pool_->Give(memory_[number]);
+  pool_->Give(page.place);
+  --page_count_;
   memory_[number] = nullptr;
   idle_pages_.push_back(number);
 }
@@ -84,7 +104,7 @@ void SlabArena::FreePage(uint32_t number) {
 void SlabArena::Link(uint32_t number) {
   Page& page = pages_[number];
   page.level = LevelOf(page);
-  uint32_t& first = classes_[page.units].first[page.level];
+  uint32_t& first = classes_[page.size_class].first[page.level];
   page.previous = kNoPage;
   page.next = first;
   if (first != kNoPage) pages_[first].previous = number;
@@ -93,17 +113,17 @@ void SlabArena::Link(uint32_t number) {
 
 void SlabArena::Unlink(uint32_t number) {
   const Page& page = pages_[number];
-  (page.previous == kNoPage ? classes_[page.units].first[page.level] : pages_[page.previous].next) = page.next;
+  (page.previous == kNoPage ? classes_[page.size_class].first[page.level] : pages_[page.previous].next) = page.next;
   if (page.next != kNoPage) pages_[page.next].previous = page.previous;
 }
 
 SlabArena::Ref SlabArena::Allocate(size_t bytes) {
-  const uint32_t units = UnitsOf(bytes);
-  if (units > kLargestUnits) return AllocateLarge(bytes);
-  Class& in = classes_[units];
+  if (IsLarge(bytes)) return AllocateLarge(bytes);
+  const Size size = SizeOf(bytes);
+  Class& in = classes_[size.size_class];
   uint32_t number = kNoPage;
   for (size_t level = kLevels; level-- > 0 && number == kNoPage;) number = in.first[level];
-  if (number == kNoPage) number = TakePage(units);
+  if (number == kNoPage) number = TakePage(size);
   Page& page = pages_[number];
   size_t word = 0;
   while (page.idle[word] == 0) ++word;
@@ -120,63 +140,56 @@ SlabArena::Ref SlabArena::Allocate(size_t bytes) {
       Link(number);
     }
   }
-  return number * kPageUnits + (static_cast<uint32_t>(word) * 64 + bit) * units;
+  return number * kPageUnits + (static_cast<uint32_t>(word) * 64 + bit) * size.units;
 }
 
 void SlabArena::Free(Ref ref, size_t bytes) {
   if (ref >= kLarge) {
-    large_bytes_ -= HeapBytes(bytes + kReadAhead);
-    std::free(large_[ref - kLarge]);
+    large_bytes_ -= CostOf(bytes);
+    FreeToSystem(large_[ref - kLarge], CostOf(bytes));
     large_[ref - kLarge] = nullptr;
     large_idle_.push_back(ref - kLarge);
     return;
   }
-  const uint32_t units = UnitsOf(bytes);
+  const uint32_t units = SizeOf(bytes).units;
   const uint32_t number = ref / kPageUnits;
   Page& page = pages_[number];
   PLOGDB_ASSERT(page.units == units && page.live > 0, "D15");
   const uint32_t item = ref % kPageUnits / units;
-  PLOGDB_ASSERT((page.idle[item / 64] >> (item % 64) & 1) == 0, "D15");
+  PLOGDB_ASSERT(!page.IsIdle(item), "D15");
   const bool was_full = page.live == page.items;
   page.idle[item / 64] |= uint64_t{1} << (item % 64);
   --page.live;
-  Class& in = classes_[units];
+  Class& in = classes_[page.size_class];
   --in.live;
   if (was_full || page.live == 0 || !InItsLevel(page)) {
     if (!was_full) Unlink(number);
     page.live == 0 ? FreePage(number) : Link(number);
   }
-  if (in.items - in.live > in.items / kIdleShare + kPageUnits / units) wasteful_ = units;
+  if (IsWasteful(in.items, in.live, page.items)) wasteful_ |= uint64_t{1} << page.size_class;
 }
 
-SlabArena::Ref SlabArena::BeginClearing(uint32_t units) {
+uint32_t SlabArena::BeginClearing(uint32_t size_class) {
+  const Class& in = classes_[size_class];
   uint32_t number = kNoPage;
-  for (size_t level = 0; level < kLevels && number == kNoPage; ++level) number = classes_[units].first[level];
-  if (number == kNoPage) return 0;
+  for (size_t level = 0; level < kLevels && number == kNoPage; ++level) number = in.first[level];
+  if (number == kNoPage || !IsWasteful(in.items, in.live, pages_[number].items)) return kNoPage;
   Unlink(number);  // so that no item is moved into it
-  const Ref before = number * kPageUnits;
-  const bool first_is_live = (pages_[number].idle[0] & 1) == 0;
-  return first_is_live ? before : NextToClear(before, units);
+  return number;
 }
 
-SlabArena::Ref SlabArena::NextToClear(Ref old, uint32_t units) const {
-  const Page& page = pages_[old / kPageUnits];
-  for (uint32_t item = old % kPageUnits / units + 1; item < page.items; ++item) {
-    if ((page.idle[item / 64] >> (item % 64) & 1) == 0) return old / kPageUnits * kPageUnits + item * units;
-  }
-  return 0;
-}
-
-SlabArena::Ref SlabArena::MoveItem(Ref old, uint32_t units) {
-  const Ref now = Allocate(units * kUnitBytes);
-  std::memcpy(At(now), At(old), units * kUnitBytes);
+SlabArena::Ref SlabArena::CopyItem(Ref old) {
+  const size_t bytes = pages_[old / kPageUnits].units * kUnitBytes;
+  const Ref now = Allocate(bytes);
+  std::memcpy(At(now), At(old), bytes);
   return now;
 }
 
-void SlabArena::EndClearing(Ref first) {
-  Page& page = pages_[first / kPageUnits];
-  classes_[page.units].live -= page.live;
-  FreePage(first / kPageUnits);
+void SlabArena::MovePage(uint32_t number) {
+  const auto moved = pool_->MoveLast({id_, number});
+  if (!moved) return;
+  memory_[number] = moved->memory;
+  pages_[number].place = moved->place;
 }
 
 }  // namespace plogdb

@@ -149,7 +149,7 @@ void Reader::Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer) {
     if (status != StatusCode::kOk) {
       ReportDamage(request);
     } else if (read_class == ReadClass::kUrgent) {
-      index_->AfterRead(AsBytes(request.key), request.hash, request.position, request.plan.lsn, value);
+      index_->AfterRead(AsBytes(request.key), request.hash, request.position, request.plan.lsn, value.bytes());
     }
     volume.parts.extents->UnpinForRead(request.plan.place.block);
     if (status == StatusCode::kCorrupt && MutantOn(Mutant::kCorruptReadAsAbsent)) status = StatusCode::kNotFound;

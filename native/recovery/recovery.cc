@@ -3,6 +3,7 @@
 #include "recovery/recovery.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/assert.h"
@@ -67,7 +68,8 @@ std::vector<Recovery::ExtentTask> Recovery::ListExtents() {
 }
 
 // The newest extent of each volume comes first, because it is read to its end and takes longest. The highest generation
-// is only a guess at the newest extent; ReadOn corrects it.
+// is only a guess at the newest extent; ReadOn corrects it. The others follow by falling generation. So obsolete
+// records usually meet their successors in the index, and neither change it nor take memory.
 std::vector<size_t> Recovery::NewestFirst(std::vector<ExtentTask>* tasks, size_t volumes) {
   std::vector<ExtentTask*> newest(volumes, nullptr);
   for (ExtentTask& task : *tasks) {
@@ -81,9 +83,14 @@ std::vector<size_t> Recovery::NewestFirst(std::vector<ExtentTask>* tasks, size_t
     task->whole = true;
     order.push_back(static_cast<size_t>(task - tasks->data()));
   }
+  const auto first_ones = std::ssize(order);
   for (size_t i = 0; i < tasks->size(); ++i) {
     if (!(*tasks)[i].whole) order.push_back(i);
   }
+  std::ranges::stable_sort(order.begin() + first_ones, order.end(), std::greater{}, [tasks](size_t i) {
+    const auto& first = (*tasks)[i].ends.first;
+    return first ? first->generation : 0;
+  });
   return order;
 }
 

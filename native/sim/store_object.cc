@@ -44,6 +44,7 @@ Napi::Function SimStoreObject::Define(Napi::Env env) {
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetScrub>>("setScrub"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::LimitMemory>>("limitMemory"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::LoadCache>>("loadCache"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ReadBulk>>("readBulk"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ListPlaces>>("listPlaces"),

@@ -232,6 +232,8 @@ class ExtentMap {
   uint32_t MissingForReuse() const;
   bool MaybeFree(Extent* extent);
   uint64_t TombstoneBytes() const;
+  bool AreTombstonesWorthSweep() const;
+  bool AreTombstonesUrgent() const;
   bool HasTooManyTombstones() const;
   uint32_t OldestExtent() const;
   Renewal FindRenewal() const;

@@ -57,7 +57,17 @@ uint64_t ExtentMap::TombstoneBytes() const {
          volumes_;
 }
 
+bool ExtentMap::AreTombstonesWorthSweep() const {
+  const uint64_t tombstones = tombstones_->records.load(std::memory_order_relaxed) / volumes_;
+  return tombstones > 0 && tombstones * kLeastTombstoneShare >= live_records_;
+}
+
+bool ExtentMap::AreTombstonesUrgent() const {
+  return tombstones_ != nullptr && tombstones_->are_urgent.load(std::memory_order_relaxed) && AreTombstonesWorthSweep();
+}
+
 bool ExtentMap::HasTooManyTombstones() const {
+  if (AreTombstonesUrgent()) return true;
   const uint64_t most = std::min(kMostTombstoneBytes, geometry_.volume_bytes / 16);
   return TombstoneBytes() > std::max(most, Footprint(live_records_, live_bytes_) / kMostTombstoneShare);
 }
@@ -152,8 +162,11 @@ bool ExtentMap::EarlySealWanted() const {
   const uint32_t oldest = OldestExtent();
   const bool open =
       std::any_of(extents_.begin(), extents_.end(), [](const Extent& it) { return it.state == ExtentState::kOpen; });
-  return open && oldest != kNoExtent && extents_[oldest].state != ExtentState::kSealed &&
-         free_blocks_ < geometry_.data_blocks() - geometry_.data_blocks() / kLeastUsedShare;
+  // Without memory, no caller fills or opens an extent. The open one may be the only one.
+  const bool is_urgent = AreTombstonesUrgent();
+  if (oldest == kNoExtent) return is_urgent && std::ranges::none_of(extents_, &Extent::unreadable);
+  const bool is_used = open && free_blocks_ < geometry_.data_blocks() - geometry_.data_blocks() / kLeastUsedShare;
+  return extents_[oldest].state != ExtentState::kSealed && (is_used || is_urgent);
 }
 
 // Sealing wastes the rest of the open extent, so it happens only if callers have to wait.
@@ -290,11 +303,9 @@ void ExtentMap::EndVictim(uint32_t extent, bool stuck) {
 bool ExtentMap::SweepPays(uint64_t generations) const {
   if (tombstones_ == nullptr) return false;
   const std::lock_guard<std::mutex> lock(mutex_);
-  const uint64_t least =
-      FreeLocked() <= kReservedForDeletions ? 1 : std::max<uint64_t>(1, extents_.size() / kSweepsPerRound);
-  if (generations_ < generations + least) return false;
-  const uint64_t tombstones = tombstones_->records.load(std::memory_order_relaxed) / volumes_;
-  return tombstones > 0 && tombstones * kLeastTombstoneShare >= live_records_;
+  const bool is_urgent = FreeLocked() <= kReservedForDeletions || AreTombstonesUrgent();
+  const uint64_t least = is_urgent ? 1 : std::max<uint64_t>(1, extents_.size() / kSweepsPerRound);
+  return generations_ >= generations + least && AreTombstonesWorthSweep();
 }
 
 }  // namespace plogdb

@@ -11,6 +11,7 @@ namespace plogdb {
 struct TombstoneTotal {
   std::atomic<uint64_t> records{0};
   std::atomic<uint64_t> bytes{0};
+  std::atomic<bool> are_urgent{false};  // their memory is needed (D37)
 
   // Sizes of one key's tombstone before and after a change; 0 = no tombstone.
   void Change(uint64_t before, uint64_t after) {

@@ -157,11 +157,17 @@ void StoreImpl::EndStalled(StatusCode code) {
 void StoreImpl::OnRunEnded(bool space_changed) {
   if (scheduler_ == nullptr) return;
   if (any_stalled_) ServeStalled();
-  if (space_changed || scheduler_->awaits_copies()) scheduler_->Wake();
+  if (space_changed || scheduler_->awaits_copies() || scheduler_->ShouldTrim()) scheduler_->Wake();
+}
+
+void StoreImpl::LimitMemory(const MemoryLimit& limit) {
+  index_.LimitMemory(limit);
+  if (limit.is_short || scheduler_->ShouldTrim()) scheduler_->Wake();
 }
 
 // Table, entry and value of a key are three misses of the processor's caches. Each pass starts one for all keys.
-void StoreImpl::LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out) {
+void StoreImpl::LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out,
+                        ValueSpace* space) {
   std::array<uint64_t, 16> hashes;
   for (size_t first = 0; first < keys.size(); first += hashes.size()) {
     const size_t count = std::min(hashes.size(), keys.size() - first);
@@ -173,7 +179,7 @@ void StoreImpl::LoadAll(std::span<const std::span<const uint8_t>> keys, size_t n
     for (size_t i = 0; i < count && first + i < newest_values; ++i) index_.PrefetchValue(hashes[i]);
     for (size_t i = 0; i < count; ++i) {
       const uint32_t values = newest_values == kAllValues ? 2 : first + i < newest_values ? 1 : 0;
-      index_.Load(keys[first + i], hashes[i], &out[first + i], values);
+      index_.Load(keys[first + i], hashes[i], &out[first + i], values, space);
     }
   }
 }

@@ -46,8 +46,11 @@ class StoreImpl : public Store, private WriterObserver {
   uint64_t ListUndecided(uint64_t cursor, size_t limit, std::vector<uint64_t>* out) const override;
   uint64_t MarkChosen(uint64_t cursor, size_t limit, std::span<const uint64_t> bounds) override;
   size_t DrainCompletions(std::vector<Completion>* out) override { return completions_.Drain(out); }
-  void Load(std::span<const uint8_t> key, LoadedKey* out) override { index_.Load(key, KeyHash(key), out); }
-  void LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out) override;
+  void Load(std::span<const uint8_t> key, LoadedKey* out, uint32_t values, ValueSpace* space) override {
+    index_.Load(key, KeyHash(key), out, values, space);
+  }
+  void LoadAll(std::span<const std::span<const uint8_t>> keys, size_t newest_values, LoadedKey* out,
+               ValueSpace* space) override;
   NewestValue CopyNewest(std::span<const uint8_t> key, std::span<uint8_t> buffer) override {
     return index_.CopyNewest(key, KeyHash(key), buffer);
   }
@@ -76,6 +79,7 @@ class StoreImpl : public Store, private WriterObserver {
   }
   void SetMerge(const MergeOptions& options) override { scheduler_->SetMerge(options); }
   void SetScrub(const ScrubOptions& options) override { scheduler_->SetScrub(options); }
+  void LimitMemory(const MemoryLimit& limit) override;
   bool Step(uint64_t* due_us) override;
   void Close() override;
 

@@ -73,6 +73,7 @@ StoreImpl::StoreImpl(const StoreOptions& options)
       direct_(options.preallocate),
       completions_(options.wake, options.wake_context),
       index_(options.cache_bytes, UsableDigestOffset(options), options.least_cache_bytes) {
+  if (options.hides_superseded) index_.HideSuperseded();
   shared_.durability = options.durability;
   shared_.echoes = options.echoes;
   shared_.index = &index_;

@@ -119,9 +119,9 @@ class Applier {
 
   void Apply(const BatchUnit& unit, UnitOp* op) {
     if (op->kind == UnitOpKind::kUpdateHeader) {
-      SupersededChange change;
-      index_->SetHeader(unit.KeyOf(*op), op->hash, op->position, op->header, op->decided, &change);
-      NoteSuperseded(change);
+      DeadRecords dead;
+      index_->SetHeader(unit.KeyOf(*op), op->hash, op->position, op->header, op->decided, &dead);
+      NoteDead(dead);
     } else if (op->written && op->kind == UnitOpKind::kCopy) {
       ApplyCopy(unit, *op);
     } else if (op->written) {
@@ -161,6 +161,10 @@ class Applier {
     DeadRecords dead;
     // Values that merge rewrites evict no others from the cache: no caller has asked for them.
     index_->Apply(record, op->hash, op->kind != UnitOpKind::kRewrite, &dead);
+    NoteDead(dead);
+  }
+
+  void NoteDead(const DeadRecords& dead) {
     NoteSuperseded(dead.superseded);
     for (uint32_t i = 0; i < dead.count; ++i) {
       Release(dead.record[i].place, dead.record[i].bytes);

@@ -73,10 +73,12 @@ bool VolumeWriter::Step(uint64_t* due_us) {
       return true;
     case TakeResult::kNothing:
       // A seal request may refer to an extent that is sealed by now, so the extent map must confirm it.
-      seal = seal_requested_.exchange(false, std::memory_order_relaxed) && at_.extent != kNoExtent &&
-             next_extent_usable() && volume_.extents->SealWanted();
+      seal = seal_requested_.exchange(false, std::memory_order_relaxed) && next_extent_usable() &&
+             volume_.extents->SealWanted();
       if (!seal) return Idle(due_us);
-      volume_.extents->SetFreeBlocks(0, at_.directory.size());
+      // Without an open extent, the request is for a new generation, which only a run begins.
+      if (at_.extent == kNoExtent) checkpoint_wanted_ = true;
+      if (at_.extent != kNoExtent) volume_.extents->SetFreeBlocks(0, at_.directory.size());
       break;
     case TakeResult::kCopiesDelayed: {
       const bool worked = Idle(due_us);

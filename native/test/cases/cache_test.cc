@@ -39,7 +39,7 @@ CASE("value cache: the budget with overhead holds after every put, and the lates
   CHECK(StatsOf(index).cache_bytes > kBudget - 30'000);
   uint64_t charged = 0;
   index.ForEach([&](const KeyEntry& entry) {
-    if (entry.slot[0].cached != nullptr) charged += CacheCharge(entry.slot[0].value_bytes);
+    if (entry.slot[0].cached != 0) charged += CacheCharge(entry.slot[0].value_bytes);
   });
   CHECK(charged == StatsOf(index).cache_bytes);
 }
@@ -126,6 +126,8 @@ Memory MemoryOf(size_t header_bytes, uint32_t records, uint64_t cache_bytes) {
       index.Apply(record, HashOf(key), true, &dead);
     }
   }
+  while (index.Trim()) {
+  }
   const double after = ResidentBytes();
   const StoreStats stats = StatsOf(index);
   const uint64_t live_records = std::min<uint32_t>(records, 2);
@@ -133,7 +135,7 @@ Memory MemoryOf(size_t header_bytes, uint32_t records, uint64_t cache_bytes) {
   memory.per_key =
       static_cast<double>(stats.index_bytes) / kKeys - 16 - static_cast<double>(live_records * header_bytes);
   // Here, the index object itself is on the stack.
-  memory.counted = static_cast<double>(stats.index_bytes + stats.cache_bytes - sizeof(KeyIndex));
+  memory.counted = static_cast<double>(stats.index_bytes + stats.cache_bytes + stats.idle_bytes - sizeof(KeyIndex));
   memory.resident = after - before;
   return memory;
 }

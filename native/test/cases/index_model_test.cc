@@ -153,7 +153,7 @@ class Twin : public LoadObserver {
       if (view.value.present()) CHECK(AsText(view.value.bytes()) == MakeValue(view.lsn, view.value_bytes));
       if (view.value.present() || view.value_bytes > 4000) continue;
       const std::string value = MakeValue(view.lsn, view.value_bytes);
-      index.AfterRead(AsBytes(key), HashOf(key), view.position, view.lsn, ValueRef::Copy(AsBytes(value)));
+      index.AfterRead(AsBytes(key), HashOf(key), view.position, view.lsn, AsBytes(value));
     }
   }
 

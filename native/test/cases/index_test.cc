@@ -179,10 +179,10 @@ CASE("merge: the index reports current and superseded records, and removes tombs
   CHECK(!index.Judge(key, hash, 1, {9, 9}, false).live);
   Verdict verdict = index.Judge(key, hash, 1, {1, 7}, true);
   CHECK(verdict.live && verdict.lower && !verdict.superseded() && verdict.upper.lsn == 2);
-  CHECK(verdict.upper_value.size() == 40);
   std::array<uint8_t, kHeaderBytes> header{};
   header[63] = 3;
   index.SetHeader(key, hash, 5, header, true);
+  CHECK(index.Judge(key, hash, 1, {1, 7}, true).upper_value.size() == 40);
   verdict = index.Judge(key, hash, 1, {1, 7}, false);
   CHECK(verdict.superseded() && verdict.upper.header[63] == 3 && !verdict.upper_value.present());
   verdict = index.Judge(key, hash, 2, {2, 7}, false);

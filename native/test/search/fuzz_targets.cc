@@ -262,15 +262,15 @@ void FuzzRequest(SimRandom* random) {
   PLOGDB_ASSERT(status.ok(), "what was decoded is valid");
   fixture->StepAll();
   std::vector<LoadedKey> loaded;
+  std::vector<uint8_t> slab_bytes(random->Below(400));
+  ValueSpace space{slab_bytes};
   for (const ReadOp& read : request.reads) {
     PLOGDB_ASSERT(fixture->store->Read(read.key, read.position, read.tag).ok(), "open");
-    fixture->store->Load(read.key, &loaded.emplace_back());
+    fixture->store->Load(read.key, &loaded.emplace_back(), 2, &space);
   }
   fixture->StepAll();
-  std::vector<uint8_t> slab_bytes(binding::InlineBytes(loaded));
   std::vector<uint8_t> result(loaded.size() * layout::kLoadedBytes);
-  binding::Slab slab{slab_bytes, 0};
-  binding::EncodeLoaded(loaded, result, &slab);
+  binding::EncodeLoaded(loaded, result, {slab_bytes, 0});
   std::vector<uint8_t> events(layout::kEventsFirst + 2 * layout::kEventBytes);
   std::vector<uint8_t> small(random->Below(400) / 8 * 8);
   binding::Slab events_slab{small, 0};

@@ -90,6 +90,8 @@ bool Oracle::Same(Fixture* fixture, const std::string& key, const ExpectedKey& e
   if (loaded.corrupt) return differs("corrupt");
   uint64_t needed = 0;  // a decided record that merge has rewritten supersedes those below
   for (const auto& [position, record] : expected) needed = record.decided.empty() ? needed : position;
+  // An opening knows no header updates. So it must find the record below, unless the rewrite was durable (D36).
+  if (recovered && loaded.slots > 0) needed = std::min(needed, loaded.slot[loaded.slots - 1].lowest_retained);
   uint32_t i = 0;
   for (const auto& [position, record] : expected) {
     const bool here = i < loaded.slots && loaded.slot[i].position == position;

@@ -196,6 +196,7 @@ std::unique_ptr<Fixture> MakeFixture(const Script& script, const Disks& disks) {
   auto fixture = std::make_unique<Fixture>(script.volumes, script.volume_bytes());
   fixture->options.cache_bytes = script.cache_bytes;
   fixture->options.echoes = script.echoes;
+  fixture->options.hides_superseded = script.echoes;  // a node has both
   fixture->options.large_value_bytes = script.large_value_bytes;
   fixture->options.merge.bytes_per_second = uint64_t{1} << 30;
   fixture->options.merge.operations_per_second = 1'000'000;
