@@ -41,13 +41,13 @@ groups:
       # The nodes judge themselves, and the metric carries severity and remedy. The kinds that are left out have their own
       # alerts below.
       - alert: PlogdbCriticalProblem
-        expr: plogdb_problem{severity="critical", kind!~"full|diverged"} == 1
+        expr: plogdb_problem{severity="critical", kind!~"full|out-of-memory|diverged"} == 1
         for: 30s
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}; plogdb cluster status has the details"
           action: "{{ $labels.remedy }}"
       - alert: PlogdbProblem
-        expr: plogdb_problem{severity="warning", kind!~"peer-unreachable|restoring|low-on-space|dead-keys|damaged"} == 1
+        expr: plogdb_problem{severity="warning", kind!~"peer-unreachable|restoring|low-on-space|low-on-memory|dead-keys|damaged"} == 1
         for: 5m
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}; plogdb cluster status has the details"
@@ -71,6 +71,19 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is full and refuses writes"
+          action: "{{ $labels.remedy }}"
+      - alert: PlogdbOutOfMemory
+        expr: plogdb_problem{kind="out-of-memory"} == 1
+        labels: { severity: critical }
+        annotations:
+          summary: "Keys fill the memory of {{ $labels.instance }}, and it refuses writes"
+          action: "{{ $labels.remedy }}"
+      - alert: PlogdbLowOnMemory
+        expr: plogdb_problem{kind="low-on-memory"} == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is low on memory; plogdb_node_keys_that_fit shows how many keys it still takes"
           action: "{{ $labels.remedy }}"
       - alert: PlogdbFullSoon
         expr: plogdb_node_seconds_to_full < 3 * 86400

@@ -108,7 +108,7 @@ spec:
             matchLabels: { app.kubernetes.io/name: plogdb }
       containers:
         - name: plogdb
-          image: plogdb:0.6.0
+          image: plogdb:0.7.0
           env:
             - name: PLOGDB_NODE
               valueFrom: { fieldRef: { fieldPath: metadata.name } }
@@ -135,7 +135,8 @@ spec:
             httpGet: { path: "/readyz?settled", port: probes }
             periodSeconds: 2
             timeoutSeconds: 2
-          # All keys are in memory. A store full of the smallest records needs 0.7 times storage.size, plus 1 GiB.
+          # This store is right for 14 million keys of 16 bytes with values of 120. They take 3.4 GiB when they are old,
+          # and keys and values get half of the memory. Beyond 38 million smaller keys, writes get -OOM.
           # Keep the request equal to the limit. The cache grows with the limit, and under pressure Kubernetes first evicts
           # pods that use more than they request, all three at once. docs/operate/memory.md helps to choose a smaller size.
           resources:

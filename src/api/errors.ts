@@ -87,7 +87,7 @@ export function closedError(): PlogError {
   return new PlogError("FAILED", "the node was closed");
 }
 
-const PROBLEM_CODES = ["NOQUORUM", "BUSY", "LOADING", "CORRUPT", "DISKFULL", "ELSEWHERE", "FAILED"] as const;
+const PROBLEM_CODES = ["NOQUORUM", "BUSY", "LOADING", "CORRUPT", "DISKFULL", "OOM", "ELSEWHERE", "FAILED"] as const;
 
 /** `problem`: an error as the server replies it, with its code as the first word. */
 export function problemError(problem: string): PlogError {

@@ -22,7 +22,7 @@ import {
   type ScrubSettings,
   scrubOptions,
 } from "../kv/options.js";
-import { defaultCache, nodesBeside } from "../config/cache-size.js";
+import { memorySizes, nodesBeside, parseMemory } from "../config/cache-size.js";
 import { doubtsAboutNodes, doubtsAboutValues } from "../config/doubts.js";
 
 /** A node of the cluster, with more than its address. */
@@ -71,6 +71,11 @@ export interface NodeOptions {
     readonly durability?: Durability;
     /** Memory for cached values. By default, keys and values share a quarter of the memory. */
     readonly cache?: number | string;
+    /**
+     * Memory for the whole process, your program included. Near it the cache yields, and then writes that add data
+     * fail with the code "OOM". Default: "off".
+     */
+    readonly memory?: number | string;
     /** Longest value; default 16 MiB, or less in a small store. */
     readonly maxValue?: number | string;
     readonly merge?: MergeSettings;
@@ -113,6 +118,7 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
     ordered: true,
     durability: true,
     cache: true,
+    memory: true,
     maxValue: true,
     merge: MERGE_NAMES,
     scrub: SCRUB_NAMES,
@@ -213,9 +219,11 @@ function storageOf(
     preallocate: given.preallocate ?? false,
     ordered: given.ordered ?? false,
     durability: given.durability ?? "flush",
-    ...(given.cache === undefined
-      ? defaultCache({ kind: "library", nodes, workers: 1 })
-      : { cacheBytes: take("storage.cache", parseSize(given.cache)) }),
+    ...memorySizes(
+      { kind: "library", nodes, workers: 1 },
+      given.memory === undefined ? undefined : take("storage.memory", parseMemory(given.memory)),
+      given.cache === undefined ? undefined : take("storage.cache", parseSize(given.cache)),
+    ),
     maxValueBytes,
     merge: checked(() => mergeOptions(given.merge ?? {})),
     scrub: checked(() => scrubOptions(given.scrub ?? {}, { bytesPerSecond: DEFAULT_SCRUB_BYTES_PER_SECOND })),

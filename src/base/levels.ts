@@ -7,7 +7,7 @@
  * The newest protocol version that this program supports. Each message or stored format that older programs do not know
  * needs a higher one. Two peers use the lower one of their versions (P34).
  */
-export const PROTOCOL_VERSION = 14;
+export const PROTOCOL_VERSION = 15;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
 export const NEWEST_LEVEL = 13;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
@@ -51,6 +51,8 @@ export const MANY_KEYS_VERSION = 13;
 export const WINDOW_VERSION = 14;
 /** The first protocol version whose heartbeats report the load of their sender (B1). */
 export const LOAD_VERSION = 14;
+/** The first protocol version in which a standing can name a lack of memory (D37). */
+export const MEMORY_VERSION = 15;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [
@@ -60,6 +62,7 @@ export const RELEASES = [
   { version: "0.4.0", protocol: 12 },
   { version: "0.5.0", protocol: 13 },
   { version: "0.6.0", protocol: 14 },
+  { version: "0.7.0", protocol: 15 },
 ] as const;
 
 /** The programs that support a protocol version or level, for messages: "plogdb 0.3.0 or later". */

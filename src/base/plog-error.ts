@@ -25,6 +25,8 @@ export type PlogErrorCode =
   /** The node has too many unfinished requests. */
   | "BUSY"
   | "DISKFULL"
+  /** The keys have filled the memory of this node, or of too many others. */
+  | "OOM"
   /** This node's record is damaged, and no other replica could help in time. */
   | "CORRUPT"
   /** The node is recovering its data, or waits for its bootstrap. */

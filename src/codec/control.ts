@@ -47,8 +47,11 @@ export interface TimedReplyMessage extends Omit<HeartbeatReplyMessage, "type"> {
  * of all state. Part of the wire format: append only.
  */
 export const VOTES = ["all", "most", "some", "none"] as const;
-/** "low": values wait for merge. "full": merge can free nothing. Part of the wire format: append only. */
-export const SPACES = ["enough", "low", "full"] as const;
+/**
+ * "low": values wait for merge. "full": merge can free nothing. "no-memory" needs protocol version 15. Part of the wire
+ * format: append only.
+ */
+export const SPACES = ["enough", "low", "full", "no-memory"] as const;
 
 /**
  * What the sender can contribute to a majority. It is advice, on which no safety rule depends (P10). Only for peers

@@ -80,6 +80,8 @@ const REFUSE_CODES = [
   "FAILED",
   "ELSEWHERE",
 ] as const satisfies readonly RefuseCode[];
+/** Older releases lack the code OOM. So it travels as DISKFULL, with this text before its message. */
+const OOM_PREFIX = "OOM: ";
 
 /** A sign and up to 19 digits. */
 const DELTA = /^-?(0|[1-9][0-9]{0,18})$/;
@@ -307,8 +309,8 @@ export function writeOutcome(out: ByteWriter, outcome: WriteOutcome): void {
       writeResult(out, outcome.result);
       return;
     case "not-applied":
-      writeChoice(out, REFUSE_CODES, outcome.code);
-      writeText(out, outcome.message);
+      writeChoice(out, REFUSE_CODES, outcome.code === "OOM" ? "DISKFULL" : outcome.code);
+      writeText(out, outcome.code === "OOM" ? OOM_PREFIX + outcome.message : outcome.message);
       return;
     case "unknown":
       writeText(out, outcome.message);
@@ -333,7 +335,9 @@ export function readOutcome(reader: ByteReader): WriteOutcome {
     }
     case "not-applied": {
       const code = readChoice(reader, REFUSE_CODES);
-      return { status, code, message: readText(reader) };
+      const message = readText(reader);
+      if (code !== "DISKFULL" || !message.startsWith(OOM_PREFIX)) return { status, code, message };
+      return { status, code: "OOM", message: message.slice(OOM_PREFIX.length) };
     }
     case "unknown":
       return { status, message: readText(reader) };

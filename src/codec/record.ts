@@ -167,6 +167,10 @@ export function outlineOf(header: Uint8Array, position: number, size: number): E
   return new Outline({ position, tombstone, version, expiryMs, leader, kind: kindOf(header), hash }, size);
 }
 
+export function isChosen(header: Uint8Array): boolean {
+  return ((header[AT_FLAGS] ?? 0) & FLAG_CHOSEN) !== 0;
+}
+
 /** True if the record has an entry without the flag "chosen". */
 export function isUndecided(header: Uint8Array): boolean {
   return ((header[AT_FLAGS] ?? 0) & (FLAG_CHOSEN | FLAG_ENTRY)) === FLAG_ENTRY;
@@ -203,7 +207,7 @@ export function isPastDeadline(header: Uint8Array, wallMs: number): boolean {
 
 /** True if the record shows that the key is deleted. */
 export function isChosenTombstone(header: Uint8Array): boolean {
-  return header[AT_CLASS] === CLASS_DELETED && ((header[AT_FLAGS] ?? 0) & FLAG_CHOSEN) !== 0 && !isPinned(header);
+  return header[AT_CLASS] === CLASS_DELETED && isChosen(header) && !isPinned(header);
 }
 
 /** True if the key may have a value at `wallMs`. Only a read shows whether a key with an intent has one. */

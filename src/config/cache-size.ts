@@ -1,16 +1,22 @@
-/** The size of the cache if none is given. Keys and values then share a part of the memory, and the keys come first. */
+/**
+ * The limit of memory, and the size of the cache if none is given. Keys and values then share a part of the memory, and
+ * the keys come first.
+ */
+import { totalmem } from "node:os";
 import { machineLimits } from "./machine-limits.js";
 import type { NodeEntry, ServerConfig } from "./server-config.js";
-import { isLoopback } from "./units.js";
+import { formatSize, isLoopback, type Parsed, parseSize } from "./units.js";
 
 const MIB = 2 ** 20;
 const LEAST_BYTES = 256 * MIB;
 /** Set aside for each process before the rest is shared. */
 const PROCESS_BYTES = 256 * MIB;
+const LEAST_LIMIT_BYTES = 128 * MIB;
 /** A node inside a program leaves more to that program. */
 const SHARES = { server: 1 / 2, library: 1 / 4 };
 
 export type CacheSize = Pick<ServerConfig["storage"], "cacheBytes" | "leastCacheBytes">;
+export type MemorySizes = CacheSize & Pick<ServerConfig["storage"], "memoryBytes">;
 
 interface Users {
   readonly kind: keyof typeof SHARES;
@@ -25,6 +31,26 @@ export function defaultCache({ kind, nodes, workers }: Users, memoryBytes = mach
   const leastCacheBytes = Math.min(LEAST_BYTES, inMiB(memoryBytes / nodes / 4));
   const shared = inMiB((memoryBytes / nodes - workers * PROCESS_BYTES) * SHARES[kind]);
   return { cacheBytes: Math.max(leastCacheBytes, shared), leastCacheBytes };
+}
+
+/** Reads `storage.memory`. 0 stands for no limit, as for `maxmemory` of Redis. */
+export function parseMemory(input: unknown): Parsed<number> {
+  const parsed = parseSize(input === "off" ? 0 : input);
+  if (!parsed.ok || parsed.value === 0 || parsed.value >= LEAST_LIMIT_BYTES) return parsed;
+  return {
+    ok: false,
+    problem: `is too small for a whole process; use at least ${formatSize(LEAST_LIMIT_BYTES)}, or off`,
+  };
+}
+
+/** For all workers of one node together, from the values of `storage.memory` and `storage.cache`. */
+export function memorySizes(users: Users, memory: number | undefined, cache: number | undefined): MemorySizes {
+  // Nodes of one host can have a control group each. Those that share one see each other's use in it.
+  const ofMachine = (): number => Math.floor(Math.min(totalmem() / users.nodes, machineLimits().memoryBytes));
+  const memoryBytes = memory ?? (users.kind === "server" ? ofMachine() : 0);
+  const limit = memoryBytes === 0 ? {} : { memoryBytes };
+  if (cache !== undefined) return { ...limit, cacheBytes: cache };
+  return { ...limit, ...(memory ? defaultCache({ ...users, nodes: 1 }, memory) : defaultCache(users)) };
 }
 
 /** The number of nodes whose address shows that they run on the machine of `own`, which counts too. */

@@ -39,6 +39,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
     durability: true,
     cacheBytes: true,
     leastCacheBytes: true,
+    memoryBytes: true,
     maxValueBytes: true,
     merge: true,
     scrub: true,

@@ -6,7 +6,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import type { z } from "zod";
-import { defaultCache, nodesBeside } from "./cache-size.js";
+import { memorySizes, nodesBeside } from "./cache-size.js";
 import { ConfigError, type ConfigProblem } from "./config-error.js";
 import { DEFAULT_COLLECTION, DEFAULT_REPAIR } from "../replica/common/options.js";
 import { DEFAULT_MERGE } from "../storage/store.js";
@@ -193,6 +193,7 @@ function usersOf({ users = {} }: ConfigFile): ServerConfig["users"] {
 
 function storageOf(file: ConfigFile): ServerConfig["storage"] {
   const { workers = 1 } = file;
+  const users = { kind: "server", nodes: nodesBeside(file.node, machinesOf(file)), workers } as const;
   const sizeBytes = Math.floor((file.storage?.size ?? DEFAULT_SIZE_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
   return {
     sizeBytes,
@@ -200,9 +201,7 @@ function storageOf(file: ConfigFile): ServerConfig["storage"] {
     preallocate: file.storage?.preallocate ?? false,
     ...(file.storage?.ordered === undefined ? {} : { ordered: file.storage.ordered }),
     durability: file.storage?.durability ?? "flush",
-    ...(file.storage?.cache === undefined
-      ? defaultCache({ kind: "server", nodes: nodesBeside(file.node, machinesOf(file)), workers })
-      : { cacheBytes: file.storage.cache }),
+    ...memorySizes(users, file.storage?.memory, file.storage?.cache),
     maxValueBytes: file.storage?.maxValue ?? largestValueBytes(sizeBytes, file.data.length * workers),
     merge: {
       bytesPerSecond: file.storage?.merge?.rate ?? DEFAULT_MERGE.bytesPerSecond,

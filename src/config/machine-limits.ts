@@ -25,16 +25,35 @@ export function controlGroupLimits(read: typeof readText): MachineLimits {
   for (const folder of foldersOf(read("/proc/self/cgroup") ?? "0::/")) {
     const text = (name: string): string => read(join(folder, name)) ?? "";
     const [quota, period] = text("cpu.max").split(" ");
-    // Above memory.high, Linux throttles the process so much that it is of no use.
-    memory.push(...["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) => Number(text(name))));
+    memory.push(memoryLimitIn(folder, read));
     processors.push(
       Number(quota) / Number(period),
       Number(text("cpu.cfs_quota_us")) / Number(text("cpu.cfs_period_us")),
     );
   }
-  // "max", -1 and a missing file all mean that there is no limit.
-  const least = (limits: readonly number[]): number => Math.min(...limits.filter((limit) => limit > 0));
   return { memoryBytes: least(memory), processors: least(processors) };
+}
+
+/** "max", -1 and a missing file all mean that there is no limit. */
+function least(limits: readonly number[]): number {
+  return Math.min(...limits.filter((limit) => limit > 0));
+}
+
+/** Above memory.high, Linux throttles the process so much that it is of no use. */
+function memoryLimitIn(folder: string, read: typeof readText): number {
+  return least(["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) => Number(read(join(folder, name)))));
+}
+
+/** Returns a function that measures what the control groups have left. Cached files count as free, because they yield. */
+export function groupFreeMemory(read = readText): () => number {
+  const limited = foldersOf(read("/proc/self/cgroup") ?? "0::/").filter(
+    (folder) => memoryLimitIn(folder, read) < totalmem(),
+  );
+  const freeIn = (folder: string): number => {
+    const used = (read(join(folder, "memory.stat")) ?? "").matchAll(/^(?:anon|total_rss) (\d+)$/gm);
+    return [...used].reduce((free, [, bytes]) => free - Number(bytes), memoryLimitIn(folder, read));
+  };
+  return () => Math.min(...limited.map(freeIn));
 }
 
 /** The folders of the process's groups and of all groups above. A container may see its own group as the root. */

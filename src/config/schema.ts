@@ -10,6 +10,7 @@ import { formatAddress, type Address } from "./server-config.js";
 import { formatSize, isLoopback, type Parsed, parseAddress, parseHours, parseName, parseSize, show } from "./units.js";
 import { MOST_WORKERS } from "../base/workers.js";
 import { checkPortRanges, firstClusterPort, type PortRange } from "./workers.js";
+import { parseMemory } from "./cache-size.js";
 
 const MIB = 2 ** 20;
 const BLOCK_BYTES = 4096;
@@ -147,6 +148,7 @@ const storageShape = mapOf({
   ordered: yesOrNo.optional(),
   durability: oneOf(["flush", "device", "none"]).optional(),
   cache: sizeFrom(0, "cache: 256MiB").optional(),
+  memory: read(parseMemory, "memory: 16GiB").optional(),
   maxValue: sizeFrom(1, "maxValue: 1MiB").optional(),
   merge: mergeShape.optional(),
   scrub: scrubShape.optional(),

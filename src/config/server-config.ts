@@ -150,6 +150,8 @@ export interface ServerConfig {
     readonly cacheBytes: number;
     /** Only if no size was given: the keys count against `cacheBytes`, but leave this much to the values. */
     readonly leastCacheBytes?: number;
+    /** Near this size of the process, the cache yields, and then writes are refused. Default: no limit. */
+    readonly memoryBytes?: number;
     readonly maxValueBytes: number;
     readonly merge: MergeOptions;
     readonly scrub: ScrubOptions;

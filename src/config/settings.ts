@@ -54,6 +54,7 @@ export const SETTINGS: readonly Setting[] = [
   ),
   setting("storage.durability", "--durability <mode>", "when writes are durable: flush, device or none"),
   setting("storage.cache", "--cache <size>", "memory for cached values"),
+  setting("storage.memory", "--memory <size>", "memory for the whole process, or off"),
   setting("storage.maxValue", "--max-value <size>", "size of the largest value"),
   setting("storage.merge.rate", "--merge-rate <size>", "limit of merge, in bytes read per second"),
   setting("storage.merge.operations", "--merge-operations <count>", "limit of merge, in reads per second"),

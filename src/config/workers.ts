@@ -66,6 +66,7 @@ export function workerConfig({ workers = 1, ...machine }: ServerConfig, number: 
       sizeBytes: Math.floor(storage.sizeBytes / workers / BLOCK_BYTES) * BLOCK_BYTES,
       cacheBytes: share(storage.cacheBytes),
       ...(storage.leastCacheBytes === undefined ? {} : { leastCacheBytes: share(storage.leastCacheBytes) }),
+      ...(storage.memoryBytes === undefined ? {} : { memoryBytes: share(storage.memoryBytes) }),
       merge: {
         ...merge,
         bytesPerSecond: share(merge.bytesPerSecond),

@@ -17,6 +17,8 @@ import { historyOf, loadBetween } from "./load.js";
 import {
   DISK_COLUMNS,
   diskRows,
+  MEMORY_COLUMNS,
+  memoryRows,
   NODE_COLUMNS,
   nodeRows,
   REPAIR_COLUMNS,
@@ -44,11 +46,13 @@ find("#charts", HTMLElement).append(throughput.root, latencies.root, failures.ro
 const background = new LiveTable("Work in the background", BACKGROUND_COLUMNS);
 find("#background", HTMLElement).append(background.root, background.legend);
 const nodes = new LiveTable("Nodes", NODE_COLUMNS, (id) => void toggleDrained(id));
+const memory = new LiveTable("Memory", MEMORY_COLUMNS);
 const disks = new LiveTable("Disks", DISK_COLUMNS);
 const repair = new LiveTable("Repair and verification", REPAIR_COLUMNS);
 const transactions = new LiveTable("Transactions", TRANSACTION_COLUMNS);
 const [nodeMessage, repairMessage] = [statusLine(), statusLine()];
 find("#nodes", HTMLElement).append(nodes.root, nodes.legend, nodeMessage);
+find("#memory", HTMLElement).append(memory.root, memory.legend);
 find("#disks", HTMLElement).append(disks.root, disks.legend);
 const verify = element("button", { type: "button", hidden: "" }, "Compare all replicas now");
 find("#repair", HTMLElement).append(repair.root, repair.legend, verify, repairMessage);
@@ -144,6 +148,7 @@ function show(cluster) {
   background.update(backgroundRows(cluster));
   setText(find("#zones", HTMLElement), zonesText(cluster));
   nodes.update(nodeRows(cluster, loads.nodes));
+  memory.update(memoryRows(cluster));
   disks.update(diskRows(cluster));
   repair.update(repairRows(cluster));
   transactions.update(transactionRows(cluster));

@@ -1,4 +1,4 @@
-/** The rows of the tables about nodes: voting and load, disks, repair, transactions. */
+/** The rows of the tables about nodes: voting and load, memory, disks, repair, transactions. */
 import { bytes, count, duration, latency, plural, rate } from "./format.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
@@ -74,6 +74,37 @@ function stateOf({ reachable, report, drained }) {
   if (report.mode === "learner") return { text: `restores its votes${more}`, tone: "warn" };
   if (report.mode === "learner-by-order") return { text: `learner, does not vote${more}`, tone: "warn" };
   return `votes${more}`;
+}
+
+/** @type {readonly Column[]} */
+export const MEMORY_COLUMNS = [
+  { title: "Node" },
+  { title: "Keys take", help: "of the memory that keys may have. At 100 %, writes are refused" },
+  { title: "More keys", help: "about how many keys like the present ones still fit", number: true },
+  { title: "Index", number: true },
+  { title: "Cache", number: true },
+  { title: "Other", help: "JavaScript, scripts, and the buffers of clients and disks", number: true },
+  { title: "Limit", number: true },
+];
+
+/** @param {ClusterReport} cluster @returns {readonly Row[]} */
+export function memoryRows({ nodes }) {
+  return reported(nodes).map(([id, { memory, cache }]) => {
+    if (memory?.indexBytes === undefined || cache === undefined)
+      return { id, cells: [id, "–", "–", "–", "–", "–", "–"] };
+    const { usedBytes, limitBytes, indexBytes, keys } = memory;
+    const sizes = [indexBytes, cache.bytes, Math.max(0, usedBytes - indexBytes - cache.bytes), limitBytes].map(bytes);
+    if (keys === undefined) return { id, cells: [id, "no limit", "–", ...sizes] };
+    const share = Math.min(1, keys.neededBytes / keys.limitBytes);
+    /** @type {Cell} */
+    const use = { text: `${Math.floor(100 * share)} %`, bar: [{ share, tone: "live" }] };
+    /** @type {Cell} */
+    const fit =
+      keys.level === "plenty"
+        ? count(keys.fit)
+        : { text: count(keys.fit), tone: keys.level === "full" ? "bad" : "warn" };
+    return { id, cells: [id, use, fit, ...sizes] };
+  });
 }
 
 /** @type {readonly Column[]} */

@@ -22,6 +22,7 @@ import { AttemptTasks, type TaskParts } from "./tasks/attempt-tasks.js";
 import { type CommitOutcome, WITHDRAWN } from "./transactions/commits.js";
 import * as tuning from "./tuning.js";
 import type { RunInput } from "./workspace.js";
+import { isOutOfSpace } from "../values/operation.js";
 
 const DAMAGED: Refusal = {
   status: "not-applied",
@@ -326,7 +327,7 @@ export class Attempt implements Errand {
     else if (outcome.status === "too-large")
       this.#failAlone({ status: "thrown", error: new LimitError(outcome.message) });
     else if (outcome.status === "unknown") this.#endInDoubt(run, outcome);
-    else if (run.usedKeys.length > 1 || outcome.code === "DISKFULL") this.#failAlone(outcome);
+    else if (run.usedKeys.length > 1 || isOutOfSpace(outcome.code)) this.#failAlone(outcome);
     else this.#end((at) => (run.calls[at]?.isChange === true ? outcome : null));
   }
 

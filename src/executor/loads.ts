@@ -15,6 +15,7 @@ import type { CallFailure, Meter } from "./call.js";
 import type { Commits, Loaded, LoadKind } from "./transactions/commits.js";
 import { STILL_LOCKED } from "./transactions/resolver.js";
 import { LOAD_PORTION } from "./tuning.js";
+import { isOutOfSpace } from "../values/operation.js";
 
 export type Refusal = Extract<CallFailure, { status: "not-applied" }>;
 export type How = LoadKind | { readonly ageMs: number; readonly claimMs: number };
@@ -174,7 +175,7 @@ export class Loads implements PageSource {
     else {
       this.#commits.claim(keys, how.ageMs, how.claimMs, (all) => {
         // A claim is a write. Calls that read or delete must work on a full disk too.
-        const isFull = all.some((loaded) => loaded.status === "refused" && loaded.code === "DISKFULL");
+        const isFull = all.some((loaded) => loaded.status === "refused" && isOutOfSpace(loaded.code));
         if (isFull) this.#commits.load(keys, "strong", end);
         else end(all, false);
       });

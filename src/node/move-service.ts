@@ -400,7 +400,7 @@ function lateCopies(members: readonly string[], reports: Reports): string {
   const late = members.flatMap((id, replica) => {
     const { missingKeys = 0, freeBytes = Infinity } = reports[replica] ?? {};
     if (missingKeys !== -1) return [];
-    return freeBytes < LITTLE_SPACE_BYTES ? [`${id}, which has little free space`] : [id];
+    return freeBytes < LITTLE_SPACE_BYTES ? [`${id}, which has little free space or memory`] : [id];
   });
   return late.length === 0 ? "" : `the slots are being copied to ${listed(late)}`;
 }

@@ -40,6 +40,7 @@ import { ReplicaSet } from "./replica-set.js";
 import { Spaces } from "./spaces.js";
 import { StoreLimits } from "../mesh/store-limits.js";
 import { TRANSACTIONS_LEVEL } from "../base/levels.js";
+import { type MachineMemory, watchMemory } from "./memory-watch.js";
 
 /** Everything that a node takes from the world outside. */
 export interface Machine {
@@ -48,6 +49,8 @@ export interface Machine {
   readonly openStore: (sink: StoreSink, done: (store: Store | Error) => void) => void;
   /** Seed of all random numbers. It must differ between starts. */
   readonly seed: number;
+  /** Without it, the node has no limit. */
+  readonly memory?: MachineMemory | undefined;
 }
 
 export interface GroupsOptions
@@ -179,6 +182,7 @@ interface Parts extends GroupsOptions, Machine {
 
 function start(parts: Parts, opened: OnGroups): void {
   const { relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
+  const memoryWatch = parts.memory === undefined ? null : watchMemory(store, clock, parts.memory);
   const port = new PeerPort(parts.sockets, clock, parts.linkLimits, clock.atTurnEnd);
   const reachability = new Reachability(map.nodeIds, nodeId, relay.hops);
   const time = new ClusterTime(clock, nodeId, events.onWarning.bind(events));
@@ -209,6 +213,7 @@ function start(parts: Parts, opened: OnGroups): void {
     atTurnEnd: clock.atTurnEnd,
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {
+      memoryWatch?.cancel();
       moves.close();
       contacts.close(() => parts.chosen.stop(() => notes.close(done)));
     },

@@ -47,6 +47,12 @@ export interface Context {
   storeWorks: boolean;
   /** The store has no space for new writes. It always takes promises and tombstones (D12 in engine.md). */
   diskFull: boolean;
+  /** `diskFull` is true only because the keys have filled the memory (D37 in engine.md). */
+  lacksMemory: boolean;
+  /** The store takes the first record of a key only in the hash ranges below this one (D37). */
+  openRanges: number;
+  /** No request that a record up to this LSN lists can still be waiting. It is advice (P14). */
+  restedLsn: number;
   /** Length of the largest entry that fits into the store (D1 in disk-format.md). */
   readonly maxEntryBytes: number;
   /** The store is out of space, but merge will free some. So writes wait and are not refused. */
@@ -54,7 +60,7 @@ export interface Context {
   /** The store has no space for new writes, but still takes values at once. So those under way can be decided. */
   hasReserve: boolean;
   /** Whether a majority has space for values, as the peers report it. "low": after merge. */
-  groupSpace: "enough" | "low" | "full";
+  groupSpace: "enough" | "low" | "full" | "no-memory";
   /** How many bytes a proposer may have under way: for this replica's store, and for enough peers to form a majority. */
   ownWindowBytes: number;
   peersWindowBytes: number;

@@ -83,7 +83,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold | null 
   if (!changed) return { entry: null, folded };
   const { live } = draft;
   if (live.value === UNREAD) return null;
-  const window = carryWindow(base);
+  const window = carryWindow(base, instance.restedPosition);
   const entry = makeEntry(
     {
       position,
@@ -107,7 +107,7 @@ export function buildFold(context: Context, instance: KeyInstance): Fold | null 
  */
 export function buildNoop(context: Context, instance: KeyInstance): Entry {
   const base = instance.plog.chosen;
-  const window = carryWindow(base);
+  const window = carryWindow(base, instance.restedPosition);
   return makeEntry(
     {
       position: base.position + 1,

@@ -222,6 +222,10 @@ export interface KeyInstance {
    * together with the next record above it.
    */
   baseUnsaved: boolean;
+  /** The hash range of a client's key or page that had no record when it was loaded; otherwise -1 (D37). */
+  newInRange: number;
+  /** The entry at this position had rested when it was loaded, so the next one does not carry its requests on (P14). */
+  restedPosition: number;
   /** The records on disk are damaged. The next record replaces them all (P30). */
   damaged: boolean;
   /** Set while this replica gets its vote for the key back (P31). */
@@ -315,6 +319,8 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
     },
     pendingAccepts: [],
     baseUnsaved: false,
+    newInRange: -1,
+    restedPosition: 0,
     damaged,
     restore: null,
     fastBallotUsedAt: 0,

@@ -29,7 +29,8 @@ function baseHashOf(plog: PLog): number {
  * cluster's own keys are allowed too: the collection of dead keys frees space, but has to write such values first. A
  * value can also be too large for this store alone, if another node's store was created with a larger size.
  */
-function fitsStore(context: Context, { key, plog }: KeyInstance, entry: Entry | null): boolean {
+function fitsStore(context: Context, { key, plog, writes, newInRange }: KeyInstance, entry: Entry | null): boolean {
+  if (writes === 0 && newInRange >= context.openRanges) return false; // any record of a new key takes memory (D37)
   if (entry !== null && sizeOf(entry) > context.maxEntryBytes) return false;
   if (!context.diskFull || context.hasReserve) return true;
   if (entry === null || isSmallOfCluster(key, sizeOf(entry))) return true;

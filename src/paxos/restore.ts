@@ -56,7 +56,8 @@ export function driveRestore(context: Context, instance: KeyInstance, effects: E
   const { plog, restore } = instance;
   if (restore === null || restore.sequence > 0) return;
   const isTooLarge = sizeOf(plog.chosen) > context.maxEntryBytes;
-  if (plog.chosen.position < restore.position || isTooLarge || context.diskFull || !context.storeWorks) {
+  const lacksSpace = context.lacksMemory ? !hasSpaceToPromise(context, instance) : context.diskFull;
+  if (plog.chosen.position < restore.position || isTooLarge || lacksSpace || !context.storeWorks) {
     if (context.tick >= restore.untilTick) instance.restore = null;
     return;
   }

@@ -1,15 +1,16 @@
 /**
  * Whether a write may be proposed, waits for space, or is refused (D12 in engine.md). A value that no majority can store
  * stays undecided, and can hide its key from reads. So new writes stop while the stores still have a margin, and a window
- * keeps the values under way within that margin.
+ * keeps the values under way within that margin. A lack of memory is a lack of space too (D37).
  */
-import { addsData, valueBytes, type WriteOutcome } from "../values/operation.js";
+import { addsData, mayEnlarge, valueBytes, type WriteOutcome } from "../values/operation.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
+import type { Entry } from "./entry.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { isSmallOfCluster, MAX_SMALL_BYTES } from "./learner.js";
-import { finish, OUT_OF_SPACE, refusal } from "./outcome.js";
-import { sizeOf } from "./outline.js";
+import { finish, lacksDiskSpace, OUT_OF_SPACE, refusal } from "./outcome.js";
+import { isOutline, sizeOf } from "./outline.js";
 
 /**
  * The share of its remaining time for which a write waits until merge has freed space. It must exceed one half:
@@ -25,6 +26,15 @@ const NO_SPACE_AT_PEERS = refusal(
   "DISKFULL",
   "the volumes of other nodes that hold the key are full; the write was not applied and never will be; delete keys",
 );
+/** Some clients recognise a lack of memory by the first words of this text. */
+export const NO_MEMORY = {
+  status: "not-applied",
+  code: "OOM",
+  message:
+    "command not allowed when used memory > 'maxmemory': keys fill the memory of this node; " +
+    "the write was not applied and never will be; delete keys or add memory",
+} as const satisfies WriteOutcome;
+const NO_MEMORY_AT_PEERS = refusal("OOM", NO_MEMORY.message.replace("this node", "other nodes that hold the key"));
 const NO_TURN = refusal(
   "BUSY",
   "the disks are busy with earlier writes; the write was not applied and never will be; repeat it",
@@ -38,20 +48,36 @@ export function isWindowOpen(context: Context): boolean {
   return context.proposedBytes < windowBytesOf(context);
 }
 
-function lacksSpace({ diskFull, groupSpace }: Context): boolean {
-  return diskFull || groupSpace !== "enough";
+export function ownSpace({ diskFull, lacksMemory, mergeFreesSpace }: Context): Context["groupSpace"] {
+  if (!diskFull) return "enough";
+  if (lacksMemory) return "no-memory";
+  return mergeFreesSpace ? "low" : "full";
 }
 
 /** Refuses the new writes if merge cannot make space for them. */
 export function refuseIfFull(context: Context, instance: KeyInstance, effects: Effects): void {
-  if (!lacksSpace(context) || isReserved(instance)) return;
-  if (context.diskFull && !context.mergeFreesSpace) refuseForSpace(context, instance, NO_SPACE, effects);
-  else if (context.groupSpace === "full") refuseForSpace(context, instance, NO_SPACE_AT_PEERS, effects);
+  if ((!context.diskFull && context.groupSpace === "enough") || isReserved(instance)) return;
+  const refuse = (outcome: WriteOutcome, isAffected: (pending: PendingOperation) => boolean): void => {
+    for (const pending of instance.operations.filter(isAffected)) finish(context, instance, pending, outcome, effects);
+    instance.operations = instance.operations.filter(({ done }) => !done);
+  };
+  const needsMemory = (pending: PendingOperation): boolean =>
+    needsSpace(pending) && mayEnlarge(pending.operation, heldBytes(instance.plog.chosen));
+  if (ownSpace(context) === "full") refuse(NO_SPACE, needsSpace);
+  else if (context.groupSpace === "full") refuse(NO_SPACE_AT_PEERS, needsSpace);
+  else if (context.lacksMemory) refuse(NO_MEMORY, needsMemory);
+  else if (context.groupSpace === "no-memory") refuse(NO_MEMORY_AT_PEERS, needsMemory);
+}
+
+/** For an outline, a little more than the length of its value. */
+function heldBytes(entry: Entry): number | null {
+  if (entry.tombstone) return null;
+  return isOutline(entry) ? entry.size : entry.value.length;
 }
 
 export function mustAwaitSpace(context: Context, instance: KeyInstance): boolean {
   const isOpen = isWindowOpen(context);
-  if ((isOpen && !lacksSpace(context)) || isReserved(instance)) return false;
+  if ((isOpen && !lacksDiskSpace(context)) || isReserved(instance)) return false;
   if (instance.operations.some(needsSpace)) return true;
   // A store that takes no value at all leaves the entry to the peers.
   const isLeftToPeers = context.diskFull && !context.hasReserve && context.proposedBytes < context.peersWindowBytes;
@@ -75,7 +101,7 @@ function isLargeCleanup({ plog: { chosen }, operations }: KeyInstance): boolean 
 export function awaitSpace(context: Context, instance: KeyInstance, effects: Effects): void {
   const { tick } = context;
   // A store that is nearly full has a narrow window, also in the moments in which it has space.
-  const outcome = lacksSpace(context) || windowBytesOf(context) < context.maxEntryBytes ? OUT_OF_SPACE : NO_TURN;
+  const outcome = lacksDiskSpace(context) || windowBytesOf(context) < context.maxEntryBytes ? OUT_OF_SPACE : NO_TURN;
   for (const pending of instance.operations.filter(needsSpace)) {
     pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * SHARE_FOR_MERGE);
     // A claim only brings fairness, and a deletion may be waiting for its outcome (T8).
@@ -102,13 +128,4 @@ function isReserved({ key, operations, plog }: KeyInstance): boolean {
   if (plog.chosen.transactions.intents[0]?.roster !== undefined)
     return operations.every(({ operation }) => operation.kind === "commit" || !addsData(operation));
   return operations.every(({ operation }) => isSmallOfCluster(key, valueBytes(operation)));
-}
-
-function refuseForSpace(context: Context, instance: KeyInstance, outcome: WriteOutcome, effects: Effects): void {
-  const stays = (pending: PendingOperation): boolean => {
-    if (!needsSpace(pending)) return true;
-    finish(context, instance, pending, outcome, effects);
-    return false;
-  };
-  if (instance.operations.length > 0) instance.operations = instance.operations.filter(stays);
 }

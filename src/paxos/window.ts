@@ -36,18 +36,24 @@ function fitsWhole(base: Entry): boolean {
 }
 
 /** The entry above `base` with one new request. It sets `coveredFrom` in `fields`. */
-export function entryAbove(base: Entry, fields: EntryFields & { coveredFrom: number }, request: AppliedRequest): Entry {
+export function entryAbove(
+  base: Entry,
+  fields: EntryFields & { coveredFrom: number },
+  request: AppliedRequest,
+  restedPosition = 0,
+): Entry {
   fields.coveredFrom = lowestCovered(base);
-  const carried = fitsWhole(base) ? carriedBytes(base, fields.coveredFrom) : null;
+  const carried = base.position !== restedPosition && fitsWhole(base) ? carriedBytes(base, fields.coveredFrom) : null;
   if (carried !== null) return makeEntry(fields, [request, carried.first], carried.older);
-  const { requests, coveredFrom } = carryWindow(base);
+  const { requests, coveredFrom } = carryWindow(base, restedPosition);
   fields.coveredFrom = coveredFrom;
   return makeEntry(fields, [request, ...requests]);
 }
 
-export function carryWindow(base: Entry): CarriedWindow {
+/** Nothing is carried on from the entry at `restedPosition`. */
+export function carryWindow(base: Entry, restedPosition = 0): CarriedWindow {
   const position = base.position + 1;
-  if (isOutline(base)) return { requests: [], coveredFrom: position }; // a shorter list is safe
+  if (isOutline(base) || base.position === restedPosition) return { requests: [], coveredFrom: position }; // a shorter list is safe
   let coveredFrom = lowestCovered(base);
   const requests: AppliedRequest[] = [];
   let bytes = 0;

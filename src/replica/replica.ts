@@ -45,6 +45,7 @@ import { Repair } from "./repair/repair.js";
 import type { GroupStats, ManyKeysReader, NodeAdmin, NodeStats, Now, PLogView, ReplicaService } from "./service.js";
 import { readStatistics } from "./stats/statistics.js";
 import type { TransactionFigures } from "./common/transaction-figures.js";
+import { RestedRecords } from "./common/rested-records.js";
 
 /** Interval for reading the flush time from the store, and for judging the clocks. */
 const SAMPLE_TICKS = 128;
@@ -77,6 +78,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   #pages: PageFigures | undefined;
   #failure = "";
   #suspension: Refusal | null = null;
+  readonly #rested = new RestedRecords();
   #sampleTick = 0;
   #flushUs = 0;
   #transactions: TransactionFigures | undefined;
@@ -376,7 +378,14 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     const state = this.isServing && this.#suspension !== null ? "waiting" : this.#state;
     const parts = { ...this.#parts, state, sessions, counters, turns, expiry: this.#expiry, pages: this.#pages };
     const [antiEntropy, collection, store] = [this.#repair.stats, this.#collection.stats, parts.store.stats()];
-    return readStatistics({ ...parts, transactions: this.#transactions, antiEntropy, collection, store });
+    return readStatistics({
+      ...parts,
+      transactions: this.#transactions,
+      antiEntropy,
+      collection,
+      store,
+      memory: parts.store.memory,
+    });
   }
 
   get nodeIds(): readonly string[] {
@@ -568,6 +577,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       this.#flushUs = stats.flushUs;
       this.#turns.noteStore(stats);
       time.judge();
+      if (!this.#sessions.majority.isWhole(this.#sessions.peers)) this.#rested.interrupt();
+      else context.restedLsn = this.#rested.advance(context.tick, store.watermark(), requestTicks);
     }
     this.#turns.checkFreeSpace();
     this.#sessions.beat(lateTicks);

@@ -38,6 +38,8 @@ export interface Hardware {
   readonly capacityBytes?: number;
   /** Other sizes for the disks of the first machines. */
   readonly firstCapacities?: readonly number[];
+  /** Limits of memory for the first machines. Only their keys take memory. */
+  readonly firstMemories?: readonly number[];
 }
 
 export const HARDWARE: Hardware = {
@@ -219,8 +221,13 @@ export class SimulatedNodes {
       if (store === null) this.kill(host, "silent");
       else clock.defer(() => done(store));
     };
+    const limitBytes = this.#options.firstMemories?.[this.hosts.indexOf(host)];
+    const memory =
+      limitBytes === undefined
+        ? undefined
+        : { limitBytes, measure: () => ({ residentBytes: 0, groupFreeBytes: Infinity }) };
     const open = older?.runsAt(host) === true ? older.openGroups : openGroups;
-    open(this.#optionsOf(host, fail), { clock, sockets, openStore, seed: random.next32() }, (opened) => {
+    open(this.#optionsOf(host, fail), { clock, sockets, openStore, memory, seed: random.next32() }, (opened) => {
       if (opened instanceof Error) {
         fail(opened);
         return;

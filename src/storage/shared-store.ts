@@ -35,6 +35,7 @@ import {
   type StoreStats,
   type StoreStatus,
 } from "./store.js";
+import type { MemoryState } from "./memory-limit.js";
 
 /**
  * Each caller sees DIGEST_BUCKETS buckets, but its namespace has only NAMESPACE_BUCKETS in the store. This is the
@@ -357,6 +358,14 @@ class NamespacedStore implements Store {
 
   isOutOfSpace(): boolean {
     return this.#store.isOutOfSpace();
+  }
+
+  get memory(): MemoryState {
+    return this.#store.memory;
+  }
+
+  limitMemory(state: MemoryState): void {
+    this.#store.limitMemory(state);
   }
 
   get sharers(): number {

@@ -8,6 +8,7 @@
  */
 import type { Key } from "../base/key.js";
 import type { NameAccess } from "./names.js";
+import type { MemoryState } from "./memory-limit.js";
 
 /** Size of the caller's record header. The header of every current record is in memory. */
 export const HEADER_BYTES = 64;
@@ -238,6 +239,10 @@ export interface StoreStats {
   readonly corruptKeys: number;
   /** Memory of the index: hash table, keys and headers. */
   readonly indexBytes: number;
+  /** The most memory that the index of a node needs for these keys, which is while the store opens (D36). */
+  readonly keyBytes: number;
+  /** Memory that neither index nor cache uses, and that the store has not returned to the system (D35). */
+  readonly idleBytes: number;
   readonly bytesUsed: number;
   /** What the store can use: the size of its volumes, or less if the file system below them has too little space. */
   readonly bytesTotal: number;
@@ -413,6 +418,16 @@ export interface Store {
    * @internal
    */
   headroomBytes(): number;
+
+  /**
+   * Shrinks the cache to this state. The store refuses nothing for a lack of memory: its callers read `memory` (D37).
+   *
+   * @internal
+   */
+  limitMemory(state: MemoryState): void;
+
+  /** @internal */
+  readonly memory: MemoryState;
 
   /**
    * How many callers use the space of this store. Default: 1.

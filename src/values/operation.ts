@@ -216,6 +216,15 @@ export function addsData(operation: AnyOperation): boolean {
   }
 }
 
+/**
+ * For an operation that adds data, on a value of `heldBytes`, or on an absent key. As in Redis, a node without memory
+ * still sets expiry times, and removes elements from small structures (D37).
+ */
+export function mayEnlarge(operation: AnyOperation, heldBytes: number | null): boolean {
+  if (operation.kind === "expire" || operation.kind === "expire-if" || operation.kind === "touch") return false;
+  return operation.kind !== "replace" || heldBytes === null || valueBytes(operation) > heldBytes;
+}
+
 /** True if the operation, or one of its steps, sets the expiry time of a value that it leaves as it is. */
 export function renews(operation: Operation | Step): boolean {
   if (operation.kind === "steps") return operation.steps.some(renews);
@@ -287,11 +296,17 @@ export type RefuseCode =
   | "NOQUORUM"
   | "BUSY"
   | "DISKFULL"
+  | "OOM"
   | "CORRUPT"
   | "LOADING"
   | "FAILED"
   /** Another group of the cluster holds the key. */
   | "ELSEWHERE";
+
+/** True for a lack of space, on a disk or in memory (D12, D37). */
+export function isOutOfSpace(code: string): boolean {
+  return code === "DISKFULL" || code === "OOM";
+}
 
 export type WriteOutcome =
   /** Applied exactly once, at `position`. `version` is the key's new version, or 0 if it keeps its version. */

@@ -180,6 +180,8 @@ export class NaiveService implements KeyService {
       mode: this.isLearner ? "learner-by-order" : "voter",
       waitingFor: state === "waiting" ? ["n2"] : [],
       lossOpen: false,
+      memoryLevel: "plenty",
+      memoryLimitBytes: Infinity,
       restoring: false,
       lossReason: "",
       deadKeysProblem: "",

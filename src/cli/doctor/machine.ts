@@ -8,6 +8,7 @@ import { formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 import { readText } from "../../storage/places/read-text.js";
 import type { CacheSize } from "../../config/cache-size.js";
+import { keysThatFit } from "../../storage/memory-limit.js";
 
 const MIB = 2 ** 20;
 /** Memory of a node without cached values and without its index of keys. */
@@ -40,8 +41,8 @@ export function judgeMemory(totalBytes: number, cacheBytes: number, leastBytes =
   const size = `${leastBytes < cacheBytes ? `${formatSize(leastBytes)} to ` : ""}${formatSize(cacheBytes)}`;
   const left = totalBytes - leastBytes - BASE_BYTES;
   const text = `${formatSize(Math.floor(totalBytes / MIB) * MIB)}, of which storage.cache takes ${size}`;
-  if (left <= 0) return problem("memory", text, "lower storage.cache, or the process is killed when the cache is full");
-  return ok("memory", `${text}; the rest has space for ${(left / 110 / 1e6).toFixed(0)} million keys`);
+  if (left <= 0) return problem("memory", text, "add memory or lower storage.cache: the cache cannot have this size");
+  return ok("memory", `${text}; the rest has space for ${(keysThatFit(left) / 1e6).toFixed(0)} million keys`);
 }
 
 /** `swaps`: /proc/swaps, whose first line is a heading. */

@@ -6,6 +6,7 @@ import { decodePage, type NewPage, type Page, PageCache } from "../../values/str
 import type { Loaded } from "../transactions/commits.js";
 import { PageCounters } from "../../replica/common/page-figures.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
+import { NO_MEMORY } from "../../paxos/space.js";
 
 export interface PageRefusal {
   readonly code: RefuseCode;
@@ -128,6 +129,7 @@ export class PageStore {
           done(null);
         } else if (outcome.status === "not-applied") done({ code: outcome.code, message: outcome.message });
         else if (this.#parts.clock.tick() < retryTick) this.#writeOne(page, 0, done);
+        else if (this.#parts.store.memory.level === "full") done(NO_MEMORY);
         else done(lacksSpace(this.#parts.store) ? NO_SPACE : NOT_STORED);
       },
     );

@@ -50,5 +50,5 @@ export interface PagesParts {
 }
 
 export function lacksSpace(store: Store): boolean {
-  return store.isLowOnSpace() || store.isOutOfSpace();
+  return store.isLowOnSpace() || store.isOutOfSpace() || store.memory.level === "full";
 }

@@ -100,7 +100,7 @@ export class Sweep {
   #find(order: DiskOrder, done: () => void): void {
     const { store, isOwnShare } = this.#parts;
     // The other replicas may have enough space, and then they do not hurry.
-    const takesAll = store.isOutOfSpace();
+    const takesAll = store.isOutOfSpace() || store.memory.level === "full";
     const records: RecordName[] = [];
     order.step(PAGES_PER_READ, (key, position, header) => {
       if (header[0] === CLASS_PAGE && (takesAll || isOwnShare(keyInNamespace(key)))) records.push({ key, position });

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
-import type { ReadOutcome } from "../../values/operation.js";
+import { isOutOfSpace, type ReadOutcome } from "../../values/operation.js";
 import { mustYield, PLAIN_WRITES, type Writer } from "../../values/transaction-fields.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
 import type { LargeAttempts } from "./large-attempts.js";
@@ -80,7 +80,7 @@ export class Claims {
     const durationMs = Math.ceil(wantedMs + extraMs);
     host.write(key, { kind: "claim", writer, durationMs }, (outcome) => {
       if (outcome.status === "ok") this.#figures.claims++;
-      if (outcome.status === "not-applied" && outcome.code !== "DISKFULL") done({ ...outcome, status: "refused" });
+      if (outcome.status === "not-applied" && !isOutOfSpace(outcome.code)) done({ ...outcome, status: "refused" });
       else done(outcome.status === "ok" || outcome.status === "not-applied" ? null : "taken");
     });
   }

@@ -127,7 +127,8 @@ export class Collection {
   }
 
   #garbage(): Garbage {
-    return garbageOf(this.#host.store.stats(), this.#host.expiredValues());
+    const { store } = this.#host;
+    return garbageOf(store.stats(), this.#host.expiredValues(), store.memory);
   }
 
   /** Why this replica cannot begin collections now, or "". */

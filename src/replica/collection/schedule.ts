@@ -11,6 +11,7 @@ import type { OpenSlots } from "../gate/open-slots.js";
 import { deadRanges } from "../gate/survey.js";
 import type { Account } from "../../base/budget.js";
 import { CLOCK_MARGIN_MS } from "./collector.js";
+import { isShortOfMemory, UNLIMITED_MEMORY } from "../../storage/memory-limit.js";
 
 /**
  * An attempt costs as much as many writes, however few keys it forgets. So dead keys gather until they take a noticeable
@@ -73,11 +74,11 @@ export interface Garbage {
 }
 
 /** `expired`: approximate number of expired values that the store still counts as live. */
-export function garbageOf(stats: StoreStats, expired: number): Garbage {
+export function garbageOf(stats: StoreStats, expired: number, memory = UNLIMITED_MEMORY): Garbage {
   const { keys, keysByClass, space } = stats;
   const live = Math.max(0, (keysByClass[CLASS_LIVE] ?? 0) - expired) + (keysByClass[CLASS_PAGE] ?? 0);
   const dead = countDead(stats) + expired;
-  const lacksSpace = space.level === "hard" || space.level === "full";
+  const lacksSpace = space.level === "hard" || space.level === "full" || isShortOfMemory(memory);
   const freeBytes = space.usableBytes - space.liveBytes;
   const many = Math.min(MANY_DEAD.most, Math.max(MANY_DEAD.least, freeBytes / DISK_BYTES_PER_DEAD));
   const hasManyExpired = expired > Math.min(many, MANY_EXPIRED) && expired * LIVE_PER_EXPIRED > live;

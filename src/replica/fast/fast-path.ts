@@ -23,6 +23,7 @@ import { loadFlight, loadPromised, MAX_FLIGHT_BYTES } from "./headers.js";
 import { type FastOutput, type FlightRecord, writeVote } from "./output.js";
 import { ACCEPT, ACCEPTED, CHOSEN, FETCH, INPUT, LEARN, PROMISE, Row, STATE_QUERY, STATE_REPLY } from "./row.js";
 import { FastSteps } from "./steps.js";
+import { restedPositionOf } from "../common/rested-records.js";
 
 export interface FastHost extends FastOutput {
   readonly context: Context;
@@ -158,6 +159,7 @@ export class FastPath {
     const { context, ranges } = this.host;
     flight.range = rangeOfBucket(records.bucket);
     if (records.corrupt) return false;
+    flight.restedPosition = restedPositionOf(records, context.restedLsn);
     if (records.slots > 0)
       return (
         loadFlight(flight, records, context) ||

@@ -59,6 +59,7 @@ export class Flight {
   acceptedProposer = 0;
   votesFrom = 0;
   loss = 0;
+  restedPosition = 0;
   writes = 0;
   durable = 0;
   undecidedSinceTick = 0;
@@ -109,6 +110,7 @@ export class Flight {
     plog.votesFrom = this.votesFrom;
     plog.loss = this.loss;
     const instance = newKeyInstance(this.key, plog);
+    instance.restedPosition = this.restedPosition;
     instance.writes = this.writes;
     instance.durable = this.durable;
     instance.undecidedSinceTick = this.undecidedSinceTick;

@@ -130,7 +130,7 @@ export class FastSteps {
     if (tick >= input.deadlineTick || !isWindowOpen(context)) return false;
     if (context.mayBeBehind || (flight.leader !== self && isSuspectedOrAvoided(context, flight.leader)))
       return this.#takeOver(flight, input);
-    const proposal = proposalOf(context, flight.chosen, input);
+    const proposal = proposalOf(context, flight, input);
     if (proposal === null || proposal.entry.bytes.length > this.#maxBytes) return false;
     context.proposedBytes += flight.key.length + proposal.entry.bytes.length;
     if (flight.leader === self) {
@@ -198,7 +198,7 @@ export class FastSteps {
       takeover.promises = promises;
       return true;
     }
-    const proposal = isExpired(chosen, context.wallMs) ? null : proposalOf(context, chosen, takeover.input);
+    const proposal = isExpired(chosen, context.wallMs) ? null : proposalOf(context, flight, takeover.input);
     if (proposal === null || proposal.entry.bytes.length > this.#maxBytes) return false;
     proposal.promises = promises;
     proposal.askAllTick = 0;
@@ -399,7 +399,7 @@ export class FastSteps {
 }
 
 /** Null unless the operation is applied at once, and changes the value or the fields of transactions. */
-function proposalOf(context: Context, base: Entry, input: WriteInput): Proposal | null {
+function proposalOf(context: Context, { chosen: base, restedPosition }: Flight, input: WriteInput): Proposal | null {
   const { tick, wallMs } = context;
   if (valueBytes(input.operation) > MAX_FLIGHT_BYTES) return null;
   const before = liveValueOf(base, wallMs);
@@ -424,6 +424,7 @@ function proposalOf(context: Context, base: Entry, input: WriteInput): Proposal 
       transactions: draft.lastingFields(),
     },
     { id: input.request, position, refusal: null, result, version: newVersion },
+    restedPosition,
   );
   return {
     input,

@@ -17,6 +17,7 @@ import { isInPart, type KeyPart } from "./instance-table.js";
 import { headOf, isChosenTombstone } from "../../codec/record.js";
 import { isBlind } from "../../paxos/outline.js";
 import { newestRecord } from "../../storage/loaded-key.js";
+import { restedPositionOf } from "../common/rested-records.js";
 
 /** Bound for messages that wait for one key's value; more are dropped. Client operations have their own bound. */
 const MAX_WAITING_INPUTS = 1024;
@@ -158,8 +159,11 @@ export class Loader {
       return;
     }
     if (this.#waiting.size > 0) this.#waiting.delete(key);
+    const instance = newKeyInstance(key, outcome.plog, outcome.kind === "damaged");
+    instance.restedPosition = restedPositionOf(records, context.restedLsn);
+    if (context.diskFull && records.slots === 0 && !records.corrupt && isDataKey(key)) instance.newInRange = range;
     if (outcome.kind === "damaged") this.#host.onDamaged(key, outcome.reason);
-    this.#host.onInstance(newKeyInstance(key, outcome.plog, outcome.kind === "damaged"), range, waiting.inputs);
+    this.#host.onInstance(instance, range, waiting.inputs);
   }
 
   /** True if the value of a key in `part` is being read. */

@@ -19,6 +19,7 @@ import type { FlightRecord } from "../fast/output.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
 import { keptBytesOf, windowFor } from "./proposal-window.js";
+import { HASH_RANGES } from "../../codec/collection.js";
 
 /** A larger batch is submitted at once, so that free space is checked again before more is proposed (D12). */
 const MAX_BATCH_BYTES = 1 << 20;
@@ -194,10 +195,14 @@ export class RecordWriter {
     const context = this.#context;
     const isFull = this.#store.isOutOfSpace();
     const headroomBytes = this.#store.headroomBytes();
-    if (!context.diskFull || isFull) this.#lowSinceTick = context.tick;
-    context.diskFull = isFull || headroomBytes === 0 || this.#store.isLowOnSpace();
+    const lacksDisk = isFull || headroomBytes === 0 || this.#store.isLowOnSpace();
+    const { level, openShare } = this.#store.memory;
+    if (!context.diskFull || context.lacksMemory || isFull) this.#lowSinceTick = context.tick;
+    context.lacksMemory = level === "full" && !lacksDisk;
+    context.openRanges = Math.ceil(openShare * HASH_RANGES);
+    context.diskFull = lacksDisk || context.lacksMemory;
     context.hasReserve = context.diskFull && headroomBytes > 0;
-    context.mergeFreesSpace = context.diskFull && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
+    context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
     context.ownWindowBytes = windowFor(headroomBytes - this.#keptBytes, context.replicas * (this.#store.sharers ?? 1));
     // The end of a transaction gives merge something to free, so one entry at a time goes on.
     if (isFull) context.ownWindowBytes ||= 1;

@@ -53,7 +53,7 @@ export class ImportWriter {
     };
     for (let from = 0; from < entries.length; ) {
       // The store accepts the next batch at once only while it is not low on space (D12).
-      if (store.isOutOfSpace() || store.isLowOnSpace()) return false;
+      if (store.isOutOfSpace() || store.isLowOnSpace() || store.memory.level === "full") return false;
       let [to, bytes] = [from, 0];
       while (to < entries.length && (to === from || bytes < turns.maxBatchBytes)) bytes += sizeOf(entries[to++]);
       if (to > from + 1 && bytes > turns.maxBatchBytes) to--;

@@ -435,8 +435,9 @@ export class RangeMoves implements MovingReplica {
   }
 
   #freeBytes(): number {
-    const { space } = this.#host.parts.store.stats();
-    return Math.max(0, space.usableBytes - space.liveBytes);
+    const { store } = this.#host.parts;
+    const { space } = store.stats();
+    return store.memory.level === "full" ? 0 : Math.max(0, space.usableBytes - space.liveBytes);
   }
 
   hasMoveNews({ first, mayFreeze, version }: ProgressQuery, progress: MemberProgress): boolean {

@@ -7,6 +7,7 @@ import type { StandingMessage } from "../../codec/control.js";
 import type { Context } from "../../paxos/context.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { GOOD_STANDING, isReady, type Peer } from "./peers.js";
+import { ownSpace } from "../../paxos/space.js";
 
 /** A peer does not count when heartbeats go unanswered for this long. An answer proves both directions of the link. */
 const UNANSWERED_TICKS = 1000;
@@ -52,10 +53,15 @@ export class Majority {
     return cutOffTicks > 0 && this.#impossibleTicks >= cutOffTicks;
   }
 
+  /** True if all replicas answer, vote for all keys, and miss no entry. */
+  isWhole(peers: readonly Peer[]): boolean {
+    const isUpToDate = ({ votes, isBehind }: StandingMessage): boolean => votes === "all" && !isBehind;
+    return isUpToDate(this.own) && peers.every((peer) => answers(peer) && isUpToDate(peer.standing));
+  }
+
   /** This replica's standing. The object stays the same until the standing changes. */
   get own(): StandingMessage {
-    const { diskFull, mergeFreesSpace } = this.#host.context;
-    const space = diskFull ? (mergeFreesSpace ? "low" : "full") : "enough";
+    const space = ownSpace(this.#host.context);
     const votes = this.#votes();
     const isBehind = this.#host.isBehind();
     if (votes !== this.#own.votes || space !== this.#own.space || isBehind !== this.#own.isBehind) {
@@ -88,13 +94,14 @@ export class Majority {
   judge(peers: readonly Peer[]): void {
     const { context } = this.#host;
     const needed = majorityOf(context.replicas);
-    let [possible, certain, withSpace, notFull] = [0, 0, 0, 0];
+    let [possible, certain, withSpace, notFull, withDisk] = [0, 0, 0, 0, 0];
     const count = (votes: StandingMessage["votes"], space: StandingMessage["space"]): void => {
       if (votes === "none") return;
       possible++;
       if (votes === "all") certain++;
       if (space === "enough") withSpace++;
-      if (space !== "full") notFull++;
+      if (space === "enough" || space === "low") notFull++;
+      if (space === "enough" || space === "no-memory") withDisk++;
     };
     count(this.own.votes, "enough"); // the core has fresher knowledge of this replica's space
     for (const peer of peers) if (answers(peer)) count(peer.standing.votes, peer.standing.space);
@@ -103,7 +110,8 @@ export class Majority {
     context.doubtsMajority = certain < needed && peers.length > 0;
     context.mayBeBehind = this.#own.isBehind && context.incarnation > 1 && peers.length > 0;
     if (withSpace >= needed || !this.#isPossible) context.groupSpace = "enough";
-    else context.groupSpace = notFull >= needed ? "low" : "full";
+    else if (notFull >= needed) context.groupSpace = "low";
+    else context.groupSpace = withDisk >= needed ? "no-memory" : "full";
     const voters = peers.filter((peer) => answers(peer) && peer.standing.votes !== "none");
     context.peersWindowBytes = voters.map((peer) => peer.windowBytes).sort((a, b) => b - a)[needed - 2] ?? Infinity;
   }

@@ -13,6 +13,7 @@ import {
   NEWEST_LEVEL,
   PROTOCOL_VERSION,
   RELAY_VERSION,
+  MEMORY_VERSION,
   STANDING_VERSION,
   TRANSACTIONS_LEVEL,
   WINDOW_VERSION,
@@ -349,7 +350,8 @@ export class PeerSessions {
       }
       if ((peer.sentStanding ?? GOOD_STANDING) === own || !peer.boundHere || peer.version < STANDING_VERSION) continue;
       peer.sentStanding = own;
-      this.#sendControl(peer.replica, own);
+      const isUnknown = own.space === "no-memory" && peer.version < MEMORY_VERSION;
+      this.#sendControl(peer.replica, isUnknown ? { ...own, space: "full" } : own);
     }
   }
 

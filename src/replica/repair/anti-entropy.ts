@@ -491,6 +491,7 @@ export class AntiEntropy {
   /** True if listing all keys costs less than a seek for each key that this pass will find lacking. */
   #lacksMany({ findings, ranges, chunk, reached }: Pass): boolean {
     if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
+    if (this.#host.context.lacksMemory) return false;
     const listed = (this.#mostKeys * Math.max(chunk, reached)) / DIGEST_BUCKETS;
     return findings.lacking > Math.max(this.#manyKeys * FEW_SEEKS_SHARE, listed / LISTED_PER_SEEK);
   }

@@ -3,7 +3,7 @@
  * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs. For a stream,
  * a job compares named keys once, and only reports what is lacking (P37).
  */
-import { type Key, isReplicated } from "../../base/key.js";
+import { isDataKey, type Key, isReplicated } from "../../base/key.js";
 import type { AntiEntropyMessage, KeyState, ListReply, Parts } from "../../codec/anti-entropy.js";
 import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -13,6 +13,8 @@ import { type Action, compare, type OwnState, type PeerState } from "./compare.j
 import type { Findings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
 import type { KeyVisitor } from "../../storage/store.js";
+import { loadKey } from "../../storage/loaded-key.js";
+import { rangeOfBucket } from "../gate/survey.js";
 
 /** Keys in flight have this long to complete before they count as different. */
 const IN_FLIGHT_TICKS = 20;
@@ -327,7 +329,7 @@ export class RangeJob {
       const step = this.#steps[at];
       if (step === undefined || !pace.mayTake) break;
       pace.takeKey();
-      this.#do(step.key, step.action);
+      if (this.#hasMemoryFor(step.key)) this.#do(step.key, step.action);
     }
     this.#steps.splice(0, at);
     if (this.#steps.length > 0) return;
@@ -335,6 +337,14 @@ export class RangeJob {
     // Before the retry timeout, a check would fetch the entries again that a busy peer is still sending.
     this.#dueTick =
       context.tick + Math.max(context.retryTimeoutTicks, IN_FLIGHT_TICKS << Math.min(this.#checks, MAX_CHECKS));
+  }
+
+  /** A key without it stays lacking. Fetching it would only burden the peers (D37). */
+  #hasMemoryFor(key: Key): boolean {
+    const { context, store } = this.#host;
+    if (!context.lacksMemory || !isDataKey(key)) return true;
+    const { slots, corrupt, bucket } = loadKey(store, key);
+    return slots > 0 || corrupt || rangeOfBucket(bucket) < context.openRanges;
   }
 
   #do(key: Key, action: Action): void {

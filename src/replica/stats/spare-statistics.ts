@@ -65,5 +65,6 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
     },
     expiry: { waiting: 0 },
     store: store.stats(),
+    memory: store.memory,
   });
 }

@@ -18,6 +18,7 @@ import type { AntiEntropyStats } from "../repair/anti-entropy.js";
 import { mergeFindings } from "../repair/findings.js";
 import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.js";
 import type { TransactionFigures } from "../common/transaction-figures.js";
+import { keysThatFit, type MemoryState } from "../../storage/memory-limit.js";
 
 /** The parts of a replica that know its statistics. */
 export interface Sources {
@@ -34,6 +35,7 @@ export interface Sources {
   readonly collection: CollectionStats;
   readonly expiry: { readonly waiting: number };
   readonly store: StoreStats;
+  readonly memory: MemoryState;
   /** Of the whole node. */
   readonly transactions?: TransactionFigures | undefined;
 }
@@ -311,6 +313,17 @@ const STATISTICS = {
   callsRecalled: counter("Calls whose host gave no outcome.", (r) => r.transactions?.callsRecalled ?? 0, same),
   interruptions: counter("Times that messages to a peer began or ceased to be lost.", (r) => r.counters.interruptions),
   entriesNotStored: counter("Times that the store had no space for an entry.", (r) => r.context.entriesNotStored),
+  /** The limit of memory (D37). */
+  memoryLevel: fact((r) => r.memory.level),
+  memoryLimitBytes: fact((r) => r.memory.limitBytes),
+  idleBytes: gauge("Bytes of memory that the engine holds and does not use.", (r) => r.store.idleBytes, same),
+  keyBytes: gauge("Bytes of memory that the keys need at most, as in a restart.", (r) => r.store.keyBytes, same),
+  keyLimitBytes: gauge("Bytes that the keys may need before writes are refused.", (r) => r.memory.keyLimitBytes, same),
+  keysThatFit: gauge(
+    "Keys like the present ones that still fit into memory.",
+    (r) => keysThatFit(r.memory.keyLimitBytes, r.store),
+    same,
+  ),
 };
 
 type Rows = typeof STATISTICS;

@@ -27,7 +27,7 @@ const VALUES: Readonly<Record<string, (server: ServerState) => string>> = {
   "cluster-enabled": () => "no",
   databases: () => String(DATABASES),
   maxclients: ({ limits }) => String(limits.maxClients),
-  maxmemory: () => "0",
+  maxmemory: ({ config }) => String(config.storage.memoryBytes ?? 0),
   "maxmemory-policy": () => "noeviction",
   port: ({ port }) => String(port),
   "proto-max-bulk-len": ({ limits }) => String(limits.maxValueBytes),

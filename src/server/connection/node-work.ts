@@ -7,7 +7,7 @@ import { ManyKeys } from "../../redis/plans/many-keys.js";
 import type { Waiter } from "../../services/common/admission.js";
 import { LimitError } from "../../values/errors.js";
 import type { ReplySink } from "../../values/keys.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import { isOutOfSpace, type Operation, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
 import type { PendingPlan, ProgramPlan } from "../calls/plan.js";
 import { ProgramCall } from "../calls/program-call.js";
 import { failureText, lacksScript, missingScripts, NO_SCRIPT, withScripts } from "../calls/program-plan.js";
@@ -437,7 +437,7 @@ export class NodeWork implements ReplySink, RouteFacts {
 
   #onFailed(first: PendingReply, round: readonly PendingReply[], failure: CallFailure, hasScript: boolean): void {
     const { series } = programOf(first);
-    if (round.length > 1 && failure.status === "not-applied" && failure.code === "DISKFULL" && hasWriter(round)) {
+    if (round.length > 1 && failure.status === "not-applied" && isOutOfSpace(failure.code) && hasWriter(round)) {
       // A full store takes no transaction, but it takes single deletions (T16).
       for (let next: PendingReply | null = first; next !== null; next = next.successor)
         if (next.program?.access === "write") next.maxRound = 1;
@@ -510,7 +510,7 @@ function hasWriter(round: readonly PendingReply[]): boolean {
 }
 
 function concernsSomeKeys(failure: CallFailure): failure is Extract<CallFailure, { status: "not-applied" }> {
-  return failure.status === "not-applied" && (failure.code === "DISKFULL" || failure.code === "CORRUPT");
+  return failure.status === "not-applied" && (isOutOfSpace(failure.code) || failure.code === "CORRUPT");
 }
 
 /** MSET, MGET, DEL and EXISTS work at any size, and DEL also on a full disk or a damaged key. Then they go key by key. */

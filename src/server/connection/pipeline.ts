@@ -364,7 +364,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   }
 
   endRound({ sequence, sinceUs }: PendingReply, error: string | null): void {
-    if (error === null || error.startsWith("DISKFULL")) this.#context.admission.onServed();
+    if (error === null || error.startsWith("DISKFULL") || error.startsWith("OOM")) this.#context.admission.onServed();
     else if (error !== NO_TURN) this.#context.admission.onFailed(sinceUs);
     if (sequence === null) return;
     if (error?.startsWith("DISKFULL") === true) this.#refuseIfSlow(sequence);

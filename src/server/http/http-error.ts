@@ -22,6 +22,7 @@ const STATUS_OF: Readonly<Record<RefuseCode, number>> = {
   LOADING: 503,
   FAILED: 503,
   DISKFULL: 507,
+  OOM: 507,
   CORRUPT: 500,
   ELSEWHERE: 421,
 };

@@ -114,6 +114,7 @@ function memoryFields(context: ServerContext): Fields {
   const { cache } = context.scripts;
   const [used, rss] = [usedBytes(context), process.memoryUsage.rss()];
   const total = totalmem();
+  const limit = context.config.storage.memoryBytes ?? 0;
   return [
     ["used_memory", used],
     ["used_memory_human", humanBytes(used)],
@@ -125,10 +126,20 @@ function memoryFields(context: ServerContext): Fields {
     ["total_system_memory_human", humanBytes(total)],
     ["used_memory_scripts", cache.bytes],
     ["number_of_cached_scripts", cache.size],
-    ["maxmemory", 0],
-    ["maxmemory_human", "0B"],
+    ["maxmemory", limit],
+    ["maxmemory_human", humanBytes(limit)],
     ["maxmemory_policy", "noeviction"],
     ["mem_fragmentation_ratio", (rss / Math.max(1, used)).toFixed(2)],
+    ...(context.service === null ? [] : partsOfMemory(context.service.stats(), rss)),
+  ];
+}
+
+function partsOfMemory({ indexBytes, cacheBytes, idleBytes }: NodeStats, residentBytes: number): Fields {
+  return [
+    ["mem_index", indexBytes],
+    ["mem_cache", cacheBytes],
+    ["mem_idle", idleBytes],
+    ["mem_other", Math.max(0, residentBytes - indexBytes - cacheBytes - idleBytes)],
   ];
 }
 

@@ -162,8 +162,8 @@ function healthMetrics(page: Page, context: ServerContext): void {
   page.one(
     "plogdb_memory_limit_bytes",
     "gauge",
-    "Bytes of memory of the machine or control group; for a worker, its equal part.",
-    context.vitals.memoryLimitOf(context.config.nodeId),
+    "Bytes of storage.memory, or else of the machine or control group; for a worker, its equal part.",
+    context.config.storage.memoryBytes ?? context.vitals.memoryLimitOf(context.config.nodeId),
   );
 }
 

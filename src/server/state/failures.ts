@@ -1,7 +1,7 @@
 /** Counts the requests that have failed for a reason of the cluster. An error of the request itself is no failure. */
 import type { Failures } from "../../services/monitoring/cluster-report.js";
 
-const REFUSALS = ["BUSY", "NOQUORUM", "LOADING", "FAILED", "ELSEWHERE", "DISKFULL", "CORRUPT"];
+const REFUSALS = ["BUSY", "NOQUORUM", "LOADING", "FAILED", "ELSEWHERE", "DISKFULL", "OOM", "CORRUPT"];
 
 interface FailureSources {
   readonly out: { readonly errorCodes: ReadonlyMap<string, number> };

@@ -2,8 +2,9 @@
 import type { Clock } from "../../base/clock.js";
 import type { Random } from "../../base/random.js";
 import { SystemClock } from "../../node/system-clock.js";
-import { machineLimits } from "../../config/machine-limits.js";
+import { groupFreeMemory, machineLimits } from "../../config/machine-limits.js";
 import { nextTick } from "../../storage/real-timers.js";
+import type { MachineMemory } from "../../node/memory-watch.js";
 
 /** All that differs between a real process and a simulated one. */
 export interface Platform {
@@ -32,6 +33,11 @@ export function simulatedPlatform(clock: Clock, random: Random): Platform {
     residentBytes: () => 0,
     processorMs: () => 0,
   };
+}
+
+export function realMemory(limitBytes: number): MachineMemory {
+  const groupFree = groupFreeMemory();
+  return { limitBytes, measure: () => ({ residentBytes: residentBytes(), groupFreeBytes: groupFree() }) };
 }
 
 function processorMs(): number {

@@ -98,7 +98,19 @@ export interface NodeCondition {
   /** The certificates in use. */
   readonly certificates?: readonly CertificateReport[];
   /** Resident memory of the process, and what the machine or the control group allows. */
-  readonly memory?: { readonly usedBytes: number; readonly limitBytes: number };
+  readonly memory?: {
+    readonly usedBytes: number;
+    readonly limitBytes: number;
+    /** From 0.7.0 on. */
+    readonly indexBytes?: number;
+    /** Only at a node that limits its memory. Writes are refused when `neededBytes` reach `limitBytes`. */
+    readonly keys?: {
+      readonly level: string;
+      readonly neededBytes: number;
+      readonly limitBytes: number;
+      readonly fit: number;
+    };
+  };
   readonly cache?: {
     readonly bytes: number;
     readonly limitBytes: number;

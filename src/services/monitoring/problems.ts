@@ -27,6 +27,7 @@ const MIB = 2 ** 20;
 const EXPIRES_SOON_MS = 14 * DAY_MS;
 const FULL_SOON_SECONDS = 3 * 86_400;
 const MEMORY_SHARE = 0.85;
+const MAKE_MEMORY = "Give it more memory, add machines, or delete keys: see docs/operate/memory.md.";
 /** Smaller differences between clocks are usual. */
 const NOTED_CLOCK_MS = 1000;
 /** Fewer dead keys take too little space to matter. */
@@ -73,6 +74,15 @@ export const RULES: readonly Rule[] = [
     severity: "critical",
     remedy: MAKE_SPACE,
     find: ({ node, space }) => (space?.level === "full" ? `${node} is full and refuses writes.` : null),
+  },
+  {
+    kind: "out-of-memory",
+    severity: "critical",
+    remedy: MAKE_MEMORY,
+    find: ({ node, memory }) =>
+      memory?.keys?.level === "full"
+        ? `Keys fill the memory of ${node}. It refuses writes, and repair and moves bring it no further keys.`
+        : null,
   },
   {
     kind: "old-intent",
@@ -139,11 +149,8 @@ export const RULES: readonly Rule[] = [
   {
     kind: "low-on-memory",
     severity: "warning",
-    remedy: "Give it more memory, lower storage.cache, or delete keys. A restart needs the same memory for the keys.",
-    find: ({ node, memory }) =>
-      memory !== undefined && memory.usedBytes > MEMORY_SHARE * memory.limitBytes
-        ? `${node} uses ${Math.round(memory.usedBytes / MIB)} of ${Math.round(memory.limitBytes / MIB)} MiB of memory.`
-        : null,
+    remedy: MAKE_MEMORY,
+    find: aboutLowMemory,
   },
   {
     kind: "values-on-disk",
@@ -307,4 +314,16 @@ export function problemsOfCluster(nodes: readonly JudgedNode[], nowMs: number): 
   return found.toSorted(
     (a, b) => SEVERITIES.indexOf(a.severity) - SEVERITIES.indexOf(b.severity) || place(a) - place(b),
   );
+}
+
+/** With a limit, the cache yields. So only the rest of the process counts. */
+function aboutLowMemory({ node, memory, cache }: JudgedStatus): string | null {
+  if (memory === undefined || memory.keys?.level === "full") return null;
+  const { usedBytes, limitBytes, keys: held } = memory;
+  if (held !== undefined && held.level !== "plenty") {
+    const percent = Math.floor((100 * held.neededBytes) / held.limitBytes);
+    return `The keys of ${node} take ${percent} % of their memory. It refuses writes after about ${keys(held.fit)} more.`;
+  }
+  if (usedBytes - (held === undefined ? 0 : (cache?.bytes ?? 0)) <= MEMORY_SHARE * limitBytes) return null;
+  return `${node} uses ${Math.round(usedBytes / MIB)} of ${Math.round(limitBytes / MIB)} MiB of memory.`;
 }

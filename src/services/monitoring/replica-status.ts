@@ -14,14 +14,14 @@ const TELLING_SHARE = 0.5;
 export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups" | "version">>;
 
 export function replicaStatus({ service, map, vitals }: ReportedNode): OwnStatus {
-  const { clock, residentBytes } = vitals.platform;
-  const ofData = statusOfData(service, map);
+  const { clock } = vitals.platform;
+  const stats = service.stats();
   const status = {
-    ...ofData,
+    ...statusOfData(service, map, stats),
     version: PLOGDB_VERSION,
     groups: service.groupStats().map(groupReport),
     certificates: vitals.certificates,
-    memory: { usedBytes: residentBytes(), limitBytes: vitals.memoryLimitOf(ofData.node) },
+    memory: memoryOf(stats, vitals),
     placeWarnings: vitals.placeWarnings,
     logFailure: vitals.logFailure(),
   };
@@ -40,8 +40,7 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
   };
 }
 
-function statusOfData(service: ReplicaService, map: ClusterMapService): NodeCondition {
-  const stats = service.stats();
+function statusOfData(service: ReplicaService, map: ClusterMapService, stats: GroupStats["stats"]): NodeCondition {
   const { nodeId, sweepFound } = stats;
   const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);
   return {
@@ -103,6 +102,17 @@ function statusOfData(service: ReplicaService, map: ClusterMapService): NodeCond
       conflicts: stats.commitConflicts,
     },
     peers: stats.peers.map(({ nodeId: node, state, detail }) => ({ node, state, detail })),
+  };
+}
+
+function memoryOf(stats: GroupStats["stats"], vitals: ReportedNode["vitals"]): NonNullable<NodeCondition["memory"]> {
+  const { memoryLevel: level, memoryLimitBytes, indexBytes, keyBytes, keyLimitBytes, keysThatFit: fit } = stats;
+  const used = { usedBytes: vitals.platform.residentBytes(), indexBytes };
+  if (memoryLimitBytes === Infinity) return { ...used, limitBytes: vitals.memoryLimitOf(stats.nodeId) };
+  return {
+    ...used,
+    limitBytes: memoryLimitBytes,
+    keys: { level, neededBytes: keyBytes, limitBytes: keyLimitBytes, fit },
   };
 }
 

@@ -81,9 +81,9 @@ export class SteadyCopies {
   /** For how long this node has had space for every entry, at least. Null: a comparison would not help yet. */
   storingMs(): number | null {
     const { service, clock } = this.#host;
-    const { entriesNotStored: count, spaceLevel } = service.stats();
+    const { entriesNotStored: count, spaceLevel, memoryLevel } = service.stats();
     if (count !== this.#notStored.count) this.#notStored = { count, tick: clock.tick() };
-    const lacksSpace = spaceLevel === "hard" || spaceLevel === "full";
+    const lacksSpace = spaceLevel === "hard" || spaceLevel === "full" || memoryLevel === "full";
     return count > 0 && lacksSpace ? null : clock.tick() - this.#notStored.tick;
   }
 }

@@ -28,6 +28,7 @@ import {
   type StoreStats,
   type StoreStatus,
 } from "../../storage/store.js";
+import { type MemoryState, SHORT_KEY_BYTES, UNLIMITED_MEMORY } from "../../storage/memory-limit.js";
 
 /** Calls `run` once, later, never during the call itself. */
 export type Schedule = (run: () => void) => void;
@@ -84,6 +85,7 @@ const END = 2n ** 64n - 1n;
 
 export class MemoryStore implements Store {
   readonly facts: StoreFacts;
+  memory = UNLIMITED_MEMORY;
   readonly bulk: MemoryBulk;
   readonly #arm: MemoryArm | null;
   #loadProgress = 1;
@@ -414,8 +416,9 @@ export class MemoryStore implements Store {
 
   stats(): StoreStats {
     const keysByClass = new Array<number>(CLASSES).fill(0);
-    let [corruptKeys, uncachedKeys] = [0, 0];
-    for (const records of this.#disk.keys.values()) {
+    let [corruptKeys, uncachedKeys, keyBytes] = [0, 0, 0];
+    for (const [key, records] of this.#disk.keys) {
+      keyBytes += Math.max(key.length, SHORT_KEY_BYTES);
       if (records[0]?.corrupt === true || records[1]?.corrupt === true) corruptKeys++; // at most two (D5)
       const newest = records[records.length - 1];
       if (newest?.cached === false) uncachedKeys++;
@@ -428,6 +431,8 @@ export class MemoryStore implements Store {
       keysByClass,
       corruptKeys,
       indexBytes: 0,
+      keyBytes,
+      idleBytes: 0,
       bytesUsed: usedBytes,
       bytesTotal: capacityBytes,
       flushes: this.#flushes,
@@ -464,6 +469,10 @@ export class MemoryStore implements Store {
         loadSecondsLeft: 0,
       },
     };
+  }
+
+  limitMemory(state: MemoryState): void {
+    this.memory = state;
   }
 
   isLowOnSpace(): boolean {

@@ -12,6 +12,8 @@ export function readStats(from: Float64Array, closed: boolean): StoreStats {
     keysByClass: countsFrom(from, LAYOUT.statClasses),
     corruptKeys: at(LAYOUT.statCorruptKeys),
     indexBytes: at(LAYOUT.statIndexBytes),
+    keyBytes: at(LAYOUT.statKeyBytes),
+    idleBytes: at(LAYOUT.statIdleBytes),
     bytesUsed: at(LAYOUT.statBytesUsed),
     bytesTotal: at(LAYOUT.statBytesTotal),
     flushes: at(LAYOUT.statFlushes),

@@ -34,6 +34,7 @@ import {
 } from "../store.js";
 import { ValueSlab } from "./value-slab.js";
 import { setImmediate } from "../real-timers.js";
+import { isShortOfMemory, type MemoryState, UNLIMITED_MEMORY } from "../memory-limit.js";
 
 /** `kExpiringFlag` of native/include/store.h. */
 const EXPIRING_FLAG = 0x80;
@@ -71,6 +72,7 @@ const END = 2n ** 64n - 1n;
 
 export class NativeStore implements ReleasedStore, HandleOwner {
   readonly facts: StoreFacts;
+  memory = UNLIMITED_MEMORY;
   /** @internal */
   readonly bulk: NativeBulk;
   readonly #handle: OpenHandle;
@@ -385,6 +387,12 @@ export class NativeStore implements ReleasedStore, HandleOwner {
 
   headroomBytes(): number {
     return this.#phase === "open" ? this.#handle.headroom() : Number.MAX_SAFE_INTEGER;
+  }
+
+  limitMemory(state: MemoryState): void {
+    this.memory = state;
+    const bytes = Math.min(state.engineLimitBytes, Number.MAX_SAFE_INTEGER);
+    if (this.#phase === "open") this.#handle.limitMemory(bytes, isShortOfMemory(state) ? 1 : 0);
   }
 
   mark(key: Key, position: number, floor: number, header: Uint8Array): void {

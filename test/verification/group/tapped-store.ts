@@ -121,6 +121,14 @@ export class TappedStore implements Store {
     return this.#store.stats();
   }
 
+  get memory(): Store["memory"] {
+    return this.#store.memory;
+  }
+
+  limitMemory(state: Store["memory"]): void {
+    this.#store.limitMemory(state);
+  }
+
   headroomBytes(): number {
     return this.#store.headroomBytes();
   }

@@ -40,6 +40,7 @@ export interface NodesPlan {
   readonly groups?: "separate";
   readonly capacityBytes?: number;
   readonly firstCapacities?: readonly number[];
+  readonly firstMemories?: readonly number[];
   readonly mostFlushUs?: number;
   readonly cacheBytes?: number;
   /** Of the native engine. By default it is a quarter of the product's least one. */

@@ -5,6 +5,7 @@ import { CONNECTIONS } from "./connections/profile.js";
 import { FILLING } from "./filling.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
+import { MEMORY } from "./memory.js";
 import { MIXED } from "./mixed.js";
 import { MOVE_MUTANTS } from "./move-mutants.js";
 import type { Profile } from "./profile.js";
@@ -87,5 +88,6 @@ export const NODE_PROFILES: readonly Profile[] = [
   CONNECTIONS,
   LISTS,
   FILLING,
+  MEMORY,
   overloadProfile(),
 ];

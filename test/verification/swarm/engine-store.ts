@@ -92,6 +92,7 @@ class DrivenHandle implements OpenHandle {
   readonly isFull: OpenHandle["isFull"];
   readonly isShort: OpenHandle["isShort"];
   readonly headroom: OpenHandle["headroom"];
+  readonly limitMemory: OpenHandle["limitMemory"];
   readonly stats: OpenHandle["stats"];
   readonly iterate: OpenHandle["iterate"];
   readonly keyHash: OpenHandle["keyHash"];
@@ -123,6 +124,7 @@ class DrivenHandle implements OpenHandle {
     this.isFull = below.isFull.bind(below);
     this.isShort = below.isShort.bind(below);
     this.headroom = below.headroom.bind(below);
+    this.limitMemory = below.limitMemory.bind(below);
     this.stats = below.stats.bind(below);
     this.iterate = below.iterate.bind(below);
     this.keyHash = below.keyHash.bind(below);

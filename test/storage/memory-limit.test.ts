@@ -1,0 +1,67 @@
+// Goal: a node divides its memory so that the cache yields first, and keys are refused before the limit (D37).
+import { describe, expect, it } from "vitest";
+import { memorySizes, parseMemory } from "../../src/config/cache-size.js";
+import { groupFreeMemory } from "../../src/config/machine-limits.js";
+import { judgeMemory, type MemoryState, UNLIMITED_MEMORY } from "../../src/storage/memory-limit.js";
+
+const MIB = 2 ** 20;
+const START = { ...UNLIMITED_MEMORY, limitBytes: 2000 * MIB };
+
+/** All sizes in MiB. */
+function judge({ keys = 0, cache = 0, other = 100, groupFree = Infinity }, before: MemoryState = START): MemoryState {
+  const engine = { indexBytes: 0.6 * keys * MIB, keyBytes: keys * MIB, idleBytes: 0, cache: { bytes: cache * MIB } };
+  const residentBytes = engine.indexBytes + (cache + other) * MIB;
+  return judgeMemory(before, { residentBytes, groupFreeBytes: groupFree * MIB }, engine);
+}
+
+describe("the verdict on memory", () => {
+  it("warns, then collects, and then refuses, by what the keys need in a restart", () => {
+    expect([1100, 1200, 1420, 1480].map((keys) => judge({ keys }).level)).toEqual(["plenty", "low", "short", "full"]);
+  });
+
+  it("takes memory from the cache before it refuses a key", () => {
+    const pressed = judge({ keys: 500, cache: 1000, other: 650 });
+    expect(pressed).toMatchObject({ level: "plenty", engineLimitBytes: 950 * MIB });
+  });
+
+  it("refuses while the rest of the process or its control group takes the memory, and not afterwards", () => {
+    const full = judge({ keys: 500, other: 1550 });
+    expect([full.level, judge({ keys: 500, groupFree: 100 }).level]).toEqual(["full", "full"]);
+    expect(judge({ keys: 500 }, full).level).toBe("plenty");
+  });
+
+  it("takes the keys of peers for a while, and then in ever fewer hash ranges", () => {
+    const full = judge({ keys: 500, other: 1550 });
+    expect([540, 575, 600].map((keys) => judge({ keys, other: 1550 }, full).openShare)).toEqual([1, 0.25, 0]);
+  });
+
+  it("refuses nothing while the keys take little", () => {
+    expect(judge({ keys: 100, other: 1900 }).level).toBe("plenty");
+  });
+});
+
+describe("the limit", () => {
+  it("is on for a server and off for the library, unless the option says otherwise", () => {
+    const limitOf = (kind: "server" | "library", given?: number): number | undefined =>
+      memorySizes({ kind, nodes: 1, workers: 1 }, given, undefined).memoryBytes;
+    expect(limitOf("server")).toBeGreaterThan(0);
+    expect([limitOf("server", 0), limitOf("library"), limitOf("library", 512 * MIB)]).toEqual([
+      undefined,
+      undefined,
+      512 * MIB,
+    ]);
+    expect(["off", "1GiB", 512, "much"].map((given) => parseMemory(given).ok)).toEqual([true, true, false, false]);
+  });
+
+  it.each([
+    ["0::/a", "a/memory.max", "a/memory.stat", "anon 300\nanon_thp 200\nfile 600"],
+    ["4:memory:/a", "memory/memory.limit_in_bytes", "memory/memory.stat", "rss 1\ntotal_rss 300\ntotal_cache 600"],
+  ])("counts what other processes take of the control group %s", (groups, limit, stat, text) => {
+    const files = new Map([
+      ["/proc/self/cgroup", groups],
+      [`/sys/fs/cgroup/${limit}`, "1000"],
+      [`/sys/fs/cgroup/${stat}`, text],
+    ]);
+    expect(groupFreeMemory((path) => files.get(path) ?? null)()).toBe(700);
+  });
+});
