@@ -19,7 +19,7 @@ import { liveKey } from "./lib/live-key.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { RespConnection } from "./lib/resp-connection.mjs";
 
-const FILL_NODE = fileURLToPath(new URL("lib/fill-node.mjs", import.meta.url));
+const FILL_NODE = fileURLToPath(new URL("keys/fill-node.mjs", import.meta.url));
 const VALUE = "v".repeat(120);
 const WARM_MS = 5000;
 /** A node with ten million keys reads their headers first. */

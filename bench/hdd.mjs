@@ -1,6 +1,6 @@
 // Measures on a model of a mechanical disk: clusters of real nodes, and storage engines alone. Needs cmake and g++.
 //
-// npm run bench:hdd -- [--parts six,three,etcd,redis,queue,engines] [--keys N] [--cache SIZE] [--json]
+// npm run bench:hdd -- [--parts six,three,etcd,redis,queue,engines] [--keys N] [--rewrites N] [--cache SIZE] [--json]
 //
 // bench/README.md explains the columns and the limits of the model.
 import { tmpdir } from "node:os";
@@ -21,6 +21,7 @@ const options = readBenchOptions("bench:hdd", "Clusters and storage engines on a
   // Of the clusters:
   "phase-seconds": 15,
   cache: "1GiB",
+  rewrites: 0,
   eager: false,
   // Of the engines:
   seconds: 60,

@@ -1,26 +1,34 @@
-// What lists of keys cost among few keys and among many, and the memory of a node for each key. The keys are written
-// into the stores of three stopped nodes. With --against, another build gives its memory for the same keys.
+// What lists of keys cost among few keys and among many, and the memory of a node for each old key beside Redis.
+// The keys are written into the stores of three stopped nodes. With --against, another build gets the same keys.
 //
-// npm run bench:keys -- [--keys 1000000] [--few 1000] [--calls 2000] [--against DIR] [--json]
+// npm run bench:keys -- [--parts memory,lists] [--keys 1000000] [--rewrites 3] [--mechanical] [--against DIR] [--json]
 //
 // bench/README.md explains the columns.
-import { execFileSync } from "node:child_process";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
+import { resolve } from "node:path";
+import { namesFrom } from "../scripts/options.mjs";
 import { Cluster } from "../test/support/cluster.mjs";
 import { pause, until } from "../test/support/processes.mjs";
+import { hasRedis } from "../test/support/redis-server.mjs";
+import { memoryOfNodes, memoryOfRedis } from "./keys/memory.mjs";
+import { fillNodes } from "./keys/fill-nodes.mjs";
 import { withHome } from "./lib/home.mjs";
 import { liveKey } from "./lib/live-key.mjs";
-import { readBenchOptions } from "./lib/options.mjs";
+import { numberFromZero, readBenchOptions } from "./lib/options.mjs";
 import { medianOf } from "./lib/table.mjs";
 
 const BYTES_PER_KEY = 500;
+const PARTS = ["memory", "lists"];
 const WAIT_MS = 600_000;
 /** Ten keys have this start. */
 const PATTERN = `${liveKey(500).slice(0, -1)}*`;
 
 const options = readBenchOptions("bench:keys", "Lists of keys among few and many keys, and the memory for each key.", {
   keys: 1_000_000,
+  parts: [PARTS, namesFrom(PARTS)],
+  rewrites: [3, numberFromZero],
+  "value-bytes": 120,
+  mechanical: false,
   few: 1000,
   calls: 2000,
   dir: tmpdir(),
@@ -78,13 +86,7 @@ function measure(keys, command) {
     const size = Math.max(2 ** 26, options.keys * BYTES_PER_KEY);
     // Without cached values, the index has its largest share of the memory.
     const cluster = await Cluster.start({ parent, command, storage: `{ size: ${size}, cache: 1MiB }` });
-    await Promise.all(cluster.nodes.map((node) => node.process.end("SIGTERM")));
-    for (const { plan } of cluster.nodes) {
-      execFileSync(
-        process.execPath,
-        [join(import.meta.dirname, "lib/fill-node.mjs"), plan.dataDir, plan.id, size, keys, 0, "v"].map(String),
-      );
-    }
+    await fillNodes(cluster, { sizeBytes: size, keys, value: "v", rewrites: 0 });
     await cluster.startAll();
     const [indexBytes] = await Promise.all(cluster.nodes.map(indexBytesAtRest));
     const residentMib = medianOf(cluster.nodes.map((node) => node.process.memoryMib()));
@@ -101,11 +103,33 @@ async function measureBoth(command) {
   return { few, many, indexBytesPerKey: perKey("indexBytes", 1), residentBytesPerKey: perKey("residentMib", 2 ** 20) };
 }
 
-const own = await measureBoth();
-const other = options.against === "" ? null : await measureBoth(resolve(options.against, "dist/cli/main.js"));
-const memory = other && {
-  indexOfOther: ratio(own.indexBytesPerKey, other.indexBytesPerKey),
-  residentOfOther: ratio(own.residentBytesPerKey, other.residentBytesPerKey),
-};
-const times = { keysOfFew: ratio(own.many.keysUs, own.few.keysUs), scanOfFew: ratio(own.many.scanUs, own.few.scanUs) };
-console.log(JSON.stringify({ ...own, ...times, ...memory }));
+const otherCommand = options.against === "" ? null : resolve(options.against, "dist/cli/main.js");
+
+async function measureLists() {
+  const own = await measureBoth();
+  const other = otherCommand && (await measureBoth(otherCommand));
+  const memory = other && {
+    indexOfOther: ratio(own.indexBytesPerKey, other.indexBytesPerKey),
+    residentOfOther: ratio(own.residentBytesPerKey, other.residentBytesPerKey),
+  };
+  const times = {
+    keysOfFew: ratio(own.many.keysUs, own.few.keysUs),
+    scanOfFew: ratio(own.many.scanUs, own.few.scanUs),
+  };
+  return { ...own, ...times, ...memory };
+}
+
+async function measureMemory() {
+  const named = (system, rows) => rows.map((row) => ({ system, ...row }));
+  const bytesPerKey = [
+    ...named("plogdb", await memoryOfNodes(options)),
+    ...named("other", otherCommand === null ? [] : await memoryOfNodes(options, otherCommand)),
+    ...named("redis", hasRedis ? [await memoryOfRedis(options)] : []),
+  ];
+  if (!hasRedis) console.error("bench:keys: Redis is skipped (Debian: apt-get install redis-server)");
+  if (!options.json) console.table(bytesPerKey);
+  return { bytesPerKey };
+}
+
+const ofMemory = options.parts.includes("memory") ? await measureMemory() : {};
+console.log(JSON.stringify({ ...(options.parts.includes("lists") ? await measureLists() : {}), ...ofMemory }));

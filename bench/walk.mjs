@@ -10,7 +10,7 @@ import { newHashRange } from "../dist/replica/gate/hash-range.js";
 import { OpenSlots } from "../dist/replica/gate/open-slots.js";
 import { SlotNotes } from "../dist/replica/gate/slot-notes.js";
 import { deadRanges, isDead, newestOf, survey, visitRange } from "../dist/replica/gate/survey.js";
-import { chosenRecord, closeStore, openFilledStore } from "./lib/filled-store.mjs";
+import { chosenRecord, closeStore, openFilledStore } from "./keys/filled-store.mjs";
 import { withHome } from "./lib/home.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 

@@ -25,7 +25,7 @@ function startOnDisks(home, nodes, options) {
 }
 
 async function findHighest(part, clients, options) {
-  await clients.fill();
+  for (let round = 0; round <= (options.rewrites ?? 0); round++) await clients.fill();
   const highest = await clients.atHighestRate();
   printResult({ part, phase: "highest", ...highest }, true, options.json);
   return highest;

@@ -1,22 +1,21 @@
 // Three nodes with many keys and a small cache, each on a model of a mechanical disk. Under a steady load, one node is
 // cut off, crashes and loses its disk. Then follow a backup, and the expiry of a third of the keys at one moment.
 //
-// npm run bench:size -- [--keys 30000000] [--cache 256MiB] [--phases cut,crash,disk,backup,expiry] [--json]
+// npm run bench:size -- [--keys 30000000] [--rewrites 0] [--cache 256MiB] [--phases cut,crash,disk,backup,expiry] [--json]
 //
 // bench/README.md explains the columns.
 // @ts-check
-import { execFile } from "node:child_process";
 import { statSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { promisify } from "node:util";
 import { reasonToWait } from "../../dist/services/monitoring/readiness.js";
 import { namesFrom } from "../../scripts/options.mjs";
 import { Cluster, runCommand } from "../../test/support/cluster.mjs";
 import { RespFailure } from "../../test/support/resp.mjs";
 import { build } from "./build.mjs";
+import { fillNodes } from "../keys/fill-nodes.mjs";
 import { withHome } from "../lib/home.mjs";
 import { liveKey } from "../lib/live-key.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
@@ -30,6 +29,7 @@ const PHASES = ["cut", "crash", "disk", "backup", "expiry"];
 
 const options = readBenchOptions("bench:size", "Faults and bulk work of three nodes with many keys.", {
   keys: 30_000_000,
+  rewrites: 0,
   cache: "256MiB",
   rate: 100,
   phases: [PHASES, namesFrom(PHASES)],
@@ -121,14 +121,8 @@ async function measure(home) {
   const erase = () => rm(victim.plan.dataDir, { recursive: true }).then(() => mkdir(victim.plan.dataDir));
 
   await settled();
-  await Promise.all(cluster.nodes.map((node) => node.process?.end("SIGTERM")));
   const expiryMs = Date.now() + 1000 * options.expireAfter;
-  await Promise.all(
-    cluster.nodes.map(({ plan }) => {
-      const words = [plan.dataDir, plan.id, sizeBytes, options.keys, 0, VALUE, expiryMs].map(String);
-      return promisify(execFile)(process.execPath, [join(import.meta.dirname, "../lib/fill-node.mjs"), ...words]);
-    }),
-  );
+  await fillNodes(cluster, { sizeBytes, keys: options.keys, value: VALUE, rewrites: options.rewrites, expiryMs });
   for (const node of cluster.nodes) node.spawn();
   await phase("start", () => Promise.all(cluster.nodes.map((node) => node.serving(1000 * options.mostSeconds))));
   await phase("settled", settled);

@@ -4,7 +4,7 @@ import { InvalidArgumentError } from "commander";
 import { npmScript, positiveNumber } from "../../scripts/options.mjs";
 
 /** @param {string} text */
-function numberFromZero(text) {
+export function numberFromZero(text) {
   return Number(text) === 0 ? 0 : positiveNumber(text);
 }
 

@@ -49,29 +49,43 @@ export function chosenRecord(value, leader = 0, expiryMs = 0) {
   return { position, header, bytes: entry.bytes };
 }
 
-/**
- * Opens the store and writes `count` keys. Resolves with the open store when they are durable.
- * @param {{ readonly directory: string, readonly sizeBytes: number, readonly nodeId: string }} place
- * @param {number} count
- * @param {(number: number) => { name: string, record: ReturnType<typeof chosenRecord> }} keyAt
- * @returns {Promise<NativeStore>}
- */
-export async function openFilledStore({ directory, sizeBytes, nodeId }, count, keyAt) {
-  let ended = 0;
-  let resume = () => {};
-  const fail = (/** @type {string} */ message) => {
+/** @typedef {(number: number) => { name: string, record: ReturnType<typeof chosenRecord> }} KeyAt */
+
+/** The sink of a store. It writes batches as quickly as the store completes them. */
+export class BatchWriter {
+  #ended = 0;
+  #resume = () => {};
+
+  /** @param {number} token @param {string} status */
+  onDurable(token, status) {
+    if (status !== "ok") this.onFailed(status);
+    this.#ended = token;
+    this.#resume();
+  }
+
+  onRead = () => undefined;
+  onFailed = (/** @type {string} */ message) => {
     throw new Error(message);
   };
-  const sink = {
-    onDurable: (/** @type {number} */ token, /** @type {string} */ status) => {
-      if (status !== "ok") fail(status);
-      ended = token;
-      resume();
-    },
-    onRead: () => undefined,
-    onFailed: fail,
-    onDamaged: fail,
-  };
+  onDamaged = this.onFailed;
+
+  /** @param {Pick<NativeStore, "submit">} store @param {number} count @param {(number: number) => void} put */
+  async writeAll(store, count, put) {
+    for (let done = 1; done <= count; done++) {
+      put(done - 1);
+      if (done % KEYS_PER_BATCH !== 0 && done < count) continue;
+      const token = store.submit() - (done < count ? BATCHES_AT_ONCE : 0);
+      while (this.#ended < token) await new Promise((resolve) => (this.#resume = () => resolve(undefined)));
+    }
+  }
+}
+
+/**
+ * @param {{ readonly directory: string, readonly sizeBytes: number, readonly nodeId: string }} place
+ * @param {import("../../dist/storage/store.js").StoreSink} sink
+ * @returns {Promise<NativeStore>}
+ */
+export function openNodeStore({ directory, sizeBytes, nodeId }, sink) {
   /** @type {import("../../dist/storage/native/open-native.js").NativeStoreOptions} */
   const options = {
     volumes: [directory],
@@ -81,27 +95,28 @@ export async function openFilledStore({ directory, sizeBytes, nodeId }, count, k
     cacheBytes: 2 ** 20,
     digestOffset: RECORD_HASH_OFFSET,
   };
-  const store = await /** @type {Promise<NativeStore>} */ (
-    new Promise((resolve, reject) => {
-      openNativeStore(options, sink, (error, opened) => (opened === null ? reject(error) : resolve(opened)));
-    })
-  );
-  let submitted = 0;
-  const untilEnded = async (/** @type {number} */ token) => {
-    while (ended < token) await new Promise((resolve) => (resume = () => resolve(undefined)));
-  };
-  for (let i = 0; i < count; i++) {
-    const { name, record } = keyAt(i);
+  return new Promise((resolve, reject) => {
+    openNativeStore(options, sink, (error, opened) => (opened === null ? reject(error) : resolve(opened)));
+  });
+}
+
+/**
+ * Opens the store and writes `count` keys. Resolves with the open store when they are durable.
+ * @param {Parameters<typeof openNodeStore>[0]} place
+ * @param {number} count
+ * @param {KeyAt} keyAt
+ */
+export async function openFilledStore(place, count, keyAt) {
+  const writer = new BatchWriter();
+  const store = await openNodeStore(place, writer);
+  await writer.writeAll(store, count, (number) => {
+    const { name, record } = keyAt(number);
     store.put(userKey(name), record.position, record.position, record.header, record.bytes);
-    if ((i + 1) % KEYS_PER_BATCH !== 0) continue;
-    submitted = store.submit();
-    await untilEnded(submitted - BATCHES_AT_ONCE);
-  }
-  await untilEnded(store.submit() || submitted);
+  });
   return store;
 }
 
-/** @param {NativeStore} store */
+/** @param {Pick<NativeStore, "close">} store */
 export function closeStore(store) {
   return new Promise((resolve) => store.close(() => resolve(undefined)));
 }
