@@ -21,7 +21,11 @@ it.each([
   ["size=1m iodepth=256 iodepth_batch_submit=256 verify=0 verify_fatal=0", { callers: 256 }, /^$/],
   ["numjobs=16 iodepth=256 cpus_allowed=0-3", { callers: 4096, threadDepth: 64 }, /^No effect.*taskset/],
   ["numjobs=16 iodepth=256 bs=1m", { callers: 1024 }, /iodepth=64 in place of 256/],
-  ["numjobs=4 size=25% offset_increment=25% nrfiles=1", { regionBytes: MIB, stride: MIB }, /^$/],
+  [
+    "numjobs=4 size=25% offset_increment=25% nrfiles=1",
+    { regionBytes: MIB, stride: MIB },
+    /^"a" has one result for its numjobs.*$/,
+  ],
   ["bs=1M iodepth=32", { operations: 4 }, /has no size, and uses 4 MiB/],
   ["rw=write size=100% numjob=2 number_ios=9 status-interval=1", { streams: 2, operations: 9 }, /status-interval/],
 ])("%s runs", (line, job, remark) => {

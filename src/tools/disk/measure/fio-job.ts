@@ -65,8 +65,9 @@ function checkJob(job: PlainJob, options: Options, refuse: Surroundings["refuse"
     refuse(`verify=${options.verify} needs a verify_pattern`);
 }
 
-/** For posixaio, glibc makes one call at a time on each file. */
-function depthOf({ ioengine = "psync", iodepth = "1" }: Options, files: number): number {
+/** For posixaio, glibc makes one call at a time on each file. Threads must not overlap what libaio would not. */
+function depthOf({ ioengine = "psync", iodepth = "1", direct }: Options, files: number, verifying?: Verifying): number {
+  if (verifying !== undefined && ioengine === "libaio" && direct !== "1") return 1;
   return SYNCHRONOUS.test(ioengine) ? 1 : Math.min(Number(iodepth), ioengine === "posixaio" ? files : Infinity);
 }
 
@@ -92,7 +93,7 @@ export function jobOf(section: Section, name: string, surroundings: Surroundings
     ...(count("time_based") === 1 ? {} : { operations }),
     regionBytes: regions.reduce((sum, region) => sum + region.bytes, 0),
     delaySeconds: secondsOf(options.startdelay),
-    callers: shares.length * depthOf(options, regions.length),
+    callers: shares.length * depthOf(options, regions.length, verifying),
     direct: count("direct") === 1,
     order: rw.startsWith("rand") ? (parseZipf(options.random_distribution ?? "") ?? 0) : "sequential",
     rate: rates.includes(0) ? 0 : rates.reduce((a, b) => a + b) * shares.length,

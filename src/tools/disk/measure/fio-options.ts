@@ -57,6 +57,11 @@ const WITHOUT_EFFECT: readonly (readonly [why: string, options: Record<string, R
     "The threads run on all cores, unless you start plogdb with taskset or numactl",
     each(TEXT, "cpus_allowed cpus_allowed_policy cpumask numa_cpu_nodes numa_mem_policy"),
   ],
+  ["The threads have the priority of the process: start plogdb with nice or ionice", each(TEXT, "nice prio prioclass")],
+  [
+    "Random blocks always differ from each other, and compressible ones consist of chunks of 512 bytes",
+    { scramble_buffers: FLAG, buffer_compress_chunk: TEXT },
+  ],
   [
     "--seed determines the random choices, and each pass has new ones",
     {
@@ -178,7 +183,6 @@ const VALUES = new Map<string, Form>(
     ...each(TEXT, "aux-path trigger trigger-file"),
     "trigger-timeout": TIME,
     // With these values, they describe what happens anyway.
-    scramble_buffers: /^1$/,
     ...each(/^0$/, "create_only pre_read dedupe_percentage"),
     kb_base: /^1024$/,
     ...Object.fromEntries(WITHOUT_EFFECT.flatMap(([, options]) => Object.entries(options))),
@@ -198,13 +202,9 @@ const INSTEAD: readonly (readonly [names: RegExp, advice: string])[] = [
     "write one whole size, such as 4k or 1536m",
   ],
   [/^(thinktime_spin|rate_cycle|latency_.*|flow.*)$/, "set a fixed load with one number in rate_iops"],
-  [
-    /^(scramble_buffers|buffer_compress_chunk|dedupe_.*)$/,
-    "use zero_buffers, buffer_pattern or buffer_compress_percentage",
-  ],
+  [/^(dedupe_.*)$/, "use zero_buffers, buffer_pattern or buffer_compress_percentage"],
   [/^pre_read$/, "a job begins with an empty page cache: leave it out, and use direct=1"],
   [/^(minimal|terse-version|append-terse)$/, "use --output-format=json"],
-  [/^(nice|prio|prioclass)$/, "start plogdb with nice or ionice"],
   [/^(client|server|trigger-remote)$/, "use --verify write with `plogdb bench disk listen` on the other machine"],
   [/^verify$/, "use a checksum such as crc32c; --verify write and --verify check take no options of fio"],
   [/^verify_pattern$/, 'combine up to 512 bytes from 0xff, 255, "text" and %o'],

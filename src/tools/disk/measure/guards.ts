@@ -57,7 +57,10 @@ function checkExisting({ path, uses, layout, isVerified }: JobFile, consent: Con
     usage(`${path} is smaller than the job's size of ${formatSize(end)}`);
   if (writers.length === 0) accessSync(path, constants.R_OK);
   else if (isBlockDevice(path)) checkTarget(path, end, consent);
-  else if (!isVerified || (bytes > 0 && !writers.every((use) => holdsTestData(use, use.job))))
+  else if (
+    !isVerified ||
+    (bytes > 0 && (consent.destroy === true || !writers.every((use) => holdsTestData(use, use.job))))
+  )
     checkOverwriting(path, consent);
 }
 

@@ -4,7 +4,7 @@ import { groupedBy } from "../../../base/lists.js";
 import { byteSize } from "../units.js";
 import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS } from "./fio-options.js";
 import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.js";
-import { bytesAt, type JobFile } from "./places.js";
+import { bytesAt, type JobFile, type Target } from "./places.js";
 import { contentOf, overlapOf } from "./plain-options.js";
 import type { Remark } from "./results.js";
 
@@ -55,6 +55,10 @@ function onVerifying(job: PlainJob): Note[] {
       "verifies, which can limit its speed. It uses threads with pread and pwrite, and gives the page cache no hints.",
     ],
     [callers > threads, `has ${threads} operations at the disk at a time. For all, set UV_THREADPOOL_SIZE=${callers}.`],
+    [
+      callers > job.shares.length && job.order === "sequential",
+      "has several threads for a file, whose operations can overtake each other.",
+    ],
     [unused.length > 0, `verifies each block once in a pass, and ignores ${unused.join(", ")}.`],
     [
       !direct && (onlyChecks || readsBack || readShare > 0),
@@ -77,8 +81,8 @@ function onVerifying(job: PlainJob): Note[] {
     [loadsState && readShare < 1 && options.verify_only !== "1", "loads a state, so it only checks."],
     [onlyChecks && (readShare < 1 || loadsState), "reads each written block once, whatever its loops and runtime."],
     [
-      !onlyChecks && readsBack && options.io_size !== undefined,
-      "writes all of io_size; fio also counts the blocks that it reads back.",
+      !onlyChecks && readsBack && (options.io_size ?? options.number_ios) !== undefined,
+      "counts only writes towards io_size and number_ios; fio also counts the blocks that it reads back.",
     ],
     [!onlyChecks && !readsBack, "does not read its blocks back: verify_only does that later."],
   ];
@@ -96,6 +100,11 @@ function onFiles(job: PlainJob, files: Files): Note[] {
     [
       regions.some(({ path, offset, bytes }) => bytes % least !== 0 && sizeOf(path) > offset + bytes),
       "ends with its last whole block; fio can add one that reaches beyond the size.",
+    ],
+    [shares.length > 1 && options.group_reporting !== "1", "has one result for its numjobs, as with group_reporting."],
+    [
+      shares.length > 1 && options.filename === undefined && options.filename_format?.includes("$jobnum") === false,
+      "runs all its numjobs; without $jobnum in filename_format, fio 3.33 runs only one.",
     ],
     [disks > 1, `has a result for each of its ${disks} disks; fio reports their sum.`],
     [
@@ -132,6 +141,10 @@ function onFlushes(job: PlainJob): Note[] {
   const flushes = flushEvery > 0 && writes(job);
   const isQueued = /^(io_uring|posixaio)$/.test(options.ioengine ?? "");
   return [
+    [
+      flushes && isQueued && Number(options.number_ios) > 0,
+      "does not count flushes towards number_ios; fio counts those in its queue.",
+    ],
     [flushes && readShare > 0, "counts only writes towards a flush; in a mix, fio 3.33 flushes more often."],
     [
       flushes && job.verifying !== undefined,
@@ -142,8 +155,8 @@ function onFlushes(job: PlainJob): Note[] {
       "makes every flush that is due; fio 3.33 skips some while its queue fills.",
     ],
     [
-      flushes && isQueued,
-      `waits for each flush; with ${options.ioengine}, fio 3.33 queues flushes, and makes more of them.`,
+      isQueued && (flushes || (writes(job) && [options.end_fsync, options.fsync_on_close].includes("1"))),
+      `waits for each flush; with ${options.ioengine}, fio 3.33 queues flushes, and can make more of them.`,
     ],
     [
       flushes && regionsOf(job).length > shares.length,
@@ -173,7 +186,7 @@ function restartsEarlierInFio(job: PlainJob): boolean {
 }
 
 function onLoad(job: PlainJob): Note[] {
-  const { options = {}, operations, rampSeconds = 0, delaySeconds = 0, group = 0, sizes, verifying } = job;
+  const { options = {}, operations, rampSeconds = 0, sizes, verifying } = job;
   const isDeep = Number(options.iodepth) > 1;
   return [
     [
@@ -221,7 +234,6 @@ function onLoad(job: PlainJob): Note[] {
       "has a fixed rate, so its latencies count from the time when an operation was due; fio leaves that wait out.",
     ],
     [options.rate !== undefined && sizes !== undefined, "turns its rate into operations of the mean size."],
-    [delaySeconds > 0 && group > 0, "counts startdelay from the start of its group; fio counts from that of the run."],
     [
       options.exitall === "1",
       "ends its own group when all numjobs of a section have ended; in fio, exitall ends each group with its first job.",
@@ -229,7 +241,8 @@ function onLoad(job: PlainJob): Note[] {
   ];
 }
 
-export function notesOnJobs(jobs: readonly PlainJob[], all: readonly JobFile[]): Remark[] {
+export function notesOnJobs(jobs: readonly PlainJob[], targets: readonly Target[]): Remark[] {
+  const all = targets.flatMap((target) => target.files);
   const files = new Map(all.map((file) => [file.path, file]));
   const notes = jobs.flatMap((job) => {
     const own = [...onFiles(job, files), ...onVerifying(job), ...onFlushes(job), ...onLoad(job)];
@@ -244,6 +257,12 @@ export function notesOnJobs(jobs: readonly PlainJob[], all: readonly JobFile[]):
   });
   if (all.some(({ isTemporary }) => isTemporary))
     sentences.push("New files are in a temporary folder, and are removed after their last job; fio would keep them.");
+  for (const { kind, path } of targets)
+    if (kind === "device") sentences.push(`The test data on ${path} are erased at the end; fio would leave them.`);
+  if (jobs.some(({ delaySeconds = 0 }) => delaySeconds > 0) && jobs.some(({ group = 0 }) => group > 0))
+    sentences.push(
+      "A startdelay counts from the start of its group, and stonewall waits for it. fio counts from the start of the run, and lets later groups overtake.",
+    );
   const options = new Set(jobs.flatMap((job) => Object.keys(job.options ?? {})));
   return [...remarksOn(options), ...sentences].map((text) => ({ level: "note", text }));
 }

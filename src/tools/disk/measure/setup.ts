@@ -115,7 +115,7 @@ function fromJobs(flags: SetupFlags, dirs?: readonly string[]): Omit<Setup, "too
   const [plain, targets] = [splitByDisk(groups, files), targetsOf(files)];
   if (flags.tools?.includes("fio") === true) checkForFio(plain.flat(), files);
   checkPlaces(targets, flags);
-  remarks.push(...notesOnJobs(groups.flat(), files));
+  remarks.push(...notesOnJobs(groups.flat(), targets));
   return { targets, size: endOf(usesOf(plain)), workload: { plain, engine: [] }, remarks };
 }
 
