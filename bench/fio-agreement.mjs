@@ -72,6 +72,7 @@ try {
         `filename=${data}`,
         `size=${BYTES}`,
         "time_based",
+        "thread", // a process of fio starts a session, to which Linux gives a larger share of a busy machine
         "lat_percentiles=1",
         `runtime=${seconds}`,
         ...options.split(" "),

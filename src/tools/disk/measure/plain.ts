@@ -10,7 +10,7 @@ import { plainOptionsOf } from "./plain-options.js";
 import { Recorder } from "./recorder.js";
 import { OPERATIONS, type Timings } from "./results.js";
 
-const POLL_MS = 20;
+const POLL_MS = 50;
 const SAMPLE_NUMBERS = 5;
 
 /** What a job has done on one disk. */
