@@ -268,7 +268,7 @@ bool Merger::Step(uint64_t now_us, bool allowed, bool waiting, uint64_t* due_us)
   urgent_ = waiting || volume_.extents->IsLowOnSpace() || volume_.extents->Level() == SpaceLevel::kHard;
   writer_->SetUrgent(urgent_);
   seeks_ = writer_->stats().flush_us > kSeekingFlushUs;
-  if (!allowed && !urgent_) return false;
+  if (!allowed && !urgent_ && !volume_.extents->HoldsNeededMemory()) return false;
   if (victim_.extent == kNoExtent && !Begin(now_us, waiting, due_us)) return false;
   if (volume_.extents->LiveRecords(victim_.extent) == 0) {
     next_block_ = volume_.geometry.end_block(victim_.extent);

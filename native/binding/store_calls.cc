@@ -241,10 +241,10 @@ Napi::Value StoreCalls::LimitMemory(const Napi::CallbackInfo& info) {
   if (!RequireStore(env, "limitMemory")) return env.Undefined();
   const Arguments arguments(info);
   uint64_t total_bytes = 0;
-  size_t is_short = 0;
-  if (!arguments.SafeInteger(0, &total_bytes) || !arguments.Size(1, 1, &is_short))
-    return Refuse(env, "limitMemory takes (bytes, 0 or 1)");
-  store_->LimitMemory({total_bytes, is_short == 1});
+  size_t need = 0;
+  if (!arguments.SafeInteger(0, &total_bytes) || !arguments.Size(1, 2, &need))
+    return Refuse(env, "limitMemory takes (bytes, need from 0 to 2)");
+  store_->LimitMemory({total_bytes, static_cast<MemoryNeed>(need)});
   return env.Undefined();
 }
 

@@ -60,7 +60,7 @@ class StoreCalls {
   // setMerge(options) and setScrub(options) take the same objects as open.
   Napi::Value SetMerge(const Napi::CallbackInfo& info);
   Napi::Value SetScrub(const Napi::CallbackInfo& info);
-  // limitMemory(totalBytes, isShort as 0 or 1)
+  // limitMemory(totalBytes, need as a number of MemoryNeed)
   Napi::Value LimitMemory(const Napi::CallbackInfo& info);
 
   Napi::Value LoadCache(const Napi::CallbackInfo& info);

@@ -217,9 +217,12 @@ struct ValueSpace {
   }
 };
 
+// The less memory is left, the fewer tombstones make merge renew all extents, even while it is paused.
+enum class MemoryNeed : uint8_t { kNone = 0, kShort = 1, kFull = 2 };
+
 struct MemoryLimit {
   uint64_t total_bytes = UINT64_MAX;  // for index and cache together; only the cache yields
-  bool is_short = false;              // merge removes tombstones as soon as that pays at all
+  MemoryNeed need = MemoryNeed::kNone;
 };
 
 struct LoadedKey {

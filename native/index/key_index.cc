@@ -403,6 +403,7 @@ void KeyIndex::Digests(uint32_t first, std::span<uint64_t> out) const {
 void KeyIndex::AddStats(StoreStats* stats) const {
   stats->index_bytes += sizeof(*this) + slots_.memory_bytes() + order_.memory_bytes();
   stats->index_bytes += names_.memory_bytes();
+  stats->key_bytes += order_.memory_bytes();
   stats->cache_limit += budget_.limit();
   stats->tombstones += tombstones_.records.load(std::memory_order_relaxed);
   uint64_t used_pool_bytes = 0;

@@ -49,7 +49,7 @@ void KeyIndex::FitCache() {
 
 void KeyIndex::LimitMemory(const MemoryLimit& limit) {
   most_total_bytes_.store(limit.total_bytes, std::memory_order_relaxed);
-  tombstones_.are_urgent.store(limit.is_short, std::memory_order_relaxed);
+  tombstones_.need.store(limit.need, std::memory_order_relaxed);
   FitCache();
 }
 

@@ -27,7 +27,12 @@ GenerationTable::GenerationTable(const std::vector<VolumeParts>& volumes) {
 }
 
 RecordSink::RecordSink(KeyIndex* index, const std::vector<VolumeParts>* volumes, const GenerationTable* generations)
-    : index_(index), volumes_(volumes), live_(volumes->size()), loader_(index, this) {
+    : index_(index),
+      volumes_(volumes),
+      live_(volumes->size()),
+      loader_(index, this),
+      swept_lsns_(volumes->size()),
+      highest_left_out_(volumes->size()) {
   for (uint32_t i = 0; i < live_.size(); ++i) {
     const Geometry& geometry = (*volumes)[i].geometry;
     live_[i].resize(geometry.extents());
@@ -49,7 +54,12 @@ LiveCount& RecordSink::CountOf(uint32_t volume, RecordPlace place) {
 void RecordSink::Apply(const Record& record) {
   max_lsn_ = std::max(max_lsn_, record.lsn);
   const uint64_t hash = KeyHash(AsBytes(record.key));
-  LiveCount& live = CountOf(VolumeOfKey(hash, volumes_->size()), record.place);
+  const uint32_t volume = VolumeOfKey(hash, volumes_->size());
+  if (record.kind == RecordKind::kDrop && !record.corrupt && record.lsn != 0 && record.lsn <= swept_lsns_[volume]) {
+    highest_left_out_[volume] = std::max(highest_left_out_[volume], record.lsn);
+    return;
+  }
+  LiveCount& live = CountOf(volume, record.place);
   ++live.records;
   live.bytes += static_cast<int64_t>(RecordBytes(record));
   loader_.Add(record, hash);
@@ -74,6 +84,7 @@ void RecordSink::Add(const RecordSink& other) {
   PLOGDB_ASSERT(other.loader_.empty(), "D17");
   max_lsn_ = std::max(max_lsn_, other.max_lsn_);
   for (size_t volume = 0; volume < live_.size(); ++volume) {
+    highest_left_out_[volume] = std::max(highest_left_out_[volume], other.highest_left_out_[volume]);
     for (size_t extent = 0; extent < live_[volume].size(); ++extent) {
       live_[volume][extent].records += other.live_[volume][extent].records;
       live_[volume][extent].bytes += other.live_[volume][extent].bytes;
@@ -148,6 +159,8 @@ ExtentEnds ExtentReader::ReadEnds(uint32_t volume, uint32_t extent) {
   const auto block = buffer_.first(kBlockBytes);
   if (ReadBlocks(volume, place.first_block(), block)) {
     ends.first = ReadBlockHeader(block, place.volume, place.first_block());
+    if (ends.first && ends.first->index == 0 && ends.first->payload_bytes >= sizeof(RunHead))
+      std::memcpy(&ends.watermark, &block[sizeof(BlockHeader) + offsetof(RunHead, watermark)], sizeof(ends.watermark));
   }
   if (ReadBlocks(volume, place.end_block() - 1, block)) ends.summary = ReadSummaryTrailer(place, block);
   return ends;

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <span>
+#include <utility>
 #include <vector>
 
 #include "base/align.h"
@@ -75,6 +76,10 @@ class RecordSink : public LoadObserver {
   void DropTombstone(std::string_view key, uint64_t lsn);
   void Add(const RecordSink& other);
 
+  // Apply ignores the tombstones up to these LSNs, of which there is one for each volume.
+  void LeaveOutTombstones(std::vector<uint64_t> lsns) { swept_lsns_ = std::move(lsns); }
+  uint64_t highest_left_out(uint32_t volume) const { return highest_left_out_[volume]; }
+
   uint64_t max_lsn() const { return max_lsn_; }
   const LiveCount& live(uint32_t volume, uint32_t extent) const {
     PLOGDB_ASSERT(loader_.empty(), "D17");
@@ -98,6 +103,8 @@ class RecordSink : public LoadObserver {
   uint32_t last_blocks_ = 0;
   KeyLoader loader_;
   uint64_t max_lsn_ = 0;
+  std::vector<uint64_t> swept_lsns_;
+  std::vector<uint64_t> highest_left_out_;
 };
 
 // The content of one extent, apart from the records that are already in the index.
@@ -136,6 +143,7 @@ struct ExtentFinding {
 // First and last block of an extent.
 struct ExtentEnds {
   std::optional<BlockHeader> first;
+  uint64_t watermark = 0;              // of the run that begins in the first block
   std::optional<SummaryView> summary;  // if the trailer is valid; of any generation
 };
 

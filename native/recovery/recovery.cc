@@ -109,7 +109,7 @@ void Recovery::ReserveKeys(const std::vector<ExtentTask>& tasks) {
   index_->Reserve(std::min(records, kMostReservedKeys));
 }
 
-void Recovery::ReadAll() {
+std::vector<Recovery::ExtentTask> Recovery::ReadAll() {
   std::vector<ExtentTask> tasks = ListExtents();
   ReserveKeys(tasks);
   const std::vector<size_t> order = NewestFirst(&tasks, facts_.size());
@@ -118,6 +118,7 @@ void Recovery::ReadAll() {
   std::vector<std::unique_ptr<ExtentReader>> readers;
   for (uint32_t i = 0; i < threads_; ++i) {
     sinks.push_back(std::make_unique<RecordSink>(index_, &volumes_, &generations_));
+    sinks[i]->LeaveOutTombstones(GuessSweptLsns(tasks));
     readers.push_back(std::make_unique<ExtentReader>(&context_, sinks[i].get()));
   }
   InParallel(threads_, order.size(), [&](uint32_t thread, size_t i) {
@@ -127,6 +128,7 @@ void Recovery::ReadAll() {
   InParallel(threads_, sinks.size(), [&](uint32_t, size_t i) { sinks[i]->Flush(); });
   for (const auto& sink : sinks) sink_.Add(*sink);
   for (size_t i = 0; i < tasks.size(); ++i) Take(tasks[i].volume, tasks[i].extent, std::move(found[i]));
+  return tasks;
 }
 
 void Recovery::NoteReferenced(ReferencedRun referenced) {
@@ -470,13 +472,14 @@ uint64_t Recovery::ReportedWatermark() const {
 }
 
 void Recovery::Run(RecoveryResult* result) {
-  ReadAll();
+  const std::vector<ExtentTask> tasks = ReadAll();
   for (const VolumeFacts& volume : facts_) NoteReferenced(volume.newest_known);
   ReadOn();
   for (uint32_t volume = 0; volume < facts_.size(); ++volume) FindRunsBefore(volume);
   ReadOn();
   for (const VolumeFacts& volume : facts_) NoteReferenced(volume.newest_known);
   FollowReferenced();
+  ConfirmSweptLsns(tasks);
   ApplySalvaged();
   index_->Fit();
   CondemnResurrected();

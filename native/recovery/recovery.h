@@ -80,7 +80,10 @@ class Recovery {
   std::vector<ExtentTask> ListExtents();
   static std::vector<size_t> NewestFirst(std::vector<ExtentTask>* tasks, size_t volumes);
   void ReserveKeys(const std::vector<ExtentTask>& tasks);
-  void ReadAll();
+  std::vector<ExtentTask> ReadAll();
+  // For each volume, the LSN up to which tombstones are not needed.
+  std::vector<uint64_t> GuessSweptLsns(const std::vector<ExtentTask>& tasks) const;
+  void ConfirmSweptLsns(const std::vector<ExtentTask>& tasks);
   void Take(uint32_t volume, uint32_t extent, ExtentFinding finding);
   void ReadOn();
   uint32_t NewestExtent(uint32_t volume) const;

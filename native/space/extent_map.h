@@ -154,6 +154,8 @@ class ExtentMap {
   // Like PickVictim, but returns the oldest extent. Used when a store has enough space, but too many tombstones (D13).
   Victim PickOldest();
   bool IsShortOfExtents() const;
+  // True if tombstones hold memory that new keys need (D37).
+  bool HoldsNeededMemory() const;
   // Returns how many bytes of copies merge must write now to stay on schedule (D11). Returns UINT64_MAX if there is no
   // schedule, so that no copy waits.
   uint64_t DueCopyBytes() const;
@@ -232,7 +234,7 @@ class ExtentMap {
   uint32_t MissingForReuse() const;
   bool MaybeFree(Extent* extent);
   uint64_t TombstoneBytes() const;
-  bool AreTombstonesWorthSweep() const;
+  bool HasTombstoneForEach(uint64_t records) const;
   bool AreTombstonesUrgent() const;
   bool HasTooManyTombstones() const;
   uint32_t OldestExtent() const;

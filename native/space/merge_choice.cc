@@ -57,13 +57,21 @@ uint64_t ExtentMap::TombstoneBytes() const {
          volumes_;
 }
 
-bool ExtentMap::AreTombstonesWorthSweep() const {
+bool ExtentMap::HasTombstoneForEach(uint64_t records) const {
   const uint64_t tombstones = tombstones_->records.load(std::memory_order_relaxed) / volumes_;
-  return tombstones > 0 && tombstones * kLeastTombstoneShare >= live_records_;
+  return tombstones > 0 && tombstones * records >= live_records_;
 }
 
 bool ExtentMap::AreTombstonesUrgent() const {
-  return tombstones_ != nullptr && tombstones_->are_urgent.load(std::memory_order_relaxed) && AreTombstonesWorthSweep();
+  const MemoryNeed need =
+      tombstones_ == nullptr ? MemoryNeed::kNone : tombstones_->need.load(std::memory_order_relaxed);
+  return need != MemoryNeed::kNone &&
+         HasTombstoneForEach(need == MemoryNeed::kFull ? kLeastTombstoneShare : kMostTombstoneShare);
+}
+
+bool ExtentMap::HoldsNeededMemory() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return AreTombstonesUrgent();
 }
 
 bool ExtentMap::HasTooManyTombstones() const {
@@ -305,7 +313,7 @@ bool ExtentMap::SweepPays(uint64_t generations) const {
   const std::lock_guard<std::mutex> lock(mutex_);
   const bool is_urgent = FreeLocked() <= kReservedForDeletions || AreTombstonesUrgent();
   const uint64_t least = is_urgent ? 1 : std::max<uint64_t>(1, extents_.size() / kSweepsPerRound);
-  return generations_ >= generations + least && AreTombstonesWorthSweep();
+  return generations_ >= generations + least && HasTombstoneForEach(kLeastTombstoneShare);
 }
 
 }  // namespace plogdb

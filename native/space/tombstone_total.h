@@ -5,13 +5,15 @@
 #include <atomic>
 #include <cstdint>
 
+#include "include/store.h"
+
 namespace plogdb {
 
 // Relaxed: the values guide merge, and nothing else depends on them.
 struct TombstoneTotal {
   std::atomic<uint64_t> records{0};
   std::atomic<uint64_t> bytes{0};
-  std::atomic<bool> are_urgent{false};  // their memory is needed (D37)
+  std::atomic<MemoryNeed> need{MemoryNeed::kNone};  // D37
 
   // Sizes of one key's tombstone before and after a change; 0 = no tombstone.
   void Change(uint64_t before, uint64_t after) {

@@ -162,7 +162,7 @@ void StoreImpl::OnRunEnded(bool space_changed) {
 
 void StoreImpl::LimitMemory(const MemoryLimit& limit) {
   index_.LimitMemory(limit);
-  if (limit.is_short || scheduler_->ShouldTrim()) scheduler_->Wake();
+  if (limit.need != MemoryNeed::kNone || scheduler_->ShouldTrim()) scheduler_->Wake();
 }
 
 // Table, entry and value of a key are three misses of the processor's caches. Each pass starts one for all keys.

@@ -113,14 +113,15 @@ CASE("memory: when it is short, tombstones leave without any further write, and 
     REQUIRE(fixture.Run(drops) == StatusCode::kOk);
     fixture.RunFor(2);
     CHECK(fixture.Stats().tombstones == drops.size());
-    fixture.store->LimitMemory({.is_short = true});
+    fixture.store->SetMerge({.paused = true});
+    fixture.store->LimitMemory({.need = MemoryNeed::kFull});
     fixture.RunFor(20);
     const StoreStats swept = fixture.Stats();
     CHECK(swept.tombstones * 64 < keys);
     fixture.RunFor(5);
     CHECK(fixture.Stats().runs == swept.runs);
     REQUIRE(fixture.Open().ok());
-    CHECK(fixture.Stats().keys == keys - drops.size());
+    CHECK(fixture.Stats().keys == keys - drops.size() && fixture.Stats().key_bytes <= swept.key_bytes);
   }
 }
 

@@ -79,7 +79,7 @@ export interface StoreCalls extends NameAccess {
   isFull(): boolean;
   isShort(): boolean;
   headroom(): number;
-  limitMemory(totalBytes: number, isShort: 0 | 1): void;
+  limitMemory(totalBytes: number, need: 0 | 1 | 2): void;
   stats(into: ArrayBuffer): void;
   iterate(cursor: ArrayBuffer, keys: number, due?: number): ArrayBuffer;
   buildOrder(keys: number): boolean;

@@ -34,7 +34,7 @@ import {
 } from "../store.js";
 import { ValueSlab } from "./value-slab.js";
 import { setImmediate } from "../real-timers.js";
-import { isShortOfMemory, type MemoryState, UNLIMITED_MEMORY } from "../memory-limit.js";
+import { type MemoryState, UNLIMITED_MEMORY } from "../memory-limit.js";
 
 /** `kExpiringFlag` of native/include/store.h. */
 const EXPIRING_FLAG = 0x80;
@@ -45,6 +45,8 @@ const KEYS_PER_SCAN = 4096;
 const EMPTY = new Uint8Array(0);
 /** In order of the engine's status codes. */
 const STATUSES: readonly StoreStatus[] = ["ok", "disk-full", "failed", "corrupt", "too-large", "closed"];
+/** MemoryNeed of the engine. */
+const MEMORY_NEEDS = { plenty: 0, low: 0, short: 1, full: 2 } as const;
 
 /** What a store needs from the process around it. */
 export interface StoreHost {
@@ -392,7 +394,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   limitMemory(state: MemoryState): void {
     this.memory = state;
     const bytes = Math.min(state.engineLimitBytes, Number.MAX_SAFE_INTEGER);
-    if (this.#phase === "open") this.#handle.limitMemory(bytes, isShortOfMemory(state) ? 1 : 0);
+    if (this.#phase === "open") this.#handle.limitMemory(bytes, MEMORY_NEEDS[state.level]);
   }
 
   mark(key: Key, position: number, floor: number, header: Uint8Array): void {
