@@ -11,6 +11,11 @@ export interface MachineLimits {
   readonly processors: number;
 }
 
+/** The lines of memory.stat, in both versions, with memory that Linux cannot take back. */
+const LASTING_USES = {
+  v1: /^total_(?:rss|shmem) (\d+)$/gm,
+  v2: /^(?:anon|shmem|sock|slab_unreclaimable|pagetables) (\d+)$/gm,
+};
 const ROOT = "/sys/fs/cgroup";
 
 export function machineLimits(): MachineLimits {
@@ -50,7 +55,8 @@ export function groupFreeMemory(read = readText): () => number {
     (folder) => memoryLimitIn(folder, read) < totalmem(),
   );
   const freeIn = (folder: string): number => {
-    const used = (read(join(folder, "memory.stat")) ?? "").matchAll(/^(?:anon|total_rss) (\d+)$/gm);
+    const text = read(join(folder, "memory.stat")) ?? "";
+    const used = text.matchAll(text.includes("total_rss") ? LASTING_USES.v1 : LASTING_USES.v2);
     return [...used].reduce((free, [, bytes]) => free - Number(bytes), memoryLimitIn(folder, read));
   };
   return () => Math.min(...limited.map(freeIn));

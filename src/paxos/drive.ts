@@ -216,7 +216,9 @@ function startTwoPhases(context: Context, instance: KeyInstance, effects: Effect
 
 /** This replica has no space for the value that they remove. Its peers can decide without it (D12). */
 function forwardDeletions(context: Context, instance: KeyInstance, effects: Effects): void {
-  if (context.doubtsMajority || instance.operations.some(({ operation }) => addsData(operation))) return;
+  // Without memory, only operations that enlarge nothing have come so far (D37).
+  const needsSpace = !context.lacksMemory && instance.operations.some(({ operation }) => addsData(operation));
+  if (context.doubtsMajority || needsSpace) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const to = [leader, ...context.peerOrder].find((one) => one !== context.self && !isSuspected(context, one));
   if (to !== undefined) forward(context, instance, to, effects);

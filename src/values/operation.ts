@@ -221,6 +221,7 @@ export function addsData(operation: AnyOperation): boolean {
  * still sets expiry times, and removes elements from small structures (D37).
  */
 export function mayEnlarge(operation: AnyOperation, heldBytes: number | null): boolean {
+  if (operation.kind === "chain") return mayEnlarge(operation.change, heldBytes);
   if (operation.kind === "expire" || operation.kind === "expire-if" || operation.kind === "touch") return false;
   return operation.kind !== "replace" || heldBytes === null || valueBytes(operation) > heldBytes;
 }

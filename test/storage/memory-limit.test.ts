@@ -54,8 +54,13 @@ describe("the limit", () => {
   });
 
   it.each([
-    ["0::/a", "a/memory.max", "a/memory.stat", "anon 300\nanon_thp 200\nfile 600"],
-    ["4:memory:/a", "memory/memory.limit_in_bytes", "memory/memory.stat", "rss 1\ntotal_rss 300\ntotal_cache 600"],
+    ["0::/a", "a/memory.max", "a/memory.stat", "anon 250\nshmem 50\nanon_thp 200\nfile 600"],
+    [
+      "4:memory:/a",
+      "memory/memory.limit_in_bytes",
+      "memory/memory.stat",
+      "rss 1\nshmem 50\ntotal_rss 250\ntotal_shmem 50\ntotal_cache 600",
+    ],
   ])("counts what other processes take of the control group %s", (groups, limit, stat, text) => {
     const files = new Map([
       ["/proc/self/cgroup", groups],

@@ -2,6 +2,7 @@
  * Writes the records of slots that this replica imports. It has no vote in them yet, so no key instance exists there,
  * and the records go to the store directly.
  */
+import { isShortOfMemory } from "../../storage/memory-limit.js";
 import type { Key } from "../../base/key.js";
 import { EXPIRY_LEVEL } from "../../base/levels.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
@@ -53,7 +54,7 @@ export class ImportWriter {
     };
     for (let from = 0; from < entries.length; ) {
       // The store accepts the next batch at once only while it is not low on space (D12).
-      if (store.isOutOfSpace() || store.isLowOnSpace() || store.memory.level === "full") return false;
+      if (store.isOutOfSpace() || store.isLowOnSpace() || isShortOfMemory(store.memory)) return false;
       let [to, bytes] = [from, 0];
       while (to < entries.length && (to === from || bytes < turns.maxBatchBytes)) bytes += sizeOf(entries[to++]);
       if (to > from + 1 && bytes > turns.maxBatchBytes) to--;

@@ -3,6 +3,7 @@
  * it freezes a range that leaves the group, and copies and imports one that comes. While slots have never moved, it
  * does nothing.
  */
+import { isShortOfMemory } from "../../storage/memory-limit.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
 import {
   groupOf,
@@ -437,7 +438,7 @@ export class RangeMoves implements MovingReplica {
   #freeBytes(): number {
     const { store } = this.#host.parts;
     const { space } = store.stats();
-    return store.memory.level === "full" ? 0 : Math.max(0, space.usableBytes - space.liveBytes);
+    return isShortOfMemory(store.memory) ? 0 : Math.max(0, space.usableBytes - space.liveBytes);
   }
 
   hasMoveNews({ first, mayFreeze, version }: ProgressQuery, progress: MemberProgress): boolean {

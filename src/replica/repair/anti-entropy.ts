@@ -569,7 +569,7 @@ export class AntiEntropy {
     if (pass.includesLearners) this.#afterLearners(pass);
     const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
-    const gapTicks = pass.hasGap && !this.hasCompared ? GAP_TICKS : jittered;
+    const gapTicks = pass.hasGap && !this.hasCompared && !context.lacksMemory ? GAP_TICKS : jittered;
     const pause = Math.min(isDone ? jittered : this.#retryTicks, jittered, gapTicks);
     this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;
     this.#nextPassTick = Math.min(context.tick + pause, Math.max(context.tick, pass.followedAt));

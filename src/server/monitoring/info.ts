@@ -318,11 +318,12 @@ function plogdbFields(context: ServerContext): Fields {
   ];
 }
 
-/** All numbers and strings among the node's statistics. An infinite time becomes "never". */
+/** All numbers and strings among the node's statistics. An infinite time becomes "never", and any other infinite number "unlimited". */
 function numbersAndNames(stats: NodeStats): [string, string | number][] {
   const fields: [string, string | number][] = [];
   for (const [name, value] of Object.entries(stats)) {
-    if (typeof value === "number") fields.push([snakeCase(name), Number.isFinite(value) ? value : "never"]);
+    const infinite = /seconds|ticks|ms$/i.test(name) ? "never" : "unlimited";
+    if (typeof value === "number") fields.push([snakeCase(name), Number.isFinite(value) ? value : infinite]);
     else if (typeof value === "string") fields.push([snakeCase(name), value]);
   }
   return fields;
