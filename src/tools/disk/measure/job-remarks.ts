@@ -213,6 +213,10 @@ function onLoad(job: PlainJob): Note[] {
       isDeep && Number(options.openfiles) < regionsOf(job).length / job.shares.length,
       "keeps its full depth; at the limit of openfiles, fio waits for its queue.",
     ],
+    [
+      job.order === 0 && Math.min(...sizesOf(options, "read")) !== Math.min(...sizesOf(options, "write")),
+      "does its whole amount; with other block sizes for reads than for writes, fio can end a random pass early.",
+    ],
     [isDeep && options.ioengine === "vsync", "makes a call for each block; with vsync, fio can join neighbours."],
     [
       verifying === undefined && overlapOf(job) === "unlike fio",
