@@ -147,7 +147,7 @@ export function stepsOfUnits(scale, seed) {
       ["restart", "kill", "freeze", "cut"].map((part) => ({
         part,
         argv: [process.execPath, "test/clients/matrix/matrix.mjs", "--faults", part],
-        minutes: 3,
+        minutes: 5,
       })),
     traces: one("sim:versions"),
     "engine mutants": one("mutants:engine"),
