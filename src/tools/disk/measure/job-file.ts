@@ -155,6 +155,8 @@ export function parseJobFile(
   for (const [at, section] of sections.entries()) {
     const { title, options } = section;
     // As in fio, a title can name the device.
+    if (title.startsWith("/dev/") && options.filename === undefined && options.directory !== undefined)
+      usage(`job ${title}: its name is a device, but it has a directory; choose the place with filename`);
     if (title.startsWith("/dev/")) options.filename ??= title.replaceAll(":", "\\:");
     const { name: given = "" } = options;
     const name = names.has(given) ? `${given} #${names.size + 1}` : given;

@@ -25,6 +25,7 @@ export class TestedDisk {
   readonly #size: number;
   /** The files that are laid out. */
   readonly #ready = new Set<JobFile>();
+  #isUsed = false;
   #engine: { readonly store: KvStore; readonly load: EngineLoad } | null = null;
 
   constructor({ path, kind, bytes: size, files }: Target) {
@@ -34,7 +35,6 @@ export class TestedDisk {
     if (kind === "as-is" && !existsSync(path)) makeDirectory(path);
     this.#place = kind === "directory" ? temporaryIn(path) : path;
     this.result = { path, facts: kind === "simulated" ? SIMULATED_FACTS : factsOf(path), measurements: [] };
-    if (kind === "device") wipeAtExit(path, size);
     if (kind === "directory") {
       const { fd, direct } = openDirect(join(this.#place, "probe"), constants.O_RDWR | constants.O_CREAT);
       closeSync(fd);
@@ -67,6 +67,7 @@ export class TestedDisk {
     );
     for (const file of this.files.values()) {
       if (file.uses[0]?.group !== group || this.#ready.has(file) || control.isStopped()) continue;
+      this.#beginUse();
       await layOut(this.pathOf(file.path), file, control);
       this.#ready.add(file);
     }
@@ -86,6 +87,7 @@ export class TestedDisk {
   }
 
   async prepareEngine(job: Job, control: Control): Promise<void> {
+    this.#beginUse();
     let store = this.#engine?.store;
     if (store === undefined) {
       this.#removeFiles(() => true);
@@ -112,6 +114,12 @@ export class TestedDisk {
 
   async close(): Promise<void> {
     await this.#engine?.store.close();
+  }
+
+  /** A run that is stopped leaves the devices alone whose turn has not come. */
+  #beginUse(): void {
+    if (this.#kind === "device" && !this.#isUsed) wipeAtExit(this.#place, this.#size);
+    this.#isUsed = true;
   }
 
   #removeFiles(isDone: (file: JobFile) => boolean): void {

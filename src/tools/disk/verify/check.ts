@@ -66,7 +66,8 @@ export class Check {
   constructor(stream: Stream, content: Verifying, knowledge: Knowledge) {
     const { of, state } = knowledge;
     const mayBeCut =
-      of === "saved state" && (content.owed === "by restart" ? hasRestarted(state.place) : content.owed === "flushed");
+      of === "saved state" &&
+      (content.owed === "by restart" ? state.flushed > 0 || hasRestarted(state.place) : content.owed === "flushed");
     this.#owed = mayBeCut ? state.flushed : Infinity;
     this.#passBlocks = state === undefined ? Infinity : new Sequence(state.geometry).blocks;
     this.#stream = stream;
@@ -84,7 +85,8 @@ export class Check {
     this.blocks++;
     const found = this.#identify(block, data);
     let damage = found.damage ?? this.#judgeVersions(block, found);
-    if (block.serial >= this.#owed) {
+    // A cache that is lost moves no write to another place.
+    if (block.serial >= this.#owed && damage?.kind !== "misplaced") {
       this.#unflushed.blocks++;
       if (damage === null) return;
       // The disk still owes the last write to this block that was flushed, if there is one.
@@ -197,7 +199,7 @@ export class Check {
         : null;
     }
     if (this.#hasLaterRun && !isOverwritten) return "the file has writes of a later run than the state";
-    if (this.#owed === 0 && this.#unflushed.missing > 0)
+    if (!hasFaults && this.#owed === 0 && this.#unflushed.missing > 0)
       return `the job had not flushed any write, so a power cut was free to take ${this.#unflushed.missing} of them; add fsync=1, sync=1 or end_fsync=1`;
     if (!hasRestarted(state.place)) return null;
     return !hasFaults && state.isBeside && !state.isFinal
