@@ -126,9 +126,18 @@ it("gives each of six nodes one role, and brings clients back to a node that has
   expect(new Set(await scan(...idle)), "a client that only scans").toEqual(new Set(KEYS));
   expect(new Set((await Promise.all(idle.map((one) => one.must("KEYS", "*")))).flat())).toEqual(new Set(KEYS));
   const [first, plain] = [openClient(ports[0]), cluster.connect(0)];
+  await first.must("CLIENT", "SETINFO", "LIB-NAME", "redis-py");
   await expect
     .poll(() => Promise.all(atFirst.map((key) => first.ask("GET", key))), { timeout: 60_000 })
     .toContainEqual(errorLike(new RegExp(`^MOVED .*:${ports[2]}$`)));
+  for (const key of atFirst)
+    expect([await first.must("WATCH", key), await first.must("UNWATCH")]).toEqual(["OK", "OK"]);
+  const [nameless = first] = idle;
+  nameless.send(...atFirst.map((key) => ["SET", key, "v"]));
+  expect(await nameless.receiveMany(atFirst.length)).not.toContainEqual(errorLike(/^MOVED/));
+  const own = (await first.must("KEYS", "*")) as string[];
+  await nameless.must("GET", own[0] ?? "");
+  expect(await nameless.must("KEYS", "*"), "its map is still old").toEqual(expect.arrayContaining(atFirst));
   await plain.must("CLUSTER", "SLOTS");
   for (const key of KEYS) expect(await plain.must("GET", key)).toBe("v");
   const replies = await client.pipeline(atFirst.map((key) => ["set", key, "v"])).exec();

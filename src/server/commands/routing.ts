@@ -14,6 +14,8 @@ import type { ServerContext } from "../state/server-context.js";
 const CROSSSLOT = error("CROSSSLOT Keys in request don't hash to the same slot");
 /** After this time, all nodes name the new master of a slot, and a redirected client has asked one of them. */
 const AGREED_MS = 1000;
+/** A client that was spared a redirection has shown an old map. For so long, KEYS lists what it expects. */
+const OLD_MAP_MS = 60_000;
 /** These pass a -MOVED within a pipeline on to the application, and keep their old map. */
 const FAILS_PIPELINES = /^(ioredis|iovalkey|jedis)/;
 
@@ -30,6 +32,7 @@ export class Routing {
   /** For each slot, whether this node serves it. Null: the node serves all slots. */
   #own: boolean[] | null = null;
   readonly #lastRedirections = new WeakMap<RoutedClient, { readonly slot: number; readonly tick: number }>();
+  readonly #oldUntilTicks = new WeakMap<RoutedClient, number>();
 
   constructor(context: ServerContext) {
     this.#context = context;
@@ -79,15 +82,20 @@ export class Routing {
     const context = this.#context;
     const [share, tick] = [listedSlots(context), context.clock.tick()];
     // A redirection would break a transaction.
-    if (client.queuedCommands !== null) return false;
-    const isFragile = FAILS_PIPELINES.test(client.libName);
-    if (client.isCommandAlone || !isFragile) client.routedTick = Math.max(client.connectedTick, tick - AGREED_MS);
+    if (client.queuedCommands !== null || command.spec.name === "watch") return false;
+    // Older releases of those clients give no name.
+    const isFragile = client.libName === "" || FAILS_PIPELINES.test(client.libName);
+    const mayBeCurrent = !isFragile || (client.isCommandAlone && tick >= (this.#oldUntilTicks.get(client) ?? 0));
+    if (mayBeCurrent) client.routedTick = Math.max(client.connectedTick, tick - AGREED_MS);
     if (share?.[slot] === true || tick < context.pastShares.endTickOf(slot) + AGREED_MS) return false;
     if (share === null && command.role === "read") return false; // as a replica in Redis
     // Nodes can disagree on who stands in. But none redirects its own share, so no client is sent in a circle.
     if (rangeAt(context, slot)?.isLent !== false) return false;
     if (context.layout.bySlot[slot]?.members.includes(context.config.nodeId) !== true) return false;
-    return !isFragile || this.#isHarmless(slot, client, tick);
+    const isRedirected = !isFragile || this.#isHarmless(slot, client, tick);
+    this.#oldUntilTicks.set(client, isRedirected ? 0 : tick + OLD_MAP_MS);
+    if (!isRedirected) client.routedTick = client.connectedTick;
+    return isRedirected;
   }
 
   /** One redirection is enough. Later commands of its slot follow it, or they would overtake it. */

@@ -87,6 +87,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   #hasWritten = false;
   #commands = 0;
   #lastInputUs = 0;
+  #hasClientEnded = false;
 
   constructor(
     id: number,
@@ -114,6 +115,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#backlog = new Backlog(context.config.timeouts.requestMs);
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
     stream.onEnd = () => {
+      this.#hasClientEnded = true;
       this.#pipeline.work.awaited.onClientLeft();
       this.end();
     };
@@ -133,7 +135,14 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   get silentMs(): number {
     const { state } = this;
+    if (this.replyMode === "off") return 0; // such a client waits for nothing
+    if (this.#awaitsLastReplies()) return this.idleMs;
     return (state.isStopped ? this.#readsAhead() : state.takesInput && state.input === "reading") ? this.idleMs : 0;
+  }
+
+  /** The node ends the connection, as in a planned stop, and the client still listens. */
+  #awaitsLastReplies(): boolean {
+    return this.state.phase === "draining" && !this.#hasClientEnded && this.#pipeline.hasWork;
   }
 
   get localAddress(): string {
@@ -532,7 +541,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   #checkTrickle(trickle: Trickle): void {
     const { isEmpty, isWaiting } = this.#pipeline;
     const isNeeded = !isEmpty || isWaiting || this.transaction !== null;
-    if (isNeeded && this.state.takesInput && this.#failurePause === null) return;
+    if (isNeeded && (this.state.takesInput || this.#awaitsLastReplies()) && this.#failurePause === null) return;
     this.#trickle = null;
     trickle.end();
   }
