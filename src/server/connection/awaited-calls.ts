@@ -7,6 +7,11 @@ import type { CallHandle } from "../../executor/call.js";
 
 /** Below the timeout of one second, which some clients have. */
 const WAITED_MS = 800;
+/**
+ * A transaction of so many commands can block the node, or wait for its turn, until its client has left. Nobody has then seen the
+ * client wait. But the end of one that closes at once is noticed within this time.
+ */
+export const BULK = { commands: 10_000, waitedMs: 3000 } as const;
 
 export interface Caller {
   /** How long the client has sent nothing. 0 if the node does not read, and so would not see it leave. */
@@ -19,6 +24,7 @@ export class AwaitedCalls {
   /** The writing calls under way, each with the tick of its start. */
   readonly #running: { readonly handle: CallHandle; readonly tick: number; isAwaited: boolean }[] = [];
   #timer: TimerHandle | null = null;
+  #withdrawsAll = false;
 
   constructor(clock: Clock, caller: Caller) {
     this.#clock = clock;
@@ -26,6 +32,7 @@ export class AwaitedCalls {
   }
 
   add(handle: CallHandle): void {
+    if (this.#withdrawsAll) handle.withdraw();
     this.#running.push({ handle, tick: this.#clock.tick(), isAwaited: false });
     if (this.#timer === null) this.#lookAfter(WAITED_MS);
   }
@@ -40,8 +47,10 @@ export class AwaitedCalls {
     for (const one of this.#running) one.isAwaited = false;
   }
 
-  onClientLeft(): void {
-    for (const { handle, isAwaited } of this.#running) if (isAwaited) handle.withdraw();
+  /** `bulkMs`: the time since its last input, if a bulk transaction is unanswered. */
+  onClientLeft(bulkMs = 0): void {
+    this.#withdrawsAll ||= bulkMs >= BULK.waitedMs;
+    for (const { handle, isAwaited } of this.#running) if (isAwaited || this.#withdrawsAll) handle.withdraw();
   }
 
   close(): void {

@@ -37,6 +37,7 @@ import { noteSlow } from "../state/slow-log.js";
 import { RespParser } from "../../redis/resp/resp-parser.js";
 import type { Flushable, ServerContext } from "../state/server-context.js";
 import type { Login, User } from "../state/users.js";
+import { BULK } from "./awaited-calls.js";
 import { Backlog } from "./backlog.js";
 import { ConnectionState } from "./connection-state.js";
 import { Session } from "./session.js";
@@ -77,6 +78,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   #isScheduled = false;
   #failurePause: FailurePause | null = null;
   #trickle: Trickle | null = null;
+  /** The trickle is that of a bulk transaction. */
+  #hasBulk = false;
   readonly #backlog: Backlog;
   readonly #stalls: StallWatch;
   /** This connection's part of the server's total of unfinished input. */
@@ -116,7 +119,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     stream.onBytes = (chunk, isBorrowed) => this.#receive(chunk, isBorrowed);
     stream.onEnd = () => {
       this.#hasClientEnded = true;
-      this.#pipeline.work.awaited.onClientLeft();
+      this.#onClientLeft();
       this.end();
     };
     stream.onSent = () => {
@@ -393,6 +396,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     if (!hasBegun) return;
     this.#commands++;
     if (this.queuedCommands === TRICKLE_COMMANDS) this.#trickle ??= this.#newTrickle();
+    this.#hasBulk ||= this.queuedCommands === BULK.commands && this.#trickle !== null;
     this.#hasWritten ||= command?.role === "write" || (plan?.kind === "program" && plan.access === "write");
     this.isInPipeline =
       this.#parser.hasIncompleteCommand && (this.isInPipeline || command?.runsDuringRecovery !== true);
@@ -543,6 +547,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const isNeeded = !isEmpty || isWaiting || this.transaction !== null;
     if (isNeeded && (this.state.takesInput || this.#awaitsLastReplies()) && this.#failurePause === null) return;
     this.#trickle = null;
+    this.#hasBulk = false;
     trickle.end();
   }
 
@@ -590,6 +595,10 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   // ---- the end
 
+  #onClientLeft(): void {
+    this.#pipeline.work.awaited.onClientLeft(this.#hasBulk && this.replyMode === "on" ? this.idleMs : 0);
+  }
+
   onSocketClosed(): void {
     const { state } = this;
     if (!state.isActive) {
@@ -597,7 +606,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
       return;
     }
     this.#context.clients.delete(this);
-    this.#pipeline.work.awaited.onClientLeft();
+    this.#onClientLeft();
     for (const chunk of this.#stream.takeHeld()) if (state.takesInput) this.#parser.feed(chunk);
     state.enter(state.beginsCommands ? "orphaned" : "settling");
     this.flush();

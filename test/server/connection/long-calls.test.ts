@@ -71,3 +71,14 @@ it.each([
   calls.onClientLeft();
   expect(withdraw).toHaveBeenCalledTimes(withdrawals);
 });
+
+it.each([
+  [100, 0],
+  [5000, 1],
+])("judges a bulk transaction that begins after its client has left, %d ms behind its input", (ms, withdrawals) => {
+  const clock = new VirtualClock(new VirtualTime(), { enter: (run) => run() }, { wallOffsetMs: 0 });
+  const [calls, withdraw] = [new AwaitedCalls(clock, { silentMs: 0 }), vi.fn<() => void>()];
+  calls.onClientLeft(ms);
+  calls.add({ isWaiting: false, losses: 0, cancel: () => undefined, withdraw });
+  expect(withdraw).toHaveBeenCalledTimes(withdrawals);
+});
