@@ -3,6 +3,9 @@
  * never change.
  */
 
+/** From this length on, reading whole words saves more than a DataView costs. */
+const VIEW_BYTES = 512;
+
 function scramble(h: number): number {
   h = Math.imul(h ^ (h >>> 16), 0x7feb352d);
   h = Math.imul(h ^ (h >>> 15), 0x846ca68b);
@@ -14,9 +17,12 @@ export function hashBytes(bytes: Uint8Array): number {
   let a = 0x243f6a88 ^ bytes.length;
   let b = 0x85a308d3 | 0; // V8 would compute with floating-point numbers otherwise
   const whole = bytes.length & ~3;
+  const words = whole < VIEW_BYTES ? null : new DataView(bytes.buffer, bytes.byteOffset, whole);
   for (let i = 0; i < whole; i += 4) {
     const word =
-      (bytes[i] ?? 0) | ((bytes[i + 1] ?? 0) << 8) | ((bytes[i + 2] ?? 0) << 16) | ((bytes[i + 3] ?? 0) << 24);
+      words === null
+        ? (bytes[i] ?? 0) | ((bytes[i + 1] ?? 0) << 8) | ((bytes[i + 2] ?? 0) << 16) | ((bytes[i + 3] ?? 0) << 24)
+        : words.getInt32(i, true);
     a = Math.imul(a ^ word, 0x9e3779b1);
     a ^= a >>> 15;
     b = Math.imul(b + word, 0x85ebca77) ^ a;

@@ -105,3 +105,10 @@ describe("keys and assertions", () => {
     expect(() => unreachable("x" as never)).toThrow(AssertionFailed);
   });
 });
+
+it("gives long bytes at an odd offset the hashes that 0.6.0 has stored", () => {
+  const bytes = Uint8Array.from({ length: 6000 }, (_, at) => (at * at) >> 3);
+  expect([511, 512, 515, 5998].map((length) => hashBytes(bytes.subarray(1, 1 + length)))).toEqual([
+    6179765005427754, 1659640191653481, 4904015879161077, 7266118244689868,
+  ]);
+});
