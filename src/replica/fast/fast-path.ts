@@ -51,8 +51,8 @@ export class FastPath {
   wakeTick = 0;
 
   constructor(host: FastHost) {
-    const { context, store, counters } = host;
-    const maxBytes = Math.min(MAX_FLIGHT_BYTES, context.maxEntryBytes, store.facts.largeValueBytes - 1);
+    const { context, counters } = host;
+    const maxBytes = Math.min(MAX_FLIGHT_BYTES, context.maxEntryBytes);
     this.host = host;
     this.steps = new FastSteps(context, host, counters, maxBytes);
   }

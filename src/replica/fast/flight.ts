@@ -73,6 +73,8 @@ export class Flight {
   repliedTurn = -1;
   /** The last batch with a record of this flight, 0 = none. */
   lastToken = 0;
+  /** As in OpenInstance (D14). */
+  largeToken = 0;
   /** When the first timeout is due, 0 = there is none. */
   wakeTick = 0;
   /** Places in the FlightTable. */

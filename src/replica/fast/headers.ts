@@ -74,8 +74,8 @@ export function loadPromised(flight: Flight, records: LoadedKey, context: Contex
 /** The first ordinary ballot of a position has this round. A higher one shows a conflict. */
 export const TAKEOVER_ROUND = 1;
 
-/** With larger entries, copying their bytes costs more than the general path does. */
-export const MAX_FLIGHT_BYTES = 4096;
+/** A flight copies its entry into frames. The general path sends larger ones without a copy. */
+export const MAX_FLIGHT_BYTES = 1 << 20;
 
 /** The header for the flight's newest record, whose ballots have rounds up to TAKEOVER_ROUND. Valid until the next call. */
 export function headerOf(flight: Flight): Uint8Array {

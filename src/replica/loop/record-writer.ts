@@ -103,13 +103,7 @@ export class RecordWriter {
     if (persist.length === 0 && updateHeaderAt === 0) return;
     const store = this.#store;
     const { key } = open.instance;
-    // A large value gets a batch of its own, so that other keys do not wait for it. So do later records of this key
-    // while the large value is not durable, because they must follow it (D14).
-    const isApart = hasLargeValue(persist, store.facts.largeValueBytes) || !this.#held.hasEnded(open.largeToken);
-    if (isApart) {
-      this.submit();
-      open.largeToken = this.#held.nextToken;
-    }
+    const isApart = this.#setApart(open, hasLargeValue(persist, store.facts.largeValueBytes));
     if (updateHeaderAt > 0) {
       // If this step also writes the record itself, the store does not hold it yet and ignores this header.
       const { chosen, chosenBallot } = open.instance.plog;
@@ -129,16 +123,29 @@ export class RecordWriter {
     if (isApart) this.submit();
   }
 
+  /**
+   * A large value gets a batch of its own, so that other keys do not wait for it. So do later records of its key while
+   * the large value is not durable, because they must follow it (D14). True: such a batch has begun.
+   */
+  #setApart(writer: { largeToken: number }, isLarge: boolean): boolean {
+    if (!isLarge && this.#held.hasEnded(writer.largeToken)) return false;
+    this.submit();
+    writer.largeToken = this.#held.nextToken;
+    return true;
+  }
+
   /** Puts a record of the fast path into the batch. Without `isNew`, only its header changes. */
   writeFlight(record: FlightRecord, header: Uint8Array, isNew: boolean): void {
     const { key, position: floor } = record.flight;
     const { position } = record;
     const bytes = recordValue(record);
+    const isApart = this.#setApart(record.flight, isNew && bytes.length >= this.#store.facts.largeValueBytes);
     if (isNew) {
       this.#store.put(key, position, floor, header, bytes);
       this.#batchBytes += key.length + RECORD_HEADER_BYTES + bytes.length;
     } else this.#store.updateHeader(key, position, floor, header);
     this.#held.addFlight(record);
+    if (isApart) this.submit();
   }
 
   /** Puts the first record of a key without an instance into the batch. */

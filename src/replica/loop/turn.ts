@@ -203,10 +203,11 @@ export class TurnLoop {
         this.#records.submitIfLarge();
       },
       isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key) || this.#newKeys.has(key),
-      adopt: (instance, { range, lastToken, wakeTick }) => {
+      adopt: (instance, { range, lastToken, largeToken, wakeTick }) => {
         const open = this.#instances.add(instance, range);
         if (lastToken === this.nextToken) this.#held.addInstance(open, instance.writes);
         open.lastToken = lastToken;
+        open.largeToken = largeToken;
         if (lastToken > 0) open.namesExpiry = true;
         if (wakeTick > 0) this.#wheel.add(open, wakeTick);
       },

@@ -62,7 +62,7 @@ export class Outbox {
     else if (this.#notices.push(message) === 1) this.#noticesSinceTick = tick;
   }
 
-  /** The frame to which the caller adds one small message. */
+  /** The frame to which the caller adds one message. */
   next(watermark: number): ByteWriter {
     this.#counters.messagesSent++;
     if (this.#open && this.#writer.isFull) this.#send();

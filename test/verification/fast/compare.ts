@@ -3,7 +3,7 @@
  * flight with `loadPLog`. A difference throws. Every simulated cluster turns the comparison on.
  */
 import { inspect } from "node:util";
-import { ByteWriter } from "../../../src/base/cursor.js";
+import { ByteWriter, joinPieces } from "../../../src/base/cursor.js";
 import { loadPLog, stateOf } from "../../../src/codec/key-records.js";
 import { decodeMessage, encodeMessage } from "../../../src/codec/message.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
@@ -72,7 +72,7 @@ class Recorder implements FastOutput {
   }
 
   messages() {
-    return this.sent.map(({ to, awaits, out }) => ({ to, awaits, bytes: out.view() }));
+    return this.sent.map(({ to, awaits, out }) => ({ to, awaits, bytes: joinPieces(out.pieces()) }));
   }
 
   replay(output: FastOutput): void {

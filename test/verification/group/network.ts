@@ -195,7 +195,8 @@ export class SimulatedNetwork implements NetworkAccess {
   carry(connection: TransportConnection, from: SimulatedTransport, payload: Uint8Array): boolean {
     const direction = connection.directionFrom(from);
     const to = connection.otherEnd(from);
-    if (connection.queuedBytes[direction] + payload.length > OUTBOX_BYTES) {
+    // A frame above the bound would never fit, so it counts only against later ones.
+    if (connection.queuedBytes[direction] + (payload.length > OUTBOX_BYTES ? 0 : payload.length) > OUTBOX_BYTES) {
       this.framesLost++;
       return false;
     }
