@@ -4,6 +4,7 @@
  *
  * A condition that does not hold is a result, not an error. Errors are PlogErrors.
  */
+import { endLoan } from "../base/byte-pool.js";
 import { setMaxListeners } from "node:events";
 import { pino } from "pino";
 import type { Key } from "../base/key.js";
@@ -742,7 +743,11 @@ export class PlogNode {
   }
 
   #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {
-    if (read.kind !== "paged") return read.found ? versionedOf(read) : null;
+    if (read.kind !== "paged") {
+      const copy = read.found ? versionedOf(read) : null;
+      endLoan(read);
+      return copy;
+    }
     return this.#calls.onKey(key, "read", (keyspace) => {
       const value = keyspace.kindOf(key) && keyspace.parts(key).read(0, Infinity);
       return (

@@ -2,17 +2,16 @@
  * Small byte arrays that share larger buffers, because the overhead of a small ArrayBuffer exceeds its contents. One
  * array keeps its whole buffer in memory, so use this only for arrays that are soon dropped.
  */
+import { LEAST_POOLED_BYTES, pooledBytes } from "./byte-pool.js";
 
 const BUFFER_BYTES = 16 << 10;
-/** Larger arrays get a buffer of their own. */
-const MOST_BYTES = 1 << 10;
 
 let buffer = new ArrayBuffer(BUFFER_BYTES);
 let used = 0;
 
-/** Like `new Uint8Array(length)`: all zeros, and nothing else writes there. */
+/** Like `new Uint8Array(length)`: all zeros, and nothing else writes there. A larger array has a buffer of its own. */
 export function newBytes(length: number): Uint8Array {
-  if (length > MOST_BYTES) return new Uint8Array(length);
+  if (length >= LEAST_POOLED_BYTES) return pooledBytes(length);
   if (used + length > BUFFER_BYTES) {
     buffer = new ArrayBuffer(BUFFER_BYTES);
     used = 0;
@@ -20,4 +19,10 @@ export function newBytes(length: number): Uint8Array {
   const bytes = new Uint8Array(buffer, used, length);
   used += length;
   return bytes;
+}
+
+export function copyOfBytes(bytes: Uint8Array): Uint8Array {
+  const copy = newBytes(bytes.length);
+  copy.set(bytes);
+  return copy;
 }

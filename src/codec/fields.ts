@@ -6,7 +6,7 @@
 import { assert } from "../base/assert.js";
 import { type ByteReader, type ByteWriter, OWN_BUFFER_BYTES } from "../base/cursor.js";
 import { isDataKey, type Key, rawKey } from "../base/key.js";
-import { newBytes } from "../base/small-bytes.js";
+import { copyOfBytes } from "../base/small-bytes.js";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
 import { decodeEntry, type Entry, GENESIS, type RequestId } from "../paxos/entry.js";
 
@@ -88,9 +88,7 @@ export function readOwnBytes(reader: ByteReader): Uint8Array {
   const view = reader.bytes(length);
   const bufferBytes = length > OWN_BUFFER_BYTES / 2 ? view.buffer.byteLength : 0; // `buffer` is a slow getter
   if (bufferBytes >= OWN_BUFFER_BYTES && view.length > bufferBytes / 2) return view;
-  const own = newBytes(view.length);
-  own.set(view);
-  return own;
+  return copyOfBytes(view);
 }
 
 /** Writes an entry. Null and GENESIS are written as the length 0. */

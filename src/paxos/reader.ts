@@ -439,7 +439,7 @@ function answerExpired(context: Context, instance: KeyInstance, effects: Effects
   instance.expiredReads = [];
 }
 
-export function readOutcome(chosen: Entry): ReadOutcome {
+export function readOutcome(chosen: Entry): Extract<ReadOutcome, { status: "ok" }> {
   return {
     status: "ok",
     found: !chosen.tombstone,

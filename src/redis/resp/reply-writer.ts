@@ -5,6 +5,7 @@
  * part of the slab until they are sent.
  */
 import { assert } from "../../base/assert.js";
+import { type Borrower, endLoan } from "../../base/byte-pool.js";
 import { SHORT_TEXT, shortText } from "../../base/cursor.js";
 import type { ByteStream } from "../../net/byte-stream.js";
 import { LimitError } from "../../values/errors.js";
@@ -61,6 +62,8 @@ export class ReplyWriter {
   #lent = false;
   #segments: Uint8Array[] = [];
   #segmentBytes = 0;
+  /** The segments may have views of their values. */
+  #borrowers: Borrower[] = [];
 
   /** Bytes that are written but not yet passed to a socket. */
   get length(): number {
@@ -202,6 +205,12 @@ export class ReplyWriter {
     else for (let index = 0; index < text.length; index++) this.#slab[this.#at++] = text.charCodeAt(index);
   }
 
+  /** The reply with this value is written. Its loan ends, unless its bytes have to wait for a slow client. */
+  endLoanWhenSent(borrower: Borrower): void {
+    if (this.#segments.length === 0) endLoan(borrower);
+    else this.#borrowers.push(borrower);
+  }
+
   /** Passes everything to the socket. */
   sendTo(socket: ByteSink): void {
     if (this.#segments.length === 0) {
@@ -210,6 +219,8 @@ export class ReplyWriter {
     } else {
       this.#cut();
       socket.writeAll(this.#segments);
+      if (socket.waitingBytes === 0) for (const borrower of this.#borrowers) endLoan(borrower);
+      this.#borrowers = [];
       this.#segments = [];
       this.#segmentBytes = 0;
     }
@@ -238,6 +249,7 @@ export class ReplyWriter {
 
   /** Drops the bytes that are not yet passed to a socket. */
   discard(): void {
+    if (this.#borrowers.length > 0) this.#borrowers = [];
     this.#segments = [];
     this.#segmentBytes = 0;
     if (!this.#lent) this.#from = 0;

@@ -102,7 +102,7 @@ export class FastPath {
       if (flight !== null) this.#release(flight);
       this.host.passOn(row.key, row.toInput());
     }
-    for (const { flight } of rows) if (flight?.isIdle() === true) this.#flights.remove(flight);
+    for (const { flight } of rows) if (flight?.isIdle() === true) this.#release(flight);
     if (this.size === 0) this.wakeTick = 0;
   }
 
@@ -188,7 +188,7 @@ export class FastPath {
     if (flight.instance !== null) this.host.onPersisted(flight.instance, sequence);
     else {
       flight.durable = Math.max(flight.durable, sequence);
-      if (flight.isIdle()) this.#flights.remove(flight);
+      if (flight.isIdle()) this.#release(flight);
     }
     if (proposer === this.host.context.self) {
       const row = new Row(entry === null ? PROMISE : ACCEPTED, flight.key, proposer);
@@ -226,6 +226,7 @@ export class FastPath {
 
   #release(flight: Flight): void {
     const hasState = flight.isOpen && !flight.isIdle();
+    if (flight.isOpen && !hasState) this.steps.retire(flight.chosen);
     this.#flights.remove(flight);
     if (!hasState) return;
     flight.instance = flight.toInstance(this.host.context);

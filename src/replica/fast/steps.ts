@@ -3,8 +3,10 @@
  * one fails. Otherwise it does exactly what `step` of paxos/ does with the instance that the flight stands for. The
  * simulator compares the two for every input.
  */
+import { keep, LEAST_POOLED_BYTES, lend, recycle } from "../../base/byte-pool.js";
 import type { Key } from "../../base/key.js";
 import { EXPIRY_LEVEL } from "../../base/levels.js";
+import { empty } from "../../base/lists.js";
 import {
   type Ballot,
   fastBallot,
@@ -51,7 +53,7 @@ import {
   STATE_REPLY,
   SUBMIT,
 } from "./row.js";
-import { blocksWrites } from "../../values/transaction-fields.js";
+import { blocksWrites, NO_FIELDS } from "../../values/transaction-fields.js";
 
 export interface ChosenChange {
   readonly key: Key;
@@ -65,6 +67,8 @@ export class FastSteps {
   /** The replies to clients. */
   readonly effects = new Effects();
   readonly changes: ChosenChange[] = [];
+  /** The bytes of entries that no flight holds any more. `changes` may still refer to them. */
+  readonly #retired: Uint8Array[] = [];
   readonly #counters: Counters;
   readonly #maxBytes: number;
 
@@ -80,6 +84,20 @@ export class FastSteps {
     const { mayVote, storeWorks, lossOpen, diskFull, groupSpace, doubtsMajority, level } = this.context;
     const hasSpace = !diskFull && groupSpace === "enough";
     return mayVote && storeWorks && !lossOpen && hasSpace && !doubtsMajority && level >= EXPIRY_LEVEL;
+  }
+
+  /** The flight has no further use for the entry. Views of roots and of fields of transactions outlive it. */
+  retire({ bytes, kind, transactions }: Entry): void {
+    if (bytes.length >= LEAST_POOLED_BYTES && kind === "string" && transactions === NO_FIELDS)
+      this.#retired.push(bytes);
+  }
+
+  /** Call it when the changes and replies have been delivered. */
+  clear(): void {
+    empty(this.changes);
+    this.effects.clear();
+    for (const bytes of this.#retired) recycle(bytes);
+    empty(this.#retired);
   }
 
   step(flight: Flight, row: Row): boolean {
@@ -120,7 +138,9 @@ export class FastSteps {
 
   #answerRead(flight: Flight, { client }: ReadInput): void {
     flight.repliedTurn = this.context.turn;
-    this.effects.readReplies.push({ client, outcome: readOutcome(flight.chosen) });
+    const outcome = readOutcome(flight.chosen);
+    lend(flight.chosen.bytes, outcome);
+    this.effects.readReplies.push({ client, outcome });
   }
 
   /** Proposes at the own fast ballot, or submits to the leader (P7). */
@@ -308,6 +328,7 @@ export class FastSteps {
     flight.proposal = null;
     for (const to of this.context.peerOrder) {
       const isLeftOut = proposal.askAllTick > 0 && !hasVote(votes | proposal.asked, to);
+      if (isLeftOut) keep(entry.bytes); // a notice can wait for a later frame
       this.output.notify(to, isLeftOut ? { type: "learn", key, entry } : { type: "chosen", key, position, ballot });
     }
     flight.repliedTurn = this.context.turn;
@@ -349,6 +370,8 @@ export class FastSteps {
     const isNew = flight.acceptedEntry === null;
     const before = flight.chosen;
     if (entry.version !== before.version) this.changes.push({ key: flight.key, before, after: entry });
+    this.retire(before);
+    if (flight.acceptedEntry !== null && flight.acceptedEntry !== entry) this.retire(flight.acceptedEntry);
     flight.chosen = entry;
     flight.chosenBallot = ballot;
     flight.position = entry.position;
@@ -426,6 +449,7 @@ function proposalOf(context: Context, { chosen: base, restedPosition }: Flight, 
     { id: input.request, position, refusal: null, result, version: newVersion },
     restedPosition,
   );
+  if (result instanceof Uint8Array || entry.transactions !== NO_FIELDS) keep(base.bytes);
   return {
     input,
     outcome: { status: "ok", position, version: newVersion, result },

@@ -2,6 +2,7 @@
  * What this replica holds of many keys, with one call into the engine and without a turn (P39). It handles only the plain
  * case. Any other key is an exception, which the caller reads by itself.
  */
+import { keep } from "../../base/byte-pool.js";
 import type { Key } from "../../base/key.js";
 import { stateOf } from "../../codec/key-records.js";
 import { headOf } from "../../codec/record.js";
@@ -50,7 +51,9 @@ export class KeyStates {
       const held = this.inMemory(key);
       if (held === null || (how === "strong" && held !== undefined && this.hasAccepted(held))) return null;
       const entry = held?.chosen ?? this.#stored(key, records);
-      return entry === null || isOutline(entry) || this.isPastExpiry(entry, wallMs) ? null : entry;
+      if (entry === null || isOutline(entry) || this.isPastExpiry(entry, wallMs)) return null;
+      keep(entry.bytes); // a flight may own it
+      return entry;
     });
   }
 

@@ -7,7 +7,6 @@
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ByteReader } from "../../base/cursor.js";
 import { isPageKey, isUserKey, type Key } from "../../base/key.js";
-import { empty } from "../../base/lists.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
@@ -506,9 +505,8 @@ export class TurnLoop {
     fast.releaseDue(this.#host.context.tick);
     const { changes, effects } = fast.steps;
     for (const { key, before, after } of changes) this.#reportChange(key, before, after);
-    empty(changes);
     this.#reply(effects);
-    effects.clear();
+    fast.steps.clear();
     if (this.#resumed.size > 0) fast.passOn(this.#isResumed); // replies can bring further writes
   }
 

@@ -16,6 +16,7 @@ export function renderOutcome(
   switch (plan.kind) {
     case "read":
       plan.render(out, pending.read ?? LOST_READ, server);
+      if (pending.read?.status === "ok") out.endLoanWhenSent(pending.read);
       return;
     case "write":
       plan.render(out, pending.write ?? LOST_WRITE, server);

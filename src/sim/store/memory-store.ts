@@ -3,6 +3,7 @@
  * injected scheduler decides when a flush or read completes. Batches complete in the order of their tokens.
  */
 import { assert } from "../../base/assert.js";
+import { copyOfBytes } from "../../base/small-bytes.js";
 import type { Key } from "../../base/key.js";
 import { resultAt } from "../../storage/loaded-key.js";
 import { MemoryArm } from "./memory-arm.js";
@@ -187,7 +188,7 @@ export class MemoryStore implements Store {
       slot.lsn = record.lsn;
       slot.header.set(record.current);
       slot.valueBytes = record.value.length;
-      slot.value = record.cached ? record.value.slice() : null;
+      slot.value = record.cached ? copyOfBytes(record.value) : null;
       into.slots = into.slots === 0 ? 1 : 2;
     }
   }

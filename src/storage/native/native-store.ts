@@ -9,6 +9,7 @@ import { assert } from "../../base/assert.js";
 import { SLOTS } from "../../base/hash-slot.js";
 import { type Key, rawKey } from "../../base/key.js";
 import { empty } from "../../base/lists.js";
+import { copyOfBytes } from "../../base/small-bytes.js";
 import type { HandleOwner, OpenHandle } from "./addon.js";
 import { LAYOUT } from "./layout.js";
 import { resultAt } from "../loaded-key.js";
@@ -32,7 +33,7 @@ import {
   type StoreStats,
   type StoreStatus,
 } from "../store.js";
-import { ValueSlab } from "./value-slab.js";
+import { alignUp, ValueSlab } from "./value-slab.js";
 import { setImmediate } from "../real-timers.js";
 import { type MemoryState, UNLIMITED_MEMORY } from "../memory-limit.js";
 
@@ -43,6 +44,8 @@ const KEYS_PER_PREFIX_STEP = 100;
 const EVENTS_PER_DRAIN = 512;
 const KEYS_PER_SCAN = 4096;
 const EMPTY = new Uint8Array(0);
+/** The values of a load pass through here, so that each gets a buffer that can be reused by itself (byte-pool.ts). */
+const LOADED = new ArrayBuffer(2 << 20);
 /** In order of the engine's status codes. */
 const STATUSES: readonly StoreStatus[] = ["ok", "disk-full", "failed", "corrupt", "too-large", "closed"];
 /** MemoryNeed of the engine. */
@@ -141,14 +144,17 @@ export class NativeStore implements ReleasedStore, HandleOwner {
 
   load(keys: readonly Key[], results: LoadedKey[], newestValues?: number): void {
     assert(this.#phase === "open", "load after close");
-    for (let first = 0; first < keys.length; first += LAYOUT.maxLoadKeys) {
-      const count = Math.min(keys.length - first, LAYOUT.maxLoadKeys);
+    for (let first = 0, most: number = LAYOUT.maxLoadKeys; first < keys.length; ) {
+      const count = Math.min(keys.length - first, most);
       const values = newestValues === undefined ? undefined : Math.max(0, Math.min(count, newestValues - first));
-      this.#loadSome(keys, results, first, count, values);
+      const neededBytes = this.#loadSome(keys, results, first, count, values);
+      if (neededBytes === 0) first += count;
+      else most = Math.max(1, Math.min(count >> 1, Math.floor((count * LOADED.byteLength) / neededBytes)));
     }
   }
 
-  #loadSome(keys: readonly Key[], results: LoadedKey[], first: number, count: number, values?: number): void {
+  /** Returns 0, or the size of the values if they are too large for one call. A single key is always loaded. */
+  #loadSome(keys: readonly Key[], results: LoadedKey[], first: number, count: number, values?: number): number {
     this.#loads.reset();
     for (let i = 0; i < count; i++) {
       const key = keys[first + i];
@@ -156,19 +162,16 @@ export class NativeStore implements ReleasedStore, HandleOwner {
       this.#loads.loadKey(key);
     }
     this.#growResult(count * LAYOUT.loadedBytes);
-    const slab = this.#slab;
-    slab.prepare();
+    let slab = LOADED;
     for (;;) {
-      const request = this.#loads;
-      const end = this.#handle.load(request.buffer, request.length, count, this.#result, slab.buffer, slab.at, values);
-      if (end >= 0) {
-        slab.at = end;
-        break;
-      }
+      const end = this.#handle.load(this.#loads.buffer, this.#loads.length, count, this.#result, slab, 0, values);
+      if (end >= 0) break;
+      if (count > 1) return -end;
       // Values can be added to the cache between two calls, so a second call can need more space again.
-      slab.renew(-end);
+      slab = new ArrayBuffer(alignUp(-end));
     }
-    for (let i = 0; i < count; i++) this.#takeLoaded(i * LAYOUT.loadedBytes, resultAt(results, first + i));
+    for (let i = 0; i < count; i++) this.#takeLoaded(i * LAYOUT.loadedBytes, slab, resultAt(results, first + i));
+    return 0;
   }
 
   #growResult(bytes: number): void {
@@ -182,17 +185,17 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     this.#resultF64 = new Float64Array(this.#result);
   }
 
-  #takeLoaded(at: number, into: LoadedKey): void {
+  #takeLoaded(at: number, slab: ArrayBuffer, into: LoadedKey): void {
     const slots = this.#resultU32[(at + LAYOUT.loadedSlots) >>> 2] ?? 0;
     into.slots = slots === 0 ? 0 : slots === 1 ? 1 : 2;
     into.corrupt = ((this.#resultU16[(at + LAYOUT.loadedFlags) >>> 1] ?? 0) & LAYOUT.flagCorrupt) !== 0;
     into.bucket = this.#resultU16[(at + LAYOUT.loadedBucket) >>> 1] ?? 0;
     const first = at + LAYOUT.loadedFirst;
-    if (slots > 0) this.#takeSlot(first, into.slot[0]);
-    if (slots > 1) this.#takeSlot(first + LAYOUT.loadedSlotBytes, into.slot[1]);
+    if (slots > 0) this.#takeSlot(first, slab, into.slot[0]);
+    if (slots > 1) this.#takeSlot(first + LAYOUT.loadedSlotBytes, slab, into.slot[1]);
   }
 
-  #takeSlot(at: number, into: SlotView): void {
+  #takeSlot(at: number, slab: ArrayBuffer, into: SlotView): void {
     const position = this.#resultF64[(at + LAYOUT.slotPosition) >>> 3] ?? 0;
     into.position = position < 0x4000_0000 ? position | 0 : position; // V8 stores small integers without an allocation
     into.floor = this.#resultF64[(at + LAYOUT.slotFloor) >>> 3] ?? 0;
@@ -200,7 +203,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     into.header.set(this.#headerAt(at + LAYOUT.slotHeader));
     if (this.#resultU32[(at + LAYOUT.slotInSlab) >>> 2] === 1) {
       const offset = this.#resultU32[(at + LAYOUT.slotOffset) >>> 2] ?? 0;
-      into.value = viewOf(this.#slab.buffer, offset, this.#resultU32[(at + LAYOUT.slotBytes) >>> 2] ?? 0);
+      const value = viewOf(slab, offset, this.#resultU32[(at + LAYOUT.slotBytes) >>> 2] ?? 0);
+      into.value = slab === LOADED ? copyOfBytes(value) : value;
     } else {
       into.value = null;
     }
@@ -333,7 +337,6 @@ export class NativeStore implements ReleasedStore, HandleOwner {
         slab.renew(-count);
         continue;
       }
-      // The sink can call `load`, which can replace the slab. The values of these events stay in the present buffer.
       const buffer = slab.buffer;
       slab.at = this.#eventsF64[LAYOUT.eventsSlabEnd >>> 3] ?? 0;
       for (let i = 0; i < count; i++) this.#report(LAYOUT.eventsFirst + i * LAYOUT.eventBytes, buffer);

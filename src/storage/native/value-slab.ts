@@ -1,5 +1,5 @@
 /**
- * Memory for values that the engine returns. C++ copies each value once, into the current slab, and the caller gets a
+ * Memory for the values of `newest` and `read`. C++ copies each value once, into the current slab, and the caller gets a
  * view of it. Those bytes are never overwritten. A full slab stays in memory as long as somebody keeps a view of it.
  */
 import { LAYOUT } from "./layout.js";
@@ -48,6 +48,6 @@ export class ValueSlab {
 }
 
 /** Lengths stay far below 2^31. */
-function alignUp(bytes: number): number {
+export function alignUp(bytes: number): number {
   return (bytes + LAYOUT.slabAlign - 1) & -LAYOUT.slabAlign;
 }

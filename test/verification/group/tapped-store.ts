@@ -78,7 +78,7 @@ export class TappedStore implements Store {
 
   put(key: Key, position: number, floor: number, header: Uint8Array, value: Uint8Array): void {
     const { replica, watch, tamper, trace } = this.#tap;
-    watch?.onPut?.(replica, key, position, header, value);
+    watch?.onPut?.(replica, key, position, header, value.slice());
     trace.noteBytes("persist", replica, header);
     if (trace.renderer !== null && !key.startsWith(NODE_NAMESPACE)) {
       const text = trace.renderer.record(position, header);
