@@ -18,8 +18,9 @@ const COUNT_AT = 9;
 
 /**
  * A frame of this size is sent before another message is added, so that a large value does not delay many small ones.
+ * It is far below OWN_BUFFER_BYTES, so the receiver usually reuses its buffer.
  */
-const FULL_BYTES = 1 << 20;
+const FULL_BYTES = 256 << 10;
 /** A buffer that has grown beyond this size is released. */
 const KEPT_BYTES = 4 << 20;
 

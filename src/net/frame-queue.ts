@@ -3,6 +3,7 @@
  * reused, and usually leave with one system call at the end of the turn.
  */
 import { Buffer } from "node:buffer";
+import { pooledBytes, recycle } from "../base/byte-pool.js";
 import type { Pieces } from "../base/cursor.js";
 import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.js";
 import type { Wire } from "./sockets.js";
@@ -30,8 +31,15 @@ export class FrameQueue {
   /** See `Pieces` for the parts of the payload that are copied. */
   add(kind: number, payload: Pieces): void {
     const only = payload.length === 1 ? payload[0] : undefined;
-    if (only === undefined || FRAME_OVERHEAD + only.length > MOST_BYTES) {
+    if (only === undefined) {
       for (const part of encodePieces(kind, payload)) this.addBytes(part, part.length);
+      return;
+    }
+    if (FRAME_OVERHEAD + only.length > MOST_BYTES) {
+      const bytes = pooledBytes(FRAME_OVERHEAD + only.length);
+      const frame = Buffer.from(bytes.buffer, 0, bytes.length);
+      this.addBytes(frame, writeFrame(frame, 0, kind, only));
+      if (this.#wire.waitingBytes === 0) recycle(bytes);
       return;
     }
     this.#reserve(FRAME_OVERHEAD + only.length);
