@@ -4,7 +4,7 @@ import type { Keyspace } from "../../../values/keyspace.js";
 import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
 import * as is from "../../plans/traits.js";
 import { command, refuse, run } from "../../plans/words.js";
-import { Sketch } from "./sketch.js";
+import { addedToDense, isDense, Sketch } from "./sketch.js";
 
 function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
   const sketch = new Sketch();
@@ -17,19 +17,27 @@ function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
   return sketch;
 }
 
-function store(keyspace: Keyspace, key: Key, sketch: Sketch): void {
-  keyspace.setString(key, sketch.encode());
+function store(keyspace: Keyspace, key: Key, bytes: Uint8Array): void {
+  keyspace.setString(key, bytes);
   keyspace.notify(key, "$", "pfadd");
+}
+
+/** The key's new value; null if it stays as it is. */
+function withElements(keyspace: Keyspace, key: Key, elements: readonly string[]): Uint8Array | null {
+  const stored = keyspace.string(key);
+  if (stored !== null && isDense(stored)) return addedToDense(stored, elements);
+  const sketch = unionOf(keyspace, [key]);
+  let hasChanged = stored === null;
+  for (const element of elements) if (sketch.add(element)) hasChanged = true;
+  return hasChanged ? sketch.encode() : null;
 }
 
 const pfadd = command((words) => {
   const key = words.key(1);
   return run([key], (keyspace, out) => {
-    const sketch = unionOf(keyspace, [key]);
-    let hasChanged = keyspace.kindOf(key) === null;
-    for (const element of words.texts(2)) if (sketch.add(element)) hasChanged = true;
-    if (hasChanged) store(keyspace, key, sketch);
-    out.integer(Number(hasChanged));
+    const bytes = withElements(keyspace, key, words.texts(2));
+    if (bytes !== null) store(keyspace, key, bytes);
+    out.integer(Number(bytes !== null));
   });
 });
 
@@ -39,7 +47,7 @@ const pfcount = command((words) =>
 
 const pfmerge = command((words) =>
   run(words.keys(1), (keyspace, out) => {
-    store(keyspace, words.key(1), unionOf(keyspace, words.keys(1)));
+    store(keyspace, words.key(1), unionOf(keyspace, words.keys(1)).encode());
     out.simple("OK");
   }),
 );

@@ -36,6 +36,37 @@ function hashOf(element: string): bigint {
   return folded(multiplied(folded(hash)));
 }
 
+const indexOf = (hash: bigint): number => Number(BigInt.asUintN(INDEX_BITS, hash));
+
+function rankOf(hash: bigint): number {
+  let rank = 1;
+  for (let rest = Number(hash >> BigInt(INDEX_BITS)); rest % 2 === 0 && rank <= RANK_BITS; rest /= 2) rank++;
+  return rank;
+}
+
+export function isDense(bytes: Uint8Array): boolean {
+  return bytes.length === DENSE_BYTES && toByteString(bytes.subarray(0, DENSE.length)) === DENSE;
+}
+
+/** A copy of a dense sketch with the elements added; null if they change nothing. It reads only their registers. */
+export function addedToDense(stored: Uint8Array, elements: readonly string[]): Uint8Array | null {
+  let bytes = stored;
+  for (const element of elements) {
+    const hash = hashOf(element);
+    const [bit, rank] = [6 * indexOf(hash), rankOf(hash)];
+    const [at, shift] = [HEADER_BYTES + (bit >> 3), bit & 7];
+    const pair = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8);
+    if (rank <= ((pair >> shift) & 63)) continue;
+    if (bytes === stored) bytes = new Uint8Array(stored);
+    const raised = (pair & ~(63 << shift)) | (rank << shift);
+    bytes[at] = raised;
+    if (shift > 2) bytes[at + 1] = raised >> 8;
+  }
+  if (bytes === stored) return null;
+  bytes.set(toBytes(DENSE + OUTDATED));
+  return bytes;
+}
+
 /** Later terms of the two series below are smaller than the precision of a double. */
 const TERMS = 40;
 
@@ -60,7 +91,7 @@ export class Sketch {
   merge(bytes: Uint8Array): "ok" | "no-sketch" | "damaged" {
     const form = toByteString(bytes.subarray(0, DENSE.length));
     if (form === SPARSE && bytes.length >= HEADER_BYTES) return this.#mergeSparse(bytes) ? "ok" : "damaged";
-    if (form !== DENSE || bytes.length !== DENSE_BYTES) return "no-sketch";
+    if (!isDense(bytes)) return "no-sketch";
     this.#isDense = true;
     for (let at = HEADER_BYTES, index = 0; at < DENSE_BYTES; at += 3) {
       const four = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
@@ -72,9 +103,7 @@ export class Sketch {
   /** Returns true if the sketch has changed. */
   add(element: string): boolean {
     const hash = hashOf(element);
-    let rank = 1;
-    for (let rest = Number(hash >> BigInt(INDEX_BITS)); rest % 2 === 0 && rank <= RANK_BITS; rest /= 2) rank++;
-    return this.#raise(Number(BigInt.asUintN(INDEX_BITS, hash)), rank);
+    return this.#raise(indexOf(hash), rankOf(hash));
   }
 
   /** The improved raw estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017. */
