@@ -30,6 +30,20 @@ function serialOf(stored: string): number {
   return serial;
 }
 
+/** Serial numbers have gaps only where fields were deleted, so they can usually serve as indexes. */
+function bySerial(elements: readonly Element[]): Element[] {
+  const places = new Array<Element | undefined>(2 * elements.length);
+  const others: { readonly serial: number; readonly element: Element }[] = [];
+  for (const element of elements) {
+    const serial = serialOf(element[1]);
+    if (serial < places.length && places[serial] === undefined) places[serial] = element;
+    else others.push({ serial, element });
+  }
+  const sorted = places.filter((element) => element !== undefined);
+  for (const { element } of others.toSorted((a, b) => a.serial - b.serial)) sorted.push(element);
+  return sorted;
+}
+
 export const fieldOf = ([key, stored]: Element): Field => [key.slice(HASH_BYTES), stored.slice(serialBytes(stored))];
 
 export class Hash {
@@ -82,7 +96,7 @@ export class Hash {
   /** All fields; those of a small hash in the order of insertion. */
   entries(): Field[] {
     const all = this.#tree.range(0, this.size);
-    return (all.length > ORDERED_FIELDS ? all : all.toSorted((a, b) => serialOf(a[1]) - serialOf(b[1]))).map(fieldOf);
+    return (all.length > ORDERED_FIELDS ? all : bySerial(all)).map(fieldOf);
   }
 
   /** About `count` fields, at least 1. */
