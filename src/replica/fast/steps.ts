@@ -313,6 +313,7 @@ export class FastSteps {
   onVote(flight: Flight, { from, position, ballot, number: hash }: Row): boolean {
     const { proposal } = flight;
     if (proposal === null) return sameBallot(flight.promised, flight.accepted) && this.isOnTime(flight); // the third vote
+    if (position <= flight.position) return this.isOnTime(flight); // the same, for the write before
     if (position !== flight.position + 1 || hash !== proposal.entry.hash) return false;
     if (hash !== flight.acceptedEntry?.hash || !sameBallot(ballot, flight.accepted)) return false;
     const votes = addVote(proposal.votes, from);
