@@ -27,16 +27,21 @@ export function bytesAround(text: ByteRanges, offset: number, bits: number): Uin
   return bytes;
 }
 
-const ONES = Uint8Array.from({ length: 256 }, (_, byte) => byte.toString(2).replaceAll("0", "").length);
+/** Adds neighbouring bits, then pairs, then nibbles. The multiplication adds the four bytes. */
+function onesOf(word: number): number {
+  const pairs = (word - ((word >>> 1) & 0x55555555)) | 0;
+  const nibbles = (pairs & 0x33333333) + ((pairs >>> 2) & 0x33333333);
+  return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f0f0f, 0x01010101) >>> 24;
+}
 
 /** From bit `from` to below `to`. */
 export function countOnes(bytes: Uint8Array, from: number, to: number): number {
-  let ones = 0;
-  for (let at = from; at < to; ) {
-    const isWholeByte = (at & 7) === 0 && at + 8 <= to;
-    ones += isWholeByte ? (ONES[bytes[at >>> 3] ?? 0] ?? 0) : bitAt(bytes, at);
-    at += isWholeByte ? 8 : 1;
-  }
+  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const end = Math.min(to, 8 * bytes.length);
+  let [ones, at] = [0, Math.max(0, from)];
+  for (; at < end && (at & 7) !== 0; at++) ones += bitAt(bytes, at);
+  for (; at + 32 <= end; at += 32) ones += onesOf(words.getInt32(at >>> 3, true));
+  for (; at < end; at++) ones += bitAt(bytes, at);
   return ones;
 }
 

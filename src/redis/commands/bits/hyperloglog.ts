@@ -4,7 +4,7 @@ import type { Keyspace } from "../../../values/keyspace.js";
 import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
 import * as is from "../../plans/traits.js";
 import { command, refuse, run } from "../../plans/words.js";
-import { addedToDense, isDense, Sketch } from "./sketch.js";
+import { addedToDense, estimateOfDense, isDense, Sketch } from "./sketch.js";
 
 function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
   const sketch = new Sketch();
@@ -42,7 +42,10 @@ const pfadd = command((words) => {
 });
 
 const pfcount = command((words) =>
-  run(words.keys(1), (keyspace, out) => out.integer(unionOf(keyspace, words.keys(1)).estimate())),
+  run(words.keys(1), (keyspace, out) => {
+    const only = words.length === 2 ? keyspace.string(words.key(1)) : null;
+    out.integer(only !== null && isDense(only) ? estimateOfDense(only) : unionOf(keyspace, words.keys(1)).estimate());
+  }),
 );
 
 const pfmerge = command((words) =>

@@ -82,6 +82,37 @@ function tau(x: number): number {
   return sum / 3;
 }
 
+/**
+ * The improved raw estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017.
+ * `counts`: the number of registers with each rank.
+ */
+function estimateOf(counts: Uint16Array): number {
+  const share = (rank: number): number => (counts[rank] ?? 0) / REGISTERS;
+  let sum = sigma(share(0)) + tau(1 - share(RANK_BITS + 1)) * 2 ** -RANK_BITS;
+  for (let rank = 1; rank <= RANK_BITS; rank++) sum += share(rank) * 2 ** -rank;
+  return Math.min(Number.MAX_SAFE_INTEGER, Math.round(REGISTERS / (2 * Math.LN2 * sum)));
+}
+
+function tally(counts: Uint16Array, rank: number): void {
+  counts[rank] = (counts[rank] ?? 0) + 1;
+}
+
+function fourRegistersAt(bytes: Uint8Array, at: number): number {
+  return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
+}
+
+export function estimateOfDense(bytes: Uint8Array): number {
+  const counts = new Uint16Array(64);
+  for (let at = HEADER_BYTES; at < DENSE_BYTES; at += 3) {
+    const four = fourRegistersAt(bytes, at);
+    tally(counts, four & 63);
+    tally(counts, (four >> 6) & 63);
+    tally(counts, (four >> 12) & 63);
+    tally(counts, four >> 18);
+  }
+  return estimateOf(counts);
+}
+
 export class Sketch {
   readonly #registers = new Uint8Array(REGISTERS);
   /** A sketch stays dense once it has been. */
@@ -94,7 +125,7 @@ export class Sketch {
     if (!isDense(bytes)) return "no-sketch";
     this.#isDense = true;
     for (let at = HEADER_BYTES, index = 0; at < DENSE_BYTES; at += 3) {
-      const four = (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
+      const four = fourRegistersAt(bytes, at);
       for (let shift = 0; shift < 24; shift += 6) this.#raise(index++, (four >> shift) & 63);
     }
     return "ok";
@@ -106,14 +137,10 @@ export class Sketch {
     return this.#raise(indexOf(hash), rankOf(hash));
   }
 
-  /** The improved raw estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017. */
   estimate(): number {
     const counts = new Uint16Array(64);
-    for (const rank of this.#registers) counts[rank] = (counts[rank] ?? 0) + 1;
-    const share = (rank: number): number => (counts[rank] ?? 0) / REGISTERS;
-    let sum = sigma(share(0)) + tau(1 - share(RANK_BITS + 1)) * 2 ** -RANK_BITS;
-    for (let rank = 1; rank <= RANK_BITS; rank++) sum += share(rank) * 2 ** -rank;
-    return Math.min(Number.MAX_SAFE_INTEGER, Math.round(REGISTERS / (2 * Math.LN2 * sum)));
+    for (let index = 0; index < REGISTERS; index++) tally(counts, this.#registers[index] ?? 0);
+    return estimateOf(counts);
   }
 
   encode(): Uint8Array {

@@ -1,0 +1,30 @@
+// Goal: the functions that work on stored bytes give the results of those that take everything apart.
+import fc from "fast-check";
+import { expect, it } from "vitest";
+import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.js";
+import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.js";
+
+it("adds to a dense sketch and counts it as the unpacked sketch does", () => {
+  const sketch = new Sketch();
+  for (let element = 0; element < 5000; element++) sketch.add(String(element));
+  expect(isDense(sketch.encode())).toBe(true);
+  const isAlike = fc.property(fc.array(fc.nat(10_000).map(String)), (elements) => {
+    const stored = Buffer.from(sketch.encode());
+    const before = Buffer.from(stored);
+    const added = addedToDense(stored, elements);
+    expect(added !== null).toBe(elements.map((element) => sketch.add(element)).includes(true));
+    expect(Buffer.compare(added ?? stored, sketch.encode())).toBe(0);
+    expect(estimateOfDense(added ?? stored)).toBe(sketch.estimate());
+    expect(stored.equals(before)).toBe(true);
+  });
+  fc.assert(isAlike);
+});
+
+it("counts the ones of any range of bits", () => {
+  const isAlike = fc.property(fc.uint8Array({ minLength: 20 }), fc.nat(80), fc.nat(300), (all, from, length) => {
+    const bytes = all.subarray(1);
+    const ones = Array.from({ length }, (_, at) => bitAt(bytes, from + at)).filter(Boolean);
+    expect(countOnes(bytes, from, from + length)).toBe(ones.length);
+  });
+  fc.assert(isAlike);
+});
