@@ -15,6 +15,8 @@ import type { Client, Workload, World } from "./profile.js";
 import { type Answered, checkVersions } from "./versions.js";
 
 const MOST_PIPELINED = 4;
+/** For the first of 16 calls: around the limits of reused buffers, of the flights of 0.6.0, and of P8. */
+const MOST_VALUE_BYTES = [2000, 8000, 24_000];
 
 export class KeyWorkload implements Workload {
   readonly #world: World;
@@ -34,7 +36,8 @@ export class KeyWorkload implements Workload {
     const moving = this.#keys.filter(({ key }) => rangeOfSlot(cluster.map, slotOfName(key)).stage !== "held");
     const key = oneOf(random, moving.length > 0 && random.chance(0.8) ? moving : this.#keys);
     const newTag = (): string => `v${++this.#values}`;
-    const context = { ...key, random, newTag, mostValueBytes: 60, wallMs: wallMsAt(cluster.time.nowUs) };
+    const mostValueBytes = MOST_VALUE_BYTES[this.#calls % 16] ?? 60;
+    const context = { ...key, random, newTag, mostValueBytes, wallMs: wallMsAt(cluster.time.nowUs) };
     const length = random.chance(0.3) ? 1 + random.below(MOST_PIPELINED) : 1;
     this.#sendAll(
       client,
