@@ -27,6 +27,8 @@ import { readBenchOptions } from "./lib/options.mjs";
 /** Shares of reads. `mixed` has 3.3 reads per write, like the workload that plogdb was designed for. */
 const READ_SHARES = { mixed: 3.3 / 4.3, write: 0, read: 1 };
 const PEERS = ["etcd", "redis", "bare", "tls", "six", "workers"];
+/** With several sizes, large values get fewer keys, so that all stay in the cache. */
+const MOST_DATA_BYTES = 64 << 20;
 /** A directory whose files are in memory. */
 const MEMORY_DIR = "/dev/shm";
 
@@ -43,7 +45,7 @@ function readOptions() {
     workers: 2,
     keys: 10_000,
     "transfer-keys": 200_000,
-    "value-bytes": 120,
+    "value-bytes": [[120], (text) => text.split(",").map(positiveNumber)],
     size: "1GiB",
     dir: "",
     against: "",
@@ -55,7 +57,7 @@ function readOptions() {
     ...options,
     points: options.points.filter((point) => !TRANSFER_POINTS.includes(point)),
     transfers: options.points.filter((point) => TRANSFER_POINTS.includes(point)),
-    valueBytes: Math.max(8, options.valueBytes), // the first eight bytes change with every write
+    sizes: options.valueBytes.map((bytes) => Math.max(8, bytes)), // the first eight bytes change with every write
     dir: options.dir || (options.isolated ? MEMORY_DIR : tmpdir()),
     nodeFlags: options.nodeFlags.split(" ").filter((flag) => flag !== ""),
   };
@@ -95,6 +97,7 @@ async function measure(system, point, clients, options) {
     point,
     peer: system.name,
     clients,
+    valueBytes,
     opsPerSec: Math.round(operations / load.seconds),
     cpuUsPerOp: Number(((load.cpuSeconds * 1e6) / operations).toFixed(1)),
     p50Us: load.p50Us,
@@ -112,6 +115,7 @@ const COLUMNS = [
   ["point", 13],
   ["peer", 7],
   ["clients", 7],
+  ["valueBytes", 10],
   ["opsPerSec", 9],
   ["cpuUsPerOp", 10],
   ["p50Us", 7],
@@ -148,7 +152,7 @@ function summarise(medians, options) {
       ratios[`${own.point}OpsVspipe`] = Number((own.opsPerSec / sets.opsPerSec).toFixed(2));
   }
   const errors = medians.reduce((sum, result) => sum + result.errors, 0);
-  return { summary: "bench:cluster", results: medians.length, errors, ...ratios };
+  return { summary: "bench:cluster", valueBytes: options.valueBytes, results: medians.length, errors, ...ratios };
 }
 
 /** Compares the writes of a single client with one flush and two round trips: to the node, and on to its peer. */
@@ -198,13 +202,24 @@ async function startSystems(home, { workers, ...options }) {
 }
 
 async function compare(home, options) {
+  const { sizes, transfers } = options;
+  if (transfers.length > 0) await compareTransfers(home, transfers, { ...options, valueBytes: sizes[0] });
+  if (options.points.length === 0) return 0;
+  const systems = await startSystems(home, options);
+  let errors = 0;
+  for (const valueBytes of sizes) {
+    const keys = Math.min(options.keys, sizes.length > 1 ? Math.ceil(MOST_DATA_BYTES / valueBytes) : Infinity);
+    errors += await compareSize(home, systems, { ...options, valueBytes, keys });
+  }
+  return errors === 0 ? 0 : 1;
+}
+
+/** Returns the number of failed requests. */
+async function compareSize(home, systems, options) {
   const print = (result) => {
     if (options.json) console.log(JSON.stringify(result));
     else printRow(result);
   };
-  if (options.transfers.length > 0) await compareTransfers(home, options.transfers, options);
-  if (options.points.length === 0) return 0;
-  const systems = await startSystems(home, options);
   for (const system of systems) await fillSystem(system, options.keys, options.valueBytes);
   if (!options.json) printRow(Object.fromEntries(COLUMNS.map(([name]) => [name, name])));
   /** Results of all runs, for each point, number of clients and system. */
@@ -236,7 +251,7 @@ async function compare(home, options) {
     const ratios = Object.entries(summary).filter(([name]) => name.includes("Vs") || name.endsWith("Us"));
     for (const [name, ratio] of ratios) console.log(`${name}: ${ratio}`);
   }
-  return summary.errors === 0 ? 0 : 1;
+  return summary.errors;
 }
 
 const options = readOptions();
