@@ -51,7 +51,9 @@ const FILL_CLIENTS = 64;
  * @param {number} valueBytes
  */
 export function fillSystem({ protocol, ports, ca }, keys, valueBytes) {
-  return runJob("load.mjs", { protocol, ports, ca, clients: FILL_CLIENTS, keys, valueBytes, fill: true });
+  // At most 4 MiB at once, because a new cluster on a busy machine would miss its deadlines with more.
+  const clients = Math.min(FILL_CLIENTS, Math.ceil((4 << 20) / valueBytes));
+  return runJob("load.mjs", { protocol, ports, ca, clients, keys, valueBytes, fill: true });
 }
 
 /**
