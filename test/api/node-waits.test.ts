@@ -41,6 +41,18 @@ describe("at the first start", () => {
     expect(await calls).toEqual([undefined, false, true, 1, 2, "x", 1, [1n, 1n], 1, []]);
   });
 
+  it("gives the whole value to each of several calls that wait for one key", async () => {
+    const [n1 = "", n2 = "", n3 = ""] = await addresses(3);
+    const start = (name: string) => open({ node: name, nodes: { n1, n2, n3 }, requestMs: 60_000 });
+    const [node] = await Promise.all([start("n1"), start("n2"), start("n3")]);
+    for (let version = 0; version < 20; version++) {
+      const waits = [1, 2, 3].map(() => node.waitForChange("k", version));
+      await node.get("k");
+      await node.set("k", "v".repeat(2000));
+      for (const found of await Promise.all(waits)) expect(text(found?.value ?? null)).toBe("v".repeat(2000));
+    }
+  });
+
   it("a call names the missing nodes after its time limit, and closing ends the wait for readiness", async () => {
     const node = await open({ node: "n1", nodes: await threeNodes(), requestMs: 200 });
     const ready = node.ready.catch(String);

@@ -136,9 +136,10 @@ export class KeyWaits implements ReplySink {
     const waits = watched.reading ?? new Set();
     watched.reading = null;
     const nowMs = this.#clock.microseconds() / 1000;
+    const shared = { ...outcome }; // a copy cannot end the loan of the value, which all waits need (byte-pool.ts)
     for (const wait of waits) {
       if (!wait.isWanted()) this.#end(wait);
-      else if (outcome.status === "refused" || versionOf(outcome) !== wait.version) this.#finish(wait, outcome);
+      else if (outcome.status === "refused" || versionOf(outcome) !== wait.version) this.#finish(wait, shared);
       else if (nowMs >= wait.untilMs) this.#finish(wait, null);
     }
     if (this.#byKey.get(watched.key) !== watched) return;

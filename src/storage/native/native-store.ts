@@ -148,8 +148,10 @@ export class NativeStore implements ReleasedStore, HandleOwner {
       const count = Math.min(keys.length - first, most);
       const values = newestValues === undefined ? undefined : Math.max(0, Math.min(count, newestValues - first));
       const neededBytes = this.#loadSome(keys, results, first, count, values);
-      if (neededBytes === 0) first += count;
-      else most = Math.max(1, Math.min(count >> 1, Math.floor((count * LOADED.byteLength) / neededBytes)));
+      if (neededBytes === 0) {
+        first += count;
+        most = Math.min(LAYOUT.maxLoadKeys, 2 * most);
+      } else most = Math.max(1, Math.min(count >> 1, Math.floor((count * LOADED.byteLength) / neededBytes)));
     }
   }
 
