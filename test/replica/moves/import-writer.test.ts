@@ -11,12 +11,13 @@ const entryOf = (bytes: number): KeyEntry => ({
   entry: makeEntry({ ...fields, value: new Uint8Array(bytes) }, []),
 });
 
-it("refuses an entry that is larger than the store takes, and all while there is no space", () => {
+it("refuses an entry that is larger than the store takes, and all while there is no space or memory", () => {
   let isFull = false;
+  const memory = { level: "plenty" };
   const putApart = vi.fn(() => 1);
   const writer = new ImportWriter({
     context: { maxEntryBytes: 1000 },
-    store: { isOutOfSpace: () => isFull, isLowOnSpace: () => false },
+    store: { isOutOfSpace: () => isFull, isLowOnSpace: () => false, memory },
     turns: { putApart, maxBatchBytes: 1 << 20, afterTurn: () => undefined },
     ranges: { saves: { add: () => undefined } },
   } as unknown as ImportWriterParts);
@@ -24,8 +25,11 @@ it("refuses an entry that is larger than the store takes, and all while there is
   expect(write(2000)).toBe(false);
   isFull = true;
   expect(write(100)).toBe(false);
-  expect(putApart).not.toHaveBeenCalled();
   isFull = false;
+  memory.level = "short";
+  expect(write(100)).toBe(false);
+  expect(putApart).not.toHaveBeenCalled();
+  memory.level = "low";
   expect(write(100)).toBe(true);
   expect(putApart).toHaveBeenCalledOnce();
 });
