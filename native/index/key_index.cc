@@ -269,9 +269,9 @@ bool KeyIndex::Offer(const ParsedRecord& record, bool push) {
     Slot* slot = edit.entry.Find(record.position);
     if (slot == nullptr || slot->corrupt || slot->cached != 0) return true;
     if (slot->lsn != record.lsn && !MutantOn(Mutant::kObsoleteValueLoaded)) return true;
-    if (!edit.entry.IsNeeded(*slot) || slot->value_bytes != record.content.size()) return true;
+    if (!edit.entry.IsNeeded(*slot) || record.content.size() < slot->value_bytes) return true;
     if (budget_.HasSpace(charge)) {
-      shard->End(&edit, slot, record.content);
+      shard->End(&edit, slot, record.content.first(slot->value_bytes));  // only the mutant has a longer one
       return true;
     }
   }
