@@ -2,12 +2,14 @@
 // Exit code 1: a benchmark has failed. Its figures are then left out.
 import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { readBenchOptions } from "./lib/options.mjs";
 import { medianRow } from "./lib/table.mjs";
 
 const BENCHMARKS = {
   cluster: "cluster.mjs --peer etcd,redis --points write,read --runs 5 --seconds 2.5 --size 256MiB",
+  latency: `calls/applications.mjs --points get-paced,set-paced --runs 3 --seconds 3 --warm-up 5 --dir ${tmpdir()}`,
   programs: "programs.mjs --peer redis --points bullmq --runs 3 --seconds 5 --warm-up 20",
   mechanical: "hdd.mjs --parts three,etcd,redis --keys 50000 --phase-seconds 5 --dir /dev/shm",
   kill: "outage.mjs --runs 3 --seconds 3",
@@ -15,6 +17,7 @@ const BENCHMARKS = {
 
 const count = (number) => Math.round(number).toLocaleString("en-US");
 const ms = (number) => `${count(number)} ms`;
+const fineMs = (us) => `${(us / 1000).toFixed(2)} ms`;
 
 /** A row takes `column` from the results of `benchmark` that match `where`. `names`: its plogdb, Redis and etcd. */
 function row(text, benchmark, where, column, format = count, names = ["plogdb", "redis", "etcd"]) {
@@ -26,6 +29,17 @@ const rate = (text, benchmark, point) => row(text, benchmark, { point }, "opsPer
 const ROWS = [
   rate("durable writes per second", "cluster", "write"),
   rate("reads per second", "cluster", "read"),
+  ...["get", "set"].flatMap((name) =>
+    Object.entries({ median: "p50Us", p99: "p99Us" }).map(([figure, column]) =>
+      row(
+        `${name.toUpperCase()} at 1,000 per second: ${figure}`,
+        "latency",
+        { point: `${name}-paced` },
+        column,
+        fineMs,
+      ),
+    ),
+  ),
   rate("jobs of BullMQ per second, with files in memory", "programs", "bullmq"),
   row("requests per second on a model of mechanical disks", "mechanical", { phase: "highest" }, "perSecond", count, [
     "three",
@@ -39,7 +53,7 @@ const ROWS = [
   ]),
 ];
 
-const options = readBenchOptions("bench:summary", "README's table of servers. It takes 10 minutes.", {
+const options = readBenchOptions("bench:summary", "README's table of servers. It takes 12 minutes.", {
   out: "build/summary",
 });
 

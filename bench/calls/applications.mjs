@@ -2,7 +2,7 @@
 import { comparisonOptions, runComparison } from "../lib/clusters/comparison.mjs";
 import { measureLoad } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
-import { contents } from "./shapes.mjs";
+import { contents, strings } from "./shapes.mjs";
 
 /** `commands`: the figures are those of one of so many commands, and not of the whole request. */
 function point(name, shape, job, commands = 1) {
@@ -14,6 +14,7 @@ function point(name, shape, job, commands = 1) {
 }
 
 const PROCESSES = { connections: 6, clients: 96 };
+const ORDINARY = { connections: 64, rate: 1000 };
 
 const POINTS = [
   point("web", "web", { clients: 64 }),
@@ -33,6 +34,8 @@ const POINTS = [
   point("popular-mixed", "popular-mixed", PROCESSES),
   point("limiter", "limiter", { connections: 64, clients: 64 }),
   point("large-session", "large-session", { connections: 6, clients: 6 }),
+  { ...point("get-paced", "get", ORDINARY), prepare: strings },
+  { ...point("set-paced", "set", { ...ORDINARY, waitsForReplica: true }), prepare: strings },
 ];
 
 const options = readBenchOptions("bench:applications", "Web requests, a forum and bursts on shared connections.", {

@@ -33,6 +33,12 @@ export function* contents() {
     yield ["EVAL", "for at = ARGV[1], ARGV[1] + 499 do redis.call('HSET', 'hash:' .. at, 'n', 1) end", 0, from];
 }
 
+/** What `get` and `set` find. */
+export function* strings() {
+  for (let from = 0; from < USERS; from += 500)
+    yield ["MSET", ...times(500, (at) => [`plain:${from + at}`, SESSION]).flat()];
+}
+
 let serial = Date.now();
 
 export const SHAPES = {
@@ -49,6 +55,14 @@ export const SHAPES = {
   *"popular-mixed"() {
     const key = `session:${popular()}`;
     yield [Math.random() < 0.75 ? ["GET", key] : ["SET", key, SESSION]];
+  },
+
+  *get() {
+    yield [["GET", `plain:${below(USERS)}`]];
+  },
+
+  *set() {
+    yield [["SET", `plain:${below(USERS)}`, String(++serial).padEnd(SESSION.length, "s")]];
   },
 
   *limiter() {
