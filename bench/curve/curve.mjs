@@ -4,22 +4,29 @@
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { namesFrom } from "../../scripts/options.mjs";
 import { Cluster } from "../../test/support/cluster.mjs";
 import { pause } from "../../test/support/processes.mjs";
-import { stepChart } from "../lib/chart.mjs";
+import { SHAPES } from "../calls/shapes.mjs";
 import { withHome } from "../lib/home.mjs";
+import { liveKey } from "../lib/live-key.mjs";
 import { fillSystem, runJob } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
 import { useSlowClock } from "../lib/slow-clock.mjs";
 import { printResult } from "../lib/table.mjs";
 import { Budgets } from "./budgets.mjs";
 import { EVENTS, writeExpiring } from "./events.mjs";
-import { figuresOf, LOAD, Pool } from "./pool.mjs";
+import { figuresOf, Pool } from "./pool.mjs";
+import { chartOf, rowsOf, totalsOf, worstOf } from "./report.mjs";
+import { StalledDisk } from "./stalled-disk.mjs";
 
-/** @typedef {ReturnType<typeof figuresOf>} Figures */
+/** @typedef {{ cluster: Cluster, budgets: Budgets, disk: StalledDisk, fillMs: number }} Machines */
+
+const LOAD = { valueBytes: 120, readShare: 0.75, connectionsPerNode: 64 };
 
 const options = readBenchOptions("bench -- curve", "Whether failures stay flat through bulk work and faults.", {
   ...{ keys: 30_000, load: 0.4, spike: 2, seconds: 4, limit: 25, cores: 0.33, "compared-cores": 0.2 },
+  ...{ runs: 1, sessions: false, "stall-seconds": 8, events: [Object.keys(EVENTS), namesFrom(Object.keys(EVENTS))] },
   ...{ "slow-clock": 1, "flush-us": 0, cgroup: "", unlimited: false, "skip-curve": false, "skip-comparison": false },
   ...{ svg: join(tmpdir(), "plogdb-curve.svg"), dir: tmpdir() },
 });
@@ -47,17 +54,41 @@ async function capacityOf(cluster, kind) {
   return { perSecond: Math.round((reads + writes) / seconds), failed: errors };
 }
 
+/** The same for the requests of the curve. @param {Cluster} cluster */
+async function capacityForCurve(cluster) {
+  if (!options.sessions) return capacityOf(cluster, "plain");
+  const clients = LOAD.connectionsPerNode * cluster.nodes.length;
+  /** @type {{ writes: number, errors: number, seconds: number }} */
+  const { writes, errors, seconds } = await runJob("application-load.mjs", {
+    ...{ ports: portsOf(cluster), shape: "popular-web", clients, connections: clients },
+    ...{ warmupMs: stepMs / 4, measureMs: stepMs },
+  });
+  return { perSecond: Math.round(writes / seconds), failed: errors };
+}
+
+/** @returns {import("./pool.mjs").Steps} */
+function* getOrSet() {
+  const key = liveKey(Math.floor(Math.random() * options.keys));
+  const isRead = Math.random() < LOAD.readShare;
+  const isNull = yield [isRead ? ["GET", key] : ["SET", key, String(Math.random()).padEnd(LOAD.valueBytes, "v")]];
+  return !isNull;
+}
+
 /**
  * Runs `body` with a filled and warm cluster, whose budgets do not apply yet.
  * @template T
  * @param {number} nodes
  * @param {number} cores
- * @param {(cluster: Cluster, budgets: Budgets, fillMs: number) => Promise<T>} body
+ * @param {(machines: Machines) => Promise<T>} body
  */
 function withMachines(nodes, cores, body) {
   const budgets = new Budgets(options.unlimited ? 0 : cores, options.cgroup);
   const run = async (/** @type {string} */ parent) => {
-    const hosts = Array.from({ length: nodes }, () => budgets.addHost());
+    const disk = new StalledDisk(parent);
+    const hosts = Array.from({ length: nodes }, (_, at) => {
+      const host = budgets.addHost();
+      return at === 2 ? { ...host, enter: [...host.enter, ...disk.enter] } : host;
+    });
     const extra = "logLevel: warn\ngroups: separate\nmasters: all";
     const cluster = await Cluster.start({ parent, nodes, hosts, extra, storage: "{ size: 1GiB }", nodeFlags: [] });
     await cluster.allServing();
@@ -65,65 +96,72 @@ function withMachines(nodes, cores, body) {
     await fillSystem({ protocol: "resp", ports: portsOf(cluster) }, options.keys, LOAD.valueBytes);
     const fillMs = performance.now() - beganMs;
     for (let warmed = 0; warmed < nodes; warmed += 3) await capacityOf(cluster, "plain");
-    return body(cluster, budgets, fillMs);
+    return body({ cluster, budgets, disk, fillMs });
   };
   return withHome(options.dir, run, () => budgets.remove());
 }
 
-/**
- * @param {Cluster} cluster
- * @param {Budgets} budgets
- * @param {number} fillMs
- */
-async function runEvents(cluster, budgets, fillMs) {
+/** @param {Machines} machines */
+async function runEvents({ cluster, budgets, disk, fillMs }) {
+  if (options.sessions) for (let warmed = 0; warmed < 2; warmed++) await capacityForCurve(cluster);
   const expiryMs = Math.round(Date.now() + 1.5 * fillMs + 2.5 * stepMs + 2000);
-  await writeExpiring(cluster, options.keys, expiryMs);
+  const expires = options.events.includes("expiry");
+  if (expires) await writeExpiring(cluster, options.keys, expiryMs);
   budgets.apply();
-  const { perSecond: capacity, failed } = await capacityOf(cluster, "plain");
+  const { perSecond: capacity, failed } = await capacityForCurve(cluster);
   if (failed > 0) throw new Error(`${failed} requests failed while the capacity was measured`);
-  const pool = new Pool(options.keys);
-  for (const port of portsOf(cluster)) await pool.use(port);
-  if (Date.now() + 1000 > expiryMs) throw new Error("the keys expire before the load has begun; raise --seconds");
+  const healthyMs = expires ? expiryMs - Date.now() : Math.max(1000, stepMs);
+  if (healthyMs < 1000) throw new Error("the keys expire before the load has begun; raise --seconds");
+  const servers = cluster.nodes.map(({ plan }) => plan);
+  const pool = new Pool(servers, options.sessions ? SHAPES["popular-web"] : getOrSet);
+  await pool.open(LOAD.connectionsPerNode);
   pool.start(options.load * capacity);
-  await pause(expiryMs - Date.now());
+  await pause(healthyMs);
   const spans = [{ event: "healthy", from: 0, to: pool.elapsedSeconds, complete: true }];
-  for (const [event, run] of Object.entries(EVENTS)) {
+  for (const [event, run] of Object.entries(EVENTS).filter(([name]) => options.events.includes(name))) {
     const from = pool.elapsedSeconds;
-    const complete = await run({ cluster, pool, capacity, options });
+    const complete = await run({ cluster, pool, disk, capacity, options });
     spans.push({ event, from, to: pool.elapsedSeconds, complete });
     await pause(Math.max(1000, stepMs));
   }
+  const loadSeconds = Math.floor(pool.elapsedSeconds);
   await pool.stop();
-  return { capacity, spans, seconds: pool.seconds };
+  return { capacity, spans, loadSeconds, seconds: pool.seconds, errors: pool.errors };
 }
 
-/** @param {Awaited<ReturnType<typeof runEvents>>} run */
-function report({ capacity, spans, seconds }) {
-  for (const [at, { event, from, to, complete }] of spans.entries()) {
-    const figures = figuresOf(seconds.slice(Math.floor(from), Math.floor(spans[at + 1]?.from ?? Infinity)));
-    printResult({ event, seconds: Number((to - from).toFixed(1)), complete, ...figures }, at === 0, options.json);
-  }
+/** @param {readonly import("./report.mjs").Run[]} runs */
+function drawWorst(runs) {
+  const run = worstOf(runs);
   const machines = options.unlimited ? "shared cores" : `${(options.cores * options.slowClock).toFixed(2)} cores each`;
-  const chart = stepChart({
-    systems: { [`plogdb, three nodes with ${machines}`]: seconds.slice(0, -1).map((second) => figuresOf([second])) },
-    panels: [
-      { title: "requests per second", valueOf: (/** @type {Figures} */ { offered }) => offered },
-      { title: "failed requests per second", valueOf: (/** @type {Figures} */ { failed }) => failed },
-      { title: "p99 in ms", valueOf: (/** @type {Figures} */ { p99Ms }) => p99Ms, isLogarithmic: true },
-    ],
-    shaded: spans.slice(1).flatMap(({ from, to }) => [from, to]),
-    times: spans.slice(1).map(({ event, from, to }) => [(from + to) / 2, event]),
-    caption: `${seconds.length - 1} seconds at ${Math.round(options.load * 100)} % of ${capacity} requests per second, on ${options.keys} keys. Grey: an event is under way.`,
-  });
-  writeFileSync(options.svg, chart);
+  const title = `plogdb, three nodes with ${machines}${runs.length > 1 ? `: the worst of ${runs.length} runs` : ""}`;
+  const work = options.sessions ? "Sessions" : `GET and SET of ${options.keys.toLocaleString("en")} keys`;
+  const load = `${Math.round(options.load * 100)} % of the highest rate (${run.capacity.toLocaleString("en")} per second)`;
+  writeFileSync(options.svg, chartOf(run, title, `${work}, at ${load}. Grey: an event is under way.`));
+}
+
+async function runCurves() {
   const { svg, json } = options;
-  console.log(json ? JSON.stringify({ capacity, svg }) : `capacity: ${capacity} per second; the curve is in ${svg}\n`);
+  const runs = [];
+  while (runs.length < options.runs) {
+    const run = await withMachines(3, options.cores, runEvents);
+    runs.push(run);
+    drawWorst(runs);
+    for (const [at, row] of rowsOf(run).entries()) printResult(row, at === 0, json);
+    const { capacity, errors } = run;
+    const text = `capacity: ${capacity} per second; error replies: ${JSON.stringify(errors)}; the curve is in ${svg}\n`;
+    console.log(json ? JSON.stringify({ capacity, errors, svg }) : text);
+  }
+  if (runs.length === 1) return;
+  for (const [at, row] of totalsOf(runs).entries()) printResult(row, at === 0, json);
+  const { offered, failed } = figuresOf(runs.flatMap(({ seconds }) => seconds));
+  const text = `${failed} of ${offered} requests have failed in ${runs.length} runs\n`;
+  console.log(json ? JSON.stringify({ runs: runs.length, offered, failed }) : text);
 }
 
 async function compareSizes() {
   let first = 0;
   for (const nodes of [3, 6]) {
-    await withMachines(nodes, options.comparedCores, async (cluster, budgets) => {
+    await withMachines(nodes, options.comparedCores, async ({ cluster, budgets }) => {
       // On so small a budget, the first measurement would mostly show what is left of the warm-up.
       for (let warmed = 0; warmed < 2; warmed++) await capacityOf(cluster, "plain");
       budgets.apply();
@@ -139,5 +177,5 @@ async function compareSizes() {
   }
 }
 
-if (!options.skipCurve) report(await withMachines(3, options.cores, runEvents));
+if (!options.skipCurve) await runCurves();
 if (!options.skipComparison) await compareSizes();

@@ -3,20 +3,22 @@
 import { join } from "node:path";
 import { runCommand } from "../../test/support/cluster.mjs";
 import { pause } from "../../test/support/processes.mjs";
+import { hasSettled } from "./pool.mjs";
 
 /**
  * @typedef {object} Scene
  * @property {import("../../test/support/cluster.mjs").Cluster} cluster
  * @property {import("./pool.mjs").Pool} pool
+ * @property {import("./stalled-disk.mjs").StalledDisk} disk that of the third node
  * @property {number} capacity requests per second
- * @property {{ keys: number, seconds: number, limit: number, spike: number }} options
+ * @property {{ keys: number, seconds: number, limit: number, spike: number, stallSeconds: number }} options
  */
 
 const LOOK_MS = 500;
 const SETS_AT_ONCE = 200;
 
 /**
- * Writes keys that all expire at one moment.
+ * Writes keys that all expire at one moment. They have a database of their own, because sessions expire too.
  * @param {Scene["cluster"]} cluster
  * @param {number} count
  * @param {number} atMs
@@ -25,6 +27,7 @@ export async function writeExpiring({ nodes }, count, atMs) {
   let next = 0;
   const writers = nodes.map(async (node) => {
     const client = await node.connect();
+    await client.must("SELECT", "1");
     await client.must("CLIENT", "ORDER", "KEY");
     const set = () => client.must("SET", `expiring:${next++}`, "v", "PXAT", String(atMs));
     while (next < count) await Promise.all(Array.from({ length: Math.min(SETS_AT_ONCE, count - next) }, set));
@@ -54,28 +57,23 @@ async function succeeds({ cluster, options }, words) {
 }
 
 /** @param {Scene} scene */
-async function killThird({ cluster, pool }) {
-  const killed = cluster.node(2).kill();
-  pool.leave(cluster.node(2).plan.clientPort);
-  await killed;
+function isThirdBack(scene) {
+  return comesTrue(scene, async () => scene.pool.areAllHome && (await hasSettled(scene.cluster.node(2).plan)));
 }
 
-/**
- * Clients come back only to a node that has caught up.
- * @param {Scene} scene
- */
-async function startThird(scene) {
-  const node = scene.cluster.node(2);
-  node.spawn();
-  const isBack = await succeeds(scene, ["cluster", "wait"]);
-  if (isBack) await scene.pool.use(node.plan.clientPort);
-  return isBack;
+/** @param {Scene} scene */
+function startThird(scene) {
+  scene.cluster.node(2).spawn();
+  return isThirdBack(scene);
 }
 
 /** @type {Readonly<Record<string, (scene: Scene) => Promise<boolean>>>} */
 export const EVENTS = {
   expiry: (scene) =>
-    comesTrue(scene, async () => /expires=0\b/.test(String(await scene.cluster.node(0).ask(["INFO", "keyspace"])))),
+    comesTrue(
+      scene,
+      async () => !/^db1:keys=[1-9]/m.test(String(await scene.cluster.node(0).ask(["INFO", "keyspace"]))),
+    ),
   backup: (scene) => succeeds(scene, ["backup", "--to", join(scene.cluster.dir, "backup")]),
   async spike(scene) {
     const { pool, capacity, options } = scene;
@@ -85,13 +83,19 @@ export const EVENTS = {
     pool.perSecond = usual;
     return comesTrue(scene, () => pool.waiting === 0);
   },
+  async "stalled disk"(scene) {
+    scene.disk.stall();
+    await pause(scene.options.stallSeconds * 1000);
+    scene.disk.resume();
+    return isThirdBack(scene);
+  },
   async death(scene) {
-    await killThird(scene);
+    await scene.cluster.node(2).kill();
     await pause(scene.options.seconds * 1000);
     return startThird(scene);
   },
   async "lost disk"(scene) {
-    await killThird(scene);
+    await scene.cluster.node(2).kill();
     scene.cluster.node(2).eraseData();
     return startThird(scene);
   },

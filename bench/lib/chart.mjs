@@ -6,6 +6,7 @@ const RIGHT = WIDTH - 20;
 const PANEL = 170;
 const GAP = 60;
 const COLOURS = ["#1f6f5c", "#b4552d", "#7b83b8"];
+const NOTE_STYLE = 'text-anchor="middle" stroke="#fff" stroke-width="3" paint-order="stroke"';
 
 const text = (x, y, words, more = "") =>
   `<text x="${x}" y="${y}" ${more}>${String(words).replaceAll("&", "&amp;").replaceAll("<", "&lt;")}</text>`;
@@ -18,7 +19,7 @@ function scaleOf(most, isLogarithmic) {
   return { marks, heightOf: (value) => Math.log10(Math.max(1, value)) / decades };
 }
 
-function panel({ title, valueOf, isLogarithmic }, top, { systems, shaded, times = [] }) {
+function panel({ title, valueOf, isLogarithmic }, top, { systems, shaded, times = [], notes = [] }) {
   const series = Object.values(systems).map((steps) => steps.map(valueOf));
   const most = series.flat().reduce((a, b) => Math.max(a, b), 1);
   const { marks, heightOf } = scaleOf(most, isLogarithmic);
@@ -41,12 +42,14 @@ function panel({ title, valueOf, isLogarithmic }, top, { systems, shaded, times 
     ),
     ...times.map(([step, label]) => text(x(step), top + PANEL + 17, label, 'text-anchor="middle"')),
     ...lines.toReversed(), // the first system lies on top
+    ...notes.map(([step, label]) => text(x(step), top + 15, label, NOTE_STYLE)),
   ];
 }
 
 /**
  * `systems`: the steps of each, by name. `panels`: `{ title, valueOf(step), isLogarithmic }`. `shaded`: the first grey
- * step, and the first one after them, for each grey span. `times`: `[step, label]` for the horizontal axis.
+ * step, and the first one after them, for each grey span. `times`: `[step, label]` for the horizontal axis. `notes`: the
+ * same for labels inside the panels.
  */
 export function stepChart(chart) {
   const { systems, panels, caption } = chart;

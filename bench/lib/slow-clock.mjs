@@ -5,10 +5,21 @@
 import { execFileSync, spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const SOURCE = fileURLToPath(new URL("slow-clock.c", import.meta.url));
+
+/**
+ * Compiles a library for LD_PRELOAD into `dir`, and returns its path.
+ * @param {string} source
+ * @param {string} dir
+ */
+export function compileLibrary(source, dir) {
+  const library = join(dir, `${basename(source, ".c")}.so`);
+  execFileSync("cc", ["-O2", "-shared", "-fPIC", source, "-o", library, "-ldl"], { stdio: "inherit" });
+  return library;
+}
 
 /**
  * Returns only if the clocks of this process are as slow as wanted. Otherwise it runs the same command line with slow
@@ -20,8 +31,7 @@ export function useSlowClock(factor, flushUs = factor === 1 ? 0 : 300) {
   if ((factor === 1 && flushUs === 0) || process.env["SLOW_CLOCK_FACTOR"] !== undefined) return;
   const dir = mkdtempSync(join(tmpdir(), "plogdb-clock-"));
   try {
-    const library = join(dir, "slow-clock.so");
-    execFileSync("cc", ["-O2", "-shared", "-fPIC", SOURCE, "-o", library, "-ldl"], { stdio: "inherit" });
+    const library = compileLibrary(SOURCE, dir);
     const settings = {
       SLOW_CLOCK_FACTOR: String(factor),
       SLOW_CLOCK_FLUSH_US: String(flushUs),

@@ -43,7 +43,7 @@ export function printTable(rows) {
 
 /** Prints a result as soon as it is there: as JSON, or as a line of a table whose header precedes the first. */
 export function printResult(result, isFirst, json) {
-  const cells = (texts) => console.log(texts.map((text) => String(text).padStart(11)).join(""));
+  const cells = (texts) => console.log(texts.map((text) => ` ${text}`.padStart(13)).join(""));
   if (json) {
     console.log(JSON.stringify(result));
     return;
