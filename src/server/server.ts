@@ -6,8 +6,8 @@ import type { Logger } from "pino";
 import { slotOfName } from "../base/hash-slot.js";
 import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
 import { openServices, type ServedNode, type Services, followLargestValue } from "../services/services.js";
-import { ALL_SLOTS, type Slots } from "../replica/group-names.js";
-import { hasOneMaster, listedSlots, slotRanges } from "./state/cluster-view.js";
+import { listedSlots } from "./state/cluster-view.js";
+import { watchShares } from "./state/share-watch.js";
 import { CommandTable } from "../redis/plans/command-table.js";
 import { guestCalls } from "./calls/program-call.js";
 import { COMMANDS } from "./commands/commands.js";
@@ -185,17 +185,6 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
   context.tracking.attach(services);
   watchShares(context, services);
   return services;
-}
-
-/** While a cluster has one master, each node lists all keys. */
-function watchShares(context: ServerContext, { background, layout }: Services): void {
-  const ownShares = (): Slots => slotRanges(context).filter(({ members: [master] }) => master?.isSelf === true);
-  const before = hasOneMaster(context) ? ALL_SLOTS : [];
-  const watch = (): void => {
-    if (!hasOneMaster(context)) context.pastShares.watch(background, ownShares, before);
-  };
-  layout.onChange(watch);
-  watch();
 }
 
 function probesOf(context: ServerContext, log: Logger): ProbeListener {

@@ -1,6 +1,6 @@
 // Goal: with `masters: all`, cluster clients use every node of a single group, and both kinds of clients list all keys.
 // Method: three or six servers in this process.
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { Cluster } from "ioredis";
 import { openClient } from "./harness.js";
 import { errorLike } from "./sessions.js";
@@ -68,6 +68,28 @@ it("gives each node a share, and keeps SCAN complete while a node dies and retur
   await cluster.serving(2);
   expect(await scan(...(await connectToMasters(cluster, [0, 1, 2])))).toEqual(KEYS);
   expect(await scan(...two), "a client that has not noticed the return").toEqual(KEYS);
+});
+
+it("keeps SCAN complete for a list that a node with another view has given, and for one from before a restart", async () => {
+  const ports = await freePorts(3);
+  const cluster = await TestCluster.start(3, { settings: { masters: "all" }, clusterClientPorts: ports });
+  await cluster.fill(
+    0,
+    KEYS.map((key) => [key, "v"]),
+  );
+  const [first, second] = [openClient(ports[0]), openClient(ports[1])];
+  await until("both name all nodes", async () => (await countMasters(first)) + (await countMasters(second)) === 6);
+  const view = vi.spyOn(cluster.node(0).service, "isReachable").mockImplementation((id) => id !== "n3");
+  expect(await countMasters(first)).toBe(2);
+  view.mockRestore();
+  expect(new Set(await scan(first, second))).toEqual(new Set(KEYS));
+
+  await cluster.stop(1);
+  await cluster.open(1);
+  await cluster.serving(1);
+  const observer = openClient(ports[1]);
+  await until("n2 is a master again", async () => Number(await observer.must("DBSIZE")) < KEYS.length / 2);
+  expect(new Set(await scan(first, openClient(ports[1])))).toEqual(new Set(KEYS));
 });
 
 it("keeps SCAN complete on a new connection of a client that has not noticed the return", () => {

@@ -8,6 +8,7 @@ import type { ClientFacts } from "../state/client.js";
 import type { ServerLimits } from "../../redis/limits.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
 import type { ServerContext } from "../state/server-context.js";
+import { onAskedForMasters } from "../state/share-watch.js";
 import { permittedPlan, refusalByRules } from "./permissions.js";
 import { cString, wrongArity } from "../../redis/plans/arguments.js";
 import { type RoutedClient, Routing } from "./routing.js";
@@ -85,7 +86,7 @@ export class Dispatcher {
     const { spec } = command;
     if (spec.keys.length === 0 && OF_CLUSTER_CLIENTS.has(spec.name)) {
       session.knowsCluster ||= session.audience === "any";
-      context.pastShares.onAskedForMasters(session, context.clock.tick());
+      onAskedForMasters(context, session);
     }
     if (spec.isOrdered && !isSettled) return null;
     const { transaction } = session;

@@ -87,10 +87,15 @@ function planAlone(request: ListRequest, client: ClientFacts, { cluster }: Serve
       return countPlan(request.filter, slots);
     case "random":
       return ask((keys) => keys.randomKey(request.filter), writeKey);
-    case "scan": {
-      const scanned = slots === ALL_SLOTS ? slots : cluster.pastShares.scannedBy(client, slots);
-      return ask((keys) => keys.page(request.filter, request.from, request.count, scanned), writePage);
-    }
+    case "scan":
+      return ask(function* (keys) {
+        const [{ filter, from, count }, { pastShares, clock }] = [request, cluster];
+        if (slots === ALL_SLOTS) return yield* keys.page(filter, from, count);
+        if (from === 0) pastShares.onScanBegun(client, clock.tick());
+        const page = yield* keys.page(filter, from, count, pastShares.scannedBy(client, slots, from));
+        if (!isProblem(page)) pastShares.onPage(client, from, page.next);
+        return page;
+      }, writePage);
   }
 }
 

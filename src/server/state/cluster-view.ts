@@ -36,6 +36,10 @@ export interface SlotRange {
   readonly members: readonly Member[];
   /** The first node stands in for one that is down, slow or drained. */
   readonly isLent?: boolean;
+  /** `members` in the order that they have while all are well. */
+  readonly order?: readonly Member[];
+  /** Those that are not well. */
+  readonly away?: readonly Member[];
 }
 
 /** The id of a node in the form that cluster clients expect. */
@@ -88,12 +92,13 @@ export function sharesOf({ first, last }: Pick<SlotRange, "first" | "last">, all
   });
   // A node that starts or is cut off takes the others for dead. It must not claim their shares.
   const isInformed = 2 * all.filter(({ health }) => health === "online").length > all.length;
+  const away = all.filter((member) => rankOf(member) > 0);
   const begin = (share: number): number => first + Math.ceil((share * count) / orders.length);
   return orders.map((order, share) => {
     const members = isInformed
       ? ranked(order)
       : order.toSorted((a, b) => Number(isEmbedded(a)) - Number(isEmbedded(b)));
-    return { first: begin(share), last: begin(share + 1) - 1, members, isLent: members[0] !== order[0] };
+    return { first: begin(share), last: begin(share + 1) - 1, members, order, away, isLent: members[0] !== order[0] };
   });
 }
 
@@ -236,5 +241,5 @@ export function listedIntervals(context: ClusterFacts): readonly SlotRange[] | n
 /** The nodes of the cluster and their state. */
 export type ClusterFacts = Pick<
   ServerContext,
-  "config" | "layout" | "node" | "pastShares" | "port" | "sentinel" | "service"
+  "clock" | "config" | "layout" | "node" | "pastShares" | "port" | "sentinel" | "service"
 >;

@@ -41,6 +41,7 @@ const KINDS = [
   "steadiness",
   "stopping",
   "addresses",
+  "stand-in",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -97,7 +97,7 @@ async function startWithStock(cluster) {
 }
 
 /**
- * After the fault, each scan must be complete, and one must use all nodes.
+ * Each scan that succeeds must be complete. After the fault, one must use all nodes.
  * @param {Application} application
  * @param {number} masters
  */
@@ -105,7 +105,7 @@ async function problemOfScans({ scans }, masters) {
   const from = scans.length + 1; // one can be under way
   const usesAll = () => scans.slice(from).some((scan) => scan.masters === masters);
   await until("it uses all nodes", usesAll, RESUME_MS).catch(() => undefined);
-  if (scans.slice(from).some(({ keys }) => keys < STOCK)) return "a scan has missed keys";
+  if (scans.some(({ keys }) => keys < STOCK)) return "a scan has missed keys";
   return usesAll() ? undefined : "it does not use all nodes";
 }
 
@@ -161,7 +161,7 @@ async function measure(fault, clients) {
       const scans = isCluster
         ? { scans: one.scans.length, short: one.scans.filter(({ keys }) => keys < STOCK).length }
         : {};
-      const figures = [counts.lost, counts.doubled, counts.failed, ...(isCluster ? [scans.short] : [])].join(" / ");
+      const figures = [counts.lost, counts.doubled, counts.failed].join(" / ");
       cells.push({ fault, client, text: one.client.outlasts === fault ? "stays at the node" : figures });
       rows.push({ fault, client, ...counts, ...scans, pauseMs: Math.round(one.pauseMs), error: error.slice(0, 50) });
       const problem = problemOf(fault, one, counts) ?? (stuck.includes(one) ? "it does not go on" : ofScans[at]);
