@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { npmScript } from "./options.mjs";
-import { printTable, root } from "./steps.mjs";
+import { printTable, requireLinux, root } from "./steps.mjs";
 
 /** Each other one has a file of its name in bench/. @type {Record<string, string[]>} */
 const PROGRAMS = {
@@ -31,6 +31,7 @@ const [name, ...words] = command.args;
 if (name !== undefined) {
   if (!benchmarks.has(name))
     command.error(`error: there is no ${name}; choose from ${[...benchmarks.keys()].join(", ")}`);
+  requireLinux("bench");
   const program = PROGRAMS[name] ?? [`bench/${name}.mjs`];
   process.on("SIGINT", () => undefined); // Ctrl-C reaches the benchmark too, which first removes its data
   process.exitCode = spawnSync(process.execPath, [...program, ...words], { cwd: root, stdio: "inherit" }).status ?? 1;

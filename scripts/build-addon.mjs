@@ -155,6 +155,8 @@ function gyp(words, units) {
 const units = writeUnits();
 if (process.argv.includes("--units")) process.exit(0);
 
+if (process.platform !== "linux")
+  stop("the storage engine needs Linux, so run this in a container, or on Windows in WSL 2");
 const missing = missingTools();
 if (missing.length > 0) {
   stop(

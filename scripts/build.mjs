@@ -61,10 +61,13 @@ if (debug && !canBuildNative()) {
   console.error(`build: --debug needs cmake, make and a C++ compiler: ${NATIVE_TOOLS}`);
   process.exit(3);
 }
-if (!dist) run("addon", "the native addon", [process.execPath, "scripts/build-addon.mjs"]);
+const hasEngine = !dist && process.platform === "linux";
+if (!dist && !hasEngine)
+  console.error("build: the storage engine needs Linux, and is left out; see docs/use/macos-windows.md");
+if (hasEngine) run("addon", "the native addon", [process.execPath, "scripts/build-addon.mjs"]);
 if (debug) {
   run("debug addon", "cmake-js", [...tool("cmake-js/bin/cmake-js"), "build", "--debug", "--out", "build/cmake"]);
 }
 if (!ifChanged || !isDistCurrent()) compileDist();
-if (!dist) await shipLocal();
+if (hasEngine) await shipLocal();
 report({ summary: "build", ok: true, seconds: secondsSince(started) });

@@ -149,6 +149,13 @@ export function hasCommand(name) {
   return (process.env.PATH ?? "").split(delimiter).some((directory) => existsSync(join(directory, name)));
 }
 
+/** Ends a script that cannot work without the engine. @param {string} script */
+export function requireLinux(script) {
+  if (process.platform === "linux") return;
+  console.error(`${script}: the storage engine needs Linux, so run this in a container, or on Windows in WSL 2`);
+  process.exit(3);
+}
+
 /** What the native tests are built with; the addon alone needs no cmake. */
 export const NATIVE_TOOLS = "sudo apt-get install -y g++ make cmake";
 

@@ -8,6 +8,7 @@ import {
   NATIVE_TOOLS,
   parseForVitest,
   printTable,
+  requireLinux,
   run,
   runNative,
   runVitest,
@@ -16,6 +17,7 @@ import {
 const command = npmScript("test", "Builds, and runs all tests but the slow ones, or the tests of the given files.");
 command.option("--shuffle", "run the files in a random order; --sequence.seed=N repeats one");
 const words = parseForVitest(command);
+requireLinux("test");
 const { json, shuffle } = command.opts();
 const show = { show: !json };
 const isLong = process.env["PLOGDB_LONG"] === "1";

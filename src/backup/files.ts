@@ -64,6 +64,7 @@ export async function replaceWhole(directory: string, name: string, content: str
 
 /** Makes new names in the directory durable. */
 export async function flushDirectory(directory: string): Promise<void> {
+  if (process.platform === "win32") return; // it has no flush for directories
   const handle = await open(directory, constants.O_RDONLY);
   try {
     await handle.sync();

@@ -16,6 +16,7 @@ import type { CertificateOptions } from "./admin/certificates.js";
 import { addRedis } from "../tools/transfer/redis/commands.js";
 import { withoutPasswords } from "../tools/common/secrets.js";
 import { PLOGDB_VERSION } from "../services/common/version.js";
+import { requireLinux } from "../storage/native/addon-file.js";
 
 const EXIT_CODES_HELP =
   "\nExit codes: 0 ok, 1 failed, 2 usage or configuration, 3 data refused (locked, foreign, damaged), 4 I/O";
@@ -56,6 +57,7 @@ function addServer(program: Command): void {
     .option("--json", "print errors as JSON lines");
   for (const one of SETTINGS) server.option(one.flag, `${one.description} (${one.variable})`);
   server.action(async (flags: ServerFlags) => {
+    if (flags.check !== true) requireLinux();
     const { checkServer, runServer } = await import("./server-command.js");
     if (flags.check === true) finish(checkServer(flags.config, flags));
     else finish(await runServer({ ...flags, stopWithStdin: flags.stopWithStdin === true, flags }));
@@ -76,6 +78,7 @@ function addCluster(program: Command): void {
     .option("--size <size>", "size up to which each node's volume may grow (default: 4GiB, or less on a small disk)")
     .option("--json", "print JSON lines instead of text")
     .action(async (flags: ClusterUpFlags) => {
+      requireLinux();
       const { clusterUp } = await import("./local/cluster-up.js");
       const { nodes, workers, dir, basePort, size } = flags;
       finish(await clusterUp({ nodes, workers, dir, basePort, size }, makeOutput(flags)));
@@ -136,6 +139,7 @@ function addClusterAdmin(program: Command, cluster: Command): void {
     .requiredOption("--config <file>", "configuration file of any node; without a new node, that of <node>")
     .option("--wait", "with a new node: return when it votes for every key");
   withLogin(replace).action(async (node: string, by: string | undefined, flags: MoveFlags) => {
+    if (by === undefined) requireLinux();
     const output = makeOutput(flags);
     if (by === undefined) finish(await (await adminCommands()).clusterReplace(flags, node, output));
     else finish(await (await import("./admin/replace-machine.js")).replaceMachine(flags, node, by, output));
@@ -206,6 +210,7 @@ function buildProgram(): Command {
     .option("--config <file>", "configuration file of the node that will run here")
     .option("--dir <directory>", "without a configuration: directory for data", ".")
     .action(async (flags: DoctorOptions & { readonly json?: boolean }) => {
+      requireLinux();
       const { doctor } = await import("./doctor/doctor.js");
       finish(await doctor(flags, makeOutput(flags)));
     });
@@ -233,6 +238,7 @@ function buildProgram(): Command {
     .option("--destroy", "confirm that its data are lost")
     .option("--json", "print JSON lines instead of text")
     .action(async (device: string, flags: { readonly destroy?: boolean; readonly json?: boolean }) => {
+      requireLinux();
       const { erase } = await import("../tools/disk/erase.js");
       finish(erase(device, flags, makeOutput(flags)));
     });

@@ -25,6 +25,7 @@ function makeLevels(whole: string): void {
 
 /** A new name survives a power cut only after a flush of the directory that contains it (fsync(2)). */
 function flushParent(path: string): void {
+  if (process.platform === "win32") return; // it has no flush for directories
   let parent: number | null = null;
   try {
     parent = openSync(dirname(path), "r");

@@ -6,7 +6,7 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { parseAllDocuments, stringify } from "yaml";
+import { parse, parseAllDocuments, stringify } from "yaml";
 import { loadConfig } from "../../src/config/index.js";
 import { startHttpNode } from "./http/http-harness.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -195,4 +195,19 @@ it("the image's check of the engine runs as it is written", () => {
   const dir = temporaryDirectory();
   expect(spawnSync(process.execPath, ["-e", program.replace("/tmp/check", dir)], { cwd: DEPLOY }).status).toBe(0);
   expect(readdirSync(dir)).toEqual(["volume.plog"]);
+});
+
+it("the nodes of the Compose file are published where they tell clients to find them, and only on the loopback", () => {
+  const { services } = parse(readFileSync(`${DEPLOY}compose.yaml`, "utf8")) as {
+    services: Record<string, { environment: Record<string, string>; ports: string[]; volumes: string[] }>;
+  };
+  expect(Object.keys(services)).toEqual(["n1", "n2", "n3"]);
+  for (const [name, { environment, ports, volumes }] of Object.entries(services)) {
+    const { nodeId, nodes, listen, peer, data } = loadConfig(`${DEPLOY}compose-node.yaml`, environment, {});
+    const own = nodes.find(({ id }) => id === nodeId);
+    expect(own?.peer).toEqual({ host: name, port: peer.port });
+    expect(ports).toContain(`${own?.client.host}:${own?.client.port}:${listen.port}`);
+    expect(ports.filter((port) => !port.startsWith("127.0.0.1:"))).toEqual([]);
+    expect(volumes).toEqual([`${name}:${data.join()}`]);
+  }
 });

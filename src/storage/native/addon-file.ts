@@ -4,11 +4,20 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { StoreOpenError } from "../errors.js";
 import { OWN_FILE, PACKAGE_ROOT } from "../package-root.js";
 
 const MAPPED_FILES = "/proc/self/maps";
 
 const NAME = "plogdb.node";
+
+/** Throws StoreOpenError `no-addon` on a system for which there is no engine. */
+export function requireLinux(): void {
+  if (process.platform === "linux") return;
+  const compose = join(PACKAGE_ROOT ?? "plogdb", "deploy", "compose.yaml");
+  const text = `the storage engine needs Linux, so run this in a container (see ${compose}), or on Windows in WSL 2`;
+  throw new StoreOpenError("no-addon", addonFile(), text);
+}
 
 /** What to do if the engine cannot be loaded. */
 export function addonRemedy(): string {

@@ -1,6 +1,6 @@
 /** Loads the native addon and declares its types. An addon with another buffer layout than layout.ts is refused. */
 import { createRequire } from "node:module";
-import { addonFile, addonRemedy } from "./addon-file.js";
+import { addonFile, addonRemedy, requireLinux } from "./addon-file.js";
 import type { DiskTools, Medium } from "./disk-tools.js";
 import { LAYOUT, layoutDifference } from "./layout.js";
 import { StoreOpenError } from "../errors.js";
@@ -143,6 +143,7 @@ export function loadAddon(): Addon {
 
 /** Loads an addon of the engine and compares the layouts. Throws StoreOpenError `no-addon`. */
 export function requireAddon(path: string): { readonly constants: Readonly<Record<string, unknown>> } {
+  requireLinux();
   let addon: { readonly constants: Readonly<Record<string, unknown>> };
   try {
     addon = createRequire(OWN_FILE)(path) as typeof addon; // all addons of the engine export `constants`

@@ -19,7 +19,7 @@ export function isWithin(path: string, folder: string): boolean {
 
 /** The path itself, or the nearest one above it that exists. */
 export function existingAbove(path: string): string {
-  return existsSync(path) ? path : existingAbove(dirname(resolve(path)));
+  return existsSync(path) || path === dirname(resolve(path)) ? path : existingAbove(dirname(resolve(path)));
 }
 
 /** Follows the links in the part of the path that exists. */
@@ -28,7 +28,7 @@ export function realPlaceOf(path: string): string {
   try {
     return realpathSync.native(whole);
   } catch {
-    return whole === "/" ? whole : join(realPlaceOf(dirname(whole)), basename(whole));
+    return whole === dirname(whole) ? whole : join(realPlaceOf(dirname(whole)), basename(whole));
   }
 }
 

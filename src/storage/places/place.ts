@@ -38,7 +38,7 @@ export function doubtOf(place: string, { point }: Mount = mountOf(place)): strin
 }
 
 function brokenLinkIn(path: string): string | null {
-  if (existsSync(path) || path === "/") return null;
+  if (existsSync(path) || path === dirname(path)) return null;
   if (!existsSync(dirname(path))) return brokenLinkIn(dirname(path));
   const isLink = statSync(dirname(path)).isDirectory() && lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink();
   return isLink === true ? `${path} is a link to ${readlinkSync(path)}, which does not exist` : null;

@@ -1,5 +1,6 @@
 /** The commands and options of `plogdb bench disk`. What a command runs is imported when it is called. */
 import { type Command, InvalidArgumentError, Option } from "commander";
+import { requireLinux } from "../../storage/native/addon-file.js";
 import { formatSize, parseSize } from "../../config/index.js";
 import { finish } from "../common/exit.js";
 import { makeOutput } from "../common/output.js";
@@ -126,6 +127,7 @@ function addCrash(disk: Command): void {
     .option("--junit <file>", "write the results as JUnit XML");
   withPlace(command, "directory or block device for the rounds of kill -9", 32 * MIB);
   withWriter(command, "both in turn", 2000).action(async (flags: Flags<CrashOptions>) => {
+    requireLinux();
     const isSimulated = flags.mode === "power" || (flags.fs ?? flags.mountOptions ?? flags.defect) !== undefined;
     if (isSimulated && flags.dir !== undefined)
       process.stderr.write("plogdb: --dir is not tested: simulated power cuts use a disk in memory\n");
@@ -194,6 +196,7 @@ async function runDisk(
   flags: Flags<VerifyOptions & BenchDiskFlags> & { readonly verify?: string },
   disk: Command,
 ): Promise<void> {
+  requireLinux();
   const given = (...groups: string[]): string[] =>
     givenTo(disk).flatMap(({ long = "", helpGroupHeading = "" }) =>
       groups.includes(helpGroupHeading) || groups.includes(long) ? [long] : [],
