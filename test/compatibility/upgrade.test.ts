@@ -4,10 +4,7 @@
 // structures, and forgetting deleted keys (F18, P35). Method: real processes of the released program (released/, written by
 // write-volumes.mjs) and of this one. The short form has three nodes of the first and of the last release. PLOGDB_LONG=1 runs
 // each release in both sizes, and takes every node forwards and back.
-import { spawnSync } from "node:child_process";
-import { existsSync, readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
-import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
 import { GROWTH_LEVEL, NEWEST_LEVEL, RELEASES, TRANSACTIONS_LEVEL } from "../../src/base/levels.js";
@@ -20,16 +17,9 @@ import { Cluster, type ClusterNode, LONG, runCommand, SEED, startCommand, withCl
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
 import { repliesTo, sharedReads, writeShared } from "./contents.mjs";
+import { releases, unpackProgram } from "./programs.js";
 import { PATIENT } from "../support/patience.mjs";
-
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const RELEASED = fileURLToPath(new URL("released/", import.meta.url));
-const END = `-program-${process.arch}.tar.gz`;
-const releases = readdirSync(RELEASED)
-  .filter((file) => file.endsWith(END))
-  .map((file) => file.slice(0, -END.length));
 
 type Step = readonly [node: number, to: "new" | "old"];
 
@@ -58,17 +48,6 @@ const DEAD = Array.from({ length: 50 }, (_, i) => `dead:${i}`);
 
 function supports(name: string, level: number): boolean {
   return RELEASES.some(({ version, protocol }) => version === name && protocol >= level);
-}
-
-/** Returns the command of the release. Its packages are those of this checkout. */
-function unpackProgram(name: string): string {
-  const folder = temporaryDirectory();
-  const tar = spawnSync("tar", ["-xzf", join(RELEASED, name + END), "-C", folder], { encoding: "utf8" });
-  expect(tar.stderr).toBe("");
-  symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));
-  const command = join(folder, "dist/cli/main.js");
-  expect(existsSync(command)).toBe(true);
-  return command;
 }
 
 function useProgram(node: ClusterNode, command: string): void {
