@@ -8,6 +8,7 @@ const KINDS = ["Repair", "Moves", "Backup", "Flush", "Collection", "Expiry", "Pa
 /** @type {readonly import("./live-table.js").Column[]} */
 export const BACKGROUND_COLUMNS = [
   { title: "Node" },
+  { title: "Flow", help: "A crowded node runs pipelines command by command. A shedding one refuses commands" },
   {
     title: "Input waits",
     help: "for the node’s event loop. Above 1.5 ms, the work of its groups yields",
@@ -20,6 +21,16 @@ export const BACKGROUND_COLUMNS = [
   },
   ...KINDS.map((title) => ({ title, number: true })),
 ];
+
+const FLOW_REASONS = {
+  none: "",
+  queue: ": clients take turns",
+  backlogs: ": many busy connections",
+  conflicts: ": pipelines conflict",
+  pressure: ": the processor is busy",
+  overload: ": lasting overload",
+  stall: ": nothing completes",
+};
 
 const percent = (/** @type {number} */ share) => `${Math.round(100 * share)} %`;
 
@@ -34,8 +45,15 @@ export function backgroundRows({ nodes }) {
     /** @type {Cell} */
     const budget = brakeMs > 0 ? { text: `${percent(share)}; writers pause`, tone: "warn" } : percent(share);
     const kinds = KINDS.map((title) => workCell(work.find(({ kind }) => kind === title.toLowerCase())));
-    return { id, cells: [id, latency(ownWaitUs), budget, ...kinds] };
+    return { id, cells: [id, flowCell(report.flow), latency(ownWaitUs), budget, ...kinds] };
   });
+}
+
+/** @param {import("../services/common/flow.js").FlowReport | undefined} flow @returns {Cell} */
+function flowCell(flow) {
+  if (flow === undefined) return "–";
+  const text = flow.state + FLOW_REASONS[flow.reason];
+  return flow.state === "normal" ? text : { text, tone: flow.state === "crowded" ? "warn" : "bad" };
 }
 
 /** @param {import("../base/budget.js").BudgetFigures["work"][number] | undefined} work @returns {Cell} */

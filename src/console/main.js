@@ -43,7 +43,7 @@ const latencies = new Chart("Latency, 99th percentile", ["Reads", "Writes"], lat
 const failures = new Chart("Failed requests per second", ["Refused", "Unknown"], rate);
 const waits = new Chart("Wait for the event loop", ["Busiest node"], latency);
 find("#charts", HTMLElement).append(throughput.root, latencies.root, failures.root, waits.root);
-const background = new LiveTable("Work in the background", BACKGROUND_COLUMNS);
+const background = new LiveTable("Flow control and work in the background", BACKGROUND_COLUMNS);
 find("#background", HTMLElement).append(background.root, background.legend);
 const nodes = new LiveTable("Nodes", NODE_COLUMNS, (id) => void toggleDrained(id));
 const memory = new LiveTable("Memory", MEMORY_COLUMNS);

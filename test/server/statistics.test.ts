@@ -23,7 +23,7 @@ const FIELDS = `
   fast_steps general_steps waiting_for loss_open restoring unfenced found_buckets found_differing found_behind found_diverged
   found_undecided found_learners found_lost_twice found_lost_disks peer_n1 requests_in_flight
   requests_in_flight_bound requests_refused_busy read_p99_us write_p99_us
-  clients_waiting
+  clients_waiting flow_state flow_reason
 `;
 
 /** ~ marks a gauge. */

@@ -172,8 +172,12 @@ describe("clients beyond the bound", () => {
     const log: string[] = [];
     client(admission, "a", 1, log).onAdmitted();
     client(admission, "b", 1, log).onAdmitted();
+    expect(admission.report()).toEqual({ state: "normal", reason: "queue" });
     nowUs = REQUEST_MS * 1000;
     await expect.poll(() => log).toEqual(["a", "b expired"]);
+    expect(admission.report()).toEqual({ state: "shedding", reason: "stall" });
+    nowUs *= 2;
+    expect(admission.report()).toEqual({ state: "normal", reason: "none" });
     expect(admission.waiting).toBe(0);
   });
 
@@ -203,12 +207,17 @@ describe("clients beyond the bound", () => {
     const admission = admissionOf(MOST, 1000, () => seconds * 1e6);
     const sheds = (at: number, clients = 100, backlogs = 100): boolean => {
       seconds = at;
-      return Array.from({ length: clients }, (_, id) => admission.shedsFlood(id, backlogs)).includes(true);
+      admission.flow.backlogs = backlogs;
+      return Array.from({ length: clients }, (_, id) => admission.flow.shedsFlood(id, at * 1e6)).includes(true);
     };
     for (let at = 0; at < 100; at++) expect(sheds(at, 10), "few clients").toBe(false);
     for (let at = 100; at < 200; at++) expect(sheds(at, 100, 10), "they do not wait for the node").toBe(false);
     for (let at = 200; at < 260; at++) expect(sheds(at)).toBe(false);
-    expect([260, 270, 320, 381].map((at) => sheds(at))).toEqual([true, true, true, false]);
+    expect(admission.report().state).toBe("normal");
+    expect([260, 270, 320].map((at) => sheds(at))).toEqual([true, true, true]);
+    expect(admission.report()).toEqual({ state: "shedding", reason: "overload" });
+    expect(sheds(381)).toBe(false);
+    expect(admission.report().state).toBe("normal");
   });
 
   /** The node serves 100 operations a second. Returns the seconds in which it has refused clients. */
@@ -280,8 +289,9 @@ it("lets a round pass a client that waits for the memory which the round holds (
   admission.addBytes(900);
   admission.admits(waiter("large"), 500);
   admission.admits(waiter("small"), 1);
-  admission.admits({ ...waiter("round"), hasItsBytes: true });
+  admission.admits(waiter("round"), null);
   await expect.poll(() => admitted).toEqual(["round"]);
+  expect(admission.hasMemory(1), "a backlog takes no memory that the queue waits for").toBe(false);
   admission.removeBytes(900);
   await expect.poll(() => admitted).toEqual(["round", "large", "small"]);
 });

@@ -75,6 +75,7 @@ export function serve(
   const vitals = new Vitals(realPlatform(clock));
   vitals.certificates = certificates;
   const admission = admissionOf(pausingMicroseconds(clock), requestMs);
+  vitals.countClients = () => ({ clients: 0, refusedBusy: admission.expired, flow: admission.report() });
   const feed = new ChangeFeed();
   feed.attach(service, clock);
   const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });

@@ -3,9 +3,7 @@
  * commands. A flooding client keeps sending, so its commands get older until every reply is too late. A client that is
  * slowed down waits for its replies before it sends more.
  */
-
-/** The part of a request's timeout after which the commands of a flooding client are stale. */
-const STALE_SHARE = 1 / 6;
+import { LATE_SHARE } from "../../services/common/flow.js";
 
 export class Backlog {
   /** When one chunk of the waiting input arrived; 0 = none waits. The input before it is at least as old. */
@@ -14,7 +12,7 @@ export class Backlog {
   readonly #staleUs: number;
 
   constructor(requestMs: number) {
-    this.#staleUs = requestMs * 1000 * STALE_SHARE;
+    this.#staleUs = requestMs * 1000 * LATE_SHARE;
   }
 
   /** Input has arrived that has to wait. */

@@ -49,6 +49,10 @@ type DataPlan = Extract<Plan, { readonly key: Key } | { readonly keys: readonly 
 export interface OrderOwner {
   /** `start` then only refuses commands, and no round ends. */
   readonly isClosed: boolean;
+  /** `start` then refuses each round. */
+  readonly isRefusing: boolean;
+  /** False: the node has no room for a round. `advance` is called again when it has. */
+  mayStart(): boolean;
   /** Sends a message, or begins a round with this command. `onRoundEnded` must follow a round. */
   start(first: PendingReply): void;
   /** Ends a command that has not begun. */
@@ -115,6 +119,12 @@ export class CommandOrder {
     if (plan.kind === "script") return order === "key";
     if (plan.kind === "program" && order === "declared") return !plan.declaresKeys;
     return "usesAnyKey" in plan && plan.usesAnyKey;
+  }
+
+  /** True if the command would wait in a sequence, behind others. */
+  isBehindOthers(plan: DataPlan): boolean {
+    if (this.#needsWhole(plan)) return this.#whole.first !== null;
+    return "key" in plan ? this.#byKey.has(plan.key) : plan.keys.some((key) => this.#byKey.has(key));
   }
 
   /** Adds a command on data. Returns true if nothing is before it. It starts with `advance` or `startNow`. */
@@ -193,13 +203,13 @@ export class CommandOrder {
     else if (pending.plan?.kind === "ask" && pending.plan.overlaps === true) this.#overlapping--;
   }
 
-  /** Starts the next rounds, if `turns` allows. Called when all commands that have arrived together are added. */
-  advance(turns?: { readonly isOverdue: boolean; mayStart(): boolean }): void {
+  /** Starts the next rounds, if the owner allows. Called when all commands that have arrived together are added. */
+  advance(): void {
     if (!isStartable(this.#whole) && this.#startable.length === 0) return;
-    if ((this.#isWholeNext() || this.#startable.some(isStartable)) && turns?.mayStart() === false) return;
+    if ((this.#isWholeNext() || this.#startable.some(isStartable)) && !this.#owner.mayStart()) return;
     const { first } = this.#whole;
-    // Overdue commands are refused, and the messages behind them must not leave.
-    const mayDivide = this.#client.order !== "connection" && turns?.isOverdue !== true;
+    // The messages behind refused commands must not leave.
+    const mayDivide = this.#client.order !== "connection" && !this.#owner.isRefusing;
     if (first !== null && mayDivide && this.#isWholeNext()) this.#divideWhole(first);
     if (this.#isWholeNext()) this.startNow(this.#whole);
     if (this.#startable.length === 0) return;

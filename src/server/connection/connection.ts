@@ -18,7 +18,7 @@
  * |----------|----------------------------------------------------------------|--------------------|
  * | reading  | its bytes                                                      | yes                |
  * | deferred | the connection's share of the event loop                       | no                 |
- * | waiting  | an event: earlier commands, the gate, or its turn at the node  | a bounded amount   |
+ * | waiting  | an event: earlier commands, the gate, memory, or its turn      | a bounded amount   |
  * | limited  | fewer pending or unread replies, which can come without events | a bounded amount   |
  *
  * A client may read only after it has sent a whole pipeline. So a connection that reads no more because of unread replies
@@ -340,7 +340,6 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   /** All commands that have arrived were begun. */
   #onCaughtUp(): void {
-    this.#pipeline.isRefusing = false;
     const { phase } = this.state;
     if (phase === "open") return;
     const isInRequest = this.#parser.hasIncompleteCommand || this.transaction !== null || this.watch !== null;
@@ -361,16 +360,16 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   /** The node can take this connection's next commands. */
   onAdmitted(): void {
-    if (this.#isShed(this.#context.nowUs())) this.#pipeline.isRefusing = true;
+    this.#shedFlood(this.#context.nowUs());
     if (this.state.mayContinue) this.#pump();
     this.#send();
   }
 
   /** In a lasting overload, the waiting commands of a flooding client are refused, so that newer ones are in time (C52). */
-  #isShed(nowUs: number): boolean {
-    if (!this.#backlog.isStale(nowUs, this.#pipeline.oldestUs, this.#lastInputUs)) return false;
-    const { admission, roundSize } = this.#context;
-    return this.state.takesInput && !this.isBlocked && admission.shedsFlood(this.id, roundSize.backlogs);
+  #shedFlood(nowUs: number): void {
+    if (!this.#backlog.isStale(nowUs, this.#pipeline.oldestUs, this.#lastInputUs)) return;
+    if (this.state.takesInput && !this.isBlocked && this.#context.admission.flow.shedsFlood(this.id, nowUs))
+      this.#pipeline.shed();
   }
 
   /** Pending commands or unsent replies block further commands. */
@@ -487,7 +486,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const maxBytes = this.#outputLimit() - this.#stream.waitingBytes;
     if (this.tracker === null && this.#messages.bytes === 0) this.#pipeline.render(out, maxBytes, nowUs);
     else this.#renderWithMessages(maxBytes, nowUs);
-    if (this.#isShed(nowUs)) this.#pipeline.refuseRounds();
+    this.#shedFlood(nowUs);
     if (state.mayContinue && (state.isStopped || !state.takesInput)) this.#pump();
     this.#send();
   }

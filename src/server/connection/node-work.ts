@@ -95,7 +95,7 @@ export class NodeWork implements ReplySink, RouteFacts {
   }
 
   get isCrowded(): boolean {
-    return this.#context.roundSize.isCrowded();
+    return this.#context.admission.flow.crowd() !== null;
   }
 
   hasWoken(key: Key): boolean {
@@ -284,14 +284,13 @@ export class NodeWork implements ReplySink, RouteFacts {
     this.#owner.endRound(pending, error);
   }
 
-  /** Uses a turn at the node for the commands that go key by key. False: they need a further one. */
-  resume(): boolean {
+  /** Uses a turn at the node for the commands that go key by key. */
+  resume(): void {
     for (const pending of this.#unfinished) {
       this.#unfinished.delete(pending);
       if (pending.many !== null) this.#continueMany(pending, pending.many);
-      if (this.#context.admission.isWaiting(this.#owner)) return false;
+      if (this.#context.admission.isWaiting(this.#owner)) return;
     }
-    return true;
   }
 
   #continueMany(pending: PendingReply, many: ManyKeys): void {
@@ -300,7 +299,7 @@ export class NodeWork implements ReplySink, RouteFacts {
     pending.many = many;
     while (service !== null && many.mayIssue && !isClosed) {
       // The admission of the command covers one pending operation. Further ones must be admitted.
-      if (many.issued > many.finished && !admission.admits(this.#owner)) {
+      if (many.issued > many.finished && !admission.admits(this.#owner, null)) {
         this.#unfinished.add(pending);
         return;
       }
@@ -367,8 +366,7 @@ export class NodeWork implements ReplySink, RouteFacts {
     admission.begin(call.operations);
     const startUs = round.length > 1 ? this.#context.nowUs() : 0;
     const handle = executor.submit(call, (outcome) => {
-      if (round.length > 1)
-        this.#context.roundSize.onRound(round.length, this.#context.nowUs() - startUs, handle.losses);
+      if (round.length > 1) admission.flow.onRound(round.length, this.#context.nowUs() - startUs, handle.losses);
       this.awaited.remove(handle);
       const ending = this.#blocking?.ending;
       admission.end(call.operations);

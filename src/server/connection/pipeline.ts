@@ -2,6 +2,9 @@
  * Takes the plans of one connection, and writes their replies in the same order. command-order.ts decides when a plan may
  * take effect, and node-work.ts carries it out.
  *
+ * It has one place in the node's queue, and asks for a turn when a round is to start. So a backlog waits in its own
+ * connection, where no time limit runs, and a quiet client waits for one round of each busy one (C52).
+ *
  * The pipeline does not use the socket. It notifies its owner when the next reply is ready.
  */
 import { assert } from "../../base/assert.js";
@@ -9,6 +12,7 @@ import type { Command } from "../../redis/plans/command-table.js";
 import { error, failure, type StepPlan } from "../../redis/plans/data-plan.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { RespParser } from "../../redis/resp/resp-parser.js";
+import { CROWDED_ROUND } from "../../services/common/flow.js";
 import {
   answerNow,
   type ImmediatePlan,
@@ -32,16 +36,12 @@ import { bytesOfPlan } from "./operation-bytes.js";
 import { PendingReply, type Sequence } from "./pending-reply.js";
 import { renderOutcome } from "./render-outcome.js";
 import { needsCall } from "./routes.js";
-import { RoundTurns } from "./round-turns.js";
 
 const NO_TURN = "BUSY too many requests are under way, try again later";
-const BUSY = failure(NO_TURN);
 const ABANDONED = "UNKNOWN this node has lost its majority; the command may still be applied; use another node";
 const STILL_FULL = "DISKFULL the store has had no space while this write waited; nothing was changed";
 const CLOSED = "ERR the connection is closed";
 
-/** A crowded node forms no large rounds, and a command that waits as bytes takes less memory than its plan. */
-const CROWDED_REPLIES = 64;
 /** Decay of #expectedBytes per reply. */
 const SIZE_DECAY = 0.95;
 
@@ -62,7 +62,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   isWaiting = false;
   pendingReplies = 0;
   queuedReplies = 0;
-  /** Commands for the node are answered -BUSY, because they have waited for too long. */
+  /** What waits for a turn is answered -BUSY. */
   isRefusing = false;
   /** Bytes of the pending replies. */
   heldBytes = 0;
@@ -72,7 +72,6 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #queuedUs = 0;
   readonly #context: ServerContext;
   readonly #owner: PipelineOwner;
-  readonly #turns: RoundTurns;
   readonly #linger = new Linger();
   /** Expected size of a reply: the maximum of the recent sizes, which decays with each reply. */
   #expectedBytes = 0;
@@ -88,12 +87,14 @@ export class Pipeline implements OrderOwner, WorkOwner {
   /** When the last round ended that other commands have waited for. */
   #endedUs = 0;
   #isPaused = false;
+  #hasBacklog = false;
+  /** The present round can leave garbage behind. */
+  #addsDebt = false;
 
   constructor(context: ServerContext, owner: PipelineOwner, parser: RespParser) {
     this.#parser = parser;
     this.#context = context;
     this.#owner = owner;
-    this.#turns = new RoundTurns(context, this);
     this.order = new CommandOrder(this, owner);
     this.work = new NodeWork(context, owner, this);
   }
@@ -121,7 +122,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
     const { limits, rounds } = this.#context;
     return (
       this.pendingReplies >= rounds.pendingReplies ||
-      (this.pendingReplies >= CROWDED_REPLIES && this.work.isCrowded) ||
+      // A command that waits as bytes takes less memory than its plan.
+      (this.pendingReplies >= 2 * CROWDED_ROUND && this.work.isCrowded) ||
       this.pendingReplies * this.#expectedBytes > limits.maxOutputBytes / 2
     );
   }
@@ -152,7 +154,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.work.unblock("timeout");
     this.work.awaited.close();
     this.#context.admission.leave(this);
-    this.#turns.rest();
+    this.#setBacklog(false);
     this.order.advance();
   }
 
@@ -179,18 +181,39 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.pendingReplies = 0;
   }
 
+  // ---- turns
+
+  mayStart(): boolean {
+    const { admission } = this.#context;
+    return this.isClosed || this.isRefusing || admission.hasTurn(this) || admission.admits(this, null);
+  }
+
   onAdmitted(): void {
-    if (this.work.resume()) this.#owner.onAdmitted();
+    this.work.resume();
+    this.#owner.onAdmitted();
   }
 
   expire(): void {
-    this.isRefusing = this.isWaiting;
+    this.shed();
     this.#owner.onReady();
   }
 
-  /** Refuses the rounds that could start now. */
-  refuseRounds(): void {
-    this.#turns.expire();
+  /** Refuses what waits for a turn: rounds at once, and a plan when it is passed again. Later commands share their fate (C29). */
+  shed(): void {
+    this.isRefusing = true;
+    this.advance();
+    this.isRefusing = this.#queuedUs > 0;
+    if (this.isRefusing) this.#context.admission.leave(this);
+  }
+
+  #setBacklog(hasBacklog: boolean): void {
+    this.#context.admission.flow.backlogs += Number(hasBacklog) - Number(this.#hasBacklog);
+    this.#hasBacklog = hasBacklog;
+  }
+
+  /** The pause after a round that adds to a debt, while background work cannot keep up (B4). */
+  #brakeTicks(): number {
+    return this.#context.node?.service.budget.brakeTicks ?? 0;
   }
 
   // ---- plans
@@ -203,11 +226,12 @@ export class Pipeline implements OrderOwner, WorkOwner {
     this.#command = command;
     this.#isSilent = isSilent;
     this.isWaiting = plan === null || !this.#begin(plan);
+    this.isRefusing &&= this.isWaiting;
     return !this.isWaiting;
   }
 
   #begin(plan: Plan): boolean {
-    const { node, counters } = this.#context;
+    const { node } = this.#context;
     const command = this.#command;
     const refusal = this.order.refusalOf(plan, command);
     if (refusal !== null) return this.#answer(error(refusal), plan);
@@ -216,10 +240,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
     if (plan.kind === "authenticate" || plan.kind === "wait") return this.#request(plan);
     if (node === null) return this.#answer(LOADING, plan);
     if (plan.kind === "ask") return this.#request(plan);
-    if (this.isRefusing) {
-      counters.busy++;
-      return this.#answer(BUSY, plan);
-    }
+    if (this.isRefusing) return this.#answer(failure(NO_TURN), plan);
     if (plan.kind === "inspect" || (plan.kind === "read-many" && (plan.isWatch === true || !isOnData(plan, command))))
       return this.#admits(0) && this.#request(plan);
     if (plan.kind === "program") return this.#enter(plan);
@@ -237,13 +258,14 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #enter(plan: StepPlan | ProgramPlan): boolean {
     const { admission, vitals } = this.#context;
     const bytes = plan.kind === "program" ? plan.bytes : bytesOfPlan(plan);
-    if (!this.#admits(bytes)) return false;
+    // Behind others, it needs no turn yet. If it lacks memory, it tries again whenever one of them ends.
+    if (!(this.order.isBehindOthers(plan) ? admission.hasMemory(bytes) : this.#admits(bytes))) return false;
     const pending = this.#append(plan);
     pending.inputBytes = plan.kind === "program" && plan.timeoutMs !== null ? 0 : bytes;
     admission.addBytes(pending.inputBytes);
     if ("key" in plan) vitals.hotKeys.note(plan.key);
     else for (const key of plan.keys) vitals.hotKeys.note(key);
-    this.#turns.onCommand(pending, plan);
+    pending.addsDebt = this.#brakeTicks() > 0 && mayLeaveGarbage(plan);
     const isFirst = this.order.add(pending, plan);
     // A command that stays alone starts at once, and needs no copy of its arguments.
     const mayStart = isFirst && !this.#isPaused && !this.#linger.isDue;
@@ -264,35 +286,30 @@ export class Pipeline implements OrderOwner, WorkOwner {
   advance(): void {
     if (this.#linger.isDue && !this.isReady && this.pendingReplies > 0)
       this.#pause(this.#linger.take(this.pendingReplies, this.#context.nowUs()));
-    if (this.isReady && this.#owner.pendingOutputBytes > this.heldBytes) this.#turns.rest();
-    else if (!this.isReady && !this.#isPaused) this.order.advance(this.#turns);
-  }
-
-  onTurn(): void {
-    this.advance();
-    // The connection can cancel a blocking command only now that it has begun (C23).
-    if (this.#owner.isEnding) this.#owner.onReady();
+    if (this.isReady && this.#owner.pendingOutputBytes > this.heldBytes) this.#setBacklog(false);
+    else if (!this.isReady && !this.#isPaused) this.order.advance();
   }
 
   start(first: PendingReply): void {
-    if (this.#turns.isOverdue && first.sequence !== null) {
-      this.#context.counters.busy++;
+    if (this.isClosed) {
+      for (let next: PendingReply | null = first; next !== null; next = next.successor) this.refuse(next, CLOSED);
+    } else if (this.isRefusing && first.sequence !== null) {
+      this.#context.admission.leave(this);
       this.refuse(first, NO_TURN);
       this.endRound(first, NO_TURN);
-      return;
-    }
-    if (!this.isClosed) {
+    } else {
       this.#startedReplies = this.queuedReplies;
-      if (first.sequence !== null && first.successor !== null) first.sequence.startedUs = this.#context.nowUs();
-      else if (first.sequence !== null) first.sequence.startedUs = Math.max(first.sinceUs, this.#endedUs);
-      if (first.sequence !== null) {
-        this.#turns.onStart(first);
-        this.#linger.onRoundBegun();
-      }
+      if (first.sequence !== null) this.#beginRound(first, first.sequence);
       this.work.start(first);
-      return;
     }
-    for (let next: PendingReply | null = first; next !== null; next = next.successor) this.refuse(next, CLOSED);
+  }
+
+  #beginRound(first: PendingReply, sequence: Sequence): void {
+    const isAlone = first.successor === null;
+    sequence.startedUs = isAlone ? Math.max(first.sinceUs, this.#endedUs) : this.#context.nowUs();
+    this.#setBacklog(!isAlone && first.program?.timeoutMs === null);
+    if (!isAlone) first.maxRound = Math.min(first.maxRound, this.#context.admission.flow.beginRound());
+    this.#linger.onRoundBegun();
   }
 
   /** Renders the reply at once. If other replies are pending, the bytes wait behind them. `refused`: the plan that it replaces. */
@@ -309,7 +326,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
     const sinceUs = this.#context.nowUs();
     answerNow(target, plan, client, this.#context);
     this.#command?.addDuration(this.#context.nowUs() - sinceUs, this.#context.settings.parameters);
-    if (this.#command !== null && target.errors > errors) this.#command.failed++;
+    if (target.errors > errors) this.#countError(this.#command, target.lastError);
     if (isDirect) return true;
     const bytes = scratch.take();
     // CLIENT REPLY ON is answered, although replies were off when it arrived.
@@ -369,7 +386,9 @@ export class Pipeline implements OrderOwner, WorkOwner {
     if (sequence === null) return;
     if (error?.startsWith("DISKFULL") === true) this.#refuseIfSlow(sequence);
     const hasMore = this.order.onRoundEnded(sequence, error);
-    this.#pause(this.#turns.onEnded(!hasMore));
+    if (!hasMore) this.#setBacklog(false);
+    if (this.#addsDebt && this.#brakeTicks() > 0) this.brake();
+    this.#addsDebt = false;
     if (this.pendingReplies > 1 && this.isReady && this.#owner.order === "connection" && !this.work.isCrowded)
       this.#linger.onRoundEnded(sequence, this.pendingReplies, this.#context.nowUs(), this.#context.rounds);
     if (!hasMore) return;
@@ -387,6 +406,11 @@ export class Pipeline implements OrderOwner, WorkOwner {
       const onlyFrees = flags.includes("write") && !flags.includes("denyoom");
       return program?.access === "write" && !onlyFrees ? STILL_FULL : null;
     });
+  }
+
+  brake(): void {
+    this.#setBacklog(false);
+    this.#pause(this.#brakeTicks());
   }
 
   /** No round begins for this long. */
@@ -409,7 +433,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   }
 
   finish(pending: PendingReply): void {
-    this.#turns.onDone(pending);
+    this.#addsDebt ||= pending.addsDebt;
     pending.isDone = true;
     if (pending.inputBytes > 0) this.#context.admission.removeBytes(pending.inputBytes);
     pending.inputBytes = 0;
@@ -451,7 +475,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
     const isRequest = pending.sequence === null && (plan.kind === "ask" || plan.kind === "read-many");
     if (isRequest && target.errors > errors) this.order.onError(target.lastError);
     if (pending.isSilent) target.discard();
-    if (command !== null && target.errors > errors) command.failed++;
+    if (target.errors > errors) this.#countError(command, target.lastError);
     if (plan.kind === "wait" || (plan.kind === "program" && plan.timeoutMs !== null)) return;
     const isWrite = pending.program?.access === "write" || plan.kind === "write" || plan.kind === "write-many";
     (isWrite ? context.vitals.writeLatency : context.vitals.readLatency).record(durationUs);
@@ -459,4 +483,17 @@ export class Pipeline implements OrderOwner, WorkOwner {
     command.addDuration(durationUs, context.settings.parameters);
     if (durationUs >= context.settings.slowerThanUs) this.#owner.onSlow(plan, command, durationUs);
   }
+
+  #countError(command: Command | null, text: string): void {
+    if (command !== null) command.failed++;
+    if (text.startsWith("BUSY ")) this.#context.counters.busy++;
+  }
+}
+
+/** False for reads, and for writes that only put one lasting string in the place of another. */
+function mayLeaveGarbage(plan: StepPlan | ProgramPlan): boolean {
+  if (plan.kind === "program") return plan.access === "write";
+  if (plan.kind !== "write") return plan.kind === "write-many";
+  const { operation } = plan;
+  return "expiryMs" in operation ? operation.expiryMs > 0 : ["delete", "remove", "steps"].includes(operation.kind);
 }

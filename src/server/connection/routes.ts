@@ -29,7 +29,7 @@ export interface RouteFacts {
   readonly requestMs: number;
   /** False during an upgrade. Then a call has one key. */
   readonly hasTransactions: boolean;
-  /** See RoundSize. */
+  /** See Flow. */
   readonly isCrowded: boolean;
   /** A change of the key has woken blocked clients that have not run yet. */
   hasWoken(key: Key): boolean;

@@ -81,7 +81,7 @@ export class KeyOperations {
     latency: Histogram,
     run: (service: Keys) => Promise<T>,
   ): Promise<T> {
-    const { service, admission, counters, vitals } = this.#context;
+    const { service, admission, vitals } = this.#context;
     if (service === null) throw recovering();
     const sinceUs = this.#context.nowUs();
     admission.adapt(sinceUs);
@@ -89,10 +89,7 @@ export class KeyOperations {
       for (const key of keys) vitals.hotKeys.note(key);
       return run(service);
     });
-    if (outcome === null) {
-      counters.busy++;
-      throw new HttpError(503, "BUSY", "the node has too many requests under way; try again later");
-    }
+    if (outcome === null) throw new HttpError(503, "BUSY", "the node has too many requests under way; try again later");
     latency.record(this.#context.nowUs() - sinceUs);
     return outcome;
   }

@@ -315,6 +315,7 @@ function plogdbFields(context: ServerContext): Fields {
     ["read_p99_us", context.vitals.readLatency.quantileUs(0.99)],
     ["write_p99_us", context.vitals.writeLatency.quantileUs(0.99)],
     ["clients_waiting", context.admission.waiting],
+    ...Object.entries(context.admission.report()).map(([name, text]) => [`flow_${name}`, text] as const),
   ];
 }
 

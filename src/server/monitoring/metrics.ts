@@ -68,6 +68,8 @@ function serverMetrics(page: Page, context: ServerContext): void {
   page.one("plogdb_requests_in_flight_bound", "gauge", "Operations that the node admits at once.", bound);
   page.one("plogdb_clients_waiting", "gauge", "Clients that wait to be admitted.", context.admission.waiting);
   page.one("plogdb_request_bytes_in_flight", "gauge", "Bytes of values at the node.", context.admission.inFlightBytes);
+  page.head("plogdb_flow_state", "gauge", "1 for the present state of flow control: normal, crowded or shedding.");
+  page.labelled("plogdb_flow_state", context.admission.report(), 1);
   page.head("plogdb_failed_requests_total", "counter", "Requests that have failed for a reason of the cluster.");
   const failures = context.vitals.countFailures();
   for (const outcome of ["refused", "unknown"] as const)

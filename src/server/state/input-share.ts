@@ -4,8 +4,7 @@
  * next iteration, first come, first served.
  */
 import type { Clock } from "../../base/clock.js";
-
-const SHARE_US = 4000;
+import { LOOP_SHARE_US } from "../../services/common/flow.js";
 
 export interface HeldConnection {
   /** Processes the input that was held back. */
@@ -28,7 +27,7 @@ export class InputShare {
   take(connection: HeldConnection, nowUs: number): boolean {
     if (this.#held.length === 0) {
       if (this.#sinceUs === 0) this.#begin(nowUs);
-      if (nowUs - this.#sinceUs <= SHARE_US) return true;
+      if (nowUs - this.#sinceUs <= LOOP_SHARE_US) return true;
     }
     this.#held.push(connection);
     this.#schedule();
@@ -53,7 +52,7 @@ export class InputShare {
     if (held.length === 0) return;
     const startUs = this.#clock.microseconds();
     let next = 0;
-    while (next < held.length && this.#clock.microseconds() - startUs <= SHARE_US) held[next++]?.release();
+    while (next < held.length && this.#clock.microseconds() - startUs <= LOOP_SHARE_US) held[next++]?.release();
     this.#held = held.slice(next);
     if (this.#held.length > 0) this.#schedule();
   };

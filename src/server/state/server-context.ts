@@ -34,7 +34,6 @@ import { ClusterClients } from "./cluster-clients.js";
 import { RestoreHold } from "./restore-hold.js";
 import { ClientPause } from "./client-pause.js";
 import { CommandGate } from "./command-gate.js";
-import { RoundSize } from "./round-size.js";
 import { LongRenewals } from "../../executor/paged-calls.js";
 import { PastShares } from "./past-shares.js";
 import { Sentinel } from "./sentinel/sentinel.js";
@@ -93,7 +92,6 @@ export class ServerContext {
   /** The port in use. The configuration can contain 0. */
   port = 0;
   readonly admission: Admission;
-  readonly roundSize: RoundSize;
   readonly feed: ChangeFeed;
   readonly scripts: ScriptThread;
   readonly sharedScripts: SharedScripts;
@@ -117,7 +115,11 @@ export class ServerContext {
     this.clock = platform.clock;
     this.inputShare = new InputShare(this.clock);
     this.vitals = new Vitals(platform);
-    this.vitals.countClients = () => ({ clients: this.clients.size, refusedBusy: this.counters.busy });
+    this.vitals.countClients = () => ({
+      clients: this.clients.size,
+      refusedBusy: this.counters.busy,
+      flow: this.admission.report(),
+    });
     this.vitals.countFailures = () => countFailures(this);
     this.config = config;
     this.source = source;
@@ -138,10 +140,10 @@ export class ServerContext {
       maxBytes: limits.maxInFlightBytes,
       clock: this.clock,
       soon: platform.soon,
-    });
-    this.roundSize = new RoundSize(limits.firstInFlight, config.timeouts.requestMs, {
-      leastWriteUs: () => this.service?.leastWriteUs ?? 0,
-      hasPressure: () => this.service?.budget.signal.hasPressure === true,
+      load: {
+        leastWriteUs: () => this.service?.leastWriteUs ?? 0,
+        hasPressure: () => this.service?.budget.signal.hasPressure === true,
+      },
     });
     this.users.onChange = () => {
       for (const client of this.clients) client.onUsersChanged();

@@ -10,46 +10,23 @@
  * as long as the node serves others, unless the overload does not end.
  */
 import { type Clock, every, type TimerHandle } from "../../base/clock.js";
-
-/** The part of a request's timeout that it may spend in the queue. */
-const QUEUE_SHARE = 1 / 30;
-/** The bound without load. It rises if the throughput in one measurement window allows more. */
-const USUAL = 256;
-/** The bound is never lower, even if the node completes nothing. */
-const LEAST = 32;
-/**
- * The bound falls below USUAL only if the node needs more than this part of a request's timeout to complete USUAL
- * operations. With slow disks or distant peers, a lower bound would cost throughput and save no time.
- */
-const LATENCY_SHARE = 1 / 6;
-/** A new process runs code that is not compiled yet. So it begins with few operations, and each outcome allows this much more. */
-const START_GROWTH = 1 / 16;
-const WINDOW_US = 50_000;
-/**
- * A measurement window with fewer outcomes says little about the throughput, so it is extended up to LONGEST_WINDOW_US.
- */
-const LEAST_OUTCOMES = 16;
-const LONGEST_WINDOW_US = 500_000;
-/** Weight of a new measurement in the bound. */
-const GAIN = 0.3;
-/** Factor per window by which a high bound returns to USUAL. */
-const RETURN_RATE = 1.05;
-/** Operations that a waiting client begins per turn. */
-const OPERATIONS_PER_TURN = 4;
-/**
- * In one iteration of the event loop, clients get turns for at most this long, so that messages of peers and of the
- * disk do not wait.
- */
-const SHARE_US = 4000;
-const EXPIRY_CHECK_MS = 100;
-/** With fewer waiting clients, each has a large share of the node, and a long pipeline delays only its own client. */
-const MANY_CLIENTS = 64;
-const OVERLOAD_MS = 60_000;
+import {
+  CHECK_MS,
+  Flow,
+  type FlowOptions,
+  type FlowReport,
+  GAIN,
+  LATE_SHARE,
+  LEAST_BOUND,
+  LOOP_SHARE_US,
+  OPERATIONS_PER_TURN,
+  QUEUE_SHARE,
+  START_GROWTH,
+  USUAL_BOUND,
+} from "./flow.js";
 
 /** A connection or request that waits for its turn. */
 export interface Waiter {
-  /** Its values are counted already. So it passes clients that wait for memory, which only it may be able to free. */
-  readonly hasItsBytes?: boolean;
   /** The node can take more operations: begins them synchronously, while `admits` returns true. */
   onAdmitted(): void;
   /** No turn came within a request's timeout, and the node serves nobody or sheds load. */
@@ -57,22 +34,16 @@ export interface Waiter {
 }
 
 interface Place {
-  /** Bytes of values of the next operation. */
-  readonly bytes: number;
+  /** See `admits`. */
+  bytes: number | null;
   readonly sinceUs: number;
 }
 
-export interface AdmissionOptions {
+export interface AdmissionOptions extends FlowOptions {
   /** The highest bound. */
   readonly most: number;
-  /** The timeout of a request, and of the wait for a turn. */
-  readonly requestMs: number;
-  /** The node sheds load when many clients have waited for this long. */
-  readonly overloadMs?: number | undefined;
   /** Bound for the bytes of values at the node. */
   readonly maxBytes?: number;
-  /** The bound of a new process. */
-  readonly first?: number;
   readonly clock: Clock;
   /** See Platform. By default it is that of Node.js. */
   readonly soon?: (run: () => void) => void;
@@ -82,14 +53,16 @@ export class Admission {
   /** Operations at the node. */
   inFlight = 0;
   bound: number;
-  /** Seeds of the simulator lower it, so that a few clients are shed. */
-  manyClients: number = MANY_CLIENTS;
+  /** Clients that were refused in the queue. */
+  expired = 0;
+  readonly flow: Flow;
   readonly #options: AdmissionOptions;
   readonly #usual: number;
-  readonly #queueUs: number;
   readonly #maxBytes: number;
   /** Bytes of values on their way to the node. */
   #bytes = 0;
+  /** A client in the queue waits for memory. No value passes it, or a large one would wait forever. */
+  #lacksBytes = false;
   /** In the order of their turns. */
   readonly #waiting = new Map<Waiter, Place>();
   #turnOf: Waiter | null = null;
@@ -99,27 +72,19 @@ export class Admission {
   #startBound: number;
   #completed = 0;
   #peak = 0;
-  #windowUs = 0;
-  #isOverloaded = false;
+  #adaptedUs = 0;
   /** An operation has succeeded since the last check, and when a check last found that. */
   #hasServed = false;
   #servedUs = -Infinity;
-  /** The latest period in which many clients have waited, without a pause as long as a request's timeout. */
-  readonly #crowded = { fromUs: 0, toUs: -Infinity };
-  /** The clients that have flooded the node since `#floodingUs`. */
-  readonly #flooding = new Set<number>();
-  #floodingUs = 0;
-  /** Refusals empty the backlogs. In a mild overload these grow old only slowly, which must not look like its end. */
-  #shedsUntilUs = -Infinity;
 
   constructor(options: AdmissionOptions) {
-    const { most, requestMs, maxBytes } = options;
+    const { most, maxBytes } = options;
     this.#options = options;
-    this.#usual = Math.min(most, USUAL);
+    this.#usual = Math.min(most, USUAL_BOUND);
     this.#maxBytes = maxBytes ?? Number.POSITIVE_INFINITY;
     this.bound = this.#usual;
     this.#startBound = options.first ?? Infinity;
-    this.#queueUs = requestMs * 1000 * QUEUE_SHARE;
+    this.flow = new Flow(options, this.#waiting);
   }
 
   get inFlightBytes(): number {
@@ -131,35 +96,8 @@ export class Admission {
     return this.#waiting.size;
   }
 
-  /** The overload is no burst any more. So commands are refused that would get their replies too late. */
-  #hasLasted(nowUs: number): boolean {
-    const { fromUs, toUs } = this.#crowded;
-    const { requestMs, overloadMs = OVERLOAD_MS } = this.#options;
-    const isPresent = this.#waiting.size >= this.manyClients || nowUs - toUs <= requestMs * 1000;
-    return isPresent && toUs - fromUs >= overloadMs * 1000;
-  }
-
-  /**
-   * This client keeps sending behind commands that are old. Returns true if these are to be refused. Each of many clients
-   * can have an operation at the node while its backlog grows. Then nobody waits for a turn, and only these calls show
-   * the overload. `backlogs`: how many clients have commands behind those at the node.
-   */
-  shedsFlood(client: number, backlogs: number): boolean {
-    if (Math.max(this.#waiting.size, backlogs) < this.manyClients) return false;
-    const nowUs = this.#options.clock.microseconds();
-    if (nowUs - this.#floodingUs > this.#options.requestMs * 1000) {
-      this.#flooding.clear();
-      this.#floodingUs = nowUs;
-    }
-    if (this.#flooding.add(client).size >= this.manyClients) this.#onCrowd(nowUs);
-    if (nowUs > this.#shedsUntilUs && !this.#hasLasted(nowUs)) return false;
-    this.#shedsUntilUs = nowUs + (this.#options.overloadMs ?? OVERLOAD_MS) * 1000;
-    return true;
-  }
-
-  #onCrowd(nowUs: number): void {
-    if (nowUs - this.#crowded.toUs > this.#options.requestMs * 1000) this.#crowded.fromUs = nowUs;
-    this.#crowded.toUs = nowUs;
+  report(): FlowReport {
+    return this.flow.report(this.#options.clock.microseconds());
   }
 
   /** True while `waiter` uses its turn. */
@@ -173,22 +111,25 @@ export class Admission {
 
   /**
    * Returns true if `waiter` may begin one more operation with `bytes` of values. Otherwise it is queued until
-   * `onAdmitted` or `expire` is called.
+   * `onAdmitted` or `expire` is called. Null: its values are counted already. Then it passes clients that wait for memory,
+   * which only it may be able to free.
    */
-  admits(waiter: Waiter, bytes = 0): boolean {
+  admits(waiter: Waiter, bytes: number | null = 0): boolean {
     const isNext = this.#turnOf === waiter ? this.#turnLeft > 0 : this.#waiting.size === 0;
-    if (isNext && this.#fits(bytes)) return true;
-    if (!this.#waiting.has(waiter)) this.#enqueue(waiter, bytes);
-    if (waiter.hasItsBytes === true && this.#fits(0)) this.#schedule();
+    if (isNext && this.#hasRoom() && this.hasMemory(bytes ?? 0)) return true;
+    const place = this.#waiting.get(waiter);
+    if (place === undefined) this.#enqueue(waiter, bytes);
+    else if (bytes === null) place.bytes = null;
+    if (bytes === null && this.#hasRoom()) this.#schedule();
     return false;
   }
 
-  #enqueue(waiter: Waiter, bytes: number): void {
+  #enqueue(waiter: Waiter, bytes: number | null): void {
     const { clock } = this.#options;
     const sinceUs = clock.microseconds();
     if (this.#timer === null) this.#hasServed = false;
-    this.#timer ??= every(clock, EXPIRY_CHECK_MS, this.#expire);
-    if (this.#waiting.set(waiter, { bytes, sinceUs }).size >= this.manyClients) this.#onCrowd(sinceUs);
+    this.#timer ??= every(clock, CHECK_MS, this.#expire);
+    this.flow.onWaiting(this.#waiting.set(waiter, { bytes, sinceUs }).size, sinceUs);
   }
 
   leave(waiter: Waiter): void {
@@ -220,9 +161,13 @@ export class Admission {
   }
 
   /** While no other values are in flight, a value of any size is admitted. So no value waits forever. */
-  #fits(bytes: number): boolean {
-    if (this.inFlight >= this.bound || this.inFlight >= this.#startBound) return false;
-    return bytes === 0 || this.#bytes === 0 || this.#bytes + bytes <= this.#maxBytes;
+  hasMemory(bytes: number): boolean {
+    if (bytes === 0 || this.#bytes === 0) return true;
+    return this.#bytes + bytes <= this.#maxBytes && !(this.#lacksBytes && this.#waiting.size > 0);
+  }
+
+  #hasRoom(): boolean {
+    return this.inFlight < this.bound && this.inFlight < this.#startBound;
   }
 
   /**
@@ -239,13 +184,12 @@ export class Admission {
   readonly #giveTurns = (): void => {
     const startUs = this.#options.clock.microseconds();
     this.adapt(startUs);
-    let lacksBytes = false;
+    this.#lacksBytes = false;
     for (const [waiter, { bytes }] of this.#waiting) {
-      if (!this.#fits(0)) break;
-      // The first one in the queue blocks the others, or a large value would wait forever.
-      lacksBytes ||= !this.#fits(bytes);
-      if (lacksBytes && waiter.hasItsBytes !== true) continue;
-      if (this.#options.clock.microseconds() - startUs > SHARE_US) {
+      this.#lacksBytes ||= !this.hasMemory(bytes ?? 0);
+      if (!this.#hasRoom()) break;
+      if (this.#lacksBytes && bytes !== null) continue;
+      if (this.#options.clock.microseconds() - startUs > LOOP_SHARE_US) {
         this.#options.clock.defer(this.#giveTurns);
         return;
       }
@@ -268,8 +212,7 @@ export class Admission {
    */
   onFailed(sinceUs: number): void {
     const { clock, requestMs } = this.#options;
-    if (clock.microseconds() - sinceUs >= requestMs * 1000 * (1 - LATENCY_SHARE))
-      this.#expire(requestMs * LATENCY_SHARE);
+    if (clock.microseconds() - sinceUs >= requestMs * 1000 * (1 - LATE_SHARE)) this.#expire(requestMs * LATE_SHARE);
   }
 
   readonly #expire = (afterMs = this.#options.requestMs): void => {
@@ -278,9 +221,9 @@ export class Admission {
     this.#hasServed = false;
     const oldestUs = nowUs - afterMs * 1000;
     for (const [waiter, { sinceUs }] of this.#waiting) {
-      const isShedding = this.#waiting.size >= this.manyClients && this.#hasLasted(nowUs);
-      if (sinceUs > oldestUs || (this.#servedUs > oldestUs && !isShedding)) break;
+      if (sinceUs > oldestUs || !this.flow.shedsOverdue(this.#servedUs > oldestUs, nowUs)) break;
       this.#waiting.delete(waiter);
+      this.expired++;
       waiter.expire();
     }
     this.#schedule();
@@ -289,21 +232,20 @@ export class Admission {
     this.#timer = null;
   };
 
-  /** Adapts the bound once per window. Called before each batch of commands. */
+  /** Lets the bound follow the throughput. Called before each batch of commands. */
   adapt(nowUs: number): void {
-    const passedUs = nowUs - this.#windowUs;
-    if (passedUs < WINDOW_US) return;
-    if (this.inFlight > 0 && this.#completed < LEAST_OUTCOMES && passedUs < LONGEST_WINDOW_US) return;
-    const perUs = this.#completed / passedUs;
-    const sustainable = perUs * this.#queueUs;
-    const least = Math.min(this.#usual, Math.max(LEAST, perUs * this.#options.requestMs * 1000 * LATENCY_SHARE));
-    if (this.#peak < least || this.#peak < sustainable / 2) this.#isOverloaded = false;
-    else if (this.#peak > sustainable) this.#isOverloaded = true;
-    const bound = this.#isOverloaded
-      ? Math.max(least, this.bound + (sustainable - this.bound) * GAIN)
-      : Math.max(sustainable, this.#usual, this.bound / RETURN_RATE);
-    this.bound = Math.min(this.#options.most, Math.round(bound));
-    this.#windowUs = nowUs;
+    const passedMs = (nowUs - this.#adaptedUs) / 1000;
+    if (passedMs < CHECK_MS) return;
+    const { most, requestMs } = this.#options;
+    // A few outcomes say little about the throughput.
+    if (this.inFlight > 0 && this.#completed < LEAST_BOUND / 2 && passedMs < requestMs * LATE_SHARE) return;
+    const perTimeout = (this.#completed * requestMs) / passedMs;
+    // Below the usual bound only if that makes commands late. With slow disks or distant peers, it would save no time.
+    const timely = Math.max(LEAST_BOUND, perTimeout * LATE_SHARE);
+    const least = this.#peak < timely ? this.#usual : Math.min(this.#usual, timely);
+    const bound = this.bound + (perTimeout * QUEUE_SHARE - this.bound) * GAIN;
+    this.bound = Math.min(most, Math.round(Math.max(least, bound)));
+    this.#adaptedUs = nowUs;
     this.#completed = 0;
     this.#peak = this.inFlight;
   }

@@ -3,6 +3,7 @@
  * This file imports nothing, because the console's browser code uses it too.
  */
 import type { BudgetFigures } from "../../base/budget.js";
+import type { FlowReport } from "../common/flow.js";
 
 /** Something that has stopped service, or will. problems.ts has all kinds. */
 export interface Problem {
@@ -198,6 +199,8 @@ export interface NodeReport extends NodeCondition {
   /** Both from 0.6.0 on. */
   readonly failures?: Failures;
   readonly background?: BudgetFigures;
+  /** From 0.7.0 on. */
+  readonly flow?: FlowReport;
   /** The number of digest buckets that a verification compares, summed over all groups of the node. */
   readonly bucketsTotal: number;
   readonly reads: Durations;

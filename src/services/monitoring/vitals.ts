@@ -26,7 +26,7 @@ export class Vitals {
   /** Why the log cannot be written, null = it can. */
   logFailure: () => string | null = () => null;
   /** A node inside a program has no clients. */
-  countClients = (): Pick<NodeReport, "clients" | "refusedBusy"> => ({ clients: 0, refusedBusy: 0 });
+  countClients = (): Pick<NodeReport, "clients" | "refusedBusy" | "flow"> => ({ clients: 0, refusedBusy: 0 });
   countFailures = (): Failures => ({ refused: 0, unknown: 0 });
 
   constructor(platform: Platform) {

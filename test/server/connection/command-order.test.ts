@@ -16,10 +16,14 @@ const PLANS = {
 function behindScript(...kinds: (keyof typeof PLANS)[]) {
   const started: number[] = [];
   const refused: number[] = [];
-  const order = new CommandOrder(
-    { isClosed: false, start: ({ id }) => void started.push(id), refuse: ({ id }) => void refused.push(id) },
-    { order: "key" },
-  );
+  const owner = {
+    isClosed: false,
+    isRefusing: false,
+    mayStart: () => true,
+    start: ({ id }: PendingReply) => void started.push(id),
+    refuse: ({ id }: PendingReply) => void refused.push(id),
+  };
+  const order = new CommandOrder(owner, { order: "key" });
   const commands = ["script" as const, ...kinds].map((kind, id) => {
     const plan = PLANS[kind] as unknown as PendingPlan;
     const pending = Object.assign(new PendingReply(id), { plan, isDone: id === 0 });
@@ -29,7 +33,7 @@ function behindScript(...kinds: (keyof typeof PLANS)[]) {
   });
   const sequenceOf = (id: number) => commands[id]?.sequence as Sequence;
   order.onRoundEnded(sequenceOf(0), null);
-  return { order, started, refused, sequenceOf };
+  return { order, owner, started, refused, sequenceOf };
 }
 
 it("refuses some commands behind a sequence of a key, and sends the message that has waited for them", () => {
@@ -41,7 +45,8 @@ it("refuses some commands behind a sequence of a key, and sends the message that
 });
 
 it("sends no message behind a write that is overdue", () => {
-  const { order, started } = behindScript("write", "message", "script");
-  order.advance({ isOverdue: true, mayStart: () => true });
+  const { order, owner, started } = behindScript("write", "message", "script");
+  owner.isRefusing = true;
+  order.advance();
   expect(started).toEqual([1]);
 });

@@ -391,6 +391,7 @@ describe("bounds", () => {
     expect(await operator.ask("REPLICA", "VERIFY")).not.toHaveProperty("error");
     expect(JSON.stringify(await operator.ask("REPLICA", "STATUS"))).toContain("serving");
     expect(await other.receiveMany(4)).toEqual([BUSY, NOT_EXECUTED, NOT_EXECUTED, { simple: "PONG" }]);
+    expect(JSON.stringify(await operator.ask("INFO", "plogdb"))).toContain("requests_refused_busy:3");
     service.release();
     expect(await client.receiveMany(1)).toEqual([OK]);
     expect(await other.ask("SET", "b", "1")).toEqual(OK);

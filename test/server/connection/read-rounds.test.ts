@@ -5,7 +5,7 @@ import { until } from "../../support/processes.mjs";
 import { TestCluster } from "../../support/test-cluster.js";
 import { bulk } from "../sessions.js";
 import { Connection } from "../../../src/server/connection/connection.js";
-import { RoundTurns } from "../../../src/server/connection/round-turns.js";
+import { Pipeline } from "../../../src/server/connection/pipeline.js";
 
 const PAIRS = Array.from({ length: 200 }, (_, at) => [`key${at}`, String(at).padEnd(1000)] as const);
 
@@ -50,7 +50,7 @@ it("follows the clients that an earlier round has woken", async () => {
 it("takes no element for a client that has left while its blocking command waited for a turn", async () => {
   const cluster = await TestCluster.start(1);
   const [worker, client] = [cluster.connect(0), cluster.connect(0)];
-  const [turns, closes] = [vi.spyOn(RoundTurns.prototype, "mayStart"), vi.spyOn(Connection.prototype, "end")];
+  const [turns, closes] = [vi.spyOn(Pipeline.prototype, "mayStart"), vi.spyOn(Connection.prototype, "end")];
   onTestFinished(() => [turns, closes].forEach((spy) => spy.mockRestore()));
   turns.mockReturnValue(false);
   worker.send(["BLPOP", "queue", "0"], ["PING"]);
@@ -58,7 +58,7 @@ it("takes no element for a client that has left while its blocking command waite
   worker.close();
   await until("the node sees the end", () => closes.mock.calls.length > 0);
   turns.mockReturnValue(true);
-  (turns.mock.contexts[0] as RoundTurns).onAdmitted();
+  (turns.mock.contexts[0] as Pipeline).onAdmitted();
   await until("the connection is gone", async () =>
     JSON.stringify(await client.must("INFO")).includes("connected_clients:1"),
   );

@@ -133,7 +133,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
       await client.receiveMany(50);
       return /Writes [1-9]/.test(await page.text("#charts"));
     });
-    expect(await page.text("#background")).toMatch(/n2\t.+s\t\d+ %/);
+    expect(await page.text("#background")).toMatch(/n2\tnormal.*\t.+s\t\d+ %/);
     expect(await page.text("#charts")).toMatch(/Refused 0/);
     expect(await page.text("#transactions")).toMatch(/n2\s+\d/);
     await cluster.stop(2);

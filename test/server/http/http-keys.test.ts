@@ -180,6 +180,9 @@ describe("a key over HTTP", () => {
     const refused = await ask(url, "PUT", {}, "x");
     expect(refused.status).toBe(503);
     expect(JSON.parse(refused.text)).toMatchObject({ error: "BUSY", outcome: "not-applied" });
+    const { text: metrics } = await ask(new URL("/metrics", url).href);
+    expect(metrics).toContain("plogdb_server_busy_total 1\n");
+    expect(metrics).toMatch(/^plogdb_flow_state\{state="\w+",reason="\w+"\} 1$/m);
     service.release();
     expect((await Promise.all(first)).map(({ status }) => status)).toEqual([404, 404]);
     const many = await Promise.all(Array.from({ length: 20 }, () => ask(url, "PUT", {}, "x")));

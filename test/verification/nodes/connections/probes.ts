@@ -1,8 +1,8 @@
 /** Counts the ways of a command that no reply shows, so that a search fails if it never takes one of them. */
 import { NodeWork } from "../../../../src/server/connection/node-work.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
-import { RoundTurns } from "../../../../src/server/connection/round-turns.js";
 import { type Route, routeOf } from "../../../../src/server/connection/routes.js";
+import { Flow } from "../../../../src/services/common/flow.js";
 import { PagedString } from "../../../../src/values/structures/paged-string.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { World } from "../profile.js";
@@ -16,20 +16,27 @@ const ROUTES: Readonly<Record<Route["kind"], string>> = {
   lookup: "route lookup",
 };
 
-const WAYS = ["joint rounds", "crowded rounds", "shed rounds", "braked rounds", "long renewals"] as const;
+const WAYS = [
+  "joint rounds",
+  "crowded rounds",
+  "shed floods",
+  "shed rounds",
+  "braked rounds",
+  "long renewals",
+] as const;
 export const PROBED: readonly string[] = [...Object.values(ROUTES), ...WAYS];
 
-/** Calls `onShed` with the first command of each round that a flooding connection is refused (C52). */
+/** Calls `onShed` with the first command of each round that flow control refuses (C52). */
 export function whenShed(
   onShed: (pipeline: Pipeline, first: Parameters<Pipeline["start"]>[0]) => void,
 ): () => () => void {
-  return around(Pipeline, "refuseRounds", (refuseRounds, _all, pipeline) => {
+  return around(Pipeline, "shed", (shed, _all, pipeline) => {
     const restore = around(Pipeline, "start", (start, [first]) => {
       start(first);
       if (first.refusal !== null) onShed(pipeline, first);
     })();
     try {
-      refuseRounds();
+      shed();
     } finally {
       restore();
     }
@@ -46,11 +53,15 @@ export function connectionProbes(world: World): (() => () => void)[] {
       if (first.successor !== null && work.isCrowded) count("crowded rounds");
       start(first);
     }),
+    around(Flow, "shedsFlood", (shedsFlood, all) => {
+      const isShed = shedsFlood(...all);
+      if (isShed) count("shed floods");
+      return isShed;
+    }),
     whenShed(() => count("shed rounds")),
-    around(RoundTurns, "onEnded", (onEnded, all) => {
-      const ticks = onEnded(...all);
-      if (ticks > 0) count("braked rounds");
-      return ticks;
+    around(Pipeline, "brake", (brake) => {
+      count("braked rounds");
+      brake();
     }),
     around({ prototype: PagedString }, "writeWhole", (writeWhole, all) => {
       count("long renewals");

@@ -67,11 +67,11 @@ export function hostsForClients({ cluster, older }: World): Host[] {
 }
 
 /** A history must have few clients and be short. So these count as many, and the brake needs no debt that has grown for seconds. */
-function lowerThresholds({ roundSize, admission, clock }: ServerContext, budget: Budget, random: Random): void {
-  roundSize.leastCrowd = 1 + random.below(3);
+function lowerThresholds({ admission: { flow }, clock }: ServerContext, budget: Budget, random: Random): void {
+  flow.leastCrowd = 1 + random.below(3);
   // These stand for busy connections outside the history, so the crowd lasts. At other nodes it comes and goes.
-  roundSize.backlogs += oneOf(random, [0, 20]);
-  admission.manyClients = oneOf(random, [1, 1, 2]);
+  flow.backlogs += oneOf(random, [0, 20]);
+  flow.manyClients = oneOf(random, [1, 1, 2]);
   every(clock, 100, () => (budget.brakeTicks = oneOf(random, [0, 2, 60])));
 }
 

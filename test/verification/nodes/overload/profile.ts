@@ -1,7 +1,7 @@
 /** The profile "overload" of `npm run sim`: work takes time, and requests come at a fixed rate. All options have their defaults. */
 import { Account } from "../../../../src/base/budget.js";
 import { DEFAULT_COLLECTION } from "../../../../src/replica/common/options.js";
-import { RoundSize } from "../../../../src/server/state/round-size.js";
+import { Flow } from "../../../../src/services/common/flow.js";
 import { REQUEST_MS } from "../../../../src/sim/nodes.js";
 import { oneOf } from "../../draw.js";
 import { replaced } from "../../swarm/mutants/replaced.js";
@@ -32,7 +32,7 @@ export function overloadProfile(event?: OverloadEvent): Profile {
       {
         name: "rounds-in-a-crowd",
         rule: "C52: every backlog becomes transactions",
-        apply: () => replaced(RoundSize.prototype, "isCrowded", () => () => false),
+        apply: () => replaced(Flow.prototype, "crowd", () => () => null),
       },
     ],
   };

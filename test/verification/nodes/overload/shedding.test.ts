@@ -46,11 +46,16 @@ function counting(world: World, server: SimulatedServer, name: string, order: st
   };
 }
 
-function* flood(world: World, connections: number, order: string, replies: Reply[]): Task<void> {
+function* flood(
+  world: World,
+  connections: number,
+  order: string,
+  replies: Reply[],
+  servers: SimulatedServer[],
+): Task<void> {
   const { cluster } = world;
   const tick = (resume: () => void): void => void cluster.time.after(1000, resume);
   while (!cluster.isServing) yield tick;
-  const servers: SimulatedServer[] = [];
   for (const host of cluster.hosts) {
     const { process } = host;
     const opened = process?.opened;
@@ -78,12 +83,13 @@ it.each([
   [100, "KEY"],
 ])("sheds a lasting flood on %i connections with the order %s", { tags: "slow" }, (connections, order) => {
   const replies: Reply[] = [];
+  const servers: SimulatedServer[] = [];
   const { violations } = runNodes(
     {
       ...overloadProfile(),
       workload: (world) => {
         const clock = new VirtualClock(world.cluster.time, { enter: (run) => run() }, { wallOffsetMs: 0 });
-        runTask(clock, flood(world, connections, order, replies));
+        runTask(clock, flood(world, connections, order, replies, servers));
         return {
           next: (client) => client.done(true),
           waitsFor: () => (replies.length < FLOOD_MS * PER_MS ? "replies are missing" : null),
@@ -94,6 +100,7 @@ it.each([
     1,
   );
   expect(violations).toEqual([]);
+  expect(servers[0]?.counters.busy).toBe(replies.filter(({ isRefused }) => isRefused).length);
   const startMs = replies[0]?.sentMs ?? 0;
   const firstRefusal = replies.find(({ isRefused }) => isRefused);
   expect((firstRefusal?.atMs ?? 0) - startMs).toBeGreaterThan(OVERLOAD_MS);

@@ -1,0 +1,63 @@
+// Goal: a slow node gets rounds that it can complete in time, and any other one gets full rounds. Method: models of their time.
+import { expect, it } from "vitest";
+import { Flow } from "../../src/services/common/flow.js";
+
+const [FULL, REQUEST_MS] = [256, 3000];
+
+const newFlow = (): Flow => new Flow({ first: 32, requestMs: REQUEST_MS }, new Set());
+
+/** The sizes of twenty rounds in a row. */
+function sizes(flow: Flow, msOf: (commands: number) => number): number[] {
+  return Array.from({ length: 20 }, () => {
+    const commands = Math.min(FULL, flow.beginRound());
+    flow.onRound(commands, 1000 * msOf(commands));
+    return commands;
+  });
+}
+
+it("keeps the rounds of a starved node within the timeout, and enlarges them when it recovers", () => {
+  const flow = newFlow();
+  expect(50 * Math.max(...sizes(flow, (commands) => 50 * commands))).toBeLessThan(REQUEST_MS);
+  expect(sizes(flow, (commands) => commands / 10)[15]).toBe(FULL);
+});
+
+it("takes a burst in small rounds at a new node, although the first ones are quick", () => {
+  const firstRounds = sizes(newFlow(), () => 1).slice(0, 5);
+  expect(firstRounds.reduce((sum, commands) => sum + commands)).toBeGreaterThan(FULL);
+  expect(Math.max(...firstRounds)).toBeLessThan(FULL / 2);
+});
+
+it("reaches full rounds if their time comes from distance", () => {
+  expect(sizes(newFlow(), () => 0.3 * REQUEST_MS).at(-1)).toBe(FULL);
+});
+
+it("divides the window among the busy connections", () => {
+  const flow = new Flow({ requestMs: REQUEST_MS }, new Set());
+  expect([4, 16].map((backlogs) => Object.assign(flow, { backlogs }).beginRound())).toEqual([FULL, FULL / 4]);
+});
+
+it("gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {
+  let [leastWriteUs, hasPressure] = [500, false];
+  const load = { leastWriteUs: () => leastWriteUs, hasPressure: () => hasPressure };
+  const flow = new Flow({ requestMs: REQUEST_MS, load }, new Set());
+  const stateWith = (backlogs: number): string => {
+    Object.assign(flow, { backlogs }).beginRound();
+    return Object.values(flow.report(0)).join(" ");
+  };
+  expect([7, 8].map(stateWith)).toEqual(["normal none", "crowded backlogs"]);
+  leastWriteUs = 8500;
+  expect(stateWith(50)).toBe("normal none");
+  flow.onRound(3, 1000, 1);
+  expect(stateWith(50), "a small round has lost").toBe("normal none");
+  flow.onRound(20, 1000, 1);
+  expect([7, 50].map(stateWith)).toEqual(["normal none", "crowded conflicts"]);
+  for (let rounds = 0; rounds < 10_000; rounds++) flow.beginRound();
+  expect(stateWith(50)).toBe("normal none");
+  hasPressure = true;
+  expect([10, 50, 10, 7].map(stateWith)).toEqual([
+    "normal none",
+    "crowded pressure",
+    "crowded pressure",
+    "normal none",
+  ]);
+});
