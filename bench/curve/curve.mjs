@@ -110,7 +110,7 @@ async function runEvents({ cluster, budgets, disk, fillMs }) {
   budgets.apply();
   const { perSecond: capacity, failed } = await capacityForCurve(cluster);
   if (failed > 0) throw new Error(`${failed} requests failed while the capacity was measured`);
-  const healthyMs = expires ? expiryMs - Date.now() : Math.max(1000, stepMs);
+  const healthyMs = expires ? expiryMs - Date.now() : 1000 + stepMs;
   if (healthyMs < 1000) throw new Error("the keys expire before the load has begun; raise --seconds");
   const servers = cluster.nodes.map(({ plan }) => plan);
   const pool = new Pool(servers, options.sessions ? SHAPES["popular-web"] : getOrSet);

@@ -11,6 +11,7 @@ import { quantile } from "../lib/table.mjs";
 const PATIENCE_MS = 5000;
 const PROBE_MS = 250;
 const MINUS = 0x2d;
+const PING = encodeCommand(["PING"]);
 
 /**
  * A request yields one command at a time, as in ../calls/shapes.mjs. It returns false if a reply was wrong.
@@ -125,7 +126,7 @@ export class Pool {
       return;
     }
     const socket = new RespSocket(at.clientPort, {
-      onOpen: () => this.#release(line),
+      onOpen: () => socket.write(PING), // the kernel completes a connection before the node has accepted it
       onReply: (bytes, from, to) => this.#onReply(line, bytes.subarray(from, to)),
       onEnd: () => this.#onEnd(line),
     });
@@ -195,8 +196,8 @@ export class Pool {
    * @param {Buffer} reply
    */
   #onReply(line, reply) {
-    if (line.request === null) return;
-    if (hasError(reply, 0)) {
+    if (line.request === null) this.#release(line);
+    else if (hasError(reply, 0)) {
       const [word = ""] = reply.toString("latin1", 1).split(/\s/, 1);
       this.errors[word] = (this.errors[word] ?? 0) + 1;
       this.#release(line);

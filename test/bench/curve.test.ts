@@ -18,8 +18,10 @@ async function startNode() {
   const state = { isSick: false, refusals: 0, connections: 0, probes: 0 };
   const clients = createServer((socket) => {
     state.connections++;
-    socket.on("data", () =>
-      state.isSick ? socket.end() : socket.write(state.refusals-- > 0 ? "-BUSY\r\n" : "+OK\r\n"),
+    socket.on("data", (bytes) =>
+      state.isSick
+        ? socket.end()
+        : socket.write(bytes.includes("SET") && state.refusals-- > 0 ? "-BUSY\r\n" : "+OK\r\n"),
     );
   });
   const http = createHttpServer((_, reply) => {
@@ -29,13 +31,13 @@ async function startNode() {
   return { state, clientPort: await portOf(clients), httpPort: await portOf(http) };
 }
 
-function* ping(): Steps {
-  yield [["PING"]];
+function* write(): Steps {
+  yield [["SET", "key", "value"]];
 }
 
 it("connects to another node, repeats the open requests there, and returns", async () => {
   const [healthy, sick] = [await startNode(), await startNode()];
-  const pool = new Pool([healthy, sick], ping);
+  const pool = new Pool([healthy, sick], write);
   await pool.open(2);
   [healthy.state.refusals, sick.state.isSick] = [3, true];
   pool.start(200);
