@@ -3,7 +3,15 @@ import { count, latency } from "./format.js";
 
 /** @typedef {import("./live-table.js").Cell} Cell */
 
-const KINDS = ["Repair", "Moves", "Backup", "Flush", "Collection", "Expiry", "Pages"];
+const KINDS = [
+  { kind: "repair", title: "Repair", help: "fetching the writes that this node lacks" },
+  { kind: "moves", title: "Moves", help: "moving keys to other nodes" },
+  { kind: "backup", title: "Backup", help: "reading keys for a backup" },
+  { kind: "flush", title: "FLUSHDB", help: "deleting keys for FLUSHDB or FLUSHALL" },
+  { kind: "collection", title: "Dead keys", help: "forgetting the names of deleted and expired keys" },
+  { kind: "expiry", title: "Expiry", help: "removing the values of expired keys" },
+  { kind: "pages", title: "Pages", help: "freeing unused parts of large structures" },
+];
 
 /** @type {readonly import("./live-table.js").Column[]} */
 export const BACKGROUND_COLUMNS = [
@@ -19,7 +27,7 @@ export const BACKGROUND_COLUMNS = [
     help: "the part of the time that all this work may take. Each kind shows what it took, and its keys or pages that wait",
     number: true,
   },
-  ...KINDS.map((title) => ({ title, number: true })),
+  ...KINDS.map(({ title, help }) => ({ title, help, number: true })),
 ];
 
 const FLOW_REASONS = {
@@ -44,7 +52,7 @@ export function backgroundRows({ nodes }) {
     const { ownWaitUs, share, brakeMs, work } = report.background;
     /** @type {Cell} */
     const budget = brakeMs > 0 ? { text: `${percent(share)}; writers pause`, tone: "warn" } : percent(share);
-    const kinds = KINDS.map((title) => workCell(work.find(({ kind }) => kind === title.toLowerCase())));
+    const kinds = KINDS.map((column) => workCell(work.find(({ kind }) => kind === column.kind)));
     return { id, cells: [id, flowCell(report.flow), latency(ownWaitUs), budget, ...kinds] };
   });
 }
@@ -59,6 +67,7 @@ function flowCell(flow) {
 /** @param {import("../base/budget.js").BudgetFigures["work"][number] | undefined} work @returns {Cell} */
 function workCell(work) {
   if (work === undefined || (work.debt === 0 && work.share < 0.005)) return "–";
-  const text = percent(work.share) + (work.debt > 0 ? `; ${count(work.debt)} left` : "");
+  const unit = (work.kind === "pages" ? "page" : "key") + (work.debt === 1 ? "" : "s");
+  const text = percent(work.share) + (work.debt > 0 ? `; ${count(work.debt)} ${unit} left` : "");
   return work.urgency > 0 ? { text: `${text}, growing`, tone: "warn" } : text;
 }
