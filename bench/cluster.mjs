@@ -4,7 +4,7 @@
 // npm run bench:cluster -- [--clients 16,64,256] [--seconds 5] [--runs 1] [--points mixed,write,read]
 //                          [--peer etcd,redis,bare,tls,six,workers] [--against DIR] [--flush-ms 0] [--isolated] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";

@@ -2,7 +2,7 @@
 //
 // npm run bench:distance -- [--round-trips 20,160] [--requests 50] [--against DIR] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";

@@ -3,7 +3,7 @@
 // npm run bench:engine -- [--seconds 2] [--runs 5] [--keys 1000000] [--points a,b] [--systems a,b] [--dir D]
 //     [--size-mib 4096] [--steady-mib 256] [--steady-full 0.8] [--against CHECKOUT] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";

@@ -3,7 +3,7 @@
 //
 // npm run bench:forgetting -- [--live 100000] [--expirations 1000000] [--rate 0] [--seconds 60] [--runs 2] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";

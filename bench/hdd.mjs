@@ -2,7 +2,7 @@
 //
 // npm run bench:hdd -- [--parts six,three,etcd,redis,queue,engines] [--keys N] [--rewrites N] [--cache SIZE] [--json]
 //
-// bench/README.md explains the columns and the limits of the model.
+// --help explains the parts, and bench/README.md the limits of the model.
 import { tmpdir } from "node:os";
 import { namesFrom } from "../scripts/options.mjs";
 import { CLUSTERS } from "./hdd/clusters.mjs";

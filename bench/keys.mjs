@@ -3,7 +3,7 @@
 //
 // npm run bench:keys -- [--parts memory,lists] [--keys 1000000] [--rewrites 3] [--mechanical] [--against DIR] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { namesFrom } from "../scripts/options.mjs";

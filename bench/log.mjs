@@ -1,4 +1,4 @@
-// Logs, streams and BullMQ on three real nodes, beside Redis and etcd. bench/README.md explains the points.
+// Logs, streams and BullMQ on three real nodes, beside Redis and etcd. --help explains the points.
 import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/clusters/comparison.mjs";
 import { withLibraryNodes } from "./lib/clusters/library-system.mjs";
 import { measureLoad } from "./lib/load-job.mjs";

@@ -1,4 +1,4 @@
-// Commands on a million members on three real nodes, and how long other clients wait beside them. bench/README.md explains
+// Commands on a million members on three real nodes, and how long other clients wait beside them. --help explains
 // the columns.
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -3,7 +3,7 @@
 //
 // npm run bench:moves -- [--nodes 3,6,3] [--rate 400] [--keys 20000] [--seconds 10] [--slow-clock 1] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { appendFileSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -6,12 +6,12 @@
 // npm run bench:outage -- --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
 //                         [--share 0.5 | --rate N] [--zone c] [--chart FILE] [--against DIR] [--no-etcd] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { tmpdir } from "node:os";
 import { Option } from "commander";
 import { npmScript, positiveNumber, wholeNumber } from "../scripts/options.mjs";
 import { etcdVersion } from "./lib/clusters/etcd-system.mjs";
-import { shareOfOne } from "./lib/options.mjs";
+import { helpOf, shareOfOne } from "./lib/options.mjs";
 import { FAULTS, measureApplications } from "./outage/applications.mjs";
 import { measureKills } from "./outage/kill.mjs";
 import { measureSiteOutage } from "./outage/site.mjs";
@@ -46,7 +46,7 @@ const options = npmScript("bench:outage", "What clients notice when a node is ki
   .addOption(siteNumber("--share <number>", "load, as a share of the system's highest rate", positiveNumber, 0.5))
   .addOption(siteNumber("--rate <number>", "load in requests per second", wholeNumber()).conflicts("share"))
   .addOption(ofSite("--chart <file>", "write an SVG of failures and p99 over time"))
-  .addHelpText("after", "\nbench/README.md explains the columns.")
+  .addHelpText("after", () => helpOf("bench:outage"))
   .parse()
   .opts();
 

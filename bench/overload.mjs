@@ -3,7 +3,7 @@
 //
 // npm run bench:overload -- [--times 4] [--seconds 8] [--runs 5] [--read-share 0] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { tmpdir } from "node:os";
 import { withHome } from "./lib/home.mjs";
 import { fillSystem, runJob } from "./lib/load-job.mjs";

@@ -1,4 +1,4 @@
-// What real programs send, on one to nine nodes, beside Redis and another build. bench/README.md explains the points.
+// What real programs send, on one to nine nodes, beside Redis and another build. --help explains the points.
 import { slotOfKey } from "../dist/base/hash-slot.js";
 import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/clusters/comparison.mjs";
 import { measureLoad } from "./lib/load-job.mjs";

@@ -1,5 +1,5 @@
 // Unmodified BullMQ while one server after the other is killed and restarted: on plogdb, and on Redis with Sentinel.
-// Exit code 1: plogdb has lost a job, or a run did not end. bench/README.md explains the columns.
+// Exit code 1: plogdb has lost a job, or a run did not end. --help explains the columns.
 import { tmpdir } from "node:os";
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";

@@ -6,7 +6,7 @@
 //
 // npm run bench:repair -- [--runs 5] [--keys 200000] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { spawn, spawnSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";

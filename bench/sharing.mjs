@@ -1,4 +1,4 @@
-// What access rules and CLIENT TRACKING cost GET and SET, on three real nodes. bench/README.md explains the points.
+// What access rules and CLIENT TRACKING cost GET and SET, on three real nodes. --help explains the points.
 import { RespClient } from "../test/support/resp-client.mjs";
 import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/clusters/comparison.mjs";
 import { measureLoad } from "./lib/load-job.mjs";

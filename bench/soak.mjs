@@ -3,7 +3,7 @@
 //
 // npm run bench:soak -- [--seconds 3600] [--writers 100] [--size 64MiB] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../test/support/cluster.mjs";

@@ -4,7 +4,7 @@
 // npm run bench:start -- [--seconds 12] [--clients 64] [--runs 1] [--rest 0] [--rest-writes 0] [--node-flags "..."]
 //                        [--against DIR] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { resolve } from "node:path";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";

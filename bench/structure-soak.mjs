@@ -3,7 +3,7 @@
 //
 // npm run bench:structure-soak -- [--seconds 3600] [--kib 160] [--size 256MiB] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../test/support/cluster.mjs";

@@ -1,4 +1,4 @@
-// Writes to small and to large structures on three real nodes, beside Redis. bench/README.md explains the points.
+// Writes to small and to large structures on three real nodes, beside Redis. --help explains the points.
 import { comparisonOptions, KEYS, runComparison } from "./lib/clusters/comparison.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { anyOf, numbered } from "./lib/requests.mjs";

@@ -9,7 +9,7 @@ import { medianRow } from "./lib/table.mjs";
 
 const BENCHMARKS = {
   cluster: "cluster.mjs --peer etcd,redis --points write,read --runs 5 --seconds 2.5 --size 256MiB",
-  latency: `calls/applications.mjs --points get-paced,set-paced --runs 3 --seconds 3 --warm-up 5 --dir ${tmpdir()}`,
+  latency: `calls/applications.mjs --points get-paced,set-paced --runs 3 --seconds 2 --warm-up 4 --dir ${tmpdir()}`,
   programs: "programs.mjs --peer redis --points bullmq --runs 3 --seconds 5 --warm-up 20",
   mechanical: "hdd.mjs --parts three,etcd,redis --keys 50000 --phase-seconds 5 --dir /dev/shm",
   kill: "outage.mjs --runs 3 --seconds 3",

@@ -4,7 +4,7 @@
 //
 // npm run bench:topology -- [--nodes 300] [--failed 1] [--joined 3] [--keys 10000000] [--gib 20] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { wholeNumber } from "../scripts/options.mjs";
 import { beginCopy, close, complete, take } from "../dist/map/map-changes.js";
 import { KnownMap } from "../dist/map/known-map.js";

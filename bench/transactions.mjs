@@ -1,4 +1,4 @@
-// Transactions over 2 and 10 keys on three real nodes, beside etcd's Txn and Redis. bench/README.md explains the points.
+// Transactions over 2 and 10 keys on three real nodes, beside etcd's Txn and Redis. --help explains the points.
 import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/clusters/comparison.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 import { anyOf } from "./lib/requests.mjs";

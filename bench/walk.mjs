@@ -3,7 +3,7 @@
 //
 // npm run bench:walk -- [--live 10000000] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { tmpdir } from "node:os";
 import { HASH_RANGES } from "../dist/codec/collection.js";
 import { newHashRange } from "../dist/replica/gate/hash-range.js";

@@ -1,4 +1,4 @@
-// The shapes of real applications on shared connections, beside Redis and another build. bench/README.md explains the points.
+// The shapes of real applications on shared connections, beside Redis and another build. --help explains the points.
 import { comparisonOptions, runComparison } from "../lib/clusters/comparison.mjs";
 import { measureLoad } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";

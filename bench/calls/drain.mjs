@@ -1,4 +1,4 @@
-// The time in which BullMQ removes a large queue, beside Redis. bench/README.md has the method.
+// The time in which BullMQ removes a large queue, beside Redis. --help has the method.
 // Exit code 1: a job is left.
 import { Queue } from "bullmq";
 import { namesFrom, positiveNumber } from "../../scripts/options.mjs";

@@ -3,7 +3,7 @@
 //
 // npm run bench:endurance -- [--seconds 3600] [--rate 1] [--fault-seconds 60] [--out build/endurance] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

@@ -3,7 +3,7 @@
 //
 // npm run bench:size -- [--keys 30000000] [--rewrites 0] [--cache 256MiB] [--phases cut,crash,disk,backup,expiry] [--json]
 //
-// bench/README.md explains the columns.
+// --help explains the columns.
 // @ts-check
 import { statSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";

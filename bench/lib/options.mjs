@@ -1,11 +1,23 @@
 // @ts-check
-// Declares the options of a benchmark from their default values.
+// Declares the options of a benchmark from their default values, and gives it its text from help.txt.
+import { readFileSync } from "node:fs";
 import { InvalidArgumentError } from "commander";
 import { npmScript, positiveNumber } from "../../scripts/options.mjs";
 
 /** @param {string} text */
 export function numberFromZero(text) {
   return Number(text) === 0 ? 0 : positiveNumber(text);
+}
+
+/**
+ * The loads and columns of a benchmark.
+ * @param {string} script ends with its name
+ */
+export function helpOf(script) {
+  const name = script.split(/[: ]/).at(-1) ?? "";
+  const [, ...sections] = readFileSync(new URL("help.txt", import.meta.url), "utf8").split(/^# /m);
+  const own = sections.filter((text) => text.slice(0, text.indexOf("\n")).split(" ").includes(name));
+  return own.map((text) => text.slice(text.indexOf("\n") + 1).trimEnd()).join("\n");
 }
 
 /**
@@ -17,7 +29,7 @@ export function numberFromZero(text) {
  * @returns {any}
  */
 export function readBenchOptions(script, about, defaults) {
-  const command = npmScript(script, about).addHelpText("after", "\nbench/README.md explains the columns.");
+  const command = npmScript(script, about).addHelpText("after", () => helpOf(script));
   for (const [name, usual] of Object.entries(defaults)) {
     if (usual === false) command.option(`--${name}`);
     else if (Array.isArray(usual)) command.option(`--${name} <list>`, "", usual[1], usual[0]);

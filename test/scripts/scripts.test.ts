@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { recordSource, requireCurrentDist, sourceHash } from "../../scripts/dist.mjs";
+import { helpOf } from "../../bench/lib/options.mjs";
 import { TINY } from "../../scripts/nightly/benchmarks.mjs";
 import { alsoNamed, npmScript } from "../../scripts/options.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -27,6 +28,10 @@ describe("the npm scripts", () => {
     for (const name of BENCHMARKS.filter((one) => one !== "bench:disk" && one !== "bench:fio"))
       expect(scripts[name]).toMatch(new RegExp(`^node bench/(\\w+/)?${name.replace("bench:", "")}\\.mjs$`));
     expect(bench("fio", "--help").stdout).toContain("bench:fio");
+    expect(
+      listed.filter((name) => helpOf(name) === ""),
+      "sections of bench/lib/help.txt",
+    ).toEqual(["disk"]);
     expect([bench("nonsense").status, bench("disk", "--nonsense").status]).toEqual([2, 2]);
   });
 
