@@ -1,9 +1,10 @@
 // The exports of the addon: the class of the store object, the constants of the packed buffers, a clock that Node
-// does not offer, a write to sockets, an exit, and the tools of the disk benchmark.
+// does not offer, a write to sockets, a checksum, an exit, and the tools of the disk benchmark.
 #include <napi.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "base/crc32c.h"
 #include "binding/batch_layout.h"
 #include "binding/disk_tools.h"
 #include "binding/sockets.h"
@@ -27,6 +28,16 @@ Napi::Value ElapsedMicroseconds(const Napi::CallbackInfo& info) {
   return Napi::Number::New(info.Env(), microseconds);
 }
 
+// crc32c(bytes) returns the checksum of a Uint8Array.
+Napi::Value Checksum(const Napi::CallbackInfo& info) {
+  void* data = nullptr;
+  size_t length = 0;
+  if (napi_get_typedarray_info(info.Env(), info[0], nullptr, &length, &data, nullptr, nullptr) != napi_ok) {
+    return plogdb::binding::Refuse(info.Env(), "crc32c takes (bytes)");
+  }
+  return Napi::Number::New(info.Env(), plogdb::Crc32c({static_cast<const uint8_t*>(data), length}));
+}
+
 Napi::Object Init(Napi::Env env, Napi::Object exports) {
   Napi::Object constants = Napi::Object::New(env);
   for (const plogdb::layout::Constant& constant : plogdb::layout::Constants()) {
@@ -37,6 +48,7 @@ Napi::Object Init(Napi::Env env, Napi::Object exports) {
   exports.Set("elapsedMicroseconds", Napi::Function::New<ElapsedMicroseconds>(env));
   exports.Set("exitAtOnce", Napi::Function::New<ExitAtOnce>(env));
   exports.Set("send", Napi::Function::New<plogdb::binding::Send>(env));
+  exports.Set("crc32c", Napi::Function::New<Checksum>(env));
   plogdb::binding::ExportDiskTools(env, exports);
   return exports;
 }

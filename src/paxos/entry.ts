@@ -5,7 +5,7 @@
  */
 import { assert } from "../base/assert.js";
 import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { hashBytes } from "../base/hash.js";
+import { knownHashes } from "../base/known-hashes.js";
 import { newBytes } from "../base/small-bytes.js";
 import { FAIL_REASONS, type FailReason, type LiveValue, NO_EXPIRY, type Result } from "../values/operation.js";
 import type { ReplicaId } from "./ballot.js";
@@ -161,7 +161,7 @@ export function makeEntry(fields: EntryFields, requests: readonly AppliedRequest
   bytes.set(fields.value, out.length);
   const { position, tombstone, version, expiryMs, leader, coveredFrom } = fields;
   const value = bytes.subarray(out.length);
-  const hash = hashBytes(bytes);
+  const hash = knownHashes.hashOf(bytes);
   return { position, tombstone, version, expiryMs, leader, coveredFrom, value, kind, transactions, bytes, hash };
 }
 
@@ -212,9 +212,9 @@ function writeRequest(
 
 /**
  * Decodes an entry; null if `bytes` are not one. The entry keeps `bytes`, so nobody may overwrite them. The list of
- * requests is checked but not built.
+ * requests is checked but not built. `expectedHash` only saves time: the caller still compares it.
  */
-export function decodeEntry(bytes: Uint8Array): Entry | null {
+export function decodeEntry(bytes: Uint8Array, expectedHash = 0): Entry | null {
   const reader = new ByteReader(bytes);
   const format = reader.u8();
   const flags = reader.u8();
@@ -238,7 +238,7 @@ export function decodeEntry(bytes: Uint8Array): Entry | null {
   const value = reader.bytes(reader.remaining);
   const tombstone = (flags & FLAG_TOMBSTONE) !== 0;
   if (reader.failed || (tombstone && (value.length > 0 || kind !== "string"))) return null;
-  const hash = hashBytes(bytes);
+  const hash = knownHashes.hashOf(bytes, expectedHash);
   return { position, tombstone, version, expiryMs, leader, coveredFrom, value, kind, transactions, bytes, hash };
 }
 
@@ -412,6 +412,6 @@ export function decodeExpected(
   bytes: Uint8Array | null,
   { position, hash }: Pick<Entry, "position" | "hash">,
 ): Entry | null {
-  const entry = bytes === null ? null : decodeEntry(bytes);
+  const entry = bytes === null ? null : decodeEntry(bytes, hash);
   return entry?.position === position && entry.hash === hash ? entry : null;
 }

@@ -6,6 +6,7 @@ import { randomBytes } from "node:crypto";
 import type { Logger } from "pino";
 import { RECORD_HASH_OFFSET } from "../codec/record.js";
 import { largestValueIn, type PeerTlsFiles, type ServerConfig } from "../config/index.js";
+import { knownHashes } from "../base/known-hashes.js";
 import { sendWith } from "../net/byte-stream.js";
 import { loadAddon } from "../storage/native/addon.js";
 import { PeerNames } from "../net/peer-names.js";
@@ -114,7 +115,11 @@ export async function openRunningNode(
   const machine = { clock, sockets, seed, memory, openStore: storeOpener(settings), ...overrides };
   const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
   if (opened instanceof Error) throw asOpenError(opened);
-  if (overrides.openStore === undefined) sendWith(loadAddon().send); // the store has loaded the engine
+  if (overrides.openStore === undefined) {
+    const { send, crc32c } = loadAddon(); // the store has loaded the engine
+    sendWith(send);
+    knownHashes.checksumOf = crc32c;
+  }
   storeAddresses(names, opened.notes);
   const { node: service, map, layout, relay } = opened;
   const placeWarnings = overrides.openStore === undefined ? placeWarningsOf(opened.store.facts) : [];

@@ -46,7 +46,7 @@ export function loadFlight(flight: Flight, records: LoadedKey, { replicas, lossA
   flight.votesFrom = head.votesFrom;
   flight.loss = head.loss;
   if (!flight.needsEntry) return true;
-  const entry = value === null || value.length > MAX_FLIGHT_BYTES ? null : decodeEntry(value);
+  const entry = value === null || value.length > MAX_FLIGHT_BYTES ? null : decodeEntry(value, head.entryHash);
   if (entry?.hash !== head.entryHash || entry.position !== position || entry.leader % replicas !== head.leader)
     return false;
   flight.chosen = entry;

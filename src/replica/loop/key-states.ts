@@ -114,7 +114,7 @@ export class KeyStates {
     const head = records.slots === 1 || records.slot[0].position < position ? headOf(header, replicas) : null;
     if (value === null || head?.chosen !== true || head.learner || head.loss < lossAll || position + 1 < head.votesFrom)
       return null;
-    const entry = decodeEntry(value);
+    const entry = decodeEntry(value, head.entryHash);
     return entry?.hash === head.entryHash && entry.position === position ? entry : null;
   }
 }

@@ -131,6 +131,8 @@ export interface Addon extends DiskTools {
   exitAtOnce(code: number): void;
   /** Writes to a socket without waiting. Returns the number of bytes that the kernel took; 0 after an error. */
   readonly send: (descriptor: number, bytes: Uint8Array, from: number, to: number) => number;
+  /** An older build with the same layout lacks it. */
+  readonly crc32c?: (bytes: Uint8Array) => number;
 }
 
 let loaded: Addon | null = null;

@@ -1,12 +1,15 @@
 // Goal: values on both sides of each limit of size arrive whole, and stay so while flights reuse their buffers.
-import { expect, it } from "vitest";
+import { crc32 } from "node:zlib";
+import { expect, it, onTestFinished } from "vitest";
 import { assert } from "../../../src/base/assert.js";
 import { endLoan } from "../../../src/base/byte-pool.js";
 import { userKey } from "../../../src/base/key.js";
+import { knownHashes } from "../../../src/base/known-hashes.js";
 import { MAX_FLIGHT_BYTES } from "../../../src/replica/fast/headers.js";
 import type { Operation, Result } from "../../../src/values/operation.js";
-import { codesOf, keysOf, read, runUntil, set, started, statsOf, write } from "../../replica/harness.js";
+import { codesOf, keysOf, memoryDisk, read, runUntil, set, started, statsOf, write } from "../../replica/harness.js";
 import { engineMedium } from "../swarm/engine-medium.js";
+import { replaced } from "../swarm/mutants/replaced.js";
 
 const KEY = userKey("k");
 const LIMITS = [1 << 10, 16 << 10, 64 << 10, 256 << 10, MAX_FLIGHT_BYTES];
@@ -50,6 +53,27 @@ it.each([6000, 50_000, 300_000])("takes %i bytes on the fast path, and reuses th
   expect(isFilled(seen.value, size, 2)).toBe(true);
   endLoan(seen);
   expect(isFilled(seen.value, size, 0)).toBe(true);
+});
+
+/** One replica has written and read a value. Then a bit changes in its cache, and it reads again. */
+function survivesDamageInCache(checksumOf: (bytes: Uint8Array) => number): boolean {
+  onTestFinished(replaced(knownHashes, "checksumOf", () => checksumOf));
+  const cluster = started(1);
+  write(cluster, 0, KEY, set(Buffer.alloc(6000, 1)));
+  cluster.run(500);
+  read(cluster, 0, KEY);
+  for (const { value } of memoryDisk(cluster, 0).keys.get(KEY) ?? []) value[3000] = 3;
+  const seen = read(cluster, 0, KEY);
+  assert(seen.status === "ok", "the read succeeds");
+  return isFilled(seen.value, 6000, 1);
+}
+
+it("returns no value that was damaged in the cache after its hash was checked (P30)", () => {
+  expect(survivesDamageInCache(crc32)).toBe(true);
+});
+
+it("catches a mutant that confirms a known hash without reading the bytes", () => {
+  expect(survivesDamageInCache((bytes) => bytes.length)).toBe(false);
 });
 
 it.each([6000, 100_000])("writes and reads many keys of %i bytes in one turn", { tags: "slow" }, (size) => {
