@@ -46,6 +46,8 @@ const KEYS_PER_SCAN = 4096;
 const EMPTY = new Uint8Array(0);
 /** The values of a load pass through here, so that each gets a buffer that can be reused by itself (byte-pool.ts). */
 const LOADED = new ArrayBuffer(2 << 20);
+/** One call should load about this much, so that the processor still has the values in its cache when they are copied. */
+const PORTION_BYTES = 128 << 10;
 /** In order of the engine's status codes. */
 const STATUSES: readonly StoreStatus[] = ["ok", "disk-full", "failed", "corrupt", "too-large", "closed"];
 /** MemoryNeed of the engine. */
@@ -95,6 +97,7 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   #tags: number[] = [];
   #token = 0;
   #outstanding = 0;
+  #keysPerLoad: number = LAYOUT.maxLoadKeys;
 
   #result = new ArrayBuffer(LAYOUT.loadedBytes * 64);
   /** Views of the headers in `#result`, by offset divided by their size. Each is made at its first use. */
@@ -144,18 +147,17 @@ export class NativeStore implements ReleasedStore, HandleOwner {
 
   load(keys: readonly Key[], results: LoadedKey[], newestValues?: number): void {
     assert(this.#phase === "open", "load after close");
-    for (let first = 0, most: number = LAYOUT.maxLoadKeys; first < keys.length; ) {
-      const count = Math.min(keys.length - first, most);
+    for (let first = 0; first < keys.length; ) {
+      const count = Math.min(keys.length - first, this.#keysPerLoad);
       const values = newestValues === undefined ? undefined : Math.max(0, Math.min(count, newestValues - first));
-      const neededBytes = this.#loadSome(keys, results, first, count, values);
-      if (neededBytes === 0) {
-        first += count;
-        most = Math.min(LAYOUT.maxLoadKeys, 2 * most);
-      } else most = Math.max(1, Math.min(count >> 1, Math.floor((count * LOADED.byteLength) / neededBytes)));
+      const bytes = this.#loadSome(keys, results, first, count, values);
+      if (bytes >= 0) first += count;
+      const fitting = Math.ceil((count * PORTION_BYTES) / Math.abs(bytes));
+      this.#keysPerLoad = Math.min(fitting, 2 * this.#keysPerLoad, LAYOUT.maxLoadKeys);
     }
   }
 
-  /** Returns 0, or the size of the values if they are too large for one call. A single key is always loaded. */
+  /** Returns the size of the values, negated if they are too large for one call. A single key is always loaded. */
   #loadSome(keys: readonly Key[], results: LoadedKey[], first: number, count: number, values?: number): number {
     this.#loads.reset();
     for (let i = 0; i < count; i++) {
@@ -165,15 +167,16 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     }
     this.#growResult(count * LAYOUT.loadedBytes);
     let slab = LOADED;
+    let end: number;
     for (;;) {
-      const end = this.#handle.load(this.#loads.buffer, this.#loads.length, count, this.#result, slab, 0, values);
+      end = this.#handle.load(this.#loads.buffer, this.#loads.length, count, this.#result, slab, 0, values);
       if (end >= 0) break;
-      if (count > 1) return -end;
+      if (count > 1) return end;
       // Values can be added to the cache between two calls, so a second call can need more space again.
       slab = new ArrayBuffer(alignUp(-end));
     }
     for (let i = 0; i < count; i++) this.#takeLoaded(i * LAYOUT.loadedBytes, slab, resultAt(results, first + i));
-    return 0;
+    return end;
   }
 
   #growResult(bytes: number): void {
