@@ -5,6 +5,7 @@
  *
  * A TLS socket works too, through Node's streams.
  */
+import { writevSync } from "node:fs";
 import { connect, type LookupFunction, type OnReadOpts, Socket, type SocketConstructorOpts } from "node:net";
 
 /** Taken now, because a test of the user's program may replace it by a fake. */
@@ -40,6 +41,15 @@ const PAUSED_BYTES = 16 << 10;
 function frontOfReadBuffer(length: number): Buffer {
   if (length >= FRONTS.length) return READ_BUFFER.subarray(0, length);
   return (FRONTS[length] ??= READ_BUFFER.subarray(0, length));
+}
+
+/** Like `Send`, for several parts. The socket does not block. */
+function sendAll(descriptor: number, parts: readonly Uint8Array[]): number {
+  try {
+    return writevSync(descriptor, parts);
+  } catch {
+    return 0; // the stream waits for space, or meets an error too and reports it
+  }
 }
 
 /** Writes to a socket without waiting. Returns the number of bytes that the kernel took; 0 after an error. */
@@ -183,7 +193,7 @@ export class ByteStream {
     const { socket } = this;
     // This check also protects the descriptor: after the socket is destroyed, its number may belong to another file.
     if (!socket.writable) return;
-    const at = this.#descriptor >= 0 && this.waitingBytes === 0 ? from + send(this.#descriptor, bytes, from, to) : from;
+    const at = this.#isDirect() ? from + send(this.#descriptor, bytes, from, to) : from;
     if (at === to) return;
     // The kernel's buffer is full, or the connection is broken. The socket waits for space, or reports the error.
     this.#usesQueue = true;
@@ -196,12 +206,21 @@ export class ByteStream {
     const first = parts[0];
     if (parts.length === 1 && first !== undefined) this.write(first);
     else if (socket.writable) {
+      let sent = this.#isDirect() ? sendAll(this.#descriptor, parts) : 0;
+      if (sent === parts.reduce((sum, part) => sum + part.length, 0)) return;
       this.#usesQueue = true;
       socket.cork();
-      const last = parts.length - 1;
-      for (const [i, part] of parts.entries()) socket.write(part, i === last ? this.#afterWrite : undefined);
+      for (const [i, part] of parts.entries()) {
+        if (i === parts.length - 1) socket.write(part.subarray(sent), this.#afterWrite);
+        else if (sent < part.length) socket.write(part.subarray(sent));
+        sent = Math.max(0, sent - part.length);
+      }
       socket.uncork();
     }
+  }
+
+  #isDirect(): boolean {
+    return this.#descriptor >= 0 && this.waitingBytes === 0;
   }
 
   readonly #afterWrite = (): void => {

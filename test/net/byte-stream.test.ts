@@ -1,5 +1,6 @@
 // Goal: a ByteStream delivers all bytes in order, also when the kernel takes only a part, and it pauses, ends and closes
 // like a socket. Method: real connections on the loopback.
+import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { closeSync, openSync, readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
@@ -70,6 +71,20 @@ it.each([
   client.writeAll([next(7), next(70_000)]);
   client.socket.end();
   accepted.resume();
+  expect((await all).equals(Buffer.concat(sent))).toBe(true);
+});
+
+it.each([3, 3000])("continues within %i parts where the kernel has stopped to take them", async (count) => {
+  const { client, accepted } = await connected();
+  const all = received(accepted);
+  const sent: Buffer[] = [];
+  while (client.waitingBytes === 0) {
+    const parts = Array.from({ length: count }, () => randomBytes(1 + 300_000 / count));
+    sent.push(...parts);
+    client.writeAll(parts);
+  }
+  await new Promise<void>((resolve) => (client.onSent = resolve));
+  client.socket.end();
   expect((await all).equals(Buffer.concat(sent))).toBe(true);
 });
 
