@@ -43,6 +43,9 @@ export class RecordWriter {
   /** After a shortage of this length, writes no longer wait for merge. They would only keep reads and deletions out. */
   readonly #mergeTicks: number;
   #lowSinceTick = 0;
+  /** What `updateFreeSpace` has seen last. */
+  #headroomBytes = 0;
+  #memory: Store["memory"] | null = null;
   /**
    * One object that all chosen records reuse. V8 would convert each new object to another hidden class, because
    * `baseHash` is a floating-point number in other records.
@@ -193,6 +196,13 @@ export class RecordWriter {
     this.updateFreeSpace();
   }
 
+  /** Merge may have used space since the last batch. Whether the next one fits depends only on the headroom (D12). */
+  beginTurn(): void {
+    const store = this.#store;
+    if (this.#context.diskFull || store.memory !== this.#memory || store.headroomBytes() !== this.#headroomBytes)
+      this.updateFreeSpace();
+  }
+
   /**
    * Reports the store's free space to the consensus core (D12). If the store refused a batch, a record would be missing
    * that later records depend on (P13, P30). So a value is proposed or accepted only while the store accepts it at
@@ -201,9 +211,9 @@ export class RecordWriter {
   updateFreeSpace(): void {
     const context = this.#context;
     const isFull = this.#store.isOutOfSpace();
-    const headroomBytes = this.#store.headroomBytes();
+    const headroomBytes = (this.#headroomBytes = this.#store.headroomBytes());
     const lacksDisk = isFull || headroomBytes === 0 || this.#store.isLowOnSpace();
-    const { level, openShare } = this.#store.memory;
+    const { level, openShare } = (this.#memory = this.#store.memory);
     if (!context.diskFull || context.lacksMemory || isFull) this.#lowSinceTick = context.tick;
     context.lacksMemory = level === "full" && !lacksDisk;
     context.openRanges = Math.ceil(openShare * HASH_RANGES);

@@ -484,7 +484,7 @@ export class TurnLoop {
     context.stallTicks = stall.at(context.tick);
     context.wallMs = time.earliestMs();
     context.turn++;
-    this.#records.updateFreeSpace(); // merge may have used space since the last batch
+    this.#records.beginTurn();
     this.#watermark = this.#host.store.watermark();
     this.#wheel.advance(context.tick, (open) => this.#inputs.push({ key: open.instance.key, input: TICK, only: null }));
     if (this.#queued() > 0) this.#host.onInput(context.tick);
