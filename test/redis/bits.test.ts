@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.js";
 import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.js";
 
-it("adds to a dense sketch and counts it as the unpacked sketch does", () => {
+it("adds to a dense sketch as the unpacked sketch does", () => {
   const sketch = new Sketch();
   for (let element = 0; element < 5000; element++) sketch.add(String(element));
   expect(isDense(sketch.encode())).toBe(true);
@@ -14,8 +14,17 @@ it("adds to a dense sketch and counts it as the unpacked sketch does", () => {
     const added = addedToDense(stored, elements);
     expect(added !== null).toBe(elements.map((element) => sketch.add(element)).includes(true));
     expect(Buffer.compare(added ?? stored, sketch.encode())).toBe(0);
-    expect(estimateOfDense(added ?? stored)).toBe(sketch.estimate());
     expect(stored.equals(before)).toBe(true);
+  });
+  fc.assert(isAlike);
+});
+
+it("estimates a sketch without empty or full registers by their harmonic mean", () => {
+  const isAlike = fc.property(fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 4, maxLength: 4 }), (ranks) => {
+    const four = ranks.reduce((bits, rank) => bits * 64 + rank);
+    const bytes = Buffer.concat([Buffer.alloc(16), Buffer.alloc(12_288, Buffer.of(four, four >> 8, four >> 16))]);
+    const mean = 4 / ranks.reduce((sum, rank) => sum + 2 ** -rank, 0);
+    expect(estimateOfDense(bytes)).toBe(Math.round((16_384 * mean) / (2 * Math.LN2)));
   });
   fc.assert(isAlike);
 });

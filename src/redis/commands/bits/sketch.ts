@@ -22,15 +22,16 @@ const OUTDATED = "\0".repeat(10) + "\x80";
 
 const MULTIPLIER = 0xc6a4a7935bd1e995n;
 const SEED = 0xadc83b19n;
+const WORD = new DataView(new ArrayBuffer(8));
 const multiplied = (word: bigint): bigint => BigInt.asUintN(64, word * MULTIPLIER);
 const folded = (word: bigint): bigint => word ^ (word >> 47n);
 
 /** MurmurHash64A (Appleby) of a byte string. */
 function hashOf(element: string): bigint {
-  const padded = Buffer.from(element + "\0".repeat(7), "latin1");
   let hash = SEED ^ multiplied(BigInt(element.length));
   for (let at = 0; at < element.length; at += 8) {
-    const word = padded.readBigUInt64LE(at);
+    for (let i = 0; i < 8; i++) WORD.setUint8(i, at + i < element.length ? element.charCodeAt(at + i) : 0);
+    const word = WORD.getBigUint64(0, true);
     hash = multiplied(hash ^ (at + 8 <= element.length ? multiplied(folded(multiplied(word))) : word));
   }
   return folded(multiplied(folded(hash)));
@@ -72,45 +73,44 @@ const TERMS = 40;
 
 function sigma(x: number): number {
   let sum = x;
-  for (let k = 1; k <= TERMS; k++) sum += x ** (2 ** k) * 2 ** (k - 1);
+  for (let k = 1, weight = 1; k <= TERMS; k++, weight *= 2) sum += (x *= x) * weight;
   return sum;
 }
 
 function tau(x: number): number {
   let sum = 1 - x;
-  for (let k = 1; k <= TERMS; k++) sum -= (1 - x ** (2 ** -k)) ** 2 * 2 ** -k;
+  for (let k = 1, weight = 0.5; k <= TERMS; k++, weight /= 2) {
+    x = Math.sqrt(x);
+    sum -= (1 - x) * (1 - x) * weight;
+  }
   return sum / 3;
-}
-
-/**
- * The improved raw estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017.
- * `counts`: the number of registers with each rank.
- */
-function estimateOf(counts: Uint16Array): number {
-  const share = (rank: number): number => (counts[rank] ?? 0) / REGISTERS;
-  let sum = sigma(share(0)) + tau(1 - share(RANK_BITS + 1)) * 2 ** -RANK_BITS;
-  for (let rank = 1; rank <= RANK_BITS; rank++) sum += share(rank) * 2 ** -rank;
-  return Math.min(Number.MAX_SAFE_INTEGER, Math.round(REGISTERS / (2 * Math.LN2 * sum)));
-}
-
-function tally(counts: Uint16Array, rank: number): void {
-  counts[rank] = (counts[rank] ?? 0) + 1;
 }
 
 function fourRegistersAt(bytes: Uint8Array, at: number): number {
   return (bytes[at] ?? 0) | ((bytes[at + 1] ?? 0) << 8) | ((bytes[at + 2] ?? 0) << 16);
 }
 
+/** For the 12 bits of two registers, the sum of their terms. */
+function byPairs(term: (rank: number) => number): number[] {
+  return Array.from({ length: 1 << 12 }, (_, pair) => term(pair & 63) + term(pair >> 6));
+}
+
+const WEIGHTS = new Float64Array(byPairs((rank) => (rank >= 1 && rank <= RANK_BITS ? 2 ** -rank : 0)));
+/** The lower 16 bits count empty registers, and the upper ones full registers. */
+const EXTREMES = new Int32Array(byPairs((rank) => Number(rank === 0) | (Number(rank === RANK_BITS + 1) << 16)));
+
+/** The improved raw estimator of Ertl, "New cardinality estimation algorithms for HyperLogLog sketches", 2017. */
 export function estimateOfDense(bytes: Uint8Array): number {
-  const counts = new Uint16Array(64);
+  let weights = 0;
+  let extremes = 0;
   for (let at = HEADER_BYTES; at < DENSE_BYTES; at += 3) {
     const four = fourRegistersAt(bytes, at);
-    tally(counts, four & 63);
-    tally(counts, (four >> 6) & 63);
-    tally(counts, (four >> 12) & 63);
-    tally(counts, four >> 18);
+    weights += (WEIGHTS[four & 4095] ?? 0) + (WEIGHTS[four >> 12] ?? 0);
+    extremes += (EXTREMES[four & 4095] ?? 0) + (EXTREMES[four >> 12] ?? 0);
   }
-  return estimateOf(counts);
+  const [empty, full] = [(extremes & 0xffff) / REGISTERS, (extremes >> 16) / REGISTERS];
+  const sum = sigma(empty) + weights / REGISTERS + tau(1 - full) * 2 ** -RANK_BITS;
+  return Math.min(Number.MAX_SAFE_INTEGER, Math.round(REGISTERS / (2 * Math.LN2 * sum)));
 }
 
 export class Sketch {
@@ -138,9 +138,7 @@ export class Sketch {
   }
 
   estimate(): number {
-    const counts = new Uint16Array(64);
-    for (let index = 0; index < REGISTERS; index++) tally(counts, this.#registers[index] ?? 0);
-    return estimateOf(counts);
+    return estimateOfDense(this.#dense());
   }
 
   encode(): Uint8Array {
@@ -183,10 +181,13 @@ export class Sketch {
   #dense(): Uint8Array {
     const bytes = new Uint8Array(DENSE_BYTES);
     bytes.set(toBytes(DENSE + OUTDATED));
-    for (let at = HEADER_BYTES, index = 0; index < REGISTERS; ) {
-      let four = 0;
-      for (let shift = 0; shift < 24; shift += 6) four |= (this.#registers[index++] ?? 0) << shift;
-      for (let shift = 0; shift < 24; shift += 8) bytes[at++] = four >> shift;
+    const registers = new DataView(this.#registers.buffer);
+    for (let at = HEADER_BYTES, index = 0; index < REGISTERS; index += 4) {
+      const word = registers.getInt32(index, true);
+      const four = (word & 0x3f) | ((word >> 2) & 0xfc0) | ((word >> 4) & 0x3f000) | ((word >> 6) & 0xfc0000);
+      bytes[at++] = four;
+      bytes[at++] = four >> 8;
+      bytes[at++] = four >> 16;
     }
     return bytes;
   }
