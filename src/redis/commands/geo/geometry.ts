@@ -37,12 +37,20 @@ export function scoreOf({ longitude, latitude }: Point, maxLatitude = MAX_LATITU
   return interleaved(cellOf(longitude, MAX_LONGITUDE), cellOf(latitude, maxLatitude));
 }
 
+/** The bits 0, 2, 4 and so on of 32, side by side. */
+function evenBits(word: number): number {
+  word &= 0x55555555;
+  word = (word | (word >> 1)) & 0x33333333;
+  word = (word | (word >> 2)) & 0x0f0f0f0f;
+  word = (word | (word >> 4)) & 0x00ff00ff;
+  return (word | (word >> 8)) & 0xffff;
+}
+
 export function pointOf(score: number): Point {
-  let [column, row] = [0, 0];
-  for (let bit = 0, rest = Math.trunc(score); bit <= 26; bit++, rest = Math.floor(rest / 4)) {
-    column |= ((rest >> 1) & 1) << bit;
-    row |= (rest & 1) << bit;
-  }
+  const low = score | 0;
+  const high = Math.floor(Math.trunc(score) / 2 ** 32) & 0x3fffff;
+  const column = evenBits(low >> 1) | (evenBits(high >> 1) << 16);
+  const row = evenBits(low) | (evenBits(high) << 16);
   return { longitude: middleOf(column, MAX_LONGITUDE), latitude: middleOf(row, MAX_LATITUDE) };
 }
 
