@@ -22,6 +22,9 @@ const LOOP_BYTES = 24;
 /** The type, a number of at most 20 digits, and line ends. */
 const HEADER_BYTES = 32;
 
+/** By the length of a short bulk string. */
+const BULK_HEADERS = Array.from({ length: 512 }, (_, length) => ["$", length, "\r\n"].join(""));
+
 const CR = 0x0d;
 const LF = 0x0a;
 const DIGIT_ZERO = 0x30;
@@ -151,6 +154,21 @@ export class ReplyWriter {
     this.#header(0x24, text.length);
     this.#reserve(text.length);
     this.#characters(text);
+  }
+
+  /** Like `latin1` for each text. Short ones are joined first, because a call for each costs more than its copy. */
+  latin1Each(texts: readonly string[]): void {
+    let joined = "";
+    for (const text of texts) {
+      const header = BULK_HEADERS[text.length];
+      if (header === undefined || joined.length > COPY_BYTES) {
+        this.rawText(joined);
+        joined = "";
+      }
+      if (header === undefined) this.latin1(text);
+      else joined = `${joined}${header}${text}\r\n`;
+    }
+    this.rawText(joined);
   }
 
   /** A bulk string in RESP2. */

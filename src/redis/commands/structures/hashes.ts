@@ -109,11 +109,10 @@ function column(index: 0 | 1): DataHandler {
 const hgetall = command((words) =>
   HASH.plan(words, (hash, out) => {
     const fields = fieldsOf(hash);
+    const texts: string[] = [];
+    for (const field of fields) texts.push(field[0], field[1]);
     out.map(fields.length);
-    for (const [field, value] of fields) {
-      out.latin1(field);
-      out.latin1(value);
-    }
+    out.latin1Each(texts);
   }),
 );
 

@@ -14,12 +14,13 @@ export function writeItem(out: ReplyWriter, item: Item): void {
 
 export function writeItems(out: ReplyWriter, items: readonly Item[]): void {
   out.array(items.length);
-  for (const item of items) writeItem(out, item);
+  if (items.every((item) => typeof item === "string")) out.latin1Each(items);
+  else for (const item of items) writeItem(out, item);
 }
 
 export function writeSet(out: ReplyWriter, members: readonly string[]): void {
   out.set(members.length);
-  for (const member of members) out.latin1(member);
+  out.latin1Each(members);
 }
 
 export function writeIntegers(out: ReplyWriter, integers: readonly number[]): void {
