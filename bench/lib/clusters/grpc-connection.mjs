@@ -17,6 +17,7 @@ const END_STREAM = 1;
 const ACK = 1;
 const END_HEADERS = 4;
 const FRAME_HEADER_BYTES = 9;
+const MAX_FRAME_BYTES = 16_384;
 
 function frame(type, flags, stream, payload) {
   const header = Buffer.alloc(FRAME_HEADER_BYTES);
@@ -63,9 +64,15 @@ function bytesField(number, bytes) {
 function callTemplate(path, message) {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(message.length, 1);
-  const headers = frame(HEADERS, END_HEADERS, 0, requestHeaders(path));
-  const bytes = Buffer.concat([headers, frame(DATA, END_STREAM, 0, Buffer.concat([prefix, message]))]);
-  return { bytes, streamAt: [5, headers.length + 5] };
+  const body = Buffer.concat([prefix, message]);
+  let bytes = frame(HEADERS, END_HEADERS, 0, requestHeaders(path));
+  const streamAt = [5];
+  for (let at = 0; at < body.length; at += MAX_FRAME_BYTES) {
+    const end = at + MAX_FRAME_BYTES;
+    streamAt.push(bytes.length + 5);
+    bytes = Buffer.concat([bytes, frame(DATA, end < body.length ? 0 : END_STREAM, 0, body.subarray(at, end))]);
+  }
+  return { bytes, streamAt };
 }
 
 /** The operations of a Txn that do what MSET or MGET does. */
@@ -97,7 +104,7 @@ export class GrpcConnection {
     this.#put = callTemplate("/etcdserverpb.KV/Put", Buffer.concat([bytesField(1, key), bytesField(2, valueBuffer)]));
     this.#range = callTemplate("/etcdserverpb.KV/Range", bytesField(1, key));
     this.#putKeyAt = this.#put.bytes.indexOf(key);
-    this.#putValueAt = this.#put.bytes.indexOf(valueBuffer);
+    this.#putValueAt = this.#put.bytes.indexOf(valueBuffer.subarray(0, 64));
     this.#rangeKeyAt = this.#range.bytes.indexOf(key);
   }
 
