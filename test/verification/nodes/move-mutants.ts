@@ -9,7 +9,7 @@ import { SlotStates } from "../../../src/replica/gate/slot-states.js";
 import { HeldKeys } from "../../../src/replica/moves/held-keys.js";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
 import { replaced } from "../swarm/mutants/replaced.js";
-import { lateCoordinator, restartWithOldMap } from "./move-scenarios.js";
+import { lateCoordinator, replicaBehindAtClose, restartWithOldMap, undecidedAtClose } from "./move-scenarios.js";
 import type { NodesMutant, NodesPlan } from "./profile.js";
 
 /** All slots move from one group to a few others, with many clients and faults. */
@@ -59,7 +59,7 @@ export const MOVE_MUTANTS: readonly NodesMutant[] = [
   {
     name: "move_one_report",
     rule: "the report of one replica is enough",
-    plan: BUSY,
+    scenario: replicaBehindAtClose,
     apply: () =>
       all(
         replaced(MoveAgreement.prototype, "agreedState", () => (_before, now) => {
@@ -75,7 +75,7 @@ export const MOVE_MUTANTS: readonly NodesMutant[] = [
   {
     name: "move_undecided_ignored",
     rule: "undecided entries do not count",
-    plan: BUSY,
+    scenario: undecidedAtClose,
     apply: () =>
       replaced(
         HeldKeys.prototype,

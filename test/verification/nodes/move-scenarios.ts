@@ -72,3 +72,29 @@ export function lateCoordinator(): string | null {
   const isBack = scene.runUntil(() => scene.map.ranges.some(({ group }) => group === 0), 3000, 1);
   return isBack ? `the slots left group 0 with map ${version}, and are back with map ${scene.map.version}` : null;
 }
+
+/** Lets the move end, and then reads the key at the new group. */
+function lostByMove(scene: NodesScene): string | null {
+  if (!scene.runUntil(() => scene.map.ranges[0]?.stage === "held", 5000)) return "the move does not end";
+  const value = scene.get("n4", KEY);
+  return value === "new" ? null : `after an acknowledged write, the new group reads: ${value}`;
+}
+
+/** One old replica misses the last write, and reaches only the new group (M6). */
+export function replicaBehindAtClose(): string | null {
+  const scene = copying();
+  scene.network.cut(["n1"], ["n2", "n3"]);
+  scene.network.cut(["n2", "n3"], ["n1"]);
+  if (scene.set("n2", KEY, "new") !== "ok") return "the old group does not serve";
+  scene.run(3000);
+  scene.network.heal();
+  return lostByMove(scene);
+}
+
+/** The only replica which knows that the last write is chosen dies (M6). */
+export function undecidedAtClose(): string | null {
+  const scene = copying();
+  if (scene.set("n3", KEY, "new") !== "ok") return "the old group does not serve";
+  scene.kill(scene.host("n3"));
+  return lostByMove(scene);
+}

@@ -3,27 +3,12 @@ import { expect, onTestFinished } from "vitest";
 import type { Random } from "../../../../src/base/random.js";
 import { SimulatedNodes } from "../../../../src/sim/nodes.js";
 import { engineMedium } from "../../swarm/engine-medium.js";
-import type { World } from "../profile.js";
-import { SimulatedServer } from "./server.js";
+import { attachServers, type SimulatedServer } from "./server.js";
 
 export function startServers(random: Random, flushUs: number): { cluster: SimulatedNodes; servers: SimulatedServer[] } {
   const disks = { medium: engineMedium({ extentBytes: 1 << 20 }), capacityBytes: 32 << 20 };
   const cluster = new SimulatedNodes({ seed: 1, nodes: 3, ...disks, leastFlushUs: flushUs, mostFlushUs: flushUs });
   onTestFinished(() => cluster.end());
   expect(cluster.runUntil(() => cluster.isServing, 10_000)).toBe(true);
-  const world = { random, cluster, plan: { tuning: {} }, nowUs: () => cluster.time.nowUs, count: () => undefined };
-  const servers = cluster.hosts.flatMap((host) =>
-    host.process?.opened
-      ? new SimulatedServer(
-          world as unknown as World,
-          host,
-          host.process,
-          host.process.opened,
-          () => undefined,
-          "usual",
-        )
-      : [],
-  );
-  cluster.runUntil(() => false, 100);
-  return { cluster, servers };
+  return { cluster, servers: attachServers(cluster, random) };
 }

@@ -21,6 +21,7 @@ import { LimitError } from "../../../../src/values/errors.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { whenShed } from "./probes.js";
+import { messageDuringPartition, pipelineOfLeavingClient, readsBesideTransactions } from "./scenarios.js";
 import { PendingReply } from "../../../../src/server/connection/pending-reply.js";
 import { Pipeline } from "../../../../src/server/connection/pipeline.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
@@ -134,7 +135,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   {
     name: "close-drops-commands",
     rule: "C32",
-    plan: CALM,
+    scenario: pipelineOfLeavingClient,
     apply: around(Connection, "onSocketClosed", (onClosed, _all, connection) => {
       connection.destroy();
       onClosed();
@@ -170,7 +171,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   {
     name: "lost-messages-are-not-repeated",
     rule: "C34",
-    plan: { ...OUTAGES, faults: ["partition"], tuning: {} },
+    scenario: messageDuringPartition,
     apply: around(NodeCalls, "ask", (ask, [kind, to, request, silenceMs, done]) =>
       ask(kind, to, request, silenceMs, (answers) => {
         const batch = kind === "changes" && answers.size === 0 ? decodeBatch(request) : null;
@@ -188,7 +189,7 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   {
     name: "any-load-is-joint",
     rule: "T12",
-    plan: BUSY,
+    scenario: readsBesideTransactions,
     apply: around(Transactions, "load", (load, [keys, how, done]) =>
       load(keys, how, (all) => done(all, how !== "past")),
     ),

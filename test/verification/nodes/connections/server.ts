@@ -21,7 +21,7 @@ import { connectNode } from "../../../../src/server/server.js";
 import { DEFAULT_ROUNDS } from "../../../../src/server/state/round-tuning.js";
 import { ServerContext } from "../../../../src/server/state/server-context.js";
 import { simulatedPlatform } from "../../../../src/services/common/platform.js";
-import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
+import { type Host, type NodeProcess, REQUEST_MS, type SimulatedNodes } from "../../../../src/sim/nodes.js";
 import { PLAIN_BYTES } from "../../../../src/values/structures/tree-split.js";
 import type { RespValue } from "../../../support/reply.js";
 import { decodeReply, encodeCommand, plainValue, ReplySplitter } from "../../../support/resp.mjs";
@@ -268,6 +268,19 @@ export class SimulatedServer {
     state.enter = counting(state.enter.bind(state));
     state.setInput = counting(state.setInput.bind(state));
   }
+}
+
+/** Gives each open node a server with the product's defaults, outside a run of a profile. */
+export function attachServers(cluster: SimulatedNodes, random: Random): SimulatedServer[] {
+  const parts = { random, cluster, plan: { tuning: {} }, nowUs: () => cluster.time.nowUs, count: () => undefined };
+  const world = parts as unknown as World;
+  const servers = cluster.hosts.flatMap((host) =>
+    host.process?.opened
+      ? new SimulatedServer(world, host, host.process, host.process.opened, () => undefined, "usual")
+      : [],
+  );
+  cluster.runUntil(() => false, 100);
+  return servers;
 }
 
 /** Its client reads at once. A pause has no effect, which a connection must tolerate for bytes that are under way. */
