@@ -31,9 +31,19 @@ it("reaches full rounds if their time comes from distance", () => {
   expect(sizes(newFlow(), () => 0.3 * REQUEST_MS).at(-1)).toBe(FULL);
 });
 
-it("divides the window among the busy connections", () => {
+it("divides the window among the busy connections, and halves it after a slow round, but not after a quick loss", () => {
   const flow = new Flow({ requestMs: REQUEST_MS }, new Set());
-  expect([4, 16].map((backlogs) => Object.assign(flow, { backlogs }).beginRound())).toEqual([FULL, FULL / 4]);
+  flow.backlogs = 4;
+  flow.onRound(FULL / 4, 1000, 1);
+  expect(flow.beginRound()).toBe(FULL / 4);
+  flow.onRound(FULL / 4, 300_000);
+  expect(flow.beginRound()).toBe(FULL / 8);
+  expect(sizes(flow, () => 1).at(-1)).toBeGreaterThan(FULL / 8);
+});
+
+it("lets a few callers wait for each other only if no other connection is busy", () => {
+  const flow = Object.assign(newFlow(), { backlogs: 1 });
+  expect([flow.mayLinger(4, true), flow.mayLinger(4, false), flow.mayLinger(16, false)]).toEqual([true, false, true]);
 });
 
 it("gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {

@@ -9,8 +9,8 @@ import type { Sequence } from "./pending-reply.js";
 const SHARED_ROUNDS = 32;
 
 export class Linger {
+  callers = 0;
   #sharedRounds = 0;
-  #callers = 0;
   #ticks = 0;
   #untilUs = 0;
 
@@ -33,14 +33,14 @@ export class Linger {
     if (callers >= tuning.commands || (first === null ? !this.isShared : first.sinceUs <= startedUs)) return;
     const tookUs = nowUs - startedUs;
     if (first !== null) this.#sharedRounds = SHARED_ROUNDS;
-    this.#callers = callers;
+    this.callers = callers;
     this.#ticks = Math.min(Math.floor((tookUs / 1000) * tuning.lingerShare), tuning.lingerTicks);
     this.#untilUs = nowUs + tookUs;
   }
 
   /** How long a round waits that could begin with so many commands. It waits only once. */
   take(commands: number, nowUs: number): number {
-    const ticks = commands < this.#callers && nowUs < this.#untilUs ? this.#ticks : 0;
+    const ticks = commands < this.callers && nowUs < this.#untilUs ? this.#ticks : 0;
     this.#ticks = 0;
     return ticks;
   }

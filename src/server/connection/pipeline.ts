@@ -284,8 +284,10 @@ export class Pipeline implements OrderOwner, WorkOwner {
 
   /** Starts the commands whose turn has come, unless the client has yet to read finished replies. */
   advance(): void {
-    if (this.#linger.isDue && !this.isReady && this.pendingReplies > 0)
-      this.#pause(this.#linger.take(this.pendingReplies, this.#context.nowUs()));
+    if (this.#linger.isDue && !this.isReady && this.pendingReplies > 0) {
+      const ticks = this.#linger.take(this.pendingReplies, this.#context.nowUs());
+      if (this.#context.admission.flow.mayLinger(this.#linger.callers, this.#hasBacklog)) this.#pause(ticks);
+    }
     if (this.isReady && this.#owner.pendingOutputBytes > this.heldBytes) this.#setBacklog(false);
     else if (!this.isReady && !this.#isPaused) this.order.advance();
   }

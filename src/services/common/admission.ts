@@ -21,7 +21,7 @@ import {
   LOOP_SHARE_US,
   OPERATIONS_PER_TURN,
   QUEUE_SHARE,
-  START_GROWTH,
+  GROWTH,
   USUAL_BOUND,
 } from "./flow.js";
 
@@ -147,7 +147,7 @@ export class Admission {
   end(operations = 1): void {
     this.inFlight -= operations;
     this.#completed += operations;
-    this.#startBound += operations * START_GROWTH;
+    this.#startBound += operations * GROWTH;
     this.#schedule();
   }
 

@@ -14,8 +14,8 @@ const ROUND_SHARE = 0.4;
 /** The bound of operations at a node without load, and at one that completes nothing. */
 export const USUAL_BOUND = 256;
 export const LEAST_BOUND = 32;
-/** A new process runs code that is not compiled yet. So it begins with few operations, and each outcome allows this much more. */
-export const START_GROWTH = 1 / 16;
+/** Each outcome allows this much more: in a new process, whose code is not compiled yet, and in the window. */
+export const GROWTH = 1 / 16;
 /** How often the bound and the waiting clients are checked, and the weight of a new measurement in the bound. */
 export const CHECK_MS = 50;
 export const GAIN = 0.3;
@@ -23,8 +23,10 @@ export const OPERATIONS_PER_TURN = 4;
 /** Input, and turns, take so much of one iteration of the event loop. Peers would suspect a node that let them wait longer. */
 export const LOOP_SHARE_US = 4000;
 
-/** The commands in the rounds of all connections that have a backlog. */
-const WINDOW = 1024;
+/** The *window* is the number of commands in the rounds of all connections with a backlog. */
+const LEAST_WINDOW = 64;
+/** A round that takes so many times a single write, beyond twice its time at the node, has waited for other rounds. */
+const HINDERED_WRITES = 10;
 const LEAST_ROUND = 8;
 /** Rounds grow slowly, because the first ones of a process are quick: its compiler begins to take the processor only then. */
 const ROUND_STEP = 16;
@@ -69,6 +71,7 @@ export class Flow {
   readonly #requestUs: number;
   readonly #overloadUs: number;
   #mostRound: number;
+  #window: number = USUAL_BOUND;
   #wasCrowded = false;
   #conflictRounds = 0;
   /** The latest period in which many clients have waited or flooded, without a pause as long as a request's timeout. */
@@ -110,7 +113,12 @@ export class Flow {
     this.#wasCrowded = this.crowd() !== null;
     if (this.#conflictRounds > 0) this.#conflictRounds--;
     if (this.#wasCrowded) return (this.#mostRound = Math.min(this.#mostRound, CROWDED_ROUND));
-    return Math.min(this.#mostRound, Math.ceil(WINDOW / this.backlogs));
+    return Math.min(this.#mostRound, Math.ceil(this.#window / this.backlogs));
+  }
+
+  /** A few callers gain less from a common round than their wait costs, unless they have the node to themselves (C5). */
+  mayLinger(callers: number, hasBacklog: boolean): boolean {
+    return callers >= LEAST_ROUND || this.backlogs === Number(hasBacklog);
   }
 
   /** A round has the time limit of one request, and fails as a whole. So a starved process gets smaller ones. */
@@ -118,6 +126,11 @@ export class Flow {
     // Popular keys conflict in rounds of any size, and a small round loses little.
     if (losses > 0 && commands >= LEAST_ROUND && this.backlogs >= this.leastCrowd)
       this.#conflictRounds = CONFLICT_ROUNDS;
+    const hinderedUs = 2 * QUEUE_SHARE * this.#requestUs + HINDERED_WRITES * (this.#load?.leastWriteUs() ?? 0);
+    if (this.backlogs > 1 && durationUs > hinderedUs) this.#window = Math.max(LEAST_WINDOW, this.#window / 2);
+    // A window that is not used is not known to be harmless.
+    else if (losses === 0 && this.#window < Math.max(USUAL_BOUND, 2 * commands * this.backlogs))
+      this.#window += commands * GROWTH;
     const fitting = Math.min(commands + ROUND_STEP, Math.ceil((commands * this.#requestUs * ROUND_SHARE) / durationUs));
     if (fitting >= commands) this.#mostRound = Math.max(this.#mostRound, fitting);
     else if (commands > LEAST_ROUND) this.#mostRound = Math.max(LEAST_ROUND, Math.min(this.#mostRound, fitting));
