@@ -13,10 +13,11 @@ import { around } from "../swarm/mutants/replaced.js";
 import { SimulatedServer, type Words } from "./connections/server.js";
 import { type Client, HEALTHY, type Profile, type Workload, type World } from "./profile.js";
 
-const [SMALL, LARGE] = [4 << 20, 6 << 20];
-const TINY_STORE = { capacityBytes: SMALL, extentBytes: 256 << 10 } as const;
-/** The least size that the manual gives for a store in several groups. In a smaller one, merge can take all the headroom. */
-const LEAST_SHARED_STORE = { capacityBytes: 64 << 20, extentBytes: 1 << 20 } as const;
+/** SMALL is the least size that the manual gives for a node with peers. In a smaller store, merge can take all the headroom. */
+const [ALONE, SMALL, LARGE] = [16 << 20, 64 << 20, 80 << 20];
+const EXTENT_BYTES = 1 << 20;
+/** It fills a store quickly, until only so much headroom is left. */
+const [BULK_VALUE, LAST_BYTES] = ["v".repeat(32_000), 4 << 20];
 /** Each writer goes on until so many of its pipelines were refused. */
 const REFUSALS = 2;
 /** WAIT trusts only links that were steady before its connection began. */
@@ -38,9 +39,7 @@ class FillingWorkload implements Workload {
 
   constructor(world: World) {
     this.#world = world;
-    // The margin of these tiny stores must hold one value of each proposer in each group of a node.
-    const { nodes } = world.plan;
-    this.#value = "v".repeat(nodes === 6 ? 32_000 : nodes === 5 ? 8000 : oneOf(world.random, [3500, 16_000, 16_000]));
+    this.#value = "v".repeat(oneOf(world.random, [3500, 16_000, 32_000]));
     this.#writers = oneOf(world.random, [3, 12]);
   }
 
@@ -78,14 +77,16 @@ class FillingWorkload implements Workload {
   }
 
   #write(refusalsLeft: number): void {
-    const { random } = this.#world;
+    const { cluster, random } = this.#world;
     if (refusalsLeft === 0) {
       if (--this.#writers === 0) this.#flush();
       return;
     }
     const keys = Array.from({ length: oneOf(random, [1, 16, 32]) }, () => `key:${this.#names++}`);
     const isList = random.chance(0.2);
-    const writes = keys.map((key) => [isList ? "RPUSH" : "SET", key, this.#value]);
+    const roomy = cluster.hosts.filter(({ process }) => (process?.store?.headroomBytes() ?? 0) > LAST_BYTES);
+    const value = 2 * roomy.length > cluster.hosts.length ? BULK_VALUE : this.#value;
+    const writes = keys.map((key) => [isList ? "RPUSH" : "SET", key, value]);
     this.#ask([["CLIENT", "ORDER", oneOf(random, ["KEY", "CONNECTION"])], ...writes], ([, ...replies]) => {
       for (const reply of replies) this.#expect(reply === (isList ? 1 : "OK") || isFull(reply), "write", reply);
       this.#read(keys, replies, () => {
@@ -142,10 +143,12 @@ class FillingWorkload implements Workload {
   #waitForCopies(done: () => void): void {
     const { cluster, plan } = this.#world;
     if (plan.firstCapacities?.length !== 2) return done();
-    const writes = Array.from({ length: SMALL / 22_000 }, (_, at) => ["SET", `large:${at}`, "v".repeat(16_000)]);
+    const writes = Array.from({ length: SMALL / EXTENT_BYTES }, (_, turn) =>
+      Array.from({ length: 30 }, (_, at) => ["SET", `large:${turn}:${at}`, BULK_VALUE]),
+    );
     const names = Array.from({ length: 40 }, (_, at) => `${at}:${PADDING}`);
     const [sets, deletions] = [names.map((key) => ["SET", key, ""]), names.map((key) => ["DEL", key])];
-    const turns = [[["CLIENT", "ORDER", "KEY"]], sets, writes, deletions, [["WAIT", "2", "500"]]];
+    const turns = [[["CLIENT", "ORDER", "KEY"]], sets, ...writes, deletions, [["WAIT", "2", "500"]]];
     this.#servers[0]?.talk(turns, (replies) => {
       const [first = 0, , third = 0] = cluster.hosts.map(({ process }) => process?.opened?.node.countKeys());
       if (third < first && !replies.some(isFull)) this.#expect(replies.at(-1) === 1, "WAIT", replies.at(-1));
@@ -166,9 +169,10 @@ export const FILLING: Profile = {
   name: "filling",
   plan: (random) => ({
     ...HEALTHY,
-    ...TINY_STORE,
+    capacityBytes: SMALL,
+    extentBytes: EXTENT_BYTES,
     ...oneOf(random, [
-      oneOf(random, [{ nodes: 1 }, { nodes: 5 }, { nodes: 6, ...LEAST_SHARED_STORE }]),
+      oneOf(random, [{ nodes: 1, capacityBytes: ALONE }, { nodes: 5 }, { nodes: 6 }]),
       { firstCapacities: [LARGE] },
       { firstCapacities: [LARGE, LARGE] },
       {},
@@ -178,6 +182,7 @@ export const FILLING: Profile = {
     tuning: { requestMs: REQUEST_MS, collection: {} },
   }),
   workload: (world) => new FillingWorkload(world),
+  cheapSeed: 731_953_889,
   mustOccur: ["read after OK", "read after DISKFULL", "KEYS", "DEL", "WAIT", "FLUSHALL"],
   mutants: [
     {
@@ -188,7 +193,7 @@ export const FILLING: Profile = {
     {
       name: "wait-counts-full-store",
       rule: "D12",
-      plan: { nodes: 3, ...TINY_STORE, firstCapacities: [LARGE, LARGE], mostFlushUs: 200 },
+      plan: { nodes: 3, capacityBytes: SMALL, firstCapacities: [LARGE, LARGE], mostFlushUs: 200 },
       apply: around(SteadyCopies, "storingMs", () => Infinity),
     },
   ],

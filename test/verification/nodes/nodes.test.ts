@@ -12,8 +12,12 @@ import { type Answered, checkVersions } from "./versions.js";
 
 // overload/overload.test.ts has a seed for each event of its profile.
 describe.each(NODE_PROFILES.filter(({ name }) => name !== "overload"))("the profile $name", (profile) => {
-  it("finds nothing in its first seed", { tags: "slow" }, () => {
-    expect(runNodes(profile, 1).violations, `npm run sim -- --seeds 1 --profile ${profile.name}`).toEqual([]);
+  it("finds nothing in one seed", { tags: "slow" }, () => {
+    const seed = profile.cheapSeed ?? 1;
+    expect(
+      runNodes(profile, seed).violations,
+      `npm run sim -- --seeds 1 --seed ${seed} --profile ${profile.name}`,
+    ).toEqual([]);
   });
 
   for (const mutant of profile.mutants?.filter(({ scenario }) => scenario !== undefined) ?? []) {

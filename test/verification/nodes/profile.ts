@@ -21,6 +21,8 @@ export interface Profile {
   /** Patches of the product that only count. They hold during a run, and each returns the function that removes it. */
   readonly probes?: (world: World) => readonly (() => () => void)[];
   readonly seedsForAll?: number;
+  /** The seed of the short tests, by default 1. */
+  readonly cheapSeed?: number;
   readonly mutants?: readonly NodesMutant[];
 }
 
