@@ -4,7 +4,7 @@
 import { randomInt } from "node:crypto";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { runLimited } from "./nightly/process.mjs";
+import { isMachineBusy, runLimited } from "./nightly/process.mjs";
 import { Schedule } from "./nightly/schedule.mjs";
 import { listSearches, stepsOfUnits } from "./nightly/work.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
@@ -71,8 +71,11 @@ function realHost() {
     now: () => (performance.timeOrigin + performance.now()) / 1000,
     secondsLeft: () => (interrupt.signal.aborted ? 0 : 60 * minutes - CLOSING_SECONDS - process.uptime()),
     newSeed,
-    run: (name, argv, limitSeconds) => {
+    run: async (name, argv, limitSeconds) => {
       print(`${new Date().toISOString()} ${name}: ${argv.join(" ").slice(0, 200)}`);
+      const isBusy = argv.includes("vitest") && (await isMachineBusy());
+      if (isBusy) print("  the machine is busy, so pauses and rates are not judged");
+      process.env["PLOGDB_BUSY"] = isBusy ? "1" : "0";
       return runLimited(argv, { log: logOf(name), limitSeconds, signal: interrupt.signal });
     },
     recall: (name) => entries[name],

@@ -177,10 +177,12 @@ async function runSearch(search, options) {
     for (const name of /** @type {const} */ (["faults", "counts", "figures"])) addTo(sums[name], result[name]);
     if (violations.length === 0) return true;
     const isUndecided = violations.every((violation) => violation.startsWith(UNDECIDED));
-    if (!isUndecided || ++undecided > options.seeds / SEEDS_PER_UNDECIDED) failed.push(seed);
+    const hasFailed = !isUndecided || ++undecided > Math.ceil((options.seeds - 1) / SEEDS_PER_UNDECIDED);
+    if (hasFailed) failed.push(seed);
     print(`seed ${seed}:`);
     for (const violation of violations) print(`  ${violation.replaceAll("\n", "\n    ")}`);
-    print(`  again: ${commandOf(search, seed, plan)}`);
+    // The nightly run takes "again:" for a finding.
+    print(`  ${hasFailed ? "again" : "tolerated"}: ${commandOf(search, seed, plan)}`);
     return options.keepGoing || failed.length < MAX_FAILED_SEEDS;
   };
 

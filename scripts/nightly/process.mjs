@@ -2,8 +2,9 @@
 // @ts-check
 import { spawn } from "node:child_process";
 import { appendFileSync, chmodSync, closeSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { cpus, tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { killTree } from "../../test/support/watchdog.mjs";
 import { root } from "../steps.mjs";
 
@@ -33,6 +34,7 @@ export async function runLimited([program = "", ...words], { log, limitSeconds, 
     if (child.pid !== undefined) killTree(child.pid);
   };
   const timer = setTimeout(end, limitSeconds * 1000);
+  if (signal?.aborted) end();
   signal?.addEventListener("abort", end);
   child.on("error", (error) => appendFileSync(log, `${error.message}\n`));
   /** @type {number | null} */
@@ -42,6 +44,14 @@ export async function runLimited([program = "", ...words], { log, limitSeconds, 
   if (child.pid !== undefined) killGroup(child.pid);
   rmSync(temporary, { recursive: true, force: true, maxRetries: 5 });
   return { code, wasEnded, output: readFileSync(log).toString("utf8", from) };
+}
+
+/** True if other programs take a quarter of the processors. Call it between two commands. */
+export async function isMachineBusy() {
+  const idleMs = () => cpus().reduce((sum, { times }) => sum + times.idle, 0) / cpus().length;
+  const [before, since] = [idleMs(), performance.now()];
+  await sleep(300);
+  return idleMs() - before < 0.75 * (performance.now() - since);
 }
 
 /**

@@ -45,8 +45,8 @@
 const LACKS_TOOLS = 3;
 /** A command hangs after this time plus thrice the expected one. */
 const HANGS_SECONDS = { unit: 1800, search: 600 };
-/** A first batch can take so long once, because it compiles. */
-const FIRST_BATCH_SECONDS = 120;
+/** A first batch can take so long, because it compiles, or has dear seeds on a busy machine. */
+const FIRST_BATCH_SECONDS = 300;
 /** Seeds differ in cost, so a small batch says little about a much larger one. */
 const MOST_GROWTH = 10;
 /** Searches and tests go on after a finding. It counts even if the run ends before they do. */

@@ -92,7 +92,7 @@ function longTests() {
   const tagged = jsonOf(list.toSpliced(3, 0, ...containing(/tags: .*"long"|@module-tag long/)));
   // The tests of a loop have one line.
   const places = new Map(tagged.map(({ name, file, location }) => [`${relative(root, file)}:${location.line}`, name]));
-  const withLongForm = containing(/LONG\b/);
+  const withLongForm = containing(/(LONG|TIMED)\b/);
   const others = files.filter((file) => !withLongForm.includes(file));
   return [
     ...[...places].sort().map(([place, name]) => unit(name, "long", [place])),

@@ -3,7 +3,7 @@
 // After it is killed, each key is written through the others, and all latencies go into a histogram. Only the long
 // form limits these times. test/replica/dead-leader.test.ts does so on virtual time.
 import { describe, expect, it } from "vitest";
-import { type Cluster, type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
+import { type Cluster, type ClusterNode, TIMED, withCluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { histogram, quantile } from "./loads/histogram.js";
 import { nowUs } from "./loads/workload.js";
@@ -87,7 +87,7 @@ async function showFailure(cluster: Cluster, what: string, fail: (victim: Cluste
   );
 
   expect(rounds, "two phases, once per key whose leader is down").toBeGreaterThanOrEqual(KEYS * 0.9);
-  if (!LONG) return;
+  if (!TIMED) return;
   // On a busy machine every write takes longer, with or without a dead node.
   const boundUs = GAP_BOUND_US + 10 * Math.max(...before);
   expect(Math.max(...steady), "no gap").toBeLessThan(boundUs);
@@ -97,7 +97,7 @@ async function showFailure(cluster: Cluster, what: string, fail: (victim: Cluste
 }
 
 describe("two nodes of three", { tags: "slow" }, () => {
-  it(`take over the keys of the third when it is killed${LONG ? ", without interruption" : ""}`, async () => {
+  it(`take over the keys of the third when it is killed${TIMED ? ", without interruption" : ""}`, async () => {
     await withCluster({}, async (cluster) => {
       await showFailure(cluster, "then killed with -9", (victim) => victim.kill());
     });

@@ -3,7 +3,7 @@
 // PLOGDB_LONG=1 kills more often. PLOGDB_SEED=n repeats the random choices.
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
-import { LONG, SEED, withCluster } from "../support/cluster.mjs";
+import { LONG, TIMED, SEED, withCluster } from "../support/cluster.mjs";
 import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
 
 const KILLS = LONG ? 24 : 3;
@@ -58,7 +58,7 @@ describe("three real nodes", () => {
         expect(sum, key).toBeGreaterThanOrEqual(acknowledged);
         expect(sum, key).toBeLessThanOrEqual(atMost);
       }
-      if (LONG) expect(workload.longestWaitMs, workload.longestWait).toBeLessThan(WAIT_BOUND_MS);
+      if (TIMED) expect(workload.longestWaitMs, workload.longestWait).toBeLessThan(WAIT_BOUND_MS);
     });
   });
 });

@@ -4,7 +4,7 @@
 // control, a cluster would reach a hundredth of its peak, and requests would time out.
 import { describe, expect, it } from "vitest";
 import { runJob } from "../../bench/lib/load-job.mjs";
-import { type Cluster, LONG, withCluster } from "../support/cluster.mjs";
+import { type Cluster, LONG, TIMED, withCluster } from "../support/cluster.mjs";
 
 const KEYS = LONG ? 10_000 : 100;
 const TIMES = 4;
@@ -29,7 +29,7 @@ function mostResidentMib(cluster: Cluster): number {
 
 describe("a flood of requests", () => {
   // test/services/admission.test.ts checks the throughput on virtual time.
-  const claim = `is answered or rejected with BUSY, in bounded memory${LONG ? ", and the throughput is maintained" : ""}`;
+  const claim = `is answered or rejected with BUSY, in bounded memory${TIMED ? ", and the throughput is maintained" : ""}`;
   it(claim, { tags: "slow" }, async () => {
     await withCluster({ extra: "timeouts: { overloadMs: 0 }" }, async (cluster) => {
       const common = { ports: cluster.nodes.map(({ plan }) => plan.clientPort), keys: KEYS, valueBytes: 120 };
@@ -55,7 +55,7 @@ describe("a flood of requests", () => {
       expect(flood.refused).toBeGreaterThan(0);
       expect(mib - beforeMib).toBeLessThan(MOST_GROWTH_MIB);
       for (const node of cluster.nodes) await node.serving();
-      if (!LONG) return;
+      if (!TIMED) return;
       expect(flood.goodPerSec / peak).toBeGreaterThan(LEAST_SHARE);
       expect((await closed()) / peak).toBeGreaterThan(LEAST_SHARE);
     });

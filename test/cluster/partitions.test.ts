@@ -4,7 +4,7 @@
 // The short form has the first two faults, and no limits of time. Skipped without root, ip or nft.
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
-import { LONG, SEED, withCluster } from "../support/cluster.mjs";
+import { LONG, TIMED, SEED, withCluster } from "../support/cluster.mjs";
 import { pause } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "../support/network.mjs";
 import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
@@ -14,7 +14,7 @@ const WRITES = LONG ? 300 : 50;
 const WITHIN_MS = 1000;
 const UNDER_LOSS_MS = 10_000;
 /** Requests that were in progress at the cut can still be answered during this time. */
-const LATE_ANSWERS_MS = LONG ? 50 : Infinity;
+const LATE_ANSWERS_MS = TIMED ? 50 : Infinity;
 const CLIENTS = 18;
 
 interface Scenario {
@@ -122,7 +122,7 @@ describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" 
           begin(network);
           const fromMs = performance.now();
           await pause(Math.max(SECONDS * 1000, gapMs * 1.5));
-          if (!LONG) await workload.further(WRITES, available.flat());
+          if (!TIMED) await workload.further(WRITES, available.flat());
           const toMs = performance.now();
           const gaps = available.map((nodes) => ({
             group: nodes.map((node) => `n${String(node + 1)}`).join("+"),
@@ -142,7 +142,7 @@ describe.skipIf(why !== "")(`three real nodes on hosts of their own${why === "" 
               `${String(answers)} answers of a minority; all nodes write ${(performance.now() - healedMs).toFixed(0)} ms after`,
           );
           for (const { group, ms } of gaps) {
-            if (LONG && ms > gapMs) problems.push(`${name}: ${group} wrote nothing for ${ms.toFixed(0)} ms`);
+            if (TIMED && ms > gapMs) problems.push(`${name}: ${group} wrote nothing for ${ms.toFixed(0)} ms`);
           }
           if (answers > 0) problems.push(`${name}: ${String(answers)} answers of a node without a majority`);
           await workload.further(WRITES, all);

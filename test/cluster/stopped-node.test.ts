@@ -4,7 +4,7 @@
 // disconnected wait in the sockets of the frozen node. PLOGDB_LONG=1 runs the full minute.
 import { describe, expect, it } from "vitest";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
-import { type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
+import { type ClusterNode, LONG, TIMED, SEED, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
@@ -60,7 +60,7 @@ describe("a node that is stopped and continues", { tags: "slow" }, () => {
         `longest interruptions of the others ${gaps.map((ms) => ms.toFixed(0)).join(", ")} ms; it writes ${wakingMs.toFixed(0)} ms after; ${workload.summary()}`,
       );
       expect(describeFailures(checkHistory(workload.history))).toBe("");
-      if (LONG) for (const gap of gaps) expect(gap).toBeLessThan(GAP_MS);
+      if (TIMED) for (const gap of gaps) expect(gap).toBeLessThan(GAP_MS);
     });
   });
 

@@ -13,6 +13,8 @@ import { V8_FLAGS } from "./v8-flags.mjs";
 
 /** Enables the long variants of tests. `npm run nightly` sets the variable. */
 export const LONG = process.env["PLOGDB_LONG"] === "1";
+/** Long variants limit pauses and rates, unless the nightly run has found other work on the machine. */
+export const TIMED = LONG && process.env["PLOGDB_BUSY"] !== "1";
 /** Seed of the clients' random choices. Long tests take another one in each run, and print it. */
 export const SEED = Number(process.env["PLOGDB_SEED"] ?? (LONG ? Math.floor(Math.random() * 1e6) : 1));
 /** In a short test, V8's optimizing compiler costs more than it gains. */
