@@ -42,7 +42,7 @@ function abortMistakes(real: Verdict, taken: Verdict): Apply {
   );
 }
 
-function passes(how: IfHeld): Apply {
+export function passes(how: IfHeld): Apply {
   return around(IntentReads, "complete", (complete, [key, found, done, ifHeld = "wait"]) =>
     complete(key, found, done, ifHeld === how ? "pass" : ifHeld),
   );
@@ -139,7 +139,6 @@ const BY_NAME: Record<string, readonly [rule: string, apply: Apply, scenario?: (
       branch === attempt.primary ? done() : place(attempt, branch, done),
     ),
   ],
-  "checked-intent-passed-by-read": ["T18", passes("wait")],
   "checked-intent-passed-by-check": ["T18", passes("refuse")],
   "checked-with-one-look": [
     "T18",

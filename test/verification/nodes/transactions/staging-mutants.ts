@@ -13,7 +13,7 @@ import { hasStagedIntent, STAGED } from "../../../../src/values/transaction-fiel
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { NodesScene } from "../scene.js";
-import { before, without } from "./mutants.js";
+import { before, passes, without } from "./mutants.js";
 
 const [A, B, C] = [userKey("a"), userKey("b"), userKey("c")];
 const UNWRITTEN = { content: null, stamp: 0, position: 0 };
@@ -96,6 +96,18 @@ const sweptByCoordinator = scenario("new,new", (scene) => {
   commits.resolutions.release = release;
   scene.run(10);
   return scene.valuesAt("n2");
+});
+
+/** A checked key changes after its check. So the transaction comes before that change, and before the read that follows. */
+const readAfterChecks = scenario("lost absent", (scene) => {
+  const checked = [C, userKey("d"), userKey("e")].map((key): Branch => ({ key, base: UNWRITTEN, next: "unchanged" }));
+  scene.isHeld = (_key, { kind }) => kind === "commit";
+  scene.begin([A, B], checked);
+  scene.until("the decision is held", () => scene.held.length > 0);
+  scene.set("n2", C, "later");
+  const value = scene.get("n2", B);
+  scene.release();
+  return `${scene.outcomes[0]?.status} ${value}`;
 });
 
 const lateIntent = scenario("lost absent,absent", (scene) => {
@@ -225,6 +237,7 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
     foreignBarrier,
   ],
   "early-resolution-without-record": ["T24", around(Resolutions, "noteEarly", () => false), writtenAgain],
+  "checked-intent-passed-by-read": ["T18", passes("wait"), readAfterChecks],
   "coordinator-resolves-undecided": ["T24", around(Resolver, "mayLackDecision", () => false), sweptByCoordinator],
   "recovery-aborts-complete": [
     "T25",
