@@ -10,7 +10,7 @@ it.each(EVENTS)("clients keep their times, and get no error, through the event: 
 });
 
 it.each([
-  ["background-pays-nothing", "flush"],
+  ["background-pays-nothing", "expiry"],
   ["rounds-in-a-crowd", "spike"],
 ] as const)("catches the mutant %s", { tags: "slow" }, (name, event) => {
   const profile = overloadProfile(event);

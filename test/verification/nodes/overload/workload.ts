@@ -18,7 +18,7 @@ const RATE = { usual: 2500, spike: 20_000 } as const;
 const SPIKE_MS = 300;
 const LINES_PER_NODE = 24;
 const BULK_KEYS = { expiry: 11_000, flush: 1500, flood: 1500 } as const;
-const MOST_P99_MS = 100;
+const MOST_P99_MS = { expiry: 50, other: 100 } as const;
 const MOST_QUIET_MS = 250;
 const MOST_RECOVERY_MS = 2000;
 /** Single commands need 0.75: a quarter of them write, at three replicas. Transactions need twice that, and a spike begins with some. */
@@ -166,6 +166,7 @@ export class OverloadWorkload implements Workload {
       );
     }
     const times = load.timesMs.toSorted((a, b) => a - b);
-    this.#atMost("ms at the 99th percentile", times[Math.floor(times.length * 0.99)] ?? NaN, MOST_P99_MS);
+    const mostMs = MOST_P99_MS[this.#event === "expiry" ? "expiry" : "other"];
+    this.#atMost("ms at the 99th percentile", times[Math.floor(times.length * 0.99)] ?? NaN, mostMs);
   }
 }
