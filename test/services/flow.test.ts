@@ -31,14 +31,16 @@ it("reaches full rounds if their time comes from distance", () => {
   expect(sizes(newFlow(), () => 0.3 * REQUEST_MS).at(-1)).toBe(FULL);
 });
 
-it("divides the window among the busy connections, and halves it after a slow round, but not after a quick loss", () => {
+it("divides the window among the busy connections, and halves it after a slow round or a large loss", () => {
   const flow = new Flow({ requestMs: REQUEST_MS }, new Set());
   flow.backlogs = 4;
-  flow.onRound(FULL / 4, 1000, 1);
+  flow.onRound(3, 1000, 1);
   expect(flow.beginRound()).toBe(FULL / 4);
   flow.onRound(FULL / 4, 300_000);
   expect(flow.beginRound()).toBe(FULL / 8);
-  expect(sizes(flow, () => 1).at(-1)).toBeGreaterThan(FULL / 8);
+  flow.onRound(FULL / 8, 1000, 1);
+  expect(flow.beginRound()).toBe(FULL / 16);
+  expect(sizes(flow, () => 1).at(-1)).toBeGreaterThan(FULL / 16);
 });
 
 it("lets a few callers wait for each other only if no other connection is busy", () => {

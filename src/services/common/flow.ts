@@ -124,13 +124,13 @@ export class Flow {
   /** A round has the time limit of one request, and fails as a whole. So a starved process gets smaller ones. */
   onRound(commands: number, durationUs: number, losses = 0): void {
     // Popular keys conflict in rounds of any size, and a small round loses little.
-    if (losses > 0 && commands >= LEAST_ROUND && this.backlogs >= this.leastCrowd)
-      this.#conflictRounds = CONFLICT_ROUNDS;
+    const hasLost = losses > 0 && commands >= LEAST_ROUND;
+    if (hasLost && this.backlogs >= this.leastCrowd) this.#conflictRounds = CONFLICT_ROUNDS;
     const hinderedUs = 2 * QUEUE_SHARE * this.#requestUs + HINDERED_WRITES * (this.#load?.leastWriteUs() ?? 0);
-    if (this.backlogs > 1 && durationUs > hinderedUs) this.#window = Math.max(LEAST_WINDOW, this.#window / 2);
+    if (hasLost || (this.backlogs > 1 && durationUs > hinderedUs))
+      this.#window = Math.max(LEAST_WINDOW, this.#window / 2);
     // A window that is not used is not known to be harmless.
-    else if (losses === 0 && this.#window < Math.max(USUAL_BOUND, 2 * commands * this.backlogs))
-      this.#window += commands * GROWTH;
+    else if (this.#window < Math.max(USUAL_BOUND, 2 * commands * this.backlogs)) this.#window += commands * GROWTH;
     const fitting = Math.min(commands + ROUND_STEP, Math.ceil((commands * this.#requestUs * ROUND_SHARE) / durationUs));
     if (fitting >= commands) this.#mostRound = Math.max(this.#mostRound, fitting);
     else if (commands > LEAST_ROUND) this.#mostRound = Math.max(LEAST_ROUND, Math.min(this.#mostRound, fitting));
