@@ -49,6 +49,7 @@ Napi::Object Init(Napi::Env env, Napi::Object exports) {
   exports.Set("exitAtOnce", Napi::Function::New<ExitAtOnce>(env));
   exports.Set("send", Napi::Function::New<plogdb::binding::Send>(env));
   exports.Set("crc32c", Napi::Function::New<Checksum>(env));
+  exports.Set("accept", Napi::Function::New<plogdb::binding::Accept>(env));
   plogdb::binding::ExportDiskTools(env, exports);
   return exports;
 }

@@ -1,4 +1,4 @@
-// Writes to a socket of Node.js, at less than the cost of Node's own calls.
+// Calls on the sockets of Node.js, where Node's own calls cost too much.
 #pragma once
 
 #include <napi.h>
@@ -27,6 +27,15 @@ inline Napi::Value Send(const Napi::CallbackInfo& info) {
   const ssize_t sent =
       send(static_cast<int>(descriptor), static_cast<uint8_t*>(data) + from, to - from, MSG_DONTWAIT | MSG_NOSIGNAL);
   return Napi::Number::New(info.Env(), sent < 0 ? 0 : static_cast<double>(sent));
+}
+
+// accept(descriptor) returns the descriptor of a connection that waits at a listening socket, or -1. The socket must
+// not block.
+inline Napi::Value Accept(const Napi::CallbackInfo& info) {
+  size_t descriptor = 0;
+  if (!Arguments(info).Size(0, INT32_MAX, &descriptor)) return Refuse(info.Env(), "accept takes (descriptor)");
+  const int accepted = accept4(static_cast<int>(descriptor), nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+  return Napi::Number::New(info.Env(), accepted);
 }
 
 }  // namespace plogdb::binding

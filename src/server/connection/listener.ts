@@ -18,6 +18,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { randomInt } from "node:crypto";
 import { usedBytes } from "../monitoring/info.js";
 import { listenOnPath } from "./unix-socket.js";
+import { acceptInBursts } from "./accepting.js";
 
 const BACKLOG = 1024;
 const MAX_HANDSHAKES = 256;
@@ -72,6 +73,7 @@ export class RespListener {
       ...further("single", standalonePort, "standalonePort"),
     ];
     this.applyLimit();
+    for (const one of this.#ports) acceptInBursts(one.server, SOCKET_OPTIONS, (socket) => this.#adoptAt(one, socket));
   }
 
   /** The limit of a TLS port includes clients that are still in their handshake. They do not count towards `maxClients` yet. */
@@ -107,7 +109,10 @@ export class RespListener {
 
   /** Serves a connection that another process has accepted, as if it had come to the port `listen`. */
   adopt(socket: Socket): void {
-    const [port] = this.#ports;
+    this.#adoptAt(this.#ports[0], socket);
+  }
+
+  #adoptAt(port: ClientPort | undefined, socket: Socket): void {
     if (port?.server.listening !== true || this.#secured.size >= this.#context.limits.maxClients + MAX_HANDSHAKES) {
       socket.destroy();
       return;

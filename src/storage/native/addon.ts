@@ -133,6 +133,8 @@ export interface Addon extends DiskTools {
   readonly send: (descriptor: number, bytes: Uint8Array, from: number, to: number) => number;
   /** An older build with the same layout lacks it. */
   readonly crc32c?: (bytes: Uint8Array) => number;
+  /** The descriptor of a connection that waits at a listening socket, or -1. */
+  readonly accept: (descriptor: number) => number;
 }
 
 let loaded: Addon | null = null;
