@@ -59,6 +59,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} does not reach {{ $labels.peer }}"
           action: "Check the network between both, and that both run."
+      - alert: PlogdbSickNode
+        expr: max_over_time(plogdb_sick[5m]) == 1
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.sick_node }} is sick ({{ $labels.sickness }}), as {{ $labels.instance }} reports"
+          action: "Check that machine's disk, processor and network. A further failure would slow or stop the cluster."
       - alert: PlogdbNotFullyRedundant
         expr: plogdb_problem{kind="restoring"} == 1
         for: 1h

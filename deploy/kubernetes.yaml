@@ -129,7 +129,7 @@ spec:
             httpGet: { path: /livez, port: probes }
             periodSeconds: 2
             failureThreshold: 60
-          # A new pod is ready when it has caught up and loaded its values. Updates and evictions wait for that without a limit.
+          # A new pod is ready when it has caught up, loaded its values and warmed up. Updates and evictions wait for that without a limit.
           # If all pods start at once, the Service plogdb has no address until then. Sentinel clients do not wait.
           readinessProbe:
             httpGet: { path: "/readyz?settled", port: probes }
@@ -139,6 +139,7 @@ spec:
           # and keys and values get half of the memory. Beyond 38 million smaller keys, writes get -OOM.
           # Keep the request equal to the limit. The cache grows with the limit, and under pressure Kubernetes first evicts
           # pods that use more than they request, all three at once. docs/operate/memory.md helps to choose a smaller size.
+          # Set no limit for the processor: V8's compiler needs a spare core after each start.
           resources:
             requests: { cpu: "1", memory: 7Gi }
             limits: { memory: 7Gi }

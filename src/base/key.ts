@@ -23,10 +23,17 @@ export const NODE_NAMESPACE = "n";
 export const PAGE_NAMESPACE = "p";
 /** Namespace of settings that clients change for the whole cluster. These keys have a slot, but no client can name them. */
 const SETTING_NAMESPACE = "s";
+/** No client can select this database. Its keys lie among the settings. */
+export const HIDDEN_DATABASE = SETTING_NAMESPACE.charCodeAt(0);
+/** The names of the keys on which a server warms up begin with this (S6). */
+export const WARM_UP_PREFIX = "warm-up ";
 
 /** What the keys of a database begin with. */
 export function databaseNamespace(database: number): string {
-  assert(database >= 0 && database < DATABASES, "a client selects an existing database");
+  assert(
+    (database >= 0 && database < DATABASES) || database === HIDDEN_DATABASE,
+    "a client selects an existing database",
+  );
   return database === 0 ? USER_NAMESPACE : String.fromCharCode(database);
 }
 
@@ -65,6 +72,16 @@ export function groupOfMapKey(key: Key): number {
 
 export function settingKey(name: string): Key {
   return (SETTING_NAMESPACE + name) as Key;
+}
+
+/** Requests on such a key count in no statistic of requests. */
+export function isWarmUpKey(key: Key): boolean {
+  return key.charCodeAt(0) === HIDDEN_DATABASE && key.startsWith(WARM_UP_PREFIX, 1);
+}
+
+/** True for the keys that take the paths of clients. */
+export function isServedKey(key: Key): boolean {
+  return isUserKey(key) || isWarmUpKey(key);
 }
 
 export function nodeKey(name: string): Key {

@@ -24,6 +24,8 @@ export class LoadSignal {
   waitUs = 0;
   /** This node's own clients waited long in the last window. */
   isOverloaded = false;
+  /** Counts the reports that a peer has clients. */
+  peerClientReports = 0;
   #lateTicks = 0;
   #beats = 0;
   #requests = 0;
@@ -69,6 +71,7 @@ export class LoadSignal {
 
   /** A peer has clients, or runs a release that does not tell. */
   assumeClients(tick: number): void {
+    this.peerClientReports++;
     this.#peerClientsUntilTick = tick + VALID_TICKS;
   }
 

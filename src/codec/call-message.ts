@@ -1,4 +1,5 @@
 /** Messages between the executors of two nodes, from protocol level 12 on. docs/internals/hosts.md has the rules. */
+import { type HealthReport, SICKNESSES } from "../base/health.js";
 import type { Key } from "../base/key.js";
 import type { Receipt } from "../values/transaction-fields.js";
 import { readDataKey } from "./fields.js";
@@ -56,7 +57,9 @@ export type CallMessage =
   /** The origin has the outcome, and will not ask the primary key. */
   | { readonly type: "received"; readonly id: string }
   /** When the sender's process began, by its own clock (H1). With `asks`, it wants the same of the receiver. */
-  | { readonly type: "started"; readonly atMs: number; readonly asks: boolean };
+  | { readonly type: "started"; readonly atMs: number; readonly asks: boolean }
+  /** Nodes before version 0.7.0 ignore it, and all messages that are packed behind it (S2). */
+  | ({ readonly type: "health" } & HealthReport);
 
 /**
  * - unfit: the call cannot run as a guest, or has thrown
@@ -70,7 +73,7 @@ export type ReturnReason = (typeof RETURN_REASONS)[number];
 /**
  * - hot: other nodes use its keys too
  * - foreign: the origin does not hold its keys
- * - direct: from nodes of version 0.4.0, which expect no offer. The host returns such a call
+ * - direct: the origin expects no offer (H6). Hosts of versions 0.5.0 and 0.6.0 return such a call
  */
 const WAYS = ["hot", "foreign", "direct"] as const;
 export type Way = (typeof WAYS)[number];
@@ -112,4 +115,5 @@ export const CALL_MESSAGE = messages<CallMessage>({
   recall: record({ id: text }),
   received: record({ id: text }),
   started: record({ atMs: varint, asks: flag }),
+  health: record({ complaints: list(record({ node: text, sickness: choice(SICKNESSES) })), isBusy: flag }),
 });

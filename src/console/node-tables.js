@@ -39,6 +39,7 @@ export const NODE_COLUMNS = [
 
 /** @param {ClusterReport} cluster @param {ReadonlyMap<string, Load>} loads @returns {readonly Row[]} */
 export function nodeRows({ nodes, user }, loads) {
+  const sick = nodes.flatMap(({ report }) => report?.sick ?? []);
   return byZone(nodes).map((node) => {
     const { id, zone, client, report, drained } = node;
     const load = loads.get(id);
@@ -61,18 +62,29 @@ export function nodeRows({ nodes, user }, loads) {
     const action = user.may.includes("replica|drain") ? { text: verb, button: name } : "";
     return {
       id,
-      cells: [id, zone, stateOf(node), ...numbers, report?.version ?? "", { text: client, tone: "quiet" }, action],
+      cells: [
+        id,
+        zone,
+        stateOf(node, sick.find((one) => one.node === id)?.sickness),
+        ...numbers,
+        report?.version ?? "",
+        { text: client, tone: "quiet" },
+        action,
+      ],
     };
   });
 }
 
-/** @param {NodeEntry} node @returns {Cell} */
-function stateOf({ reachable, report, drained }) {
+/** @param {NodeEntry} node @param {string | undefined} sickness @returns {Cell} */
+function stateOf({ reachable, report, drained }, sickness) {
   const more = drained ? ", drained" : "";
+  if (sickness !== undefined)
+    return { text: `sick: ${sickness === "late" ? "answers late" : "disk stalls"}${more}`, tone: "bad" };
   if (report === null) return { text: (reachable ? "no report" : "not reached") + more, tone: "bad" };
   if (report.state !== "serving") return { text: report.state + more, tone: "bad" };
   if (report.mode === "learner") return { text: `restores its votes${more}`, tone: "warn" };
   if (report.mode === "learner-by-order") return { text: `learner, does not vote${more}`, tone: "warn" };
+  if (report.isWarming === true) return { text: `warms up${more}`, tone: "warn" };
   return `votes${more}`;
 }
 

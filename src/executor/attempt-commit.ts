@@ -103,12 +103,12 @@ export class AttemptCommit {
     });
   }
 
-  /** The calls of other nodes that change something need a confirmation (H3). One that has ended prevents the decision. */
+  /** The calls of other nodes that change something need a confirmation (H3, H6). One that has ended prevents the decision. */
   offersOf(run: RunResult): Offers | undefined {
     const { jobs, loads } = this.#final;
     let offers: Offers | undefined;
     for (const [at, { guest, isOver }] of jobs.entries()) {
-      if (guest === null || isOver || run.calls[at]?.isChange !== true) continue;
+      if (guest === null || isOver || guest.call.way === "direct" || run.calls[at]?.isChange !== true) continue;
       (offers ??= new Offers()).add(
         guest,
         changesOf(run, at, (key) => (loads.states.get(key)?.stamp ?? 0) + 1),

@@ -2,7 +2,7 @@
  * The `Keyspace` of one run: copies of the loaded keys, and a record of what each call used, changed and missed. It
  * sends and stores nothing, so it also works in the thread for scripts.
  */
-import type { Key } from "../base/key.js";
+import { isWarmUpKey, type Key } from "../base/key.js";
 import { Random } from "../base/random.js";
 import { type Content, type KeyState, type ShownKind, shownKind, type StructureKind } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
@@ -346,7 +346,7 @@ export class Workspace implements Keyspace {
   }
 
   notify(key: Key, eventClass: string, event: string): void {
-    if (this.#input.recordsEvents) this.events.push([key, eventClass, event]);
+    if (this.#input.recordsEvents && !isWarmUpKey(key)) this.events.push([key, eventClass, event]);
   }
 
   #miss(): never {

@@ -42,6 +42,7 @@ import { CompletedRead } from "../executor/transactions/reads.js";
 import type { Transactions } from "../executor/transactions/transactions.js";
 import type { StoreLimits } from "../mesh/store-limits.js";
 import type { Budget } from "../base/budget.js";
+import type { Health } from "../base/health.js";
 
 export interface ValueOptions {
   /** The largest value that clients may write, given the smallest extent of the cluster's stores. */
@@ -62,6 +63,7 @@ export interface GroupedParts extends ValueOptions {
   readonly reachability: Reachability;
   readonly clock: Clock;
   readonly budget: Budget;
+  readonly health: Health;
   /** See NodeTurns. */
   readonly atTurnEnd: (run: () => void) => void;
   readonly time: ClusterTime;
@@ -76,6 +78,7 @@ export interface GroupedParts extends ValueOptions {
 
 export class Node implements KeyService {
   readonly budget: Budget;
+  readonly health: Health;
   readonly commits: Transactions;
   readonly pages: Pages;
   readonly executor: Executor;
@@ -89,6 +92,8 @@ export class Node implements KeyService {
   #listener: ChangeListener | null = null;
   /** Another node is about to replace this one, so its clients' requests go to the other members already. */
   #isLeaving = false;
+  /** So do those of a sick node. In a short stall its replicas still cost less, because they need no vote of their own (S3). */
+  #passesOn = false;
   /** The groups with keys of clients, or with the cluster map. */
   #holders: ReadonlySet<number> = new Set();
   #isClosing = false;
@@ -96,11 +101,13 @@ export class Node implements KeyService {
   constructor(parts: GroupedParts) {
     this.#parts = parts;
     this.budget = parts.budget;
+    this.health = parts.health;
     this.#replicas = parts.set;
     this.#level = this.#newLevel();
     this.#calls = new CallChannel(parts, (from, message) => {
       this.#level.growth.reach(); // its sender has reached the level
       if (message.type === "large") this.commits.large.onAnnounced(from, message.ids);
+      else if (message.type === "health") this.health.onReport(from, message);
       else this.executor.hosts.receive(from, message);
     });
     this.commits = this.#newTransactions();
@@ -145,11 +152,21 @@ export class Node implements KeyService {
       isCutOff: () => this.isCutOff,
       membersOf,
     });
-    parts.layout.onChange(() => {
-      this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
-      this.#remote.onLayout();
-    });
+    parts.layout.onChange(this.#reroute);
+    this.health.onChange = this.#reroute;
+    this.health.tell = (report) => {
+      const others = parts.layout.memberIds.filter((id) => id !== parts.nodeId);
+      if (this.#level.growth.isReached) this.#calls.sendAlone(others, { type: "health", ...report });
+    };
   }
+
+  readonly #reroute = (): void => {
+    const verdict = this.health.of(this.#parts.nodeId);
+    const isUnfit = verdict?.isAside === true && (verdict.sickness === "late" || verdict.isLasting);
+    this.#passesOn = isUnfit && this.#level.growth.isReached;
+    this.#local.reroute(this.#remote, this.#isRerouted.bind(this));
+    this.#remote.onLayout();
+  };
 
   get worksForOthers(): boolean {
     return this.#remote.worksForOthers || this.#all().some((replica) => replica.worksForOthers);
@@ -181,6 +198,7 @@ export class Node implements KeyService {
         isEnabled: () => this.#level.growth.isReached,
         send: (node, message, onUnsent) => this.#calls.send(node, message, onUnsent),
         isReachable: (node) => this.isReachable(node),
+        health: this.health,
         isNear: (node) => zoneOf(node) === zoneOf(nodeId),
         groupOf: (key) => layout.groupOf(key),
         membersOf: (group) => this.#membersOf(group),
@@ -374,7 +392,7 @@ export class Node implements KeyService {
    */
   #isRemote(group: number, key: Key): boolean {
     if (this.#remote.hasCallsOn(key)) return true;
-    const isHere = this.#replicas.get(group) !== undefined && !this.#isLeaving;
+    const isHere = this.#replicas.get(group) !== undefined && !this.#isLeaving && !this.#passesOn;
     if (isHere && !this.#parts.layout.isMoving(key)) return false;
     return isDataKey(key) && this.#membersOf(group).length > 0 && this.servesAllKeys;
   }

@@ -51,6 +51,8 @@ export interface Machine {
   readonly seed: number;
   /** Without it, the node has no limit. */
   readonly memory?: MachineMemory | undefined;
+  /** The processor time of this process so far. Without it, a node that is late never counts as merely busy. */
+  readonly processorMs?: () => number;
 }
 
 export interface GroupsOptions
@@ -189,7 +191,7 @@ function start(parts: Parts, opened: OnGroups): void {
   const spaces = new Spaces(shared, notes, clock);
   const replicaOf = (group: number): MovingReplica | undefined => set.get(group)?.moves;
   const moves = new MoveChannel({ nodeId, relay, map, clock, replicaOf, firstCall: seed });
-  const background = newBackground(clock, parts.repair);
+  const background = newBackground(parts, clock);
   const facts = { ...parts, epoch: EPOCH, background, reachability };
   const addressOf = (id: string): DialledAddress | undefined => contacts.addressOf(id);
   const set = new ReplicaSet({ facts, layout: map, shared, spaces, port, clock, time, seed, moves, addressOf });
@@ -209,7 +211,7 @@ function start(parts: Parts, opened: OnGroups): void {
   reachability.add(contacts);
   const node = new Node({
     ...{ ...parts, layout: map, set, reachability, time, limits, requestTicks },
-    budget: background.budget,
+    ...background,
     atTurnEnd: clock.atTurnEnd,
     firstCall: seed * 2 ** 20,
     onClosed: (done) => {

@@ -77,7 +77,7 @@ export interface Context {
   mayBeBehind: boolean;
   /** Indexed by replica: true if that replica is suspected to have failed (P10). A replica never suspects itself. */
   readonly suspected: boolean[];
-  /** Indexed by replica: true if it answers much later than usual, while a majority is quick (P17). */
+  /** Indexed by replica: true for a peer that answers late, or has stepped aside (S1, S3). */
   readonly lagging: boolean[];
   /**
    * The replica that new entries name as the next leader: this one, unless its disk is slow or its node is drained
@@ -89,8 +89,8 @@ export interface Context {
    * such a replica is the leader, writes bypass it and use two phases, until they have lost several positions (P17).
    */
   readonly avoided: boolean[];
-  /** Indexed by replica: the tick since which its disk has been slow, 0 = not slow. For reports only. */
-  readonly slowSinceTick: number[];
+  /** Indexed by replica, this one included: true if its node is sick, and the others are a healthy majority (S3). */
+  readonly aside: boolean[];
   /** The peers, the quickest first. */
   readonly peerOrder: ReplicaId[];
   /** The retry timeout: how long to wait for the answer of a running peer. */
@@ -125,6 +125,10 @@ export interface Context {
 
 export function isSuspected(context: Context, replica: ReplicaId | -1): boolean {
   return context.suspected[replica] ?? false;
+}
+
+export function isAside(context: Context, replica: ReplicaId | -1): boolean {
+  return context.aside[replica] ?? false;
 }
 
 export function isSuspectedOrLagging(context: Context, replica: ReplicaId): boolean {

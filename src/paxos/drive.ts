@@ -4,7 +4,7 @@
  */
 import { isUntouched, mayVote } from "./acceptor.js";
 import { isBallot, type ReplicaId } from "./ballot.js";
-import { type Context, isSuspected, isSuspectedOrAvoided } from "./context.js";
+import { type Context, isAside, isSuspected, isSuspectedOrAvoided } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import { proposeTombstone } from "./expiry.js";
@@ -113,6 +113,11 @@ function checkUndecided(context: Context, instance: KeyInstance, effects: Effect
   if (!isBallot(instance.plog.accepted) || instance.round !== null) return;
   if (instance.nextCheckTick === 0) instance.nextCheckTick = context.tick + context.retryTimeoutTicks * 2;
   if (context.tick < instance.nextCheckTick) return;
+  if (isAside(context, context.self)) {
+    // The commit notice is probably still unread, and a round of this replica would hold up the others (S3).
+    instance.nextCheckTick = context.tick + context.recoverTicks;
+    return;
+  }
   instance.undecidedChecks++;
   instance.nextCheckTick =
     context.tick + (context.retryTimeoutTicks << Math.min(instance.undecidedChecks, MAX_CHECK_DOUBLINGS));
@@ -132,7 +137,8 @@ function endLateRound(context: Context, instance: KeyInstance, effects: Effects)
   const { round } = instance;
   if (round === null) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
-  if (round.phase === "submit" && isSuspectedOrAvoided(context, leader)) {
+  const needsSickVote = round.phase === "fast" && isAside(context, context.self);
+  if (needsSickVote || (round.phase === "submit" && isSuspectedOrAvoided(context, leader))) {
     // Change to two phases at once (P10, P17).
     instance.round = null;
     return;
@@ -275,7 +281,7 @@ function isLeftToItsProposer(context: Context, instance: KeyInstance): boolean {
   if (context.tick >= instance.undecidedSinceTick + context.retryTimeoutTicks * OTHER_PROPOSER_RETRY_TIMEOUTS)
     return false;
   const proposer = isBallot(plog.accepted) ? plog.acceptedProposer : plog.promised.replica;
-  return proposer !== context.self && !isSuspected(context, proposer);
+  return proposer !== context.self && !isSuspected(context, proposer) && !isAside(context, proposer);
 }
 
 /** The earliest tick at which time alone changes something for this key, 0 = never. */

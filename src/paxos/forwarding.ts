@@ -6,7 +6,7 @@
 import { assert } from "../base/assert.js";
 import { mayVote } from "./acceptor.js";
 import type { ReplicaId } from "./ballot.js";
-import { type Context, isFirstDelivery, isSuspected, nextHandoff } from "./context.js";
+import { type Context, isAside, isFirstDelivery, isSuspected, nextHandoff } from "./context.js";
 import type { Effects } from "./effects.js";
 import { hasRoomFor, type KeyInstance, newPending, type PendingOperation } from "./key-instance.js";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
@@ -63,7 +63,7 @@ export function passOnOutrun(context: Context, instance: KeyInstance, leader: Re
   const [first] = instance.operations;
   if (first === undefined || leader === context.self) return;
   if (first.origin !== context.self && mustReturn(context, instance, first)) returnForeign(context, instance, effects);
-  if (isSuspected(context, leader)) return;
+  if (isSuspected(context, leader) || isAside(context, leader)) return;
   const isOutrun = context.avoided[leader] === true ? hasLostPrepares : hasLostRounds;
   if (instance.operations.some(isOutrun)) forward(context, instance, leader, effects);
 }
@@ -227,13 +227,14 @@ function awaitsRefusal(context: Context, pending: PendingOperation): boolean {
 
 /**
  * Returns the writes in `forwarded` to the queue when all replies are there. That also happens when the target does not
- * answer in time or is suspected. Then the target may still apply them.
+ * answer in time, is suspected or has stepped aside. Then the target may still apply them.
  */
 export function takeBackForwards(context: Context, instance: KeyInstance, effects: Effects): void {
   const isAwaited = (pending: PendingOperation): boolean =>
     awaitsReply(pending) &&
     context.tick < pending.forwardUntilTick &&
-    (!isSuspected(context, pending.forwardedTo) || isHandedDecision(pending));
+    (!isSuspected(context, pending.forwardedTo) || isHandedDecision(pending)) &&
+    (!isAside(context, pending.forwardedTo) || pending.handsOver);
   // Writes that keep an order come back together, and the others one by one.
   const first = instance.forwarded.find(awaitsInOrder);
   const areOrderedAwaited = first !== undefined && isAwaited(first);

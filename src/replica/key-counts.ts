@@ -4,10 +4,8 @@ import { CLASS_LIVE } from "../codec/record.js";
 import type { Store } from "../storage/store.js";
 
 export function countLiveKeys(store: Store): number {
-  const hidden = store.countLive(settingKey(""));
-  let keys = store.stats().keysByClass[CLASS_LIVE] ?? 0;
-  for (let slot = 0; slot < hidden.length; slot++) keys -= hidden[slot] ?? 0;
-  return Math.max(0, keys);
+  const hidden = store.countLive(settingKey("")).reduce((sum, keys) => sum + keys, 0);
+  return Math.max(0, (store.stats().keysByClass[CLASS_LIVE] ?? 0) - hidden);
 }
 
 /** The number of live keys of a client's database, by hash slot. */

@@ -3,7 +3,7 @@
  * they may do. The replica serves when its identity is durable, and votes after its bootstrap (P29). Clients use it as
  * a ReplicaService.
  */
-import { isUserKey, type Key } from "../base/key.js";
+import { isServedKey, isWarmUpKey, type Key } from "../base/key.js";
 import { NEWEST_LEVEL } from "../base/levels.js";
 import { Once } from "../base/once.js";
 import type { RelayMessage } from "../codec/control.js";
@@ -71,6 +71,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   readonly moves: RangeMoves;
   /** Each takes a debt of this replica out of the node's budget. */
   readonly #endDebts: readonly (() => void)[];
+  readonly #endExamination: () => void;
+  #beatTick = Infinity;
   #state: NodeState = "loading";
   /** Callback for the result of the start; null after it was called. */
   #starting: ((error: NodeError | null) => void) | null = null;
@@ -93,6 +95,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#record = new IdentityRecord(store, identity, parts.identityPosition, parts.identityDamaged);
     this.#losses = this.#newLosses();
     this.#sessions = this.#newSessions();
+    this.#endExamination = parts.health.add(this.#sessions);
     const clients = new ClientTable();
     this.#turns = this.#newTurns(clients);
     const [turns, counters, stall] = [this.#turns, this.#counters, this.#stall];
@@ -195,7 +198,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       isBehind: () => !this.#repair.antiEntropy.hasCompared,
       recoveredWatermark: store.facts.recoveredWatermark,
       watermark: () => store.watermark(),
-      flushUs: () => (context.mayVote ? Math.round(this.#flushUs) : 0),
+      flushUs: () => Math.round(this.#flushUs),
       saveIdentity: this.#saveIdentity.bind(this),
       onReadiness: () => this.#judge(),
       onBootstrapped: () => this.#beginServing(),
@@ -279,12 +282,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number): void {
-    if (isUserKey(key)) this.#parts.budget.onRequest();
+    if (isServedKey(key)) this.#parts.budget.onRequest();
     this.#requests.write(key, operation, sink, tag, this.#refusal());
   }
 
   read(key: Key, sink: ReplySink, tag: number, how: "past" | "strong" = "strong"): void {
-    if (isUserKey(key)) this.#parts.budget.onRequest();
+    if (isServedKey(key)) this.#parts.budget.onRequest();
     this.#requests.read(key, sink, tag, this.#refusal(), how);
   }
 
@@ -297,8 +300,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   readonly #manyKeys: ManyKeysReader = {
     entries: (keys, how) => {
-      this.#counters.reads += keys.length;
-      if (keys.some(isUserKey)) this.#parts.budget.onRequest();
+      if (!keys.some(isWarmUpKey)) this.#counters.reads += keys.length;
+      if (keys.some(isServedKey)) this.#parts.budget.onRequest();
       return this.#turns.states.entries(keys, how, this.#parts.time.earliestMs());
     },
     confirm: (keys, positions, done) => this.#turns.confirmations.confirm(keys, positions, done),
@@ -581,6 +584,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       else context.restedLsn = this.#rested.advance(context.tick, store.watermark(), requestTicks);
     }
     this.#turns.checkFreeSpace();
+    this.#timeSymptoms(lateTicks);
     this.#sessions.beat(lateTicks);
     this.#losses.beat();
     if (this.#state === "serving") {
@@ -592,10 +596,21 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#inspections.expire(context.tick);
     this.#turns.answerOverdue();
     this.#judge();
+    this.#parts.health.advance(context.tick, lateTicks);
   };
 
+  /** On a full store, batches wait for merge and not for the disk. */
+  #timeSymptoms(lateTicks: number): void {
+    const { tick, diskFull, lacksMemory } = this.#context;
+    const ticks = Math.max(0, tick - this.#beatTick - (lateTicks > LATE_TICKS ? lateTicks : 0));
+    this.#beatTick = tick;
+    const isFlushing = this.#turns.batches > 0 && (!diskFull || lacksMemory);
+    this.#sessions.pass(ticks, isFlushing ? this.#turns.endedThrough + 1 : 0);
+  }
+
   #judge(): void {
-    if (this.#sessions.judge(this.#flushUs)) this.#turns.wakeAll();
+    const isDrill = this.#context.tick < this.#parts.health.drillUntilTick;
+    if (this.#sessions.judge(this.#flushUs, isDrill)) this.#turns.wakeAll();
   }
 
   #alarm(text: string): void {
@@ -630,6 +645,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#failure = why;
     this.#context.mayVote = false;
     for (const end of this.#endDebts) end();
+    this.#endExamination();
     this.#pulse.stop();
     this.#turns.stop();
     this.#requests.drain(why);

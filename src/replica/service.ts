@@ -12,6 +12,7 @@ import type { PassFindings } from "./repair/findings.js";
 import type { NodeStats } from "./stats/statistics.js";
 import type { GroupNames } from "./group-names.js";
 import type { Budget } from "../base/budget.js";
+import type { Health } from "../base/health.js";
 
 export type { NodeStats, Now };
 
@@ -87,6 +88,7 @@ export interface ReplicaService extends ServedKeys, KeyLists, NodeReports {}
 
 export interface KeyService extends ReplicaService, NodeAdmin {
   readonly budget: Budget;
+  readonly health: Health;
   /** What a write takes without any wait for a processor: a flush, and two of the shortest round trips. */
   readonly leastWriteUs: number;
   /**

@@ -19,6 +19,7 @@ export interface CallChannelParts {
 
 export class CallChannel {
   readonly #clock: Clock;
+  readonly #relay: Relay;
   readonly #outbox: CallOutbox;
   readonly #writer = new ByteWriter();
   #isClosed = false;
@@ -26,6 +27,7 @@ export class CallChannel {
   constructor({ clock, relay, atTurnEnd }: CallChannelParts, receive: (from: string, message: CallMessage) => void) {
     const send = (node: string, bytes: Uint8Array): boolean => relay.sendUnordered("calls", node, bytes);
     this.#clock = clock;
+    this.#relay = relay;
     this.#outbox = new CallOutbox({ atTurnEnd, tick: () => clock.tick(), send });
     relay.listen("calls", (from, bytes) => {
       for (const reader = new ByteReader(bytes); reader.remaining > 0; ) {
@@ -38,10 +40,7 @@ export class CallChannel {
 
   /** With `onUnsent`, there is only one try. It is called if the message has certainly not left this node. */
   send(node: string, message: CallMessage, onUnsent?: () => void): void {
-    this.#writer.reset();
-    CALL_MESSAGE.write(this.#writer, message);
-    const bytes = newBytes(this.#writer.length);
-    bytes.set(this.#writer.view());
+    const bytes = this.#encode(message);
     let repeats = 0;
     const onSent = (isTaken: boolean): void => {
       if (isTaken) return;
@@ -50,6 +49,20 @@ export class CallChannel {
         this.#clock.after(REPEAT_TICKS, () => this.#outbox.add(node, { bytes, onSent }));
     };
     this.#outbox.add(node, { bytes, onSent });
+  }
+
+  /** Sends a message that older releases do not know, so no other one may share its bytes. There is only one try. */
+  sendAlone(nodes: readonly string[], message: CallMessage): void {
+    const bytes = this.#encode(message);
+    for (const node of nodes) this.#relay.sendUnordered("calls", node, bytes);
+  }
+
+  #encode(message: CallMessage): Uint8Array {
+    this.#writer.reset();
+    CALL_MESSAGE.write(this.#writer, message);
+    const bytes = newBytes(this.#writer.length);
+    bytes.set(this.#writer.view());
+    return bytes;
   }
 
   close(): void {

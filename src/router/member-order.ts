@@ -5,11 +5,15 @@
 import type { Reachability } from "../mesh/reachability.js";
 import type { Relay } from "../mesh/relay.js";
 import { machineOf } from "../base/workers.js";
+import { hashKey } from "../base/hash.js";
+import type { Health } from "../base/health.js";
+import type { Key } from "../base/key.js";
 
 export interface MemberOrderParts {
   readonly nodeId: string;
   readonly relay: Relay;
   readonly reachability: Reachability;
+  readonly health: Pick<Health, "isAside">;
   readonly zoneOf: (nodeId: string) => string | undefined;
   /** The nodes that have announced their stop. */
   readonly stopping?: ReadonlySet<string>;
@@ -45,12 +49,22 @@ export class MemberOrder {
     return order.toSorted((a, b) => Number(stopping.has(a)) - Number(stopping.has(b)));
   }
 
+  /** The index in `order` of the member to ask first. If the one in this zone is sick, the others divide its work. */
+  firstFor(key: Key, order: readonly string[]): number {
+    const { health, stopping, zoneOf, nodeId } = this.#parts;
+    const last = order.at(-1) ?? "";
+    if (!health.isAside(last) || zoneOf(last) !== zoneOf(nodeId)) return 0;
+    const at = hashKey(key) % Math.max(1, order.length - 1);
+    const id = order[at] ?? "";
+    return this.isReached(id) && !health.isAside(id) && stopping?.has(id) !== true ? at : 0;
+  }
+
   #sort(members: readonly string[]): readonly string[] {
-    const { nodeId, relay, zoneOf } = this.#parts;
+    const { nodeId, relay, zoneOf, health } = this.#parts;
     const order = members
       .map((id) => ({
         id,
-        trouble: Number(!this.isReached(id)),
+        trouble: 2 * Number(!this.isReached(id)) + Number(health.isAside(id)),
         hops: relay.shortcuts?.hasShortcut(id) === true ? 1 : relay.distanceTo(id),
         away: Number(zoneOf(id) !== zoneOf(nodeId)) + Number(machineOf(id) !== machineOf(nodeId)),
       }))

@@ -152,11 +152,17 @@ export class RemoteKeys {
   }
 
   /**
-   * Called when the layout has changed. Unsent batches are tried again at once, because another group may hold their
-   * keys.
+   * Called when the layout or the health of a node has changed. Unsent batches are tried again at once, because another
+   * group may hold their keys. So are reads at a sick member.
    */
   onLayout(): void {
-    for (const batch of this.#batches()) if (batch.state === "unsent") this.#send(batch);
+    this.#members.refresh();
+    for (const batch of this.#batches()) {
+      const isSentRead = batch.state === "sent" && batch.calls[0]?.isWrite === false;
+      const isAtSick = isSentRead && this.#parts.health.isAside(batch.members[batch.at] ?? "");
+      if (isAtSick) batch.members = [];
+      if (isAtSick || batch.state === "unsent") this.#send(batch);
+    }
   }
 
   get worksForOthers(): boolean {
@@ -275,7 +281,7 @@ export class RemoteKeys {
     const members = this.#parts.membersOf(batch.key);
     if (members.length === batch.members.length && members.every((id) => batch.members.includes(id))) return;
     batch.members = this.#members.of(members);
-    batch.at = 0;
+    batch.at = this.#members.firstFor(batch.key, batch.members);
     batch.refusals = 0;
   }
 

@@ -24,6 +24,8 @@ import { type Probe, ProbeListener } from "./http/probe-port.js";
 import { followSettings } from "./reload.js";
 import { failureOf } from "./log-output.js";
 import { isReady, settledCheck } from "../services/monitoring/readiness.js";
+import { drillTakeovers } from "./warm-up/drill.js";
+import { WarmUp } from "./warm-up/warm-up.js";
 
 /** The parts of a replica that a server uses. */
 export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "close">;
@@ -148,8 +150,12 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
   await Promise.all([users.open(host), pause.open(host), restoreHold.open(host)]);
   context.node = services;
   services.executor.unpack = guestCalls(context);
+  const warmUp = context.source?.startsScripts === true ? new WarmUp(context, services) : null;
+  const drill = warmUp === null ? null : drillTakeovers(services);
   context.sentinel.open(services);
   return () => {
+    warmUp?.close();
+    drill?.cancel();
     services.executor.unpack = null;
     // Clients that wait for changes would delay the end.
     for (const part of [

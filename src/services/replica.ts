@@ -32,7 +32,7 @@ import { asOpenError, OpenError } from "./common/open-error.js";
 import { peerTlsOf } from "./common/tls.js";
 import { type PlaceWarning, placeWarningsOf } from "../storage/places/place.js";
 import { sleep } from "../storage/real-timers.js";
-import { realMemory } from "./common/platform.js";
+import { processorMs, realMemory } from "./common/platform.js";
 
 /** The parts of a configuration that a replica needs. */
 export type NodeSettings = Partial<Pick<ServerConfig, "limits">> &
@@ -112,7 +112,7 @@ export async function openRunningNode(
   const seed = Math.floor(Math.random() * 0x1_0000_0000);
   const { memoryBytes } = settings.storage;
   const memory = memoryBytes === undefined ? undefined : realMemory(memoryBytes);
-  const machine = { clock, sockets, seed, memory, openStore: storeOpener(settings), ...overrides };
+  const machine = { clock, sockets, seed, memory, processorMs, openStore: storeOpener(settings), ...overrides };
   const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
   if (opened instanceof Error) throw asOpenError(opened);
   if (overrides.openStore === undefined) {

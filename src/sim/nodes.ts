@@ -100,6 +100,8 @@ export interface Host {
   disk: SimulatedDisk;
   /** Factor on the time that the disk needs. */
   slowness: number;
+  /** The disk begins nothing before this time. */
+  stalledUntilUs: number;
   process: NodeProcess | null;
 }
 
@@ -146,7 +148,7 @@ export class SimulatedNodes {
   /** A new machine, which does not run yet. By default it is a zone of its own. */
   add(zone?: string, id = `n${this.hosts.length + 1}`): Host {
     const self = { id, zone: zone ?? id, peer: { host: id, port: 1 }, client: { host: id, port: 2 } };
-    const host = { id, self, disk: this.#newDisk(), slowness: 1, process: null };
+    const host = { id, self, disk: this.#newDisk(), slowness: 1, stalledUntilUs: 0, process: null };
     this.hosts.push(host);
     return host;
   }
@@ -281,7 +283,8 @@ export class SimulatedNodes {
     const after = (us: number, run: () => void): void => void this.time.after(us, () => events.enter(run));
     const schedule = (run: () => void): void => {
       if (host.slowness > 1) this.hits.hit("slow-disk");
-      after((leastFlushUs + this.#random.below(mostFlushUs - leastFlushUs + 1)) * host.slowness, run);
+      const stallUs = Math.max(0, host.stalledUntilUs - this.time.nowUs);
+      after(stallUs + (leastFlushUs + this.#random.below(mostFlushUs - leastFlushUs + 1)) * host.slowness, run);
     };
     const whose = { replica: this.hosts.indexOf(host), nodeId: host.id, cacheBytes };
     const calls = { nowUs: () => this.time.nowUs, after, schedule, onPowerLost: () => this.kill(host, "silent") };

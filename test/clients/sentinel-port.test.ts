@@ -59,6 +59,29 @@ describe("the master", () => {
     await allName("test", 1, [1, 2]);
   });
 
+  it("leaves a node whose disk stalls, which still serves those who stay, and returns by itself (S4)", {
+    tags: "slow",
+  }, async () => {
+    const { cluster, masterAt, allName } = await start(3);
+    const isReady = async (): Promise<boolean> => (await cluster.fetch(0, "/readyz")).ok;
+    const [client, endStall] = [cluster.connect(0), cluster.stall(0)];
+    expect(await client.must("INCR", "n")).toBe(1);
+    await until("n1 fails its probe", async () => !(await isReady()));
+    await allName("test", 1);
+    await until("its clients are sent away", async () => (await client.must("PING").catch(() => null)) === null);
+    expect(await cluster.ask(0, "INCR", "n")).toBe(2);
+    expect(await cluster.ask(0, "HINCRBY", "hash", "n", "5")).toBe(5);
+    const shows = async (path: string, text: string) => (await (await cluster.fetch(1, path)).text()).includes(text);
+    await until("n2 has the metric", () => shows("/metrics", 'plogdb_sick{sick_node="n1",sickness="stalled-disk"} 1'));
+    await until("n2 has the problem", () =>
+      shows("/v1/cluster", "n1 is sick: its disk stalls. The others do its work."),
+    );
+    endStall();
+    await until("n1 is ready", isReady);
+    await allName("test-n1", 0);
+    expect([await masterAt(0), await cluster.ask(0, "GET", "n")]).toEqual([1, { bulk: "2" }]);
+  });
+
   it.for(["stop", "drain"])("is announced by no node while it runs a command: %s", async (change) => {
     const { cluster, sentinel, masterAt } = await start(3);
     const listener = sentinel(2);

@@ -38,6 +38,11 @@ const message: fc.Arbitrary<CallMessage> = fc.oneof(
   fc.record({ type: is("done"), id, result: fc.option(bytes), seen, changes: seen, hot: fc.array(number) }),
   fc.record({ type: is("returned"), id, reason: is("unfit", "incomplete", "refused", "unknown"), lacksMajority: flag }),
   fc.record({ type: is("started"), atMs: number, asks: fc.boolean() }),
+  fc.record({
+    type: is("health"),
+    complaints: fc.array(fc.record({ node: id, sickness: is("late", "stalled-disk") })),
+    isBusy: flag,
+  }),
   fc.record({ type: is("working"), id, ageMs: number }),
   fc.record({ type: is("recall", "received"), id }),
 );

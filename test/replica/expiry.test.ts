@@ -3,6 +3,8 @@
  * Method: scripted scenarios on the simulated cluster, on both engines.
  */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { Account } from "../../src/base/budget.js";
+import { IGNORE_REPLIES } from "../../src/values/keys.js";
 import { type Key, nodeKey, userKey } from "../../src/base/key.js";
 import { expiryTimeOf } from "../../src/codec/record.js";
 import { Expiry } from "../../src/replica/expiry/expiry.js";
@@ -151,6 +153,20 @@ describe("many values with the same deadline", () => {
     expect(tombstones.mock.calls.length).toBeLessThan(keys.length / 10);
     cluster.end();
   });
+});
+
+it("the debt of expiry includes values that expire while the budget holds the removal back", () => {
+  const cluster = started(8, { medium: MEDIA.native, capacityBytes: 32 << 20 });
+  const budget = vi.spyOn(Account.prototype, "mayWork").mockReturnValue(false);
+  onTestFinished(() => budget.mockRestore());
+  for (const wave of [1, 2]) {
+    const operation = setFor(cluster, 500);
+    for (const key of keysOf(2000, `wave ${wave}`)) cluster.opened(0)?.write(key, operation, IGNORE_REPLIES, 0);
+    cluster.run(3500);
+    for (const replica of [0, 1, 2])
+      expect(Math.abs(statsOf(cluster, replica).expiredWaiting - 2000 * wave)).toBeLessThan(200 * wave);
+  }
+  cluster.end();
 });
 
 describe("a node that becomes a learner while expired values wait", () => {

@@ -79,6 +79,7 @@ function world() {
     };
     const common = { relay, clock, reachability, keys, requestTicks: REQUEST_TICKS, nodeId: id };
     return new RemoteKeys({
+      health: { isAside: () => false },
       ...common,
       atTurnEnd: (run) => clock.defer(run),
       zoneOf: (node) => zones.get(node) ?? node,

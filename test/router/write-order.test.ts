@@ -1,6 +1,7 @@
 // Goal: pipelined writes of one key keep their order when the node changes their route (P15), because it is being replaced
 // or the key moves. Method: three grouped nodes over real replicas on virtual time.
 import { describe, expect, it, onTestFinished } from "vitest";
+import { Health } from "../../src/base/health.js";
 import { Budget } from "../../src/base/budget.js";
 import { slotOfName } from "../../src/base/hash-slot.js";
 import { userKey } from "../../src/base/key.js";
@@ -52,6 +53,7 @@ function newNode(groups: MovingGroups, machine: number, layout: KnownMap, relays
     ...{ nodeId, layout, relay, reachability, requestTicks: REQUEST_MS, firstCall: 0, pageSeed: new Uint8Array(12) },
     store: { beginIteration: () => ({ done: true }), iterateDue: () => undefined, stats: () => ({ state: "closed" }) },
     clock,
+    health: new Health("n1", clock),
     budget: new Budget(clock),
     set: { get: (group: number) => replicas.get(group), all: [...replicas], close: (done: () => void) => done() },
     atTurnEnd: (run: () => void) => time.after(1, run),

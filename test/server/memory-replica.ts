@@ -6,8 +6,12 @@ import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../src/sim/store/memory-store.js";
 
 /** A mechanical disk has no cache, and counts its seeks. */
-export function memoryOpener(disk: MemoryDisk, isMechanical = false): (settings: NodeSettings) => Promise<RunningNode> {
-  const options = { disk, schedule: setImmediate, ...(isMechanical ? { cacheBytes: 0, seek: setImmediate } : {}) };
+export function memoryOpener(
+  disk: MemoryDisk,
+  isMechanical = false,
+  schedule: (flush: () => void) => void = setImmediate,
+): (settings: NodeSettings) => Promise<RunningNode> {
+  const options = { disk, schedule, ...(isMechanical ? { cacheBytes: 0, seek: setImmediate } : {}) };
   return (settings) =>
     openRunningNode(settings, pino({ level: "silent" }), {
       openStore: (sink, done) => done(openMemoryStore({ ...options, nodeId: settings.nodeId }, sink)),

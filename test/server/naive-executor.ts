@@ -67,6 +67,7 @@ export function naiveExecutor(
   };
   const neighbours = {
     ...{ nodeId: "naive", isEnabled: () => false, send: () => undefined, isReachable: () => true, isNear: () => true },
+    health: { of: () => undefined, isAside: () => false },
     ...{ groupOf: () => 0, membersOf: () => ["naive"] },
   };
   const parts = {

@@ -22,6 +22,7 @@ import { NEWEST_LEVEL } from "../../src/base/levels.js";
 import { GroupNames } from "../../src/replica/group-names.js";
 import { MemoryNames } from "../../src/sim/store/memory-names.js";
 import { HEADER_BYTES } from "../../src/storage/store.js";
+import { Health } from "../../src/base/health.js";
 import { Budget } from "../../src/base/budget.js";
 import { SystemClock } from "../../src/node/system-clock.js";
 
@@ -45,6 +46,7 @@ const NEW_KEY: Stored = {
 };
 
 export class NaiveService implements KeyService {
+  readonly health = new Health("n1", new SystemClock());
   readonly budget = new Budget(new SystemClock());
   readonly leastWriteUs = 0;
   clusterLevel = NEWEST_LEVEL;

@@ -28,6 +28,8 @@ export interface TestClusterOptions {
   /** Changes to the loaded configuration, which need not be valid in a file. */
   readonly change?: Partial<ServerConfig>;
   readonly limits?: Partial<ServerLimits>;
+  /** The servers warm up, as those of `plogdb server` do. */
+  readonly warmsUp?: boolean;
   /** Called before the server uses the node. */
   readonly onOpened?: (node: RunningNode) => void;
 }
@@ -37,6 +39,8 @@ interface Member {
   entry: { readonly peer: string; readonly client: string; readonly zone: string };
   readonly http: string;
   disk: MemoryDisk;
+  /** The flushes that wait during a stall. */
+  stalled?: (() => void)[] | undefined;
   node: RunningNode | null;
   server: RunningServer | null;
 }
@@ -113,11 +117,16 @@ export class TestCluster {
     const open = async (): Promise<RunningNode> => {
       member.node = await (store === "files"
         ? openRunningNode(config, silent)
-        : memoryOpener(member.disk, store === "mechanical")(config));
+        : memoryOpener(
+            member.disk,
+            store === "mechanical",
+            (flush) => member.stalled?.push(flush) ?? setImmediate(flush),
+          )(config));
       onOpened?.(member.node);
       return member.node;
     };
-    member.server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits });
+    const source = this.#options.warmsUp === true ? { file: "", read: () => config, startsScripts: true } : null;
+    member.server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits }, source);
     return member.server;
   }
 
@@ -201,6 +210,23 @@ export class TestCluster {
     return () => {
       newest.corrupt = false;
     };
+  }
+
+  /** A store in memory completes no flush until the returned function is called. */
+  stall(node: number): () => void {
+    const member = this.#member(node);
+    const end = (): void => {
+      for (const flush of member.stalled ?? []) setImmediate(flush);
+      member.stalled = undefined;
+    };
+    member.stalled = [];
+    onTestFinished(end);
+    return end;
+  }
+
+  /** Asks the HTTP port of a node. */
+  fetch(node: number, path: string): Promise<Response> {
+    return fetch(`http://${this.#member(node).http}${path}`);
   }
 
   #member(node: number): Member {

@@ -34,7 +34,11 @@ export function checkMachine({
 export function judgeProcessors(usable: number): Finding {
   if (usable >= 2) return ok("processors", `${Math.round(usable * 10) / 10} usable`);
   const text = `only ${Math.round(usable * 10) / 10} usable`;
-  return note("processors", text, "give a node two: one for clients, one for the disk and merge");
+  return note(
+    "processors",
+    text,
+    "give a node two: one for clients, and a spare one for the disk and for V8's compiler, which is busy after each start",
+  );
 }
 
 export function judgeMemory(totalBytes: number, cacheBytes: number, leastBytes = cacheBytes): Finding {

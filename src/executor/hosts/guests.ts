@@ -84,7 +84,7 @@ export class Guests implements GuestOwner {
       this.send(guest.origin, { type: "returned", id, reason: call, lacksMajority: false });
       return;
     }
-    if (way === "hot")
+    if (way !== "foreign")
       for (const key of keys) this.#parts.routes.hot.onHosted(key, guest.origin, tick, this.#parts.isBusy(key));
     const job = this.#parts.admit(call, guest, (outcome) => this.#onEnded(guest, outcome));
     this.#stays.set(id, { guest, job, toldTick: tick });
@@ -92,8 +92,7 @@ export class Guests implements GuestOwner {
     this.#watch();
   }
 
-  #callOf({ body, keys, access, way }: MessageOf<"call">): Call | ReturnReason {
-    if (way === "direct") return "unfit";
+  #callOf({ body, keys, access }: MessageOf<"call">): Call | ReturnReason {
     const unpack = this.#parts.unpack();
     if (unpack === null || this.#stays.size >= MAX_GUESTS || this.#bytes > MAX_GUEST_BYTES) return "refused";
     try {
@@ -145,9 +144,11 @@ export class Guests implements GuestOwner {
     for (const stay of [...this.#stays.values()]) {
       const { guest, job, toldTick } = stay;
       const isUnanswered = tick - (guest.offer?.sentTick ?? Infinity) > silenceTicks;
+      const isTooLate = isUnanswered || this.#canReturnDirectly(guest);
       if (job.isOver) {
         if (tick - toldTick > silenceTicks) this.#remove(guest); // the sweep ends the record
-      } else if (isUnanswered || routes.isGone(guest.origin, tick)) finish(job, UNDECIDED);
+      } else if (guest.call.way !== "direct" && (isTooLate || routes.isGone(guest.origin, tick)))
+        finish(job, UNDECIDED);
       else if (tick - toldTick > silenceTicks / 3) {
         stay.toldTick = tick;
         this.#parts.reportEvents(job, tick);
@@ -161,8 +162,16 @@ export class Guests implements GuestOwner {
     if (this.#stays.size > 0) this.#watch();
   };
 
+  /** Its origin is late, and has sent it before it knew that. Later calls with offers are those that need them (H6). */
+  #canReturnDirectly({ origin, call, offer }: Guest): boolean {
+    const { routes, neighbours } = this.#parts;
+    if (!routes.isLate(origin) || neighbours.health.of(origin)?.isNew !== true) return false;
+    return call.access === "write" && !call.mayWait && offer?.sentTick !== Infinity;
+  }
+
   close(): void {
     this.#isClosed = true;
-    for (const { job } of [...this.#stays.values()]) this.#parts.finish(job, UNDECIDED);
+    for (const { job, guest } of [...this.#stays.values()])
+      if (guest.call.way !== "direct") this.#parts.finish(job, UNDECIDED);
   }
 }

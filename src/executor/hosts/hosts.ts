@@ -42,7 +42,7 @@ export class Hosts {
     if (first === undefined || keys.length > MAX_TRAVEL_KEYS) return "stays";
     const tick = this.#parts.clock.tick();
     const mayTravel = call.pack !== undefined && (call.bytes ?? 0) <= MAX_TRAVEL_BYTES && neighbours.isEnabled();
-    let route = this.routes.ofHot(keys, tick);
+    let route = this.routes.ofHot(keys, tick, call);
     if (
       route === null &&
       mayTravel &&
@@ -61,7 +61,7 @@ export class Hosts {
     return route === null ? "stays" : "hot";
   }
 
-  receive(from: string, message: Exclude<CallMessage, { readonly type: "large" }>): void {
+  receive(from: string, message: Exclude<CallMessage, { readonly type: "large" | "health" }>): void {
     const tick = this.#parts.clock.tick();
     this.routes.onHeard(from, tick);
     switch (message.type) {

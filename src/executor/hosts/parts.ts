@@ -1,4 +1,5 @@
 /** What travelling calls need of their node, and the form in which they travel. docs/internals/hosts.md has the rules. */
+import type { Health } from "../../base/health.js";
 import type { Key } from "../../base/key.js";
 import type { CallMessage } from "../../codec/call-message.js";
 
@@ -11,6 +12,7 @@ export interface Neighbours {
   /** See CallChannel. */
   send(node: string, message: CallMessage, onUnsent?: () => void): void;
   isReachable(node: string): boolean;
+  readonly health: Pick<Health, "of" | "isAside">;
   isNear(node: string): boolean;
   groupOf(key: Key): number;
   /** In the same order at all nodes. */

@@ -2,6 +2,7 @@
 import { slotOfName } from "../../base/hash-slot.js";
 import { type Key, pageKey } from "../../base/key.js";
 import type { Way } from "../../codec/call-message.js";
+import type { Call } from "../call.js";
 import { HotKeys } from "./hot-keys.js";
 import { CHECK_TICKS, type MessageOf, type Neighbours } from "./parts.js";
 
@@ -41,12 +42,13 @@ export class Routes {
     this.#neighbours = neighbours;
   }
 
-  /** Null if none of the keys is hot. The host can be this node. */
-  ofHot(keys: readonly Key[], tick: number): Route | null {
-    if (this.hot.isEmpty(tick)) return null;
-    const heats = keys.map((key) => this.hot.get(key, tick)).filter((heat) => heat !== undefined);
-    if (heats.length === 0) return null;
+  /** Null if none of the keys is hot. The host can be this node. A sick node treats all keys as hot (S3). */
+  ofHot(keys: readonly Key[], tick: number, call?: Call): Route | null {
     const neighbours = this.#neighbours;
+    const isAside = neighbours.health.isAside(neighbours.nodeId);
+    if (this.hot.isEmpty(tick) && !isAside) return null;
+    const heats = keys.map((key) => this.hot.get(key, tick)).filter((heat) => heat !== undefined);
+    if (heats.length === 0 && !isAside) return null;
     const [first = IN_FIRST_SLOT] = keys;
     const isWide = heats.some((heat) => heat.isWide) || keys.some((key) => slotOfName(key) !== slotOfName(first));
     for (const heat of heats) heat.isWide = isWide;
@@ -54,7 +56,15 @@ export class Routes {
     const members = neighbours.membersOf(group);
     const inTurn = members.map((_, at) => members[(group + at) % members.length] ?? "");
     const usable = inTurn.filter((node) => this.#isUsable(node, tick));
-    return { host: this.#oldest(usable, tick) ?? neighbours.nodeId, way: "hot" };
+    // The client of a blocking call can leave at any time, and must then take nothing (C23).
+    const isDirect = this.isLate(neighbours.nodeId) && call?.access === "write" && call.wait === undefined;
+    return { host: this.#oldest(usable, tick) ?? neighbours.nodeId, way: isDirect ? "direct" : "hot" };
+  }
+
+  /** A whole batch would wait for each confirmation of that node (H6). */
+  isLate(node: string): boolean {
+    const verdict = this.#neighbours.health.of(node);
+    return verdict?.isAside === true && verdict.sickness === "late";
   }
 
   /** A new process has an empty cache and no compiled code. All clients would wait if it took its keys back. */
@@ -124,6 +134,7 @@ export class Routes {
   }
 
   #isUsable(node: string, tick: number): boolean {
+    if (this.#neighbours.health.isAside(node)) return false;
     if (node === this.#neighbours.nodeId) return true;
     return tick >= this.#contactOf(node).avoidedUntilTick && !this.isGone(node, tick);
   }

@@ -1,6 +1,7 @@
 /**
  * The calls of this node that run at a host. Such a call can commit only in the transaction whose offer this node has
- * confirmed last. So this node finds its outcome without the host, and can then run it itself (H3, H4).
+ * confirmed last. So this node finds its outcome without the host, and can then run it itself (H3, H4). A *direct*
+ * call has no offers, so only its host knows the outcome (H6).
  */
 import type { Clock } from "../../base/clock.js";
 import { TransientMap } from "../../base/transient-map.js";
@@ -133,7 +134,9 @@ export class Trips {
     if (trip.isRecalled) return;
     trip.lacksMajority = lacksMajority;
     if (reason === "unfit") job.clock.onWait(tick); // it gets its error here, however long that has taken there
-    if (reason === "refused" || reason === "unknown") this.#parts.routes.avoid(route.host, tick);
+    const { routes, neighbours } = this.#parts;
+    const isOwnFault = routes.isLate(neighbours.nodeId);
+    if (reason === "refused" || (reason === "unknown" && !isOwnFault)) routes.avoid(route.host, tick);
     if (reason === "unknown") this.recall(trip, tick);
     else if (reason !== "incomplete" || trip.isWhole) this.#comeBack(trip);
     else if (this.#end(trip)) this.begin(job, route, true);
@@ -151,7 +154,8 @@ export class Trips {
     trip.isRecalled = true;
     trip.stalledTick = tick + requestTicks * INQUIRY_SHARE;
     commits.figures.callsRecalled++;
-    if (confirmed === null) this.#comeBack(trip);
+    if (trip.route.way === "direct") this.#fail(trip, UNDECIDED);
+    else if (confirmed === null) this.#comeBack(trip);
     else {
       commits.inquire(confirmed.receipt, (outcome) => {
         if (outcome === "committed") this.#succeed(trip, confirmed.result, confirmed.changes, []);
@@ -177,12 +181,19 @@ export class Trips {
     }
   }
 
-  /** The calls of a dead host go to the next one. At their origins they would meet each other's intents. */
-  #nextRoute({ job, route }: Trip, tick: number): Route | null {
+  /**
+   * The calls of a dead or sick host go to the next one. At their origins they would meet each other's intents. A call that
+   * this node has confirmed too late goes again, as a direct one.
+   */
+  #nextRoute({ job, route, isRecalled }: Trip, tick: number): Route | null {
     const { routes, neighbours, requestTicks } = this.#parts;
-    const hasTime = !this.#isClosed && !job.isCancelled && job.clock.ageAt(tick) < silenceTicksOf(requestTicks);
-    const next = hasTime && routes.isGone(route.host, tick) ? routes.ofHot(job.keys, tick) : null;
-    return next?.host === neighbours.nodeId || next?.host === route.host ? null : next;
+    if (this.#isClosed || job.isCancelled) return null;
+    const hasFailed = routes.isGone(route.host, tick) || neighbours.health.isAside(route.host);
+    const wasLate = isRecalled && routes.isLate(neighbours.nodeId);
+    const next = hasFailed || wasLate ? routes.ofHot(job.keys, tick, job.call) : null;
+    if (next === null || next.host === neighbours.nodeId) return null;
+    if (wasLate && next.way === "direct" && !job.isWithdrawn) return next;
+    return next.host !== route.host && job.clock.ageAt(tick) < silenceTicksOf(requestTicks) ? next : null;
   }
 
   #fail(trip: Trip, failure: CallFailure): void {
@@ -207,13 +218,18 @@ export class Trips {
   }
 
   readonly #check = (): void => {
-    const { clock, routes, requestTicks } = this.#parts;
+    const { clock, routes, requestTicks, neighbours } = this.#parts;
     const tick = clock.tick();
     this.#isWatching = false;
     for (const trip of [...this.#trips.values()]) {
-      const { host } = trip.route;
-      const isGone = routes.isGone(host, tick);
-      const isLost = isGone || tick - trip.heardTick > silenceTicksOf(requestTicks);
+      const { host, way } = trip.route;
+      const isGone = routes.isGone(host, tick) || neighbours.health.isAside(host);
+      const silentTicks = tick - trip.heardTick;
+      // A direct call would end as unknown, so its host gets as much time as for a plain write.
+      const isLost =
+        way === "direct"
+          ? silentTicks > (isGone ? requestTicks / 2 : requestTicks)
+          : isGone || silentTicks > silenceTicksOf(requestTicks);
       if (trip.isUnwanted) this.#giveUp(trip, tick);
       if (trip.isRecalled || !isLost) continue;
       if (!isGone) routes.avoid(host, tick);

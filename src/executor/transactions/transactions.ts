@@ -1,6 +1,6 @@
 /** The `Commits` of a node. It connects the parts of this folder, and picks the cheapest way to confirm a batch (T1). */
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
-import type { Key } from "../../base/key.js";
+import { isWarmUpKey, type Key } from "../../base/key.js";
 import { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { Entry } from "../../paxos/entry.js";
@@ -179,8 +179,9 @@ export class Transactions implements Commits {
     onOutcome: OnCommit,
     terms = NO_TERMS,
   ): void {
+    const isCounted = branches[0] === undefined || !isWarmUpKey(branches[0].key);
     const done: OnCommit = (outcome) => {
-      this.figures[FIGURE_OF[outcome.status]]++;
+      if (isCounted) this.figures[FIGURE_OF[outcome.status]]++;
       onOutcome(outcome);
     };
     assert(branches.some(isChange), "a commit changes a key");

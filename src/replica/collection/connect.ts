@@ -59,7 +59,8 @@ export function connectCollection(connected: ConnectedParts): Collection {
       missing: () => {
         const away = sessions.peers.filter((peer) => !isReady(peer)).map(({ nodeId }) => nodeId);
         const old = sessions.peers.filter(({ version }) => version < COLLECTION_LEVEL).map(({ nodeId }) => nodeId);
-        return { away, old };
+        const sick = sessions.members.filter(({ isAside }) => isAside).map(({ nodeId }) => nodeId);
+        return { away, old, sick };
       },
       nameOf: (replica) => identity.nodeIds[replica] ?? "",
       isFenced: () => losses.isFenced,

@@ -32,7 +32,7 @@ export interface CollectionHost {
   /** Approximate number of expired values that are still held. */
   expiredValues(): number;
   /** Names of the nodes that are not connected, and of the nodes whose releases do not support collections. */
-  missing(): { readonly away: readonly string[]; readonly old: readonly string[] };
+  missing(): { readonly away: readonly string[]; readonly old: readonly string[]; readonly sick: readonly string[] };
   nameOf(replica: ReplicaId): string;
   /** True if every peer has bound the last loss of this node (P31). */
   isFenced(): boolean;

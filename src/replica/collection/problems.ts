@@ -29,9 +29,11 @@ export function describeObstacle(facts: {
   readonly isSlow: boolean;
   readonly away: readonly string[];
   readonly old: readonly string[];
+  readonly sick: readonly string[];
 }): string {
   if (!facts.isEnabled) return "collection.enabled is false at this node";
   if (facts.away.length > 0) return `all nodes are needed, and ${facts.away.join(", ")} cannot be reached`;
+  if (facts.sick.length > 0) return `all nodes are needed, and ${facts.sick.join(", ")} is sick`;
   if (facts.old.length > 0) return `all nodes have to be upgraded; older: ${facts.old.join(", ")}`;
   if (facts.hasLoss) return "this node restores or compares its data";
   return facts.isSlow ? "the disks or the network are too slow at present" : "";

@@ -5,6 +5,7 @@
  */
 import { type Account, Budget } from "../../base/budget.js";
 import type { Clock } from "../../base/clock.js";
+import { Health } from "../../base/health.js";
 import { DEFAULT_REPAIR } from "./options.js";
 
 /** Estimates for a key that gets an instance, one that is stored in bulk, and one that is only listed (B5). */
@@ -111,11 +112,23 @@ export class Allowance {
 
 export interface Background {
   readonly budget: Budget;
+  readonly health: Health;
   readonly repairAllowance: Allowance;
 }
 
+interface BackgroundOptions {
+  readonly nodeId: string;
+  readonly repair?: Partial<RateLimits> | undefined;
+  /** See Health. */
+  readonly processorMs?: () => number;
+}
+
 /** All replicas of a node share these, as they share its event loop and its disk. */
-export function newBackground(clock: Clock, repair: Partial<RateLimits> | undefined): Background {
+export function newBackground({ nodeId, repair, processorMs }: BackgroundOptions, clock: Clock): Background {
   const budget = new Budget(clock);
-  return { budget, repairAllowance: new Allowance(budget.account("repair"), { ...DEFAULT_REPAIR, ...repair }) };
+  return {
+    budget,
+    health: new Health(nodeId, clock, processorMs),
+    repairAllowance: new Allowance(budget.account("repair"), { ...DEFAULT_REPAIR, ...repair }),
+  };
 }

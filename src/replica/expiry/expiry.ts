@@ -9,12 +9,13 @@
 import type { Key } from "../../base/key.js";
 import { CLASS_PAGE, expiryTimeOf, headOf, isPinned, kindOf } from "../../codec/record.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import { isSuspected } from "../../paxos/context.js";
+import { isAside, isSuspected } from "../../paxos/context.js";
 import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.js";
 import type { ReplySink } from "../../values/keys.js";
 import type { ExpiryHost } from "./host.js";
 import { ExpiryUpgrade } from "./upgrade.js";
 import type { DebtReport } from "../../base/debt.js";
+import { estimateExpired } from "./census.js";
 
 /** Number of headers that the store examines in one call of `beat`. That takes about a tenth of a millisecond. */
 const HEADERS_PER_BEAT = 2048;
@@ -22,8 +23,8 @@ const HEADERS_PER_BEAT = 2048;
 const TOMBSTONE_US = 150;
 /** See DebtReport. */
 const MOST_GROWTH = 250_000;
-/** The pause between two walks that only count. */
-const COUNT_PAUSE_SECONDS = 15;
+/** The pause between two walks that only look for values with pages. */
+const PAGES_PAUSE_SECONDS = 15;
 /**
  * Number of tombstones that are proposed together. So they share flushes, and the disks are free for clients in
  * between. All nodes search at the beginning of a second, so they flush at the same time.
@@ -33,8 +34,6 @@ const LEAST_BURST = 16;
 const MAX_IN_FLIGHT = 256;
 /** A replica waits this long for each replica that has its turn earlier, before it removes a value itself. */
 const STAGGER_SECONDS = 10;
-/** When a walk has seen this many expired values, they are a fair sample of those in the rest of the store. */
-const SAMPLE_KEYS = 1000;
 
 export class Expiry implements ReplySink {
   readonly #host: ExpiryHost;
@@ -53,8 +52,7 @@ export class Expiry implements ReplySink {
   #onlyCounts = false;
   #hasPages = false;
   #walkedSecond = 0;
-  /** The counter of expirations at the last beat. */
-  #expired = 0;
+  #estimatedSecond = 0;
 
   constructor(host: ExpiryHost) {
     this.#host = host;
@@ -64,7 +62,7 @@ export class Expiry implements ReplySink {
     this.#startedTick = context.tick;
   }
 
-  /** Expired values that the last complete walk found. During a long walk, an estimate of all that it will find. */
+  /** Expired values that the last complete walk found. While walks are long or rare, an estimate that is renewed each second. */
   get waiting(): number {
     return this.#waiting;
   }
@@ -94,6 +92,7 @@ export class Expiry implements ReplySink {
     this.#upgrade.beat();
     this.#followCollections();
     if (this.#found.length < BURST) this.#walk(store);
+    this.#estimateWaiting();
     if (this.#cursors.length > 0 && this.#found.length < BURST) return;
     const count = account.portion(
       TOMBSTONE_US,
@@ -106,56 +105,59 @@ export class Expiry implements ReplySink {
 
   /** A walk is given up when collections begin or end to take the expired values. */
   #followCollections(): void {
-    const { counters, context, store } = this.#host;
-    if (this.#onlyCounts)
-      this.#waiting = Math.max(Math.min(1, this.#waiting), this.#waiting - (counters.expired - this.#expired));
-    this.#expired = counters.expired;
+    const { store } = this.#host;
     if (this.#host.areCollected() === this.#onlyCounts) return;
     this.#onlyCounts = !this.#onlyCounts;
     this.#cursors = [];
     this.#found.length = 0;
     this.#hasPages = (store.stats().keysByClass[CLASS_PAGE] ?? 0) > 0;
-    this.#walkedSecond = this.#hasPages ? 0 : context.wallMs / 1000;
+    this.#walkedSecond = 0;
   }
 
   /** Looks for more keys. The next walk begins when all keys of the last one are done. */
   #walk(store: Store): void {
-    const { slots } = this.#host.turns;
     const cursor = this.#cursors[0] ?? (this.#found.length === 0 ? this.#beginWalk(store) : null);
     const { account, context } = this.#host;
     if (cursor === null || !account.mayWork()) return;
     account.run(() =>
       store.iterateDue(cursor, HEADERS_PER_BEAT, this.#second, (key, _position, header) => {
-        if (!slots.isOpen(key) || isPinned(header)) return;
+        if (!this.#isRemovable(key, header)) return;
         this.#seen++;
         // Only a tombstone frees the pages of its value at once (C19).
-        const needsTombstone = !this.#onlyCounts || (this.#hasPages && kindOf(header) !== "string");
+        const needsTombstone = !this.#onlyCounts || kindOf(header) !== "string";
         if (needsTombstone && this.#isDueHere(header)) this.#found.push(key);
       }),
     );
     if (cursor.done) this.#cursors.shift();
-    if (this.#cursors.length === 0) {
-      this.#waiting = this.#seen;
-      this.#walkedSecond = context.wallMs / 1000;
-    } else if (!cursor.done && !this.#onlyCounts) this.#estimateWaiting(store, cursor);
+    if (this.#cursors.length > 0) return;
+    // A longer walk has removed much of what it has seen, and has missed what has expired meanwhile.
+    if (this.#presentSecond() <= this.#second + 1 || this.#seen === 0) this.#waiting = this.#seen;
+    this.#walkedSecond = context.wallMs / 1000;
   }
 
-  /**
-   * A walk waits for its tombstones, so it takes many minutes if millions of values expire at once. Collections can
-   * forget them much sooner (F12), but must know that there are many (F16). Keys are spread evenly by their hashes.
-   */
-  #estimateWaiting(store: Store, cursor: Cursor): void {
-    const all = Number(store.placeOfBucket(DIGEST_BUCKETS) - store.placeOfBucket(0));
-    const walked = (Number(cursor.position - this.#ownPlace) + all) % all;
-    if (walked === 0) return;
-    const estimate = Math.round((Math.max(this.#seen, SAMPLE_KEYS) * all) / walked);
-    this.#waiting = this.#seen >= SAMPLE_KEYS ? estimate : Math.min(this.#waiting, estimate);
+  readonly #isRemovable = (key: Key, header: Uint8Array): boolean =>
+    this.#host.turns.slots.isOpen(key) && !isPinned(header);
+
+  #presentSecond(): number {
+    return Math.min(Math.floor(this.#host.context.wallMs / 1000), MAX_DUE_SECOND);
+  }
+
+  /** It does not wait for the budget, which needs the result. Only a whole walk can show that nothing is left. */
+  #estimateWaiting(): void {
+    const second = this.#presentSecond();
+    const isLong = second !== this.#second || (this.#cursors.length > 0 && this.#seen >= BURST);
+    if (second === this.#estimatedSecond || !(isLong || this.#onlyCounts)) return;
+    const { store, account } = this.#host;
+    this.#estimatedSecond = second;
+    const estimate = account.run(() => estimateExpired(store, second, this.#isRemovable));
+    this.#waiting = Math.max(estimate, Math.min(1, this.#waiting));
   }
 
   #beginWalk(store: Store): Cursor | null {
-    const second = Math.min(Math.floor(this.#host.context.wallMs / 1000), MAX_DUE_SECOND);
+    const second = this.#presentSecond();
     if (second === this.#second) return null;
-    if (this.#onlyCounts && Math.abs(second - this.#walkedSecond) < COUNT_PAUSE_SECONDS) return null;
+    if (this.#onlyCounts && (!this.#hasPages || Math.abs(second - this.#walkedSecond) < PAGES_PAUSE_SECONDS))
+      return null;
     this.#second = second;
     this.#seen = 0;
     this.#cursors = [store.beginIteration(this.#ownPlace)];
@@ -166,6 +168,7 @@ export class Expiry implements ReplySink {
   /** True for the leader, and for each further replica if those before it did not remove the value in time. */
   #isDueHere(header: Uint8Array): boolean {
     const { context } = this.#host;
+    if (isAside(context, context.self)) return false;
     const leader = headOf(header, context.replicas)?.leader ?? 0;
     const before = this.#replicasBefore(leader);
     if (before === 0) return true;
@@ -179,7 +182,7 @@ export class Expiry implements ReplySink {
     const { context } = this.#host;
     let count = 0;
     for (let replica = leader; replica !== context.self; replica = (replica + 1) % context.replicas) {
-      if (!isSuspected(context, replica)) count++;
+      if (!isSuspected(context, replica) && !isAside(context, replica)) count++;
     }
     return count;
   }

@@ -4,7 +4,7 @@
  * inputs of that key, which keeps their order (P15). docs/internals/fast-path.md describes it.
  */
 import type { ByteReader } from "../../base/cursor.js";
-import { isUserKey, type Key } from "../../base/key.js";
+import { isServedKey, type Key } from "../../base/key.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
@@ -245,5 +245,5 @@ export class FastPath {
 
 function beginsFlight({ type, key, input }: Row): boolean {
   if (input === null) return type !== ACCEPTED && type !== CHOSEN && type !== STATE_REPLY && type !== PROMISE;
-  return (input.type === "write" || input.type === "read") && isUserKey(key);
+  return (input.type === "write" || input.type === "read") && isServedKey(key);
 }

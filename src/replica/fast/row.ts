@@ -3,7 +3,7 @@
  * of codec/message.ts. All rows have one shape, so the code that handles them stays monomorphic.
  */
 import type { ByteReader } from "../../base/cursor.js";
-import { isUserKey, type Key, rawKey } from "../../base/key.js";
+import { isServedKey, type Key, rawKey } from "../../base/key.js";
 import { readBallot, readBallotFrom, readEntry, readEntryAt, readPosition, readReplica } from "../../codec/fields.js";
 import { type Ballot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.js";
 import { GENESIS } from "../../paxos/entry.js";
@@ -55,7 +55,7 @@ export class Row {
   static read(reader: ByteReader, from: ReplicaId, replicas: number): Row | null {
     const type = reader.u8();
     const row = new Row(type, rawKey(reader.latin1()), from);
-    return isUserKey(row.key) && readRow(reader, row, replicas) && !reader.failed ? row : null;
+    return isServedKey(row.key) && readRow(reader, row, replicas) && !reader.failed ? row : null;
   }
 
   toInput(): Input {

@@ -16,7 +16,14 @@ import {
   type ReplicaId,
   sameBallot,
 } from "../../paxos/ballot.js";
-import { type Context, isFirstDelivery, isSuspected, isSuspectedOrAvoided, nextHandoff } from "../../paxos/context.js";
+import {
+  type Context,
+  isAside,
+  isFirstDelivery,
+  isSuspected,
+  isSuspectedOrAvoided,
+  nextHandoff,
+} from "../../paxos/context.js";
 import { Effects } from "../../paxos/effects.js";
 import { type Entry, isAbsent, isExpired, liveValueOf } from "../../paxos/entry.js";
 import { firstVoters } from "../../paxos/leader.js";
@@ -279,6 +286,7 @@ export class FastSteps {
     const { context } = this;
     if (wakeTick > 0 && context.tick >= wakeTick) return false;
     if (proposal === null) return true;
+    if (isAside(context, context.self)) return false;
     return proposal.submitSequence > 0 ? !isSuspectedOrAvoided(context, leader) : !mustAskAll(context, proposal);
   }
 

@@ -12,6 +12,7 @@ export class ClientTable {
   readonly #sinks: (ReplySink | null)[] = [];
   readonly #tags: number[] = [];
   readonly #isWrite: boolean[] = [];
+  readonly #isCounted: boolean[] = [];
   readonly #free: number[] = [];
 
   get waiting(): number {
@@ -22,11 +23,12 @@ export class ClientTable {
     return this.waiting >= MAX_CLIENT_OPERATIONS;
   }
 
-  add(sink: ReplySink, tag: number, isWrite: boolean): number {
+  add(sink: ReplySink, tag: number, isWrite: boolean, isCounted = isWrite): number {
     const client = this.#free.pop() ?? this.#sinks.length;
     this.#sinks[client] = sink;
     this.#tags[client] = tag;
     this.#isWrite[client] = isWrite;
+    this.#isCounted[client] = isCounted;
     return client;
   }
 
@@ -35,8 +37,8 @@ export class ClientTable {
   }
 
   /** False for reads, and for writes that the node makes by itself. */
-  isWrite(client: number): boolean {
-    return this.#isWrite[client] ?? false;
+  isCounted(client: number): boolean {
+    return this.#isCounted[client] ?? false;
   }
 
   /** Returns the callback and frees the cell. */

@@ -3,7 +3,7 @@
  * once, and never during the call that brought it.
  */
 import type { Clock } from "../../base/clock.js";
-import { isDataKey, type Key } from "../../base/key.js";
+import { isDataKey, isWarmUpKey, type Key } from "../../base/key.js";
 import type { Context } from "../../paxos/context.js";
 import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
 import type { AnyOperation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
@@ -64,7 +64,8 @@ export class Requests {
 
   write(key: Key, operation: AnyOperation, sink: ReplySink, tag: number, closed: Refusal | null): void {
     const { clock, turns, clients, counters, stall, requestTicks } = this.#parts;
-    counters.writes++;
+    const isCounted = !isWarmUpKey(key);
+    counters.writes += Number(isCounted);
     const tick = clock.tick();
     // A node whose clock pauses has no ports for clients: its own callers were blocked with it.
     const ageTicks = clock.pausedTicks === undefined || sink.isRemote === true ? stall.at(tick) : 0;
@@ -74,7 +75,7 @@ export class Requests {
       turns.afterTurn(() => sink.onWrite(tag, outcome));
       return;
     }
-    this.#enqueueWrite(key, operation, clients.add(sink, tag, true), tick + requestTicks - ageTicks);
+    this.#enqueueWrite(key, operation, clients.add(sink, tag, true, isCounted), tick + requestTicks - ageTicks);
   }
 
   /** Proposes the tombstone of the key's value, if that has expired (P25). The table of clients must not be full. */
@@ -91,7 +92,7 @@ export class Requests {
 
   read(key: Key, sink: ReplySink, tag: number, closed: Refusal | null, how: "past" | "strong"): void {
     const { turns, clients, counters } = this.#parts;
-    counters.reads++;
+    counters.reads += Number(!isWarmUpKey(key));
     const refused = closed ?? this.#refusalFor(key);
     if (refused !== null) {
       const outcome: ReadOutcome = { status: "refused", ...refused };

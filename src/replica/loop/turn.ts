@@ -9,7 +9,7 @@ import type { ByteReader } from "../../base/cursor.js";
 import { isPageKey, isUserKey, type Key } from "../../base/key.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
+import { type Context, isAside } from "../../paxos/context.js";
 import { Effects, SAME_WAKE } from "../../paxos/effects.js";
 import type { Entry } from "../../paxos/entry.js";
 import { hasExpired } from "../../paxos/expiry.js";
@@ -291,7 +291,7 @@ export class TurnLoop {
 
   /** Called periodically. */
   noteStore(stats: StoreStats): void {
-    this.#loader.prefersPeers = isLoading(stats);
+    this.#loader.prefersPeers = isLoading(stats) || isAside(this.#host.context, this.#host.context.self);
   }
 
   /** True while values wait for merge. */
@@ -619,7 +619,7 @@ export class TurnLoop {
     const { clients, counters } = this.#host;
     for (const { client, outcome } of effects.writeReplies) {
       if (this.#stopped) return; // a client's callback stopped the node, which answered all other clients
-      if (!clients.isWrite(client)) {
+      if (!clients.isCounted(client)) {
         // This write was not a client's, but one of the node itself.
       } else if (outcome.status === "unknown") counters.writesUnknown++;
       else if (outcome.status === "not-applied") counters.writesNotApplied++;

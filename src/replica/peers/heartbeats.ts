@@ -32,7 +32,10 @@ export class Heartbeats {
     this.#nextTick = tick + interval;
     // A peer that answers other messages needs no heartbeat, except for a periodic measurement.
     const isDue = (peer: Peer): boolean =>
-      interval !== HEARTBEAT.busy || isSilent(peer, tick) || tick >= peer.lastBeatTick + HEARTBEAT.idle;
+      interval !== HEARTBEAT.busy ||
+      isSilent(peer, tick) ||
+      peer.answerTimes.wantsHeartbeat ||
+      tick >= peer.lastBeatTick + HEARTBEAT.idle;
     return peers.filter((peer) => peer.connected && isDue(peer));
   }
 

@@ -32,6 +32,11 @@ export function answers(peer: Peer): boolean {
   return isReady(peer) && peer.unansweredTicks < UNANSWERED_TICKS;
 }
 
+/** True if a replica with this standing can do the work of a sick one. */
+export function canStandIn({ votes, space }: StandingMessage): boolean {
+  return votes === "all" && space === "enough";
+}
+
 export class Majority {
   readonly #host: MajorityHost;
   readonly #startTick: number;
@@ -86,7 +91,7 @@ export class Majority {
     const ticks = Math.max(0, tick - this.#beatTick - lateTicks);
     this.#beatTick = tick;
     this.#isRestoring = this.#host.isRestoring();
-    for (const peer of peers) if (peer.unansweredBeatTick !== 0) peer.unansweredTicks += ticks;
+    for (const peer of peers) if (peer.owesReply) peer.unansweredTicks += ticks;
     if (!this.#isPossible && this.#host.isServing()) this.#impossibleTicks += ticks;
   }
 

@@ -39,7 +39,7 @@ import { NodeError } from "../common/node-error.js";
 import { judgeHello, judgeRefusals, refusalTo } from "./binding-rules.js";
 import { Heartbeats } from "./heartbeats.js";
 import { type Identity, judgeOwnDisk, takeWatermark } from "./identity.js";
-import { Majority, type MajorityHost } from "./majority.js";
+import { answers, canStandIn, Majority, type MajorityHost } from "./majority.js";
 import { Outbox, type OutboxCounters } from "./outbox.js";
 import {
   GOOD_STANDING,
@@ -57,6 +57,8 @@ import {
   type Peer,
 } from "./peers.js";
 import type { LoadSignal } from "../../base/load-signal.js";
+import { MemberHealth } from "../../base/health.js";
+import { OpenFlush } from "./symptoms.js";
 
 /** Interval for storing the watermarks of peers (P29). */
 const NOTE_TICKS = 1000;
@@ -73,7 +75,7 @@ export interface PeerSessionsHost extends MajorityHost {
   readonly recoveredWatermark: number;
   readonly isAdded: boolean;
   watermark(): number;
-  /** Recent time of a write with its flush, in microseconds (P17). 0: unknown, or this node does not vote. */
+  /** Recent time of a write with its flush, in microseconds (P17). 0: unknown. */
   flushUs(): number;
   readonly reachability: Reachability | null;
   readonly map: KnownMap | null;
@@ -99,6 +101,10 @@ export interface PeerSessionsHost extends MajorityHost {
 export class PeerSessions {
   peers: readonly Peer[];
   readonly majority: Majority;
+  readonly ownHealth: MemberHealth;
+  /** Of all replicas, this one included. */
+  members: readonly MemberHealth[];
+  readonly #openFlush = new OpenFlush();
   readonly #host: PeerSessionsHost;
   readonly #byReplica: (Peer | null)[];
   readonly #outboxes: (Outbox | null)[];
@@ -133,6 +139,8 @@ export class PeerSessions {
       replica === self ? null : newPeer(replica, nodeId),
     );
     this.peers = this.#byReplica.filter((peer) => peer !== null);
+    this.ownHealth = new MemberHealth(host.identity.nodeId);
+    this.members = this.#byReplica.map((peer) => peer?.health ?? this.ownHealth);
     this.#outboxes = this.#byReplica.map((peer) =>
       peer === null ? null : new Outbox(host.transport, peer.replica, host.counters),
     );
@@ -147,6 +155,7 @@ export class PeerSessions {
     const old = this.peer(replica);
     this.#byReplica[replica] = newPeer(replica, nodeId);
     this.peers = this.#byReplica.filter((peer) => peer !== null);
+    this.members = this.members.with(replica, this.peer(replica).health);
     this.#connections[replica] = (this.#connections[replica] ?? 0) + 1;
     this.#unsaved.delete(old.nodeId);
     this.#confirming.delete(old.nodeId);
@@ -282,14 +291,19 @@ export class PeerSessions {
       case "heartbeat":
         peer.hasClients = message.type === "load-heartbeat" && message.hasClients;
         if (message.type === "load-heartbeat")
-          this.#host.signal.onReport(this.#host.clock.tick(), peer.nodeId, message);
+          this.#host.signal.onReport(
+            this.#host.clock.tick(),
+            peer.nodeId,
+            peer.health.isAside ? { ...message, waitUs: 0 } : message,
+          );
         else if (peer.version < LOAD_VERSION) this.#host.signal.assumeClients(this.#host.clock.tick());
         this.#replyTo(peer, message.sentTick);
         return;
       case "timed-reply":
       case "heartbeat-reply": {
         if (message.type === "timed-reply") this.#host.time.onClock(peer.nodeId, message.wallMs, message.sentTick);
-        peer.unansweredBeatTick = 0;
+        peer.owesReply = false;
+        peer.answerTimes.onAnswer(message.sentTick);
         peer.unansweredTicks = 0;
         peer.flushUs = message.flushUs;
         peer.mapVersion = message.mapVersion;
@@ -362,7 +376,7 @@ export class PeerSessions {
 
   #replyTo({ replica, version }: Peer, sentTick: number): void {
     const { clock, reachability } = this.#host;
-    const flushUs = this.#host.flushUs();
+    const flushUs = this.#host.context.mayVote ? Math.max(this.#host.flushUs(), this.#openFlush.ageUs) : 0;
     const reply = { sentTick, flushUs, reaches: reachability?.mask() ?? 0, mapVersion: this.#mapVersion() };
     if (version < CLOCKS_VERSION) this.#sendControl(replica, { type: "heartbeat-reply", ...reply });
     else this.#sendControl(replica, { type: "timed-reply", ...reply, wallMs: Math.max(0, clock.wallMs()) });
@@ -542,6 +556,12 @@ export class PeerSessions {
     return this.#heartbeats.dueTick(this.peers);
   }
 
+  /** This node has been able to read answers for `ticks`. `oldestBatch`: see OpenFlush. */
+  pass(ticks: number, oldestBatch: number): void {
+    this.#openFlush.pass(ticks, oldestBatch);
+    for (const { answerTimes } of this.peers) answerTimes.pass(ticks);
+  }
+
   /** Called every few ticks. `lateTicks`: how long the event loop was blocked. */
   beat(lateTicks: number): void {
     const now = this.#host.context.tick;
@@ -556,6 +576,7 @@ export class PeerSessions {
         this.#sendControl(peer.replica, { type: "heartbeat", sentTick });
       else this.#sendControl(peer.replica, { type: "load-heartbeat", sentTick, ...signal.report });
       noteHeartbeat(peer, now);
+      peer.answerTimes.onSent(sentTick);
     }
     if (now >= this.#nextNoteTick) {
       this.#nextNoteTick = now + NOTE_TICKS;
@@ -569,11 +590,17 @@ export class PeerSessions {
   }
 
   /** Updates suspicion, order and leadership (peers.ts). Returns true if waiting rounds are affected. */
-  judge(flushUs: number): boolean {
+  judge(flushUs: number, isDrill: boolean): boolean {
     const { context, identity, map } = this.#host;
-    for (const peer of this.peers) peer.isDrained = map?.isRelieved(peer.nodeId) ?? false;
+    for (const peer of this.peers) {
+      peer.isDrained = map?.isRelieved(peer.nodeId) ?? false;
+      peer.health.canStandIn = answers(peer) && canStandIn(peer.standing);
+    }
+    const health = this.ownHealth;
+    health.canStandIn = canStandIn(this.majority.own);
     this.majority.judge(this.peers);
-    return judgePeers(context, this.peers, { flushUs, isDrained: map?.isRelieved(identity.nodeId) ?? false });
+    const isDrained = map?.isRelieved(identity.nodeId) ?? false;
+    return judgePeers(context, this.peers, { health, flushUs, openFlushUs: this.#openFlush.ageUs, isDrained, isDrill });
   }
 
   /** After a stall of this node, the silence of its peers proves nothing: their messages were not read yet. */

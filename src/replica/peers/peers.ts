@@ -7,7 +7,9 @@ import { CLOCKS_VERSION, OLDEST_PROTOCOL_VERSION } from "../../base/levels.js";
 import type { StandingMessage } from "../../codec/control.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
-import { hasVote, majorityOf } from "../../paxos/quorum.js";
+import { hasVote } from "../../paxos/quorum.js";
+import { MemberHealth } from "../../base/health.js";
+import { AnswerTimes, examine, type ExaminedSelf } from "./symptoms.js";
 
 /** No peer is suspected for a shorter silence (P10). */
 export const MIN_SILENCE_TICKS = 20;
@@ -35,20 +37,6 @@ const ROUND_TRIP_GAIN = 1 / 8;
  * faster measurement.
  */
 const WORST_ROUND_TRIP_DECAY = 0.97;
-/**
- * A disk is slow if its flush takes this many times as long as the quickest, plus a constant. It is no longer slow
- * below half the factor (P17).
- */
-const SLOW_DISK_FACTOR = 4;
-const SLOW_DISK_US = 1000;
-/**
- * A peer lags if its round trip exceeds this multiple of a usual round trip and a flush, plus a constant. The constant
- * is high, because the keys of a lagging peer cost an extra round (P17).
- */
-const LAG_FACTOR = 4;
-const LAG_US = 50_000;
-/** Clients are advised to avoid a node only after its disk was slow for this long. */
-const LASTING_TICKS = 5000;
 /** Upper bound for one measurement, because a peer that was stopped answers very late. */
 const MAX_ROUND_TRIP_US = 250_000;
 
@@ -67,6 +55,8 @@ export const GOOD_STANDING: StandingMessage = { type: "standing", votes: "all", 
 export interface Peer {
   readonly replica: ReplicaId;
   readonly nodeId: string;
+  readonly health: MemberHealth;
+  answerTimes: AnswerTimes;
   connected: boolean;
   /**
    * This node has durably bound the peer (here), and the peer this node (there). Messages about keys need both (P29).
@@ -81,14 +71,14 @@ export interface Peer {
   version: number;
   roundTripUs: number;
   worstRoundTripUs: number;
-  /** The shortest round trip ever measured, which shows the distance to the peer. Infinite = none yet. */
+  /** The shortest round trip since its start, which shows the distance to the peer. Infinite = none yet. */
   leastRoundTripUs: number;
   /** Tick of the first frame that this node has sent since it last received one from the peer, 0 = none. */
   awaitedSinceTick: number;
   /** Tick of the last heartbeat to the peer. */
   lastBeatTick: number;
-  /** Tick of the first heartbeat to the peer since its last reply to one, 0 = none. */
-  unansweredBeatTick: number;
+  /** A heartbeat has left since the peer's last reply to one. */
+  owesReply: boolean;
   /** For how long heartbeats have gone unanswered. Event-loop stalls of this node do not count. */
   unansweredTicks: number;
   /** What the peer has reported on this connection. */
@@ -116,6 +106,8 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
   return {
     replica,
     nodeId,
+    health: new MemberHealth(nodeId),
+    answerTimes: new AnswerTimes(),
     connected: false,
     boundHere: false,
     boundThere: false,
@@ -128,7 +120,7 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
     leastRoundTripUs: Number.POSITIVE_INFINITY,
     awaitedSinceTick: 0,
     lastBeatTick: 0,
-    unansweredBeatTick: 0,
+    owesReply: false,
     unansweredTicks: 0,
     standing: GOOD_STANDING,
     hasClients: false,
@@ -182,7 +174,8 @@ export function noteConnected(peer: Peer, version: number): void {
   peer.boundHere = false;
   peer.boundThere = false;
   peer.awaitedSinceTick = 0;
-  peer.unansweredBeatTick = 0;
+  peer.owesReply = false;
+  peer.answerTimes = new AnswerTimes();
   peer.unansweredTicks = 0;
   peer.standing = GOOD_STANDING;
   peer.sentStanding = null;
@@ -202,20 +195,20 @@ export function noteSent(peer: Peer, tick: number): void {
 
 export function noteHeartbeat(peer: Peer, tick: number): void {
   peer.lastBeatTick = tick;
-  if (peer.unansweredBeatTick === 0) peer.unansweredBeatTick = tick;
+  peer.owesReply = true;
   noteSent(peer, tick);
 }
 
 /** This node's event loop was blocked until `tick`. The peer may have answered meanwhile. */
 export function noteOwnStall(peer: Peer, tick: number): void {
   if (peer.awaitedSinceTick !== 0) peer.awaitedSinceTick = tick;
-  if (peer.unansweredBeatTick !== 0) peer.unansweredBeatTick = tick;
 }
 
 /** The peer was restarted while this node ran on. Until it answers quickly, reads ask the others first. */
 export function noteReturned(peer: Peer, tick: number): void {
   peer.returnedTick = tick;
   peer.roundTripUs = MAX_ROUND_TRIP_US;
+  peer.leastRoundTripUs = Infinity; // it may have moved
 }
 
 export function noteRoundTrip(peer: Peer, microseconds: number): void {
@@ -239,19 +232,18 @@ export type PeerJudgement = Pick<
   | "nextLeader"
   | "lagging"
   | "avoided"
-  | "slowSinceTick"
+  | "aside"
 >;
 
-/** This node's counterparts of `flushUs` and `isDrained` in Peer. */
-export interface OwnState {
-  /** Time for a write with its flush, 0 = unknown. */
-  readonly flushUs: number;
+export interface OwnState extends ExaminedSelf {
+  /** For a moment, it acts as if its last peer had just returned (S7). */
+  readonly isDrill: boolean;
   readonly isDrained: boolean;
 }
 
 /**
  * Updates suspicion, peer order, retry timeout and leadership in `context`. Returns true if rounds that wait for a peer
- * have to be examined: suspicion has changed, or a leader has become avoided.
+ * have to be examined: suspicion has changed, or a leader has become avoided, or a node has stepped aside.
  */
 export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
   const { flushUs } = own;
@@ -266,14 +258,24 @@ export function judgePeers(context: PeerJudgement, peers: readonly Peer[], own: 
       context.suspected[peer.replica] = suspected;
       changed = true;
     }
-    if (!suspected) slowest = Math.max(slowest, peer.worstRoundTripUs);
+    // A late peer counts until it has stepped aside. Collections need its answers, and so do keys that have a learner.
+    if (!suspected && !peer.health.isAside) slowest = Math.max(slowest, peer.worstRoundTripUs);
   }
-  judgeLag(context, peers, flushUs);
-  // The retry timeout includes lagging peers. Collections need their answers, and so do keys that have a learner.
+  examine(own, peers, context.tick);
+  changed = followVerdict(context, context.self, own.health) || changed;
+  for (const { replica, health } of peers) changed = followVerdict(context, replica, health) || changed;
   context.retryTimeoutTicks = timeoutFor(slowest + flushUs);
-  orderPeers(context, peers, flushUs);
+  orderPeers(context, peers, own);
   context.nextLeader = nextLeader(context, peers, own);
   return judgeLeaders(context, peers, own) || changed;
+}
+
+/** Returns true if the node has just stepped aside, or has returned. */
+function followVerdict({ lagging, aside, self }: PeerJudgement, replica: ReplicaId, health: MemberHealth): boolean {
+  const wasAside = aside[replica];
+  aside[replica] = health.isAside;
+  lagging[replica] = replica !== self && (health.isAside || health.symptom === "late");
+  return wasAside !== health.isAside;
 }
 
 /** Several times the usual time, within the bounds of the retry timeout. */
@@ -282,9 +284,14 @@ function timeoutFor(usualUs: number): number {
   return Math.min(MAX_RETRY_TIMEOUT_TICKS, Math.max(MIN_RETRY_TIMEOUT_TICKS, ticks));
 }
 
+/** A chosen entry costs such a peer much less than a vote, for which it often lacks the entry before (P8). */
+function catchesUp({ connected, standing, returnedTick }: Peer): boolean {
+  return connected && standing.isBehind && returnedTick !== null;
+}
+
 /** Puts the quickest peers first, and updates whether Accept goes only to them, and when a vote is late (P8). */
-function orderPeers(context: PeerJudgement, peers: readonly Peer[], flushUs: number): void {
-  const { peerOrder, lateTicks, lateVoters, suspected } = context;
+function orderPeers(context: PeerJudgement, peers: readonly Peer[], { flushUs, isDrill }: OwnState): void {
+  const { peerOrder, lateTicks, lateVoters, suspected, lagging } = context;
   for (const peer of peers) {
     // A late vote counts as a slow round trip. Otherwise the peer would be first in the order again at once.
     if (hasVote(lateVoters, peer.replica)) peer.roundTripUs = Math.max(peer.roundTripUs, lateTicks * 1000);
@@ -292,11 +299,11 @@ function orderPeers(context: PeerJudgement, peers: readonly Peer[], flushUs: num
   context.lateVoters = 0;
   const rank = (replica: ReplicaId): number => rankUs(context, peers, replica);
   const compare = (a: ReplicaId, b: ReplicaId): number =>
-    Number(suspected[a]) - Number(suspected[b]) || rank(a) - rank(b);
+    Number(suspected[a]) - Number(suspected[b]) || Number(lagging[a]) - Number(lagging[b]) || rank(a) - rank(b);
   // `sort` would cost more than the rest of a beat, and the order rarely changes.
   if (peerOrder.some((replica, at) => at > 0 && compare(peerOrder[at - 1] ?? replica, replica) > 0))
     peerOrder.sort(compare);
-  context.leavesOut = flushUs <= MAX_FLUSH_TO_LEAVE_OUT_US;
+  context.leavesOut = flushUs <= MAX_FLUSH_TO_LEAVE_OUT_US || isDrill || peers.some(catchesUp);
   context.lateTicks = timeoutFor(rank(peerOrder[0] ?? context.self) + flushUs);
 }
 
@@ -317,38 +324,24 @@ function rankUs({ suspected, lagging }: PeerJudgement, peers: readonly Peer[], r
   return us;
 }
 
-function noteSlowness({ tick, slowSinceTick }: PeerJudgement, replica: ReplicaId, isSlow: boolean): void {
-  if (!isSlow) slowSinceTick[replica] = 0;
-  else if (slowSinceTick[replica] === 0) slowSinceTick[replica] = tick;
-}
-
-/** The replica's disk has been slow for a while (P17). */
-export function isLastinglySlow(
-  { tick, slowSinceTick }: Pick<PeerJudgement, "tick" | "slowSinceTick">,
-  replica: ReplicaId,
-): boolean {
-  const since = slowSinceTick[replica] ?? 0;
-  return since > 0 && tick - since > LASTING_TICKS;
-}
-
 /**
- * Updates which disks are slow, and which leaders are avoided. Returns true if a leader has become avoided. The keys of
- * such a leader are taken over: their next write runs in two phases, as if the leader were suspected. That costs one
- * extra round (P17).
+ * Updates which leaders are avoided. Returns true if one has become so. The keys of such a leader are taken over: their
+ * next write runs in two phases, as if the leader were suspected. That costs one extra round (P17).
  */
-function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnState): boolean {
-  const { avoided, lagging, slowSinceTick, self, nextLeader, tick } = context;
+function judgeLeaders(
+  { avoided, self, nextLeader, tick, peerOrder }: PeerJudgement,
+  peers: readonly Peer[],
+  own: OwnState,
+): boolean {
   const mayLead = nextLeader === self;
   let hasChanged = false;
-  noteSlowness(context, self, !mayLead && !own.isDrained);
   for (const peer of peers) {
-    const { replica, returnedTick } = peer;
-    const factor = slowSinceTick[replica] === 0 ? SLOW_DISK_FACTOR : SLOW_DISK_FACTOR / 2;
-    const isSlow = mayLead && peer.flushUs > factor * own.flushUs + SLOW_DISK_US;
-    noteSlowness(context, replica, isSlow);
+    const { replica, returnedTick, health } = peer;
     const isReturning =
-      returnedTick !== null && (tick - returnedTick < RETURNING_TICKS || (peer.standing.isBehind && !peer.hasClients));
-    const isAvoided = mayLead && (isSlow || peer.isDrained || isReturning || lagging[replica] === true);
+      (own.isDrill && replica === peerOrder.at(-1)) ||
+      (returnedTick !== null &&
+        (tick - returnedTick < RETURNING_TICKS || (peer.standing.isBehind && !peer.hasClients)));
+    const isAvoided = health.isAside || (mayLead && (health.symptom !== null || peer.isDrained || isReturning));
     hasChanged ||= isAvoided && avoided[replica] !== true;
     avoided[replica] = isAvoided;
   }
@@ -356,51 +349,18 @@ function judgeLeaders(context: PeerJudgement, peers: readonly Peer[], own: OwnSt
 }
 
 /**
- * Updates which peers lag. A peer that is merely distant does not lag. Otherwise the near nodes would take its keys
- * over, and each of its writes to a shared key would need a second round trip.
- */
-function judgeLag(context: PeerJudgement, peers: readonly Peer[], flushUs: number): void {
-  const majorityUs = majorityRoundTripUs(context, peers);
-  for (const peer of peers) {
-    const usualUs = Math.max(majorityUs, peer.leastRoundTripUs) + flushUs;
-    context.lagging[peer.replica] = presentRoundTripUs(peer, context.tick) > LAG_FACTOR * usualUs + LAG_US;
-  }
-}
-
-/** The mean round trip, or the age of an unanswered heartbeat if that is greater. */
-function presentRoundTripUs({ roundTripUs, unansweredBeatTick }: Peer, tick: number): number {
-  return Math.max(roundTripUs, unansweredBeatTick === 0 ? 0 : (tick - unansweredBeatTick) * 1000);
-}
-
-/** Time in which this node gets answers from a majority. It is infinite if too many peers are suspected. */
-function majorityRoundTripUs({ suspected, tick }: PeerJudgement, peers: readonly Peer[]): number {
-  const needed = majorityOf(peers.length + 1) - 1;
-  let least = Number.POSITIVE_INFINITY;
-  for (const peer of peers) {
-    const limitUs = presentRoundTripUs(peer, tick);
-    let answers = 0;
-    for (const other of peers) {
-      if (suspected[other.replica] !== true && presentRoundTripUs(other, tick) <= limitUs) answers++;
-    }
-    if (answers >= needed) least = Math.min(least, limitUs);
-  }
-  return least;
-}
-
-/**
  * The replica that this node names as the next leader. Every write at a fast ballot waits for the leader's flush (P9).
- * So a replica with a much slower disk, or a drained one, names the quickest peer. Its own writes then go through that
+ * So a replica with a symptom, or a drained one, names the quickest peer. Its own writes then go through that
  * peer and need not wait for its disk (P17).
  */
-function nextLeader(context: PeerJudgement, peers: readonly Peer[], { flushUs, isDrained }: OwnState): ReplicaId {
+function nextLeader(context: PeerJudgement, peers: readonly Peer[], { health, isDrained }: OwnState): ReplicaId {
   const { self, suspected, lagging } = context;
+  if (!isDrained && health.symptom === null && !health.isAside) return self;
   let quickest: Peer | null = null;
   for (const peer of peers) {
     if (peer.flushUs === 0 || peer.isDrained || suspected[peer.replica] === true) continue;
     if (lagging[peer.replica] === true) continue;
     if (quickest === null || peer.flushUs < quickest.flushUs) quickest = peer;
   }
-  if (quickest === null) return self;
-  const factor = context.nextLeader === self ? SLOW_DISK_FACTOR : SLOW_DISK_FACTOR / 2;
-  return isDrained || flushUs > factor * quickest.flushUs + SLOW_DISK_US ? quickest.replica : self;
+  return quickest?.replica ?? self;
 }

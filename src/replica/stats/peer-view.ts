@@ -5,7 +5,7 @@ import { majorityOf } from "../../paxos/quorum.js";
 import type { Identity } from "../peers/identity.js";
 import { answers, type Majority } from "../peers/majority.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
-import { isLastinglySlow, isReady, type Peer } from "../peers/peers.js";
+import { isReady, type Peer } from "../peers/peers.js";
 
 export interface PeerView {
   readonly replica: ReplicaId;
@@ -14,7 +14,7 @@ export interface PeerView {
   readonly detail: string;
   readonly incarnation: number;
   readonly rttUs: number;
-  /** The node's disk is so slow that the node leads no keys (P17). */
+  /** The node has been sick, or has had a slow disk, for some seconds. It leads no keys (P17). */
   readonly isSlow: boolean;
   /** Whether the node counts towards a majority. "silent": it does not answer. */
   readonly role: "voter" | "learner" | "silent";
@@ -25,16 +25,16 @@ const STATES: readonly PeerView["state"][] = ["self", "connected", "suspected", 
 const ROLES: readonly PeerView["role"][] = ["voter", "learner", "silent"];
 
 /** What a replica knows of its peers. */
-export type PeerContext = Pick<Context, "self" | "suspected" | "tick" | "slowSinceTick">;
+export type PeerContext = Pick<Context, "self" | "suspected" | "tick">;
 
-export interface ViewedSessions extends Pick<PeerSessions, "peer"> {
+export interface ViewedSessions extends Pick<PeerSessions, "peer" | "members"> {
   readonly majority: Pick<Majority, "own" | "isCutOff">;
 }
 
 /** All nodes of a replica's group, this one included. */
 export function viewPeers(context: PeerContext, identity: Identity, sessions: ViewedSessions): readonly PeerView[] {
   return identity.nodeIds.map((nodeId, replica): PeerView => {
-    const isSlow = isLastinglySlow(context, replica);
+    const isSlow = sessions.members[replica]?.isLastinglySlow(context.tick) === true;
     if (replica === context.self) {
       const { incarnation } = identity;
       return {

@@ -16,6 +16,7 @@ export interface SpareParts {
 
 const SESSIONS: Sources["sessions"] = {
   majority: { own: { type: "standing", votes: "none", space: "enough", isBehind: false }, isCutOff: false },
+  members: [],
   waitingFor: () => [],
   unfenced: () => [],
   peer: () => {
@@ -34,7 +35,6 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
       level: identity.level,
       tick: 0,
       suspected: [false],
-      slowSinceTick: [0],
       entriesNotStored: 0,
     },
     time,

@@ -57,7 +57,7 @@ export class ProgramCall implements Call<Results> {
     this.access = plans.some(({ access }) => access === "write") ? "write" : "read";
     this.bytes = plans.reduce((sum, { bytes }) => sum + bytes, 0);
     this.wait = timeoutMs === null ? undefined : { timeoutMs, until: (results) => this.#isFinal(results) };
-    this.thread = context.scripts;
+    this.thread = context.scriptRuns;
     this.needsThread = plans.some(({ parts }) => parts.some((part) => "script" in part));
     this.meter = this.needsThread || timeoutMs !== null ? context.admission : undefined;
     this.operations = this.meter === undefined ? Math.min(this.keys.length, MAX_OPERATIONS) : 0;

@@ -2,6 +2,7 @@
  * /metrics: the statistics of server and node in the text format of Prometheus. There is no client library, because it
  * would only copy numbers that exist elsewhere. Nothing is reported per key.
  */
+import { SICKNESSES } from "../../base/health.js";
 import { NUMBERS } from "../../node/index.js";
 import type { Histogram } from "../../services/monitoring/histogram.js";
 import { snakeCase } from "./info.js";
@@ -152,7 +153,14 @@ function healthMetrics(page: Page, context: ServerContext): void {
   const { node, vitals } = context;
   const { certificates } = vitals;
   page.one("plogdb_ready", "gauge", "1 while /readyz answers 200.", isReady(context.node) ? 1 : 0);
-  const present = node === null ? [] : replicaStatus(node).problems.map(({ kind }) => kind);
+  const { problems = [], sick = [] } = node === null ? {} : replicaStatus(node);
+  const present = problems.map(({ kind }) => kind);
+  page.head("plogdb_sick", "gauge", "1 for each node that has been sick for some seconds, as far as this one knows.");
+  for (const id of new Set([context.config.nodeId, ...sick.map((one) => one.node)])) {
+    const found = sick.find((one) => one.node === id)?.sickness;
+    for (const sickness of SICKNESSES)
+      page.labelled("plogdb_sick", { sick_node: id, sickness }, Number(sickness === found));
+  }
   page.head("plogdb_problem", "gauge", "1 while the node has this problem.");
   for (const { kind, severity, remedy } of RULES) {
     page.labelled("plogdb_problem", { kind, severity, remedy }, present.includes(kind) ? 1 : 0);

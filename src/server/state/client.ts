@@ -111,6 +111,8 @@ export interface Client extends ClientFacts, Subscriber {
   unblock(reply: "timeout" | "error"): void;
   /** Reads no further command, answers the pending ones, then closes. */
   quit(): void;
+  /** Closes when the client is between two requests, and has all its replies. */
+  leave(): void;
   /** Closes because the node cannot serve. Writes under way get -UNKNOWN. A command without a reply has changed nothing. */
   abandon(): void;
   /** Closes because the client has lost its rights. It gets no further message, but the replies of the commands under way. */

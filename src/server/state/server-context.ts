@@ -56,7 +56,7 @@ export class ServerContext {
   readonly clock: Clock;
   readonly vitals: Vitals;
   readonly settings: Settings;
-  readonly users: Users;
+  users: Users;
   readonly refusedClients: RefusedClients = new RefusedClients(this);
   log: Logger | null = null;
   readonly accessLog = new AccessLog();
@@ -94,6 +94,8 @@ export class ServerContext {
   readonly admission: Admission;
   readonly feed: ChangeFeed;
   readonly scripts: ScriptThread;
+  /** Where scripts run: `scripts`, except in a warm-up, which has only a cache of its own. */
+  scriptRuns: ScriptThread;
   readonly sharedScripts: SharedScripts;
   readonly inputShare: InputShare;
   readonly outputBudget: OutputBudget;
@@ -166,6 +168,7 @@ export class ServerContext {
       receivers: () => this.node?.publisher.receivers.counts,
       maxWaitMs: config.timeouts.requestMs,
     });
+    this.scriptRuns = this.scripts;
     this.sharedScripts = new SharedScripts(this.scripts.cache);
   }
 

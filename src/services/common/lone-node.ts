@@ -8,7 +8,7 @@ import type { ClusterMap, MapNode } from "../../map/index.js";
 
 /** What the next start of this node reads. */
 export interface ConfigSource {
-  /** The thread for scripts starts with the server, and not with the first script. */
+  /** The thread for scripts starts with the server, and not with the first script. The server also warms up. */
   readonly startsScripts?: boolean;
   /** The name of the file, for messages to operators. */
   readonly file: string;

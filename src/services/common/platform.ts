@@ -40,7 +40,7 @@ export function realMemory(limitBytes: number): MachineMemory {
   return { limitBytes, measure: () => ({ residentBytes: residentBytes(), groupFreeBytes: groupFree() }) };
 }
 
-function processorMs(): number {
+export function processorMs(): number {
   const { user, system } = process.cpuUsage();
   return (user + system) / 1000;
 }

@@ -96,6 +96,12 @@ export interface NodeCondition {
   readonly groups?: readonly GroupReport[];
   /** The node refuses requests at once, because a group has had no majority for `timeouts.cutOffMs`. */
   readonly cutOff?: boolean;
+  /** From 0.7.0 on: the nodes that have been sick for some seconds, as far as this one knows. It can be among them. */
+  readonly sick?: readonly { readonly node: string; readonly sickness: string; readonly isAside: boolean }[];
+  /** It has sent its clients to other nodes, because it is or was sick. */
+  readonly isOnSickLeave?: boolean;
+  /** It has restarted, and compiles its code before clients return. */
+  readonly isWarming?: boolean;
   /** The certificates in use. */
   readonly certificates?: readonly CertificateReport[];
   /** Resident memory of the process, and what the machine or the control group allows. */

@@ -136,6 +136,12 @@ export const RULES: readonly Rule[] = [
     },
   },
   {
+    kind: "sick",
+    severity: "warning",
+    remedy: "Check that machine's disk, processor and network: see docs/operate/operations.md#a-sick-node.",
+    find: aboutSickness,
+  },
+  {
     kind: "low-on-space",
     severity: "warning",
     remedy: MAKE_SPACE,
@@ -227,6 +233,18 @@ export function loadingText({ node, cache }: JudgedStatus): string | null {
   return `${node} loads its values into memory: ${Math.floor(cache.loadProgress * 100)} %${left}.`;
 }
 
+/** Each node names all sick ones, because a sick node may be unable to report. */
+function aboutSickness({ node: own, sick = [], isOnSickLeave }: JudgedStatus): string | null {
+  const texts = sick.map(({ node, sickness, isAside }) => {
+    const why =
+      sickness === "late" ? "it answers late, for lack of processor time or over a bad link" : "its disk stalls";
+    return `${node} is sick: ${why}. ${isAside ? "The others do its work" : "The others still need it"}.`;
+  });
+  if (isOnSickLeave === true && !sick.some(({ node }) => node === own))
+    texts.push(`${own} has sent its clients away, until its machine has stayed healthy for a while.`);
+  return texts.length > 0 ? texts.join(" ") : null;
+}
+
 function keys(count: number): string {
   return count === 1 ? "1 key" : `${count} keys`;
 }
@@ -292,9 +310,10 @@ export function problemsOfCluster(nodes: readonly JudgedNode[], nowMs: number): 
   const missing = nodes.filter(({ report }) => report === null).map(({ id }) => id);
   const reports = nodes.flatMap(({ report }) => report ?? []);
   // A missing node is one problem, and not one at each of its peers.
-  const found = reports.flatMap((report) =>
+  const all = reports.flatMap((report) =>
     problemsOf({ ...report, peers: report.peers.filter(({ node }) => !missing.includes(node)) }, nowMs),
   );
+  const found = [...new Map(all.map((problem) => [problem.text, problem])).values()];
   if (missing.length > 0) {
     const text = `${listed(missing)} ${missing.length === 1 ? "is" : "are"} not reached.`;
     const remedy = "Start what is missing, or replace it before more nodes fail. Its log says why it has ended.";

@@ -11,6 +11,8 @@ export interface Check {
   readonly detail: string;
 }
 
+const SICK_LEAVE: Check = { name: "health", ok: false, detail: "the node is or was sick, and the others are healthy" };
+
 /** `node` is null during recovery. */
 export function isReady(node: ReportedNode | null): boolean {
   return readinessChecks(node).every(({ ok }) => ok);
@@ -25,6 +27,7 @@ export function readinessChecks(node: ReportedNode | null): readonly Check[] {
     { name: "recovery", ok: state !== "loading", detail: state === "loading" ? "not done" : "done" },
     { name: "node", ok: state === "serving", detail: `${state}${waiting}` },
     ...service.groupStats().map((one) => quorumOf(groupReport(one), layout.groups.length > 1)),
+    ...(vitals.isOnSickLeave ? [SICK_LEAVE] : []),
     ...vitals.certificates
       .filter(({ setting }) => setting.startsWith("tls."))
       .map((one) => {
@@ -52,8 +55,10 @@ export function reasonToWait(status: JudgedStatus): string | null {
   if (state !== "serving") return `${node} does not serve.`;
   if (mode !== "voter" || loss.restoring) return `${node} does not vote for all keys.`;
   if (groups.some(({ silent }) => silent.length > 0)) return `${node} does not reach all its peers.`;
+  if (status.sick?.some((one) => one.node === node) === true) return `${node} is sick.`;
   const hasCompared = peers.length <= 1 || (catchUp.isDone ?? verification.passes > 0);
-  return loadingText(status) ?? (hasCompared ? null : `${node} catches up.`);
+  const warming = status.isWarming === true ? `${node} warms up.` : null;
+  return loadingText(status) ?? (hasCompared ? warming : `${node} catches up.`);
 }
 
 const SETTLED = new WeakSet<ReportedNode>();
@@ -66,7 +71,7 @@ export function settledCheck(node: ReportedNode | null): Check {
   const verdict = (reason: string | null): Check => ({ name: "settled", ok: reason === null, detail: reason ?? "yes" });
   if (node === null) return verdict("not yet");
   if (SETTLED.has(node)) return verdict(null);
-  const reason = reasonToWait({ ...replicaStatus(node), groups: [] });
+  const reason = reasonToWait({ ...replicaStatus(node), groups: [], sick: [] });
   if (reason === null) SETTLED.add(node);
   return verdict(reason);
 }

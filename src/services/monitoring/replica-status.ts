@@ -13,13 +13,19 @@ const TELLING_SHARE = 0.5;
 
 export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups" | "version">>;
 
-export function replicaStatus({ service, map, vitals }: ReportedNode): OwnStatus {
+export function replicaStatus({ service, map, layout, vitals }: ReportedNode): OwnStatus {
   const { clock } = vitals.platform;
   const stats = service.stats();
   const status = {
     ...statusOfData(service, map, stats),
     version: PLOGDB_VERSION,
     groups: service.groupStats().map(groupReport),
+    sick: layout.nodeIds.flatMap((node) => {
+      const verdict = service.health.of(node);
+      return verdict?.isLasting === true ? { node, sickness: verdict.sickness, isAside: verdict.isAside } : [];
+    }),
+    isOnSickLeave: vitals.isOnSickLeave,
+    isWarming: vitals.isWarming,
     certificates: vitals.certificates,
     memory: memoryOf(stats, vitals),
     placeWarnings: vitals.placeWarnings,

@@ -23,6 +23,10 @@ export class Vitals {
   /** The certificates in use. */
   certificates: readonly CertificateReport[] = [];
   placeWarnings: readonly PlaceWarning[] = [];
+  /** The server has restarted, and clients should not return yet (S6). */
+  isWarming = false;
+  /** The server has sent its clients to other nodes, because it is or was sick (S4). */
+  isOnSickLeave = false;
   /** Why the log cannot be written, null = it can. */
   logFailure: () => string | null = () => null;
   /** A node inside a program has no clients. */

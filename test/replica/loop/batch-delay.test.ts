@@ -127,7 +127,7 @@ describe("no batch is delayed", () => {
 
 describe("the delay of a batch", () => {
   function withRecord(flushUs: number) {
-    const [context, held] = [{ tick: 100, diskFull: false }, new HeldMessages()];
+    const [context, held] = [{ tick: 100, diskFull: false, self: 0, aside: [false] }, new HeldMessages()];
     held.addInstance(new InstanceTable().add(newKeyInstance(KEY, emptyPLog(), false)), 1);
     return { context, held, delay: new BatchDelay({ context, flushUs: () => flushUs }, held) };
   }

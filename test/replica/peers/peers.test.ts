@@ -1,17 +1,16 @@
 // Goal: suspicion (P10), the retry timeout, and leadership (P17). Method: the function, with measurements as input.
 import { describe, expect, it } from "vitest";
+import { MemberHealth } from "../../../src/base/health.js";
 import {
-  isLastinglySlow,
   isReady,
   isSilent,
   judgePeers,
   needsHeartbeat,
   newPeer,
-  noteHeartbeat,
-  noteOwnStall,
   noteReceived,
   noteRoundTrip,
   noteSent,
+  type OwnState,
   type Peer,
   type PeerJudgement,
 } from "../../../src/replica/peers/peers.js";
@@ -29,8 +28,18 @@ function judgementAt(tick: number): PeerJudgement {
     nextLeader: 0,
     lagging: [false, false, false],
     avoided: [false, false, false],
-    slowSinceTick: [0, 0, 0],
+    aside: [false, false, false],
   };
+}
+
+function own(flushUs: number, more: Partial<OwnState> = {}): OwnState {
+  return { flushUs, openFlushUs: 0, isDrained: false, isDrill: false, health: new MemberHealth("n1"), ...more };
+}
+
+function answerAfter({ answerTimes }: Peer, ticks: number): void {
+  answerTimes.onSent(1);
+  answerTimes.pass(ticks);
+  answerTimes.onAnswer(1);
 }
 
 function readyPeers(): [Peer, Peer] {
@@ -46,7 +55,7 @@ function readyPeers(): [Peer, Peer] {
 /** The judgement of a node whose own flush takes `flushUs`. */
 function judged(peers: [Peer, Peer], tick = 1, flushUs = 0): PeerJudgement {
   const judgement = judgementAt(tick);
-  judgePeers(judgement, peers, { flushUs, isDrained: false });
+  judgePeers(judgement, peers, own(flushUs));
   return judgement;
 }
 
@@ -77,13 +86,14 @@ describe("a peer that lags", () => {
     for (const [i, peer] of peers.entries()) {
       noteRoundTrip(peer, 500);
       peer.roundTripUs = peer.worstRoundTripUs = roundTripsUs[i] ?? 0;
+      answerAfter(peer, peer.roundTripUs / 1000);
     }
     return peers;
   }
 
   it("is avoided (P17)", () => {
-    expect(judged(peersWith(54_000, 1000)).avoided).toEqual([false, false, false]);
-    expect(judged(peersWith(54_001, 1000)).avoided).toEqual([false, true, false]);
+    expect(judged(peersWith(44_000, 1000)).avoided).toEqual([false, false, false]);
+    expect(judged(peersWith(45_000, 1000)).avoided).toEqual([false, true, false]);
   });
 
   it("still sets the retry timeout, because collections and keys with a learner need its answers", () => {
@@ -93,6 +103,7 @@ describe("a peer that lags", () => {
   it("is not confused with a distant one, which never answered quickly", () => {
     const peers = readyPeers();
     for (let i = 0; i < 200; i++) noteRoundTrip(peers[0], 80_000);
+    answerAfter(peers[0], 80);
     expect(judged(peers).lagging).toEqual([false, false, false]);
   });
 
@@ -108,27 +119,46 @@ describe("a peer that lags", () => {
     peers[0].flushUs = 300;
     peers[1].flushUs = 400;
     const judgement = judgementAt(1);
-    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    judgePeers(judgement, peers, own(400, { isDrained: true }));
     expect(judgement.nextLeader).toBe(2);
   });
 
-  it("is noticed by its unanswered heartbeat, unless this node was blocked itself", () => {
+  it("is noticed by its unanswered heartbeat", () => {
     const peers = peersWith(1000, 1000);
-    noteHeartbeat(peers[0], 100);
-    noteReceived(peers[0]);
-    expect([154, 155].map((tick) => judged(peers, tick).avoided[1])).toEqual([false, true]);
-    noteOwnStall(peers[0], 155);
-    expect(judged(peers, 155).avoided[1]).toBe(false);
+    peers[0].answerTimes.onSent(5);
+    peers[0].answerTimes.pass(45);
+    peers[0].answerTimes.onAnswer(4);
+    expect(judged(peers).avoided[1], "the answer was to an earlier one").toBe(true);
+  });
+
+  it.each([
+    [[60_000, 1], null],
+    [[50, 1, 1, 50, 1, 1, 50], null],
+    [[50, 50, 50], "late"],
+    [[500, 50], "late"],
+  ])("causes a complaint only if that happens often (S1): %j", (times, complaint) => {
+    const peers = peersWith(1000, 1000);
+    judged(peers);
+    for (const ticks of times) answerAfter(peers[0], ticks);
+    judged(peers);
+    expect(peers[0].health.complaint).toBe(complaint);
+  });
+
+  it("sets no timeout once it has stepped aside (S3)", () => {
+    const peers = peersWith(80_000, 1000);
+    peers[0].health.verdict = { sickness: "late", isAside: true, isLasting: false, isNew: true };
+    expect(judged(peers)).toMatchObject({ aside: [false, true, false], retryTimeoutTicks: 10 });
   });
 });
 
 describe("a leader with a slow disk", () => {
-  function avoided(own: number, theirs: number, before = false): boolean {
+  function avoided(ownUs: number, theirs: number, before = false): boolean {
     const peers = readyPeers();
     peers[0].flushUs = theirs;
     peers[1].flushUs = 400;
-    const judgement = { ...judgementAt(1), slowSinceTick: [0, before ? 1 : 0, 0] };
-    judgePeers(judgement, peers, { flushUs: own, isDrained: false });
+    peers[0].health.symptom = before ? "slow-disk" : null;
+    const judgement = judgementAt(1);
+    judgePeers(judgement, peers, own(ownUs));
     return judgement.avoided[1] ?? false;
   }
 
@@ -142,12 +172,12 @@ describe("a leader with a slow disk", () => {
     for (const peer of peers) peer.flushUs = 400;
     peers[0].isDrained = true;
     const judgement = judgementAt(1);
-    judgePeers(judgement, peers, { flushUs: 400, isDrained: false });
+    judgePeers(judgement, peers, own(400));
     expect([judgement.avoided, judgement.nextLeader]).toEqual([[false, true, false], 0]);
-    judgePeers({ ...judgement, tick: 9000 }, peers, { flushUs: 400, isDrained: false });
-    expect(isLastinglySlow({ ...judgement, tick: 9000 }, 1)).toBe(false);
+    judgePeers({ ...judgement, tick: 9000 }, peers, own(400));
+    expect(peers[0].health.isLastinglySlow(9000)).toBe(false);
     peers[0].isDrained = false;
-    judgePeers(judgement, peers, { flushUs: 400, isDrained: false });
+    judgePeers(judgement, peers, own(400));
     expect(judgement.avoided[1]).toBe(false);
   });
 
@@ -157,7 +187,7 @@ describe("a leader with a slow disk", () => {
     peers[0].returnedTick = 5000;
     const judgement = judgementAt(1);
     const isAvoidedAt = (tick: number): boolean | undefined => {
-      judgePeers({ ...judgement, tick }, peers, { flushUs: 400, isDrained: false });
+      judgePeers({ ...judgement, tick }, peers, own(400));
       return judgement.avoided[1];
     };
     expect([5001, 7999, 8000].map(isAvoidedAt)).toEqual([true, true, false]);
@@ -168,14 +198,13 @@ describe("a leader with a slow disk", () => {
     peers[0].flushUs = 300;
     peers[1].flushUs = 400;
     const judgement = judgementAt(1);
-    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    judgePeers(judgement, peers, own(400, { isDrained: true }));
     expect(judgement.nextLeader).toBe(1);
-    expect(judgement.slowSinceTick[0]).toBe(0);
     peers[0].isDrained = true;
-    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    judgePeers(judgement, peers, own(400, { isDrained: true }));
     expect(judgement.nextLeader).toBe(2);
     peers[1].isDrained = true;
-    judgePeers(judgement, peers, { flushUs: 400, isDrained: true });
+    judgePeers(judgement, peers, own(400, { isDrained: true }));
     expect(judgement.nextLeader).toBe(0);
   });
 
@@ -185,17 +214,27 @@ describe("a leader with a slow disk", () => {
 
   it("is reported to clients only after a while", () => {
     const context = judgementAt(1);
+    const peers = readyPeers();
     const slowAt = (tick: number, theirs: number): boolean => {
-      const peers = readyPeers();
       peers[0].flushUs = theirs;
       peers[1].flushUs = 500;
       Object.assign(context, { tick });
-      judgePeers(context, peers, { flushUs: 500, isDrained: false });
-      return isLastinglySlow(context, 1);
+      judgePeers(context, peers, own(500));
+      return peers[0].health.isLastinglySlow(tick);
     };
     expect([slowAt(1, 50_000), slowAt(5000, 50_000), slowAt(5002, 50_000)]).toEqual([false, false, true]);
     expect([slowAt(5003, 500), slowAt(5004, 50_000), slowAt(10_005, 50_000)]).toEqual([false, false, true]);
   });
+});
+
+it.each([
+  [9000, "stalled-disk"],
+  [90_000, null],
+])("a flush of 100 ms that has not ended is a stall only beside quick peers (S1): %i us", (peerUs, complaint) => {
+  const [peers, state] = [readyPeers(), own(9000, { openFlushUs: 100_000 })];
+  [peers[0].flushUs, peers[1].flushUs] = [9000, peerUs];
+  judgePeers(judgementAt(1), peers, state);
+  expect(state.health.complaint).toBe(complaint);
 });
 
 describe("the next leader", () => {
@@ -205,8 +244,9 @@ describe("the next leader", () => {
     peers[0].flushUs = 500;
     peers[1].flushUs = 400;
     change(peers);
-    const judgement = { ...judgementAt(1), nextLeader: namedBefore };
-    judgePeers(judgement, peers, { flushUs, isDrained: false });
+    const [judgement, state] = [judgementAt(1), own(flushUs)];
+    state.health.symptom = namedBefore === 0 ? null : "slow-disk";
+    judgePeers(judgement, peers, state);
     return judgement.nextLeader;
   }
 
@@ -245,11 +285,11 @@ describe("a peer", () => {
   it("is suspected while it is not ready, and changes are reported", () => {
     const peers = readyPeers();
     const judgement = judgementAt(1);
-    expect(judgePeers(judgement, peers, { flushUs: 0, isDrained: false })).toBe(true);
+    expect(judgePeers(judgement, peers, own(0))).toBe(true);
     expect(judgement.suspected).toEqual([false, false, false]);
-    expect(judgePeers(judgement, peers, { flushUs: 0, isDrained: false })).toBe(false);
+    expect(judgePeers(judgement, peers, own(0))).toBe(false);
     peers[1].connected = false;
-    expect(judgePeers(judgement, peers, { flushUs: 0, isDrained: false })).toBe(true);
+    expect(judgePeers(judgement, peers, own(0))).toBe(true);
     expect(judgement.suspected).toEqual([false, false, true]);
   });
 
@@ -288,16 +328,28 @@ describe("peer order and retry timeout", () => {
   it("put a peer whose vote was late behind the others, until it answers quickly again (P8)", () => {
     const peers = readyPeers();
     const judgement = { ...judgementAt(1), lateVoters: 1 << 1 };
-    judgePeers(judgement, peers, { flushUs: 0, isDrained: false });
+    judgePeers(judgement, peers, own(0));
     expect(judgement).toMatchObject({ peerOrder: [2, 1], lateVoters: 0 });
     for (let i = 0; i < 50; i++) noteRoundTrip(peers[0], 400);
-    judgePeers(judgement, peers, { flushUs: 0, isDrained: false });
+    judgePeers(judgement, peers, own(0));
     expect(judgement.peerOrder).toEqual([1, 2]);
   });
 
   it("let writes ask only the quickest peers unless disks are slow (P8)", () => {
     const leavesOut = (flushUs: number): boolean => judged(readyPeers(), 1, flushUs).leavesOut;
     expect([0, 5000, 5001].map(leavesOut)).toEqual([true, true, false]);
+  });
+
+  it("leave a restarted peer out while it catches up, also with slow disks (P8)", () => {
+    const peers = readyPeers();
+    Object.assign(peers[0], { returnedTick: 1, standing: { ...peers[0].standing, isBehind: true } });
+    expect(judged(peers, 1, 9000)).toMatchObject({ leavesOut: true, peerOrder: [2, 1] });
+  });
+
+  it("treat only the last peer so in a drill (S7)", () => {
+    const judgement = judgementAt(1);
+    judgePeers(judgement, readyPeers(), own(9000, { isDrill: true }));
+    expect(judgement).toMatchObject({ leavesOut: true, avoided: [false, false, true] });
   });
 
   it("are four times the round trip plus flush, within bounds, and ignore suspected peers", () => {

@@ -161,7 +161,7 @@ export class ModelCluster {
       nextLeader: self,
       lagging: new Array<boolean>(replicas).fill(false),
       avoided: new Array<boolean>(replicas).fill(false),
-      slowSinceTick: new Array<number>(replicas).fill(0),
+      aside: new Array<boolean>(replicas).fill(false),
       peerOrder: others,
       retryTimeoutTicks,
       leavesOut: this.options.leavesOut !== false,

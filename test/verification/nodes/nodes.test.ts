@@ -10,8 +10,10 @@ import { NODE_PROFILES } from "./profiles.js";
 import { runNodes } from "./run.js";
 import { type Answered, checkVersions } from "./versions.js";
 
-// overload/overload.test.ts has a seed for each event of its profile.
-describe.each(NODE_PROFILES.filter(({ name }) => name !== "overload"))("the profile $name", (profile) => {
+/** Their own folders have a seed for each event. */
+const WITH_EVENTS = ["overload", "sickness"];
+
+describe.each(NODE_PROFILES.filter(({ name }) => !WITH_EVENTS.includes(name)))("the profile $name", (profile) => {
   it("finds nothing in one seed", { tags: "slow" }, () => {
     const seed = profile.cheapSeed ?? 1;
     expect(

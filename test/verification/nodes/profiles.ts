@@ -15,6 +15,7 @@ import { STRUCTURES, TASKS } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
 import { LISTS } from "./lists/profile.js";
 import { overloadProfile } from "./overload/profile.js";
+import { sicknessProfile, VERDICTS } from "./sickness/profile.js";
 
 const workload: Profile["workload"] = (world) => new KeyWorkload(world);
 
@@ -90,4 +91,6 @@ export const NODE_PROFILES: readonly Profile[] = [
   FILLING,
   MEMORY,
   overloadProfile(),
+  sicknessProfile(),
+  VERDICTS,
 ];

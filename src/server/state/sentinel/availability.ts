@@ -7,11 +7,13 @@ import { z } from "zod";
 import type { NodeStats } from "../../../replica/service.js";
 import { hasMajority, type PeerView } from "../../../replica/stats/peer-view.js";
 import { decodeMessage, encodeMessage } from "../../../services/common/node-message.js";
+import { settledCheck } from "../../../services/monitoring/readiness.js";
 import type { Services } from "../../../services/services.js";
 
 /**
  * From the best to the worst. The names are part of the wire format.
- * - "slow": its disk delays it, or it is still filling its cache from a mechanical disk.
+ * - "slow": it is slower than the others, catches up on a mechanical disk, or has not settled since a restart.
+ * - "drained": by an operator, or because it is sick.
  * - "partial": some of its groups have no majority.
  * - "unavailable": it starts, stops, or has no majority in any group.
  */
@@ -44,6 +46,8 @@ const reportShape = z.object({
   hasListeners: z.boolean().optional(),
   /** It runs no command, because it hands a master over. */
   isQuiet: z.boolean().optional(),
+  /** It is sick, so all workers of its machine send their clients away. From version 0.7.0 on. */
+  wantsLeave: z.boolean().optional(),
 });
 export type AvailabilityReport = z.infer<typeof reportShape>;
 
@@ -58,20 +62,19 @@ const SILENCE_MS = 1000;
 const UNREACHABLE_MS = 1000;
 
 /** `groups`: the statistics of the node's groups. */
-export function judgeAvailability(
-  { service, map, layout, config }: Services,
-  groups: readonly NodeStats[],
-): Availability {
+export function judgeAvailability(node: Services, groups: readonly NodeStats[]): Availability {
+  const { service, map, layout, config, vitals } = node;
   // A node in no group passes all requests on.
   if (groups.length === 0) return layout.memberIds.some((id) => service.isReachable(id)) ? "drained" : "unavailable";
   const serving = groups.filter(({ state, peers }) => state === "serving" && hasMajority(peers));
   if (serving.length === 0 || !service.isJoined) return "unavailable";
   if (serving.length < groups.length) return "partial";
-  if (map.isDrained(config.nodeId)) return "drained";
+  if (map.isDrained(config.nodeId) || vitals.isOnSickLeave) return "drained";
   const isSlow = groups.some(
-    ({ peers, diskRotates, cacheLoadRatio, hasCompared }) =>
+    ({ peers, incarnation, diskRotates, cacheLoadRatio, hasCompared }) =>
       peers.some((peer) => peer.state === "self" && peer.isSlow) ||
-      (diskRotates === 1 && (cacheLoadRatio < 1 || (peers.length > 1 && !hasCompared))),
+      (diskRotates === 1 && (cacheLoadRatio < 1 || (peers.length > 1 && !hasCompared))) ||
+      (incarnation > 1 && !settledCheck(node).ok),
   );
   return isSlow ? "slow" : "ready";
 }

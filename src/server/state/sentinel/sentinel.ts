@@ -23,6 +23,7 @@ import { announce, hasListeners } from "./announcements.js";
 import { type CommandGate, dropsCommands } from "../command-gate.js";
 import { type Handover, handOver } from "./handover.js";
 import { bestFor, type Machine, masterName, Masters, NO_HOME } from "./masters.js";
+import { SickLeave } from "./sick-leave.js";
 
 const CHECK_MS = 500;
 /** While Sentinel clients use the cluster. */
@@ -71,6 +72,7 @@ export class Sentinel {
   #usable: readonly Machine[] = [];
   /** When this node sends its clients away next. Null: it has all majorities. */
   #dismissTick: number | null = null;
+  readonly #sickLeave = new SickLeave();
 
   constructor(server: Server) {
     this.#server = server;
@@ -191,13 +193,14 @@ export class Sentinel {
     peers.update(views);
     this.#isAsked ||= peers.reports.some(({ isAsked }) => isAsked);
     this.#isInformed = peers.isComplete || (this.#isInformed && before !== "unavailable");
+    const wantsLeave = this.#checkHealth(node);
     const state = this.#isStopping ? "unavailable" : judgeAvailability(node, groups);
     if (state !== "drained" || !isUsable(before)) this.#own = state;
-    else this.#handOver(config.timeouts.requestMs, () => (this.#own = "drained"));
+    else this.#handOver(config.timeouts.requestMs, () => this.#onDrained(node));
     const machines = this.machines();
     this.#chooseMasters(machines, peers);
     peers.publish({
-      ...{ state: this.#own, isAsked: this.#isAsked, isQuiet: this.#isQuiet },
+      ...{ state: this.#own, isAsked: this.#isAsked, isQuiet: this.#isQuiet, wantsLeave },
       ...{ sentinelPort: config.sentinelPort, standalonePort: config.standalonePort },
       ...{ masters: this.#masters.all, unusable: this.#unusable(machines) },
       hasListeners: this.#isAsked && hasListeners(this.#server),
@@ -207,6 +210,33 @@ export class Sentinel {
     this.#timer?.cancel();
     const usualMs = this.#isAsked ? ASKED_CHECK_MS : CHECK_MS;
     this.#timer = node.clock.after(this.#own === "unavailable" ? UNAVAILABLE_CHECK_MS : usualMs, () => this.#check());
+  }
+
+  /** Returns true if this worker is the reason for a sick leave of its machine. */
+  #checkHealth({ service, vitals, clock, config }: Services): boolean {
+    const machines = this.machines();
+    const others = machines.filter((one) => !this.isSelf(one) && one.state === "ready");
+    const wantsLeave = this.#sickLeave.update(
+      clock.tick(),
+      service.health.of(config.nodeId),
+      2 * others.length >= machines.length,
+    );
+    vitals.isOnSickLeave = wantsLeave || this.#reportsOf(this.#self()).some((one) => one.wantsLeave === true);
+    return wantsLeave;
+  }
+
+  /**
+   * Most Sentinel clients leave a sick node only when their connection ends. It ends once, between two requests, when the
+   * others have had time to name another node.
+   */
+  #onDrained({ vitals, background }: Services): void {
+    this.#own = "drained";
+    if (!vitals.isOnSickLeave || !this.#isAsked) return;
+    background.after(CHECK_MS, () => {
+      for (const client of [...this.#server.clients])
+        if (vitals.isOnSickLeave && !client.knowsCluster && client.mode !== "sentinel" && client.subscriptions === 0)
+          client.leave();
+    });
   }
 
   #unusable(machines: readonly Machine[]): string[] {

@@ -78,6 +78,17 @@ const offerDuringInquiry = scenario("11, 11", (scene) => {
   scene.release("n2", "abort");
 });
 
+/** The origin takes itself for late, and the only message about its call is lost. */
+function directCallIsUnanswered(): string | null {
+  const scene = new HostScene();
+  for (const from of ["n1", "n3"])
+    scene.node("n2").health.onReport(from, { complaints: [{ node: "n2", sickness: "late" }], isBusy: false });
+  scene.hold("n2", "done");
+  const found = `${scene.begin("n2")()}, ${scene.get("n3", COUNTER)}`;
+  scene.end();
+  return found === "unknown, 1" ? null : `reply and counter are ${found}`;
+}
+
 const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"], scenario: () => string | null]> = {
   "host-makes-no-offer": ["H3", around(AttemptCommit, "offersOf", () => undefined), doneIsLost],
   "host-decides-unconfirmed": ["H3", around(Offers, "whenAnswered", (_when, [then]) => then()), offerIsLost],
@@ -119,6 +130,14 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
       inquire(receipt, untilTick, (outcome) => done(outcome === "unknown" ? "aborted" : outcome)),
     ),
     recordIsSwept,
+  ],
+  "origin-repeats-direct-call": [
+    "H6",
+    around(Trips, "recall", (recall, [trip, tick]) => {
+      trip.job.clock.onProgress(tick);
+      recall(Object.assign(trip, { route: { ...trip.route, way: "hot" } }), tick);
+    }),
+    directCallIsUnanswered,
   ],
   "host-drops-record-unreceived": ["H5", around(Offers, "whenReceived", (_when, [then]) => then()), doneIsLost],
   "sweep-leaves-witness": ["H5", around(Resolver, "raiseWitness", (_raise, [, done]) => done(true)), recordIsSwept],

@@ -1,0 +1,49 @@
+// Goal: a restarted node settles only when it is warm, and its warm-up leaves nothing that a user sees (S6). Method: real
+// servers in this process, of which one has a client.
+import { expect, it, onTestFinished, vi } from "vitest";
+import { settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
+import { ProgramCall } from "../../../src/server/calls/program-call.js";
+import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
+import { until } from "../../support/processes.mjs";
+import { TestCluster } from "../../support/test-cluster.js";
+
+it("a restarted node runs scripts and transactions before it settles, and no figure shows them", {
+  tags: "slow",
+}, async () => {
+  const options = { warmsUp: false };
+  const cluster = await TestCluster.start(3, options);
+  const [calls, cleanUp] = [vi.spyOn(ProgramCall.prototype, "onConfirmed"), vi.spyOn(Rehearsal.prototype, "cleanUp")];
+  const [reader, listener] = [cluster.connect(0), cluster.connect(1)];
+  const reading = setInterval(() => reader.send(["GET", "key"]), 20);
+  onTestFinished(() => {
+    clearInterval(reading);
+    vi.restoreAllMocks();
+  });
+  await cluster.stop(2);
+  options.warmsUp = true;
+  await cluster.open(2);
+  await listener.must("CONFIG", "SET", "notify-keyspace-events", "KEA");
+  await listener.must("PSUBSCRIBE", "__key*");
+  const probe = async (): Promise<string> => (await cluster.fetch(2, "/readyz?settled&verbose")).text();
+  await until("the probe waits for the warm-up", async () => (await probe()).includes("[-] settled: n3 warms up."));
+  const confirmed = calls.mock.contexts as ProgramCall[];
+  await until("scripts run", () => confirmed.filter(({ needsThread }) => needsThread).length > 40);
+  await until("transactions run", () => confirmed.some(({ needsThread, keys }) => !needsThread && keys.length > 1));
+  // The remaining requests only repeat these.
+  vi.spyOn(Rehearsal.prototype, "send").mockImplementation(function (this: Rehearsal) {
+    this.sent = Infinity;
+  });
+  await until("the warm-up ends", () => cleanUp.mock.results.at(-1)?.value === true);
+  expect(await probe()).toContain("[+] settled");
+
+  const info = await cluster.connect(2).must("INFO", "everything");
+  for (const field of ["total_commands_processed", "keyspace_hits", "number_of_cached_scripts", "writes", "commits"])
+    expect(info).toContain(`\n${field}:0\r`);
+  expect(info).not.toMatch(/cmdstat_(get|eval)|db\d+:keys/);
+  expect(await listener.must("PING")).toEqual(["pong", ""]);
+  const left = await new Promise((resolve) => {
+    const sink = { onWrite: () => undefined, onRead: (_tag: number, outcome: unknown) => resolve(outcome) };
+    cluster.node(0).service.read(settingKey(`${WARM_UP_PREFIX}n3`), sink, 0);
+  });
+  expect(left).toMatchObject({ status: "ok", found: false });
+});

@@ -1,0 +1,65 @@
+/** The profiles of `npm run sim` for docs/internals/health.md: "sickness" has true verdicts, and "verdicts" has wrong ones. */
+import { Health } from "../../../../src/base/health.js";
+import { Routes } from "../../../../src/executor/hosts/routes.js";
+import { REQUEST_MS } from "../../../../src/sim/nodes.js";
+import { oneOf } from "../../draw.js";
+import { replaced } from "../../swarm/mutants/replaced.js";
+import { KeyWorkload } from "../keys.js";
+import type { Profile, World } from "../profile.js";
+import { TRANSACTIONS } from "../transactions/profile.js";
+import { SICKNESS_EVENTS, type SicknessEvent, SicknessWorkload } from "./workload.js";
+
+/** Without an event, the seed draws one. */
+export function sicknessProfile(event?: SicknessEvent): Profile {
+  return {
+    name: "sickness",
+    plan: (random) => ({
+      ...{ nodes: oneOf(random, [3, 6]), zones: 3, changes: [], faults: [], faultyMs: 100, thinkMs: 5 },
+      ...{ cacheBytes: 1 << 20, patienceMs: 15_000, tuning: { requestMs: REQUEST_MS } },
+    }),
+    workload: (world) => new SicknessWorkload(world, event ?? oneOf(world.random, SICKNESS_EVENTS)),
+    mustOccur: [...SICKNESS_EVENTS, "3 nodes", "6 nodes"],
+    mutants: [
+      {
+        name: "nobody-reports-health",
+        rule: "S2: a node keeps what it sees to itself",
+        apply: () => replaced(Health.prototype, "onReport", () => () => undefined),
+      },
+      {
+        name: "host-waits-for-late-origin",
+        rule: "H6: a batch waits for each confirmation of a late node",
+        apply: () => replaced(Routes.prototype, "isLate", () => () => false),
+      },
+    ],
+  };
+}
+
+/** From time to time, some nodes hear of complaints that nobody has made. */
+function slander(world: World, untilUs: number): void {
+  const { cluster, random } = world;
+  if (world.nowUs() > untilUs) return;
+  const node = oneOf(random, cluster.hosts).id;
+  const sickness = oneOf(random, ["late", "late", "stalled-disk"] as const);
+  const report = { complaints: [{ node, sickness }], isBusy: false };
+  for (const host of cluster.hosts.filter(() => random.chance(0.8))) {
+    cluster.enter(host, ({ health }) => {
+      for (const from of sickness === "late" ? ["one", "another"] : [node]) health.onReport(from, report);
+      if (health.isAside(host.id)) world.count("nodes aside");
+    });
+  }
+  cluster.time.after(random.below(1_500_000), () => slander(world, untilUs));
+}
+
+/** Single operations while slots move, or transactions; both under the usual faults. */
+export const VERDICTS: Profile = {
+  name: "verdicts",
+  plan: (random) =>
+    random.chance(0.4)
+      ? { changes: [oneOf(random, ["grow", "replace"] as const)], thinkMs: 60, faultyMs: 3000 }
+      : { ...TRANSACTIONS.plan?.(random), changes: [], isHealthy: false },
+  workload: (world) => {
+    world.cluster.time.after(150_000, () => slander(world, 1000 * world.plan.faultyMs));
+    return world.plan.changes.length > 0 ? new KeyWorkload(world) : TRANSACTIONS.workload(world);
+  },
+  mustOccur: ["nodes aside", "direct calls"],
+};

@@ -1,0 +1,21 @@
+// Goal: a sick node costs the others little, and the checks of that can fail. Method: one seed of the profile "sickness" for
+// each event.
+import { expect, it, onTestFinished } from "vitest";
+import { runNodes } from "../run.js";
+import { sicknessProfile } from "./profile.js";
+
+it.each([
+  ["stall", 6],
+  ["lasting stall", 3],
+  ["no processor", 3],
+  ["beside a dead node", 3],
+  ["all disks stall", 3],
+] as const)("clients keep their history and their times: %s, with %i nodes", { tags: "slow" }, (event, nodes) => {
+  expect(runNodes(sicknessProfile(event), 1, { nodes })).toMatchObject({ violations: [], counts: { [event]: 1 } });
+});
+
+it("notices a host that waits for a late node", { tags: "slow" }, () => {
+  const profile = sicknessProfile("no processor");
+  for (const mutant of profile.mutants ?? []) if (mutant.rule.startsWith("H6")) onTestFinished(mutant.apply());
+  expect(runNodes(profile, 1, { nodes: 3 }).violations.join()).toMatch(/^sickness.* takes /);
+});
