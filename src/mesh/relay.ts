@@ -38,6 +38,8 @@ export class Relay {
   #network = "";
   #links: readonly RelayLink[] = [];
   shortcuts: Shortcuts | null = null;
+  /** A message that keeps no order passes through such a node only if it has no other way (S3). */
+  isSick: (nodeId: string) => boolean = () => false;
 
   constructor(nodeIds: readonly string[], self: string, groups: readonly (readonly string[])[]) {
     this.#selfId = self;
@@ -92,7 +94,8 @@ export class Relay {
   sendUnordered(channel: RelayChannel, to: string, bytes: Uint8Array): boolean {
     const message = { type: "relay", channel, origin: this.#self, targets: [this.nodeIds.indexOf(to)], bytes } as const;
     if (this.distanceTo(to) === 1) return this.#sendTo(to, message);
-    return this.shortcuts?.sendShort(to, message) === true || this.#forward(message).length === 0;
+    if (this.shortcuts?.sendShort(to, message) === true) return true;
+    return this.#forward(message, this.isSick).length === 0 || this.#forward(message).length === 0;
   }
 
   /** The number of hops to a node. */
@@ -110,11 +113,11 @@ export class Relay {
   }
 
   /** Sends one message to each peer that is closer to some of the targets. Returns the targets that are left. */
-  #forward(message: RelayMessage): number[] {
+  #forward(message: RelayMessage, isLeftOut?: (nodeId: string) => boolean): number[] {
     let left = [...message.targets];
     for (const [hop, id] of this.nodeIds.entries()) {
       const targets = left.filter((target) => this.#isCloser(hop, target));
-      if (targets.length > 0 && this.#sendTo(id, { ...message, targets })) {
+      if (targets.length > 0 && isLeftOut?.(id) !== true && this.#sendTo(id, { ...message, targets })) {
         left = left.filter((target) => !targets.includes(target));
       }
     }

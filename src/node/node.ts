@@ -153,6 +153,7 @@ export class Node implements KeyService {
       membersOf,
     });
     parts.layout.onChange(this.#reroute);
+    parts.relay.isSick = (id) => this.health.isAside(id);
     this.health.onChange = this.#reroute;
     this.health.tell = (report) => {
       const others = parts.layout.memberIds.filter((id) => id !== parts.nodeId);
