@@ -1,4 +1,5 @@
 /** Redis clients that send pipelines on a few keys. A subscriber at each node reads these keys when it gets a message. */
+import { MOST_TIMEOUTS } from "../../../../src/executor/tuning.js";
 import { userKey } from "../../../../src/base/key.js";
 import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
@@ -258,7 +259,9 @@ export class ConnectionWorkload implements Workload {
       const sinceUs = Math.max(startUs, (server.isNarrow && this.#servedUs.get(server.nodeId)) || 0);
       const tookMs = (world.nowUs() - sinceUs) / 1000;
       const wasPaused = (this.#pausedUs.get(client.nodeId) ?? -1) >= startUs;
-      if (!wasPaused && tookMs > PATIENCE * (world.plan.tuning.requestMs ?? REQUEST_MS) + PAUSE_MS)
+      // A call that succeeds has made progress, and so may begin its last attempt much later (C31).
+      const timeouts = PATIENCE + (hasSucceeded ? MOST_TIMEOUTS - 1 : 0);
+      if (!wasPaused && tookMs > timeouts * (world.plan.tuning.requestMs ?? REQUEST_MS) + PAUSE_MS)
         world.report("time limit", `an MSET from ${startUs} at ${client.nodeId} was answered after ${tookMs} ms`);
       client.done(hasSucceeded);
     });
