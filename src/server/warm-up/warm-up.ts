@@ -11,13 +11,13 @@ import { Rehearsal } from "./rehearsal.js";
 const REQUESTS = 8000;
 const LOOK_MS = 250;
 /** A follower begins when only other nodes have had clients at so many looks in a row. A restarted node waits for any sign of them. */
-const LOOKS = { restarted: 2, follower: 12 } as const;
-/** Requests per step. Nobody waits for a follower, so it yields to clients. */
-const STEP = { ms: 10, restarted: 32, follower: 8, underPressure: 1 } as const;
-/** The clients of other nodes need the answers of this one. */
-const MOST_OWN_WAIT_US = 10_000;
+const LOOKS = { restarted: 2, follower: 4 } as const;
+/** Requests per step. A long warm-up would disturb for longer, because V8 compiles until its end. */
+const STEP = { ms: 10, usual: 32, yielding: 1 } as const;
+/** With a longer wait for an event loop of the group, the warm-up yields to clients (B1). */
+const MOST_WAIT_US = 10_000;
 /** Clients return after this time even if the node is not warm. */
-const MOST_WAIT_MS = 20_000;
+const MOST_DELAY_MS = 20_000;
 
 export class WarmUp {
   readonly #context: ServerContext;
@@ -60,23 +60,21 @@ export class WarmUp {
     vitals.isWarming &&= havePeersClients || this.#looks < LOOKS.restarted;
     if (vitals.isWarming ? !havePeersClients : this.#looksWithClients < LOOKS.follower) return;
     const rehearsal = (this.#rehearsal = new Rehearsal(this.#context, this.#node));
-    const untilTick = clock.tick() + MOST_WAIT_MS;
+    const untilTick = clock.tick() + MOST_DELAY_MS;
     this.#timer.cancel();
     this.#timer = every(clock, STEP.ms, () => this.#step(rehearsal, untilTick));
   }
 
   #step(rehearsal: Rehearsal, untilTick: number): void {
     const [{ service, clock, config }, { vitals }] = [this.#node, this.#context];
-    const { hasPressure, ownWaitUs } = service.budget.signal;
     vitals.isWarming &&= clock.tick() < untilTick;
-    const mustYield = vitals.isWarming ? ownWaitUs > MOST_OWN_WAIT_US : hasPressure;
     if (this.#isWarm() || rehearsal.hasFailed) {
       if (rehearsal.cleanUp()) this.close();
     } else if (service.health.of(config.nodeId) === undefined && !this.#context.restoreHold.isHeld)
-      rehearsal.send(mustYield ? STEP.underPressure : vitals.isWarming ? STEP.restarted : STEP.follower);
+      rehearsal.send(service.budget.signal.waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
   }
 
-  /** The next warm-up of this node deletes the keys of an interrupted one. */
+  /** The next warm-up of this node empties the keys of an interrupted one. */
   close(): void {
     this.#timer.cancel();
     this.#rehearsal = null;

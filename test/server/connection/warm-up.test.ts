@@ -45,5 +45,5 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
     const sink = { onWrite: () => undefined, onRead: (_tag: number, outcome: unknown) => resolve(outcome) };
     cluster.node(0).service.read(settingKey(`${WARM_UP_PREFIX}n3`), sink, 0);
   });
-  expect(left).toMatchObject({ status: "ok", found: false });
+  expect(left).toMatchObject({ status: "ok", found: true, value: { length: 0 } });
 });
