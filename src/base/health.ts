@@ -21,7 +21,7 @@ const MOST_STEP_TICKS = 500;
 /** The complaint of a single node may be the fault of that node, or of one link. */
 const WITNESSES = 2;
 /** A process is busy if it has used this share of a core in a window in which its event loop was blocked. */
-const BUSY = { share: 0.25, windowTicks: 100, blockedTicks: 20 } as const;
+const BUSY = { share: 0.25, windowTicks: 100, blockedTicks: 10 } as const;
 
 /** A member of a group, as one replica sees it. */
 export class MemberHealth {
@@ -61,8 +61,6 @@ export interface Verdict {
   /** The other members of its groups are a healthy majority. So it begins no work, and nobody waits for it. */
   readonly isAside: boolean;
   readonly isLasting: boolean;
-  /** A late node may not have heard of it yet. */
-  readonly isNew: boolean;
 }
 
 interface Case extends Verdict {
@@ -112,6 +110,12 @@ export class Health {
 
   isAside(nodeId: string): boolean {
     return this.of(nodeId)?.isAside === true;
+  }
+
+  /** Its work under way is from before it knew that. Others end that work, and it begins again in a way that delays nobody. */
+  hasJustBecomeLate(nodeId: string): boolean {
+    const found = this.#cases.get(nodeId);
+    return found?.isAside === true && found.sickness === "late" && this.#tick < found.sinceTick + NEW_TICKS;
   }
 
   /** Returns the function that removes the group. */
@@ -182,11 +186,8 @@ export class Health {
       const known = this.#cases.get(node);
       if (sickness !== null) {
         const sinceTick = known?.sinceTick ?? this.#tick;
-        const [isNew, isLasting] = [
-          this.#tick < sinceTick + NEW_TICKS,
-          known?.isLasting === true || burden >= LASTING_TICKS,
-        ];
-        this.#cases.set(node, { sickness, isAside: false, isLasting, isNew, sinceTick, leftTicks: HOLD_TICKS });
+        const isLasting = known?.isLasting === true || burden >= LASTING_TICKS;
+        this.#cases.set(node, { sickness, isAside: false, isLasting, sinceTick, leftTicks: HOLD_TICKS });
       } else if (known !== undefined) {
         known.leftTicks -= ticks;
         if (known.leftTicks <= 0 || (known.sickness === "late" && reports.get(node)?.isBusy === true))

@@ -241,8 +241,16 @@ export class Executor {
       if (job.clock.isSpent(tick, this.#parts.requestTicks)) this.#reportLarge(job, tick);
       const outcome = this.#outcomeWithoutRun(job, tick);
       if (outcome !== null) this.#finish(job, outcome);
-      return !job.isOver;
+      return !job.isOver && !this.#handOver(job);
     });
+  }
+
+  /** A job that waited here when this node fell sick would claim its keys, and hold them for long (S3). */
+  #handOver(job: Job): boolean {
+    const { health, nodeId } = this.#parts.neighbours;
+    if (!health.isAside(nodeId) || job.wasHandedOver || job.guest !== null || job.call.access === "read") return false;
+    job.wasHandedOver = true;
+    return this.hosts.dispatch(job) === "sent";
   }
 
   #begin(all: readonly Job[], batch: Batch | null, tick: number): void {

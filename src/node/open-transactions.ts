@@ -1,5 +1,6 @@
 /** Gives the transactions of a node what they need of its replicas, its store and its router. */
 import type { Clock } from "../base/clock.js";
+import type { Health } from "../base/health.js";
 import type { Key } from "../base/key.js";
 import { hasIntent, isPinned, PINNED_SECOND } from "../codec/record.js";
 import type { TransactionHost } from "../executor/transactions/host.js";
@@ -24,6 +25,7 @@ export interface TransactionParts
   /** Differs between starts. */
   readonly firstCall: number;
   readonly clock: Clock;
+  readonly health: Health;
   readonly time: ClusterTime;
   readonly store: Store;
   readonly limits: Pick<StoreLimits, "leastExtentBytes">;
@@ -55,6 +57,10 @@ export function openTransactions(parts: TransactionParts): Transactions {
     ...{ clock, requestTicks, isClosing, hasGrowthLevel, hasStagingLevel, readMany, announce, options },
     isDistant: () => set.all.some(([, replica]) => replica.leastRoundTripUs > DISTANT_US),
     hasSlowDisk: () => set.all.some(([, replica]) => replica.flushUs > SLOW_FLUSH_US),
+    isOfLateNode: (name) => {
+      const node = name.slice(0, name.indexOf(" "));
+      return node !== nodeId && parts.health.hasJustBecomeLate(node);
+    },
     isEnabled: () => !level.isBelow,
     name: `${nodeId} ${firstCall.toString(36)}${Math.round(clock.wallMs()).toString(36)} `,
     wallMs: () => time.earliestMs(),

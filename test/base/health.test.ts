@@ -89,7 +89,7 @@ describe("a node", () => {
 });
 
 describe("a sick leave", () => {
-  const SICK = { sickness: "late", isAside: true, isLasting: true, isNew: false } as const;
+  const SICK = { sickness: "late", isAside: true, isLasting: true } as const;
 
   it("grows with each relapse, so a node that is healthy only without clients rarely takes them back", () => {
     const leave = new SickLeave();

@@ -37,6 +37,7 @@ export function naiveExecutor(
   const alone = {
     hasGrowthLevel: () => true,
     hasStagingLevel: () => true,
+    isOfLateNode: () => false,
     hasSlowDisk: () => false,
     readMany: ((all, how, done) =>
       clock.defer(() =>
@@ -67,7 +68,7 @@ export function naiveExecutor(
   };
   const neighbours = {
     ...{ nodeId: "naive", isEnabled: () => false, send: () => undefined, isReachable: () => true, isNear: () => true },
-    health: { of: () => undefined, isAside: () => false },
+    health: { of: () => undefined, isAside: () => false, hasJustBecomeLate: () => false },
     ...{ groupOf: () => 0, membersOf: () => ["naive"] },
   };
   const parts = {

@@ -164,8 +164,7 @@ export class Guests implements GuestOwner {
 
   /** Its origin is late, and has sent it before it knew that. Later calls with offers are those that need them (H6). */
   #canReturnDirectly({ origin, call, offer }: Guest): boolean {
-    const { routes, neighbours } = this.#parts;
-    if (!routes.isLate(origin) || neighbours.health.of(origin)?.isNew !== true) return false;
+    if (!this.#parts.neighbours.health.hasJustBecomeLate(origin)) return false;
     return call.access === "write" && !call.mayWait && offer?.sentTick !== Infinity;
   }
 

@@ -12,7 +12,7 @@ export interface Neighbours {
   /** See CallChannel. */
   send(node: string, message: CallMessage, onUnsent?: () => void): void;
   isReachable(node: string): boolean;
-  readonly health: Pick<Health, "of" | "isAside">;
+  readonly health: Pick<Health, "of" | "isAside" | "hasJustBecomeLate">;
   isNear(node: string): boolean;
   groupOf(key: Key): number;
   /** In the same order at all nodes. */

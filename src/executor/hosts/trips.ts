@@ -193,7 +193,8 @@ export class Trips {
     const next = hasFailed || wasLate ? routes.ofHot(job.keys, tick, job.call) : null;
     if (next === null || next.host === neighbours.nodeId) return null;
     if (wasLate && next.way === "direct" && !job.isWithdrawn) return next;
-    return next.host !== route.host && job.clock.ageAt(tick) < silenceTicksOf(requestTicks) ? next : null;
+    const mostAgeTicks = neighbours.health.isAside(route.host) ? requestTicks : silenceTicksOf(requestTicks);
+    return next.host !== route.host && job.clock.ageAt(tick) < mostAgeTicks ? next : null;
   }
 
   #fail(trip: Trip, failure: CallFailure): void {

@@ -91,8 +91,11 @@ export class Claims {
     host.clock.after(LOOK_TICKS, () => {
       host.read(key, "past", (found) => {
         const isTaken = found.status === "ok" && mustYield(found.transactions, writer, host.wallMs());
-        if (isTaken) this.#large.onWait(key, found.transactions.claim?.name);
-        if (isTaken && looks < MAX_LOOKS) this.#awaitTurn(key, writer, then, looks + 1);
+        const name = isTaken ? found.transactions.claim?.name : undefined;
+        if (isTaken) this.#large.onWait(key, name);
+        if (name !== undefined && host.isOfLateNode(name) && !this.#large.isAnyUnderWay)
+          this.release([key], name, then);
+        else if (isTaken && looks < MAX_LOOKS) this.#awaitTurn(key, writer, then, looks + 1);
         else then();
       });
     });

@@ -9,6 +9,8 @@ import type { LoadKind } from "./commits.js";
 export type Found = Extract<ReadOutcome, { readonly status: "ok" }>;
 
 export interface TransactionHost {
+  /** True if the writer or transaction of this name belongs to another node, which has just become late (S3). */
+  readonly isOfLateNode: (name: string) => boolean;
   readonly clock: Clock;
   /** Names this process among all that ever run in the cluster. No such name begins with another one. */
   readonly name: string;

@@ -71,7 +71,7 @@ export class Resolver {
   /** True if the grace period has ended, and the coordinator does not announce that it is still at work (T6, T21). */
   isOverdue(key: Key, { id, graceMs }: Transaction): boolean {
     this.#large.onWait(key, id);
-    return this.ageOf(id) >= graceMs && !this.#large.has(id);
+    return (this.ageOf(id) >= graceMs || this.#host.isOfLateNode(id)) && !this.#large.has(id);
   }
 
   /** Finds the verdict without changing anything. `done` may be called at once. */

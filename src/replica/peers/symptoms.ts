@@ -7,10 +7,11 @@ import { majorityOf } from "../../paxos/quorum.js";
 
 /** A symptom needs this multiple of the usual time, plus a margin. A slow disk recovers only below half the factor. */
 const FACTOR = 4;
-const MARGIN_US = { slowDisk: 1000, stall: 40_000, late: 40_000 } as const;
+const MARGIN_US = { slowDisk: 1000, stall: 40_000, late: 25_000 } as const;
 /** Beats cannot measure a shorter flush. */
 const LEAST_OPEN_TICKS = 25;
-/** A single pause, however long, stays below a complaint. Suspicion covers it (P10). */
+/** A swamped process can need seconds for one turn, and still send enough that nobody suspects it (P10). */
+const OVERDUE_US = 100_000;
 const POINTS = { timely: -1, late: 2, veryLate: 4, complaint: 6, most: 12 } as const;
 
 /** Times one heartbeat after the other. */
@@ -32,8 +33,9 @@ export class AnswerTimes {
     return this.presentUs > this.limitUs;
   }
 
-  get isOftenLate(): boolean {
+  get isGrave(): boolean {
     if (this.limitUs === Infinity) return false;
+    if (this.#waitedUs > this.limitUs + OVERDUE_US) return true;
     return this.#points + (this.#waitedUs > this.limitUs ? POINTS.late : 0) >= POINTS.complaint;
   }
 
@@ -52,8 +54,8 @@ export class AnswerTimes {
 
   onAnswer(sentUs: number): void {
     if (this.#sentUs < 0 || sentUs < this.#sentUs) return;
-    const excess = this.#waitedUs / this.limitUs;
-    const points = excess > FACTOR ? POINTS.veryLate : excess > 1 ? POINTS.late : POINTS.timely;
+    const excessUs = this.#waitedUs - this.limitUs;
+    const points = excessUs > OVERDUE_US ? POINTS.veryLate : excessUs > 0 ? POINTS.late : POINTS.timely;
     this.#points = Math.min(POINTS.most, Math.max(0, this.#points + points));
     this.#lastUs = this.#waitedUs;
     this.#waitedUs = 0;
@@ -103,10 +105,10 @@ export function examine(own: ExaminedSelf, peers: readonly ExaminedPeer[], tick:
   let slowestUs = -1;
   for (const { health, answerTimes, connected, isDrained, flushUs, leastRoundTripUs } of peers) {
     // A peer that is merely distant is not late. Otherwise the near nodes would take its keys over.
-    answerTimes.limitUs = FACTOR * Math.max(majorityUs, leastRoundTripUs) + own.flushUs + MARGIN_US.late;
+    answerTimes.limitUs = FACTOR * Math.max(majorityUs, leastRoundTripUs) + MARGIN_US.late;
     const isSlow = isSlower(health, flushUs, Math.max(own.flushUs, own.openFlushUs));
     note(health, !connected ? null : answerTimes.isLate ? "late" : isSlow ? "slow-disk" : null, tick);
-    health.complaint = connected && answerTimes.isOftenLate ? "late" : null;
+    health.complaint = connected && answerTimes.isGrave ? "late" : null;
     if (!connected || answerTimes.isLate) continue;
     slowestUs = Math.max(slowestUs, flushUs);
     if (flushUs > 0 && !isDrained) quickestUs = Math.min(quickestUs, flushUs);

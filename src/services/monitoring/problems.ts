@@ -237,7 +237,9 @@ export function loadingText({ node, cache }: JudgedStatus): string | null {
 function aboutSickness({ node: own, sick = [], isOnSickLeave }: JudgedStatus): string | null {
   const texts = sick.map(({ node, sickness, isAside }) => {
     const why =
-      sickness === "late" ? "it answers late, for lack of processor time or over a bad link" : "its disk stalls";
+      sickness === "late"
+        ? "it answers late or not at all, for lack of processor time or over a bad link"
+        : "its disk stalls";
     return `${node} is sick: ${why}. ${isAside ? "The others do its work" : "The others still need it"}.`;
   });
   if (isOnSickLeave === true && !sick.some(({ node }) => node === own))

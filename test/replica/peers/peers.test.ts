@@ -92,8 +92,8 @@ describe("a peer that lags", () => {
   }
 
   it("is avoided (P17)", () => {
-    expect(judged(peersWith(44_000, 1000)).avoided).toEqual([false, false, false]);
-    expect(judged(peersWith(45_000, 1000)).avoided).toEqual([false, true, false]);
+    expect(judged(peersWith(29_000, 1000)).avoided).toEqual([false, false, false]);
+    expect(judged(peersWith(30_000, 1000)).avoided).toEqual([false, true, false]);
   });
 
   it("still sets the retry timeout, because collections and keys with a learner need its answers", () => {
@@ -129,6 +129,10 @@ describe("a peer that lags", () => {
     peers[0].answerTimes.pass(45);
     peers[0].answerTimes.onAnswer(4);
     expect(judged(peers).avoided[1], "the answer was to an earlier one").toBe(true);
+    expect(peers[0].health.complaint).toBe(null);
+    peers[0].answerTimes.pass(100);
+    judged(peers);
+    expect(peers[0].health.complaint).toBe("late");
   });
 
   it.each([
@@ -146,7 +150,7 @@ describe("a peer that lags", () => {
 
   it("sets no timeout once it has stepped aside (S3)", () => {
     const peers = peersWith(80_000, 1000);
-    peers[0].health.verdict = { sickness: "late", isAside: true, isLasting: false, isNew: true };
+    peers[0].health.verdict = { sickness: "late", isAside: true, isLasting: false };
     expect(judged(peers)).toMatchObject({ aside: [false, true, false], retryTimeoutTicks: 10 });
   });
 });
