@@ -354,7 +354,7 @@ function isUnknown({ value, header }: KeyRecord): boolean {
 /** The entry in a record, or its outline; null if the value does not match the header. */
 function entryOf(record: KeyRecord, head: Head, replicas: number): Entry | null {
   if (record.value === null) return outlineOf(record.header, record.position, record.valueBytes ?? 0);
-  const entry = decodeEntry(record.value, head.entryHash);
+  const entry = decodeEntry(record.value);
   if (entry === null || entry.hash !== head.entryHash) return null;
   return entry.position === record.position && entry.leader % replicas === head.leader ? entry : null;
 }
