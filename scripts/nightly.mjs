@@ -12,6 +12,8 @@ import { buildVerification, printTable, root, run } from "./steps.mjs";
 
 /** For ending the last command, and for the summary. */
 const CLOSING_SECONDS = 3;
+/** As in sim.mjs. */
+const SEEDS_PER_UNDECIDED = 2000;
 /** The result of a step is the first of these that one of its parts has. */
 const RESULTS = ["FAILED", "not reached", "ok", "left out"];
 
@@ -59,6 +61,24 @@ async function chooseWork() {
   return { units: allUnits.filter(isWanted), searches: allSearches.filter(isWanted) };
 }
 
+/** The tests that ran beside other work. @type {Set<string>} */
+const untimed = new Set();
+/** By search. @type {Map<string, { seeds: number, count: number }>} */
+const undecided = new Map();
+
+/**
+ * Each batch tolerates an undecided history, however small it is. So their rate is bounded over all batches of a search.
+ * @param {string} name @param {readonly string[]} argv @param {string} output
+ */
+function hasTooManyUndecided(name, argv, output) {
+  const sum = undecided.get(name) ?? { seeds: 0, count: 0 };
+  const count = output.split("  tolerated:").length - 1;
+  sum.seeds += Number(argv[argv.indexOf("--seeds") + 1]) || 0;
+  sum.count += count;
+  undecided.set(name, sum);
+  return count > 0 && sum.count > Math.ceil(sum.seeds / SEEDS_PER_UNDECIDED);
+}
+
 /** @returns {import("./nightly/schedule.mjs").Host} */
 function realHost() {
   mkdirSync(logs, { recursive: true });
@@ -74,9 +94,11 @@ function realHost() {
     run: async (name, argv, limitSeconds) => {
       print(`${new Date().toISOString()} ${name}: ${argv.join(" ").slice(0, 200)}`);
       const isBusy = argv.includes("vitest") && (await isMachineBusy());
-      if (isBusy) print("  the machine is busy, so pauses and rates are not judged");
+      if (isBusy) untimed.add(name);
       process.env["PLOGDB_BUSY"] = isBusy ? "1" : "0";
-      return runLimited(argv, { log: logOf(name), limitSeconds, signal: interrupt.signal });
+      const ended = await runLimited(argv, { log: logOf(name), limitSeconds, signal: interrupt.signal });
+      if (!hasTooManyUndecided(name, argv, ended.output)) return ended;
+      return { ...ended, code: 1, output: ended.output.replaceAll("  tolerated:", "  again:") };
     },
     recall: (name) => entries[name],
     keep: (name, entry) => {
@@ -98,6 +120,9 @@ function summarise(outcomes) {
   for (const { name } of having("not reached"))
     print(`not reached: ${name}${entries[name]?.result === "FAILED" ? " (FAILED in its last run)" : ""}`);
   for (const { name, note } of having("left out")) print(`left out: ${name}: ${note}`);
+  for (const name of untimed) print(`pauses and rates not judged, because the machine was busy: ${name}`);
+  for (const [name, { seeds, count }] of undecided)
+    if (count > 0) print(`undecided: ${name}: ${count} of ${seeds} seeds`);
   for (const { name, note } of having("FAILED")) print(`FAILED: ${name}: ${note}\n  ${logOf(name)}`);
   const steps = [...new Set(outcomes.map(({ step }) => step))].sort().map((step) => {
     const own = outcomes.filter((one) => one.step === step);
