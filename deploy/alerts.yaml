@@ -131,7 +131,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} refuses commands with BUSY"
-          action: "Add machines, or send fewer requests at once."
+          action: "If flow_state in INFO is shedding, add machines or send less. Otherwise the errors of clients name the cause."
       - alert: PlogdbSlowDisk
         expr: plogdb_node_flush_seconds > 0.1
         for: 10m
