@@ -28,7 +28,14 @@ export function sicknessProfile(event?: SicknessEvent): Profile {
       {
         name: "host-waits-for-late-origin",
         rule: "H6: a batch waits for each confirmation of a late node",
-        apply: () => replaced(Routes.prototype, "isLate", () => () => false),
+        apply: () => {
+          const restoreOrigin = replaced(Routes.prototype, "isLate", () => () => false);
+          const restoreHost = replaced(Health.prototype, "hasJustBecomeLate", () => () => false);
+          return () => {
+            restoreOrigin();
+            restoreHost();
+          };
+        },
       },
     ],
   };
