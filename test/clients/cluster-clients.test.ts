@@ -102,8 +102,11 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
         () => Promise.all(masters().map((node) => node.dbsize())),
         async () => {
           const keys: string[] = [];
-          await Promise.all(masters().map((node) => node.cluster("SLOTS"))); // or they would add their past shares
-          for (const node of masters()) for await (const some of node.scanStream()) keys.push(...(some as string[]));
+          for (const node of masters().map((master) => master.duplicate())) {
+            await node.cluster("SLOTS"); // or it would add its past shares
+            for await (const some of node.scanStream()) keys.push(...(some as string[]));
+            node.disconnect();
+          }
           return keys;
         },
       );

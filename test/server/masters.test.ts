@@ -39,7 +39,9 @@ async function connectToMasters(cluster: TestCluster, nodes: readonly number[]):
     const sizes = await Promise.all(clients.map(async (client) => Number(await client.must("DBSIZE"))));
     return counts.every((count) => count === nodes.length) && sizes.reduce((a, b) => a + b) === KEYS.length;
   });
-  return clients;
+  const fresh = nodes.map(cluster.connect);
+  await Promise.all(fresh.map(countMasters));
+  return fresh;
 }
 
 it("shows one master by default", async () => {

@@ -16,6 +16,8 @@ import type { ClientFacts } from "./client.js";
 const LOOK_MS = 200;
 /** Within this time, a client that uses keys is redirected, and its scans end. */
 const STALE_MS = 3_600_000;
+/** A client scans the masters of one list one after the other, and can ask for a new list meanwhile. */
+const SCAN_MS = 300_000;
 /** Until then, a new node takes peers that it has not met yet for dead. */
 const START_MS = 10_000;
 
@@ -29,6 +31,9 @@ export class PastShares {
   #endTicks: Float64Array | null = null;
   #present: readonly SlotInterval[] = [];
   readonly #askedTicks = new WeakMap<Asker, number>();
+  readonly #firstAskedTicks = new WeakMap<Asker, number>();
+  /** The oldest list that the present scan of a connection may follow. */
+  readonly #listTicks = new WeakMap<Asker, number>();
   /** The rank at which a connection's scan continues, if that scan began after its last question for the masters. */
   readonly #informedRanks = new WeakMap<Asker, number>();
   #ranges: readonly Share[] = [];
@@ -82,6 +87,8 @@ export class PastShares {
   onAskedForMasters(client: Asker, tick: number): void {
     this.#look(tick);
     this.#askedTicks.set(client, tick);
+    if (!this.#firstAskedTicks.has(client)) this.#firstAskedTicks.set(client, tick);
+    this.#listTicks.delete(client);
     this.#informedRanks.delete(client);
   }
 
@@ -89,6 +96,8 @@ export class PastShares {
   onScanBegun(client: Asker, tick: number): void {
     this.#look(tick);
     this.#informedRanks.set(client, 0);
+    const [first, last] = [this.#firstAskedTicks.get(client), this.#askedTicks.get(client)];
+    if (first !== undefined && last !== undefined) this.#listTicks.set(client, Math.max(first, Math.min(last, tick - SCAN_MS)));
   }
 
   onPage(client: Asker, from: number, next: number): void {
@@ -101,7 +110,7 @@ export class PastShares {
    */
   scannedBy(client: Asker, present: readonly SlotInterval[], from = 0): readonly SlotInterval[] {
     const { connectedTick, routedTick } = client;
-    const askedTick = from === 0 || this.#informedRanks.get(client) === from ? this.#askedTicks.get(client) : undefined;
+    const askedTick = from === 0 || this.#informedRanks.get(client) === from ? (this.#listTicks.get(client) ?? this.#askedTicks.get(client)) : undefined;
     const tick = Math.max(askedTick ?? Math.min(connectedTick, START_MS), routedTick - STALE_MS);
     const hasForgotten = askedTick === undefined && this.#restartTick > tick;
     const orphans = this.#ranges.filter(({ order = [] }) => {

@@ -46,7 +46,7 @@ function startNodes() {
   const ask = (): void => {
     for (const node of nodes) node.onAskedForMasters(client, clock.tick());
   };
-  return { down, connect, restart, scan, ask };
+  return { down, pass, connect, restart, scan, ask };
 }
 
 it.each(["01234", "03142", "54321"])("covers the masters that ioredis drops, in the order %s", (order) => {
@@ -75,4 +75,17 @@ it("completes a scan of an old list after a new question, and lists each slot on
   ask();
   expect(new Set(scan(NODES.slice(1), undefined, 1)).size).toBe(SLOTS);
   expect([scan(NODES).length, scan(NODES, undefined, 1).length]).toEqual([SLOTS, SLOTS]);
+});
+
+it("covers an old list for five minutes if a connection asks again before its scan begins", () => {
+  const { down, pass, scan, ask } = startNodes();
+  down.add(0);
+  ask();
+  pass(1);
+  down.delete(0);
+  pass(1);
+  ask();
+  expect(new Set(scan(NODES.slice(1))).size).toBe(SLOTS);
+  pass(301);
+  expect(scan(NODES)).toHaveLength(SLOTS);
 });
