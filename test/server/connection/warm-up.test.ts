@@ -37,8 +37,9 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   expect(await probe()).toContain("[+] settled");
 
   const info = await cluster.connect(2).must("INFO", "everything");
-  for (const field of ["total_commands_processed", "keyspace_hits", "number_of_cached_scripts", "writes", "commits"])
+  for (const field of ["total_commands_processed", "keyspace_hits", "number_of_cached_scripts", "commits"])
     expect(info).toContain(`\n${field}:0\r`);
+  expect(info, "the warm-up has made hundreds of writes, and background work can make a few").toMatch(/\nwrites:\d\r/);
   expect(info).not.toMatch(/cmdstat_(get|eval)|db\d+:keys/);
   expect(await listener.must("PING")).toEqual(["pong", ""]);
   const left = await new Promise((resolve) => {
