@@ -97,7 +97,8 @@ export class PastShares {
     this.#look(tick);
     this.#informedRanks.set(client, 0);
     const [first, last] = [this.#firstAskedTicks.get(client), this.#askedTicks.get(client)];
-    if (first !== undefined && last !== undefined) this.#listTicks.set(client, Math.max(first, Math.min(last, tick - SCAN_MS)));
+    if (first !== undefined && last !== undefined)
+      this.#listTicks.set(client, Math.max(first, Math.min(last, tick - SCAN_MS)));
   }
 
   onPage(client: Asker, from: number, next: number): void {
@@ -110,7 +111,10 @@ export class PastShares {
    */
   scannedBy(client: Asker, present: readonly SlotInterval[], from = 0): readonly SlotInterval[] {
     const { connectedTick, routedTick } = client;
-    const askedTick = from === 0 || this.#informedRanks.get(client) === from ? (this.#listTicks.get(client) ?? this.#askedTicks.get(client)) : undefined;
+    const askedTick =
+      from === 0 || this.#informedRanks.get(client) === from
+        ? (this.#listTicks.get(client) ?? this.#askedTicks.get(client))
+        : undefined;
     const tick = Math.max(askedTick ?? Math.min(connectedTick, START_MS), routedTick - STALE_MS);
     const hasForgotten = askedTick === undefined && this.#restartTick > tick;
     const orphans = this.#ranges.filter(({ order = [] }) => {
