@@ -1,6 +1,6 @@
 /**
  * Runs usual commands through the code that serves clients, so that V8 compiles it (S6). The connections belong to a server
- * state of their own, so no client sees them or their figures. Their keys are hidden, and are emptied at the end.
+ * state of their own, so no client sees them or their figures. Their keys are hidden, and stay with tiny values.
  */
 import { Socket } from "node:net";
 import { HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../base/key.js";
@@ -59,7 +59,10 @@ function requestsOf(shared: string, any: string, near: string): { readonly all: 
   ];
   return {
     all: others.flatMap((one) => [one, ...plain]).map(encode),
-    last: [shared, read, written, counter, hash].map((key) => encode([["SET", key, ""]])),
+    // The next warm-up uses the same keys, so each keeps its type.
+    last: [...[shared, read, written, counter].map((key) => ["SET", key, "0"]), ["PERSIST", hash]].map((words) =>
+      encode([words]),
+    ),
   };
 }
 
@@ -131,7 +134,7 @@ export class Rehearsal {
     }
   }
 
-  /** Continues with emptying the keys. Deleted ones would count as dead keys, and start collections. Returns true when that is done. */
+  /** Continues with shrinking the keys. Deleted ones would count as dead keys, and start collections. Returns true when that is done. */
   cleanUp(): boolean {
     for (const { stream, requests, connection } of this.#lines) {
       const request = connection.hasWork ? undefined : requests.last.pop();

@@ -74,7 +74,7 @@ export class WarmUp {
       rehearsal.send(service.budget.signal.waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
   }
 
-  /** The next warm-up of this node empties the keys of an interrupted one. */
+  /** The next warm-up of this node cleans up the keys of an interrupted one. */
   close(): void {
     this.#timer.cancel();
     this.#rehearsal = null;

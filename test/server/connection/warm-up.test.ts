@@ -44,7 +44,11 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   expect(await listener.must("PING")).toEqual(["pong", ""]);
   const left = await new Promise((resolve) => {
     const sink = { onWrite: () => undefined, onRead: (_tag: number, outcome: unknown) => resolve(outcome) };
-    cluster.node(0).service.read(settingKey(`${WARM_UP_PREFIX}n3`), sink, 0);
+    cluster.node(0).service.read(settingKey(`${WARM_UP_PREFIX}n3 0 {0}c`), sink, 0);
   });
-  expect(left).toMatchObject({ status: "ok", found: true, value: { length: 0 } });
+  expect(left, "the next warm-up can count on").toMatchObject({
+    status: "ok",
+    found: true,
+    value: new TextEncoder().encode("0"),
+  });
 });
