@@ -197,7 +197,9 @@ export class Executor {
     const { guest, call, keys } = job;
     const isLoneRead = call.access === "read" && keys.length <= 1 && !keys.some((key) => this.#parking.hasWoken(key));
     const place = guest !== null ? "hot" : isLoneRead || this.#isClosed ? "stays" : this.hosts.dispatch(job);
+    const { health, nodeId } = this.#parts.neighbours;
     job.isHot = place === "hot";
+    job.mayBeHandedOver = guest === null && call.access !== "read" && keys.length > 0 && !health.isAside(nodeId);
     if (place !== "sent") this.#enqueue(job);
   }
 
@@ -248,8 +250,8 @@ export class Executor {
   /** A job that waited here when this node fell sick would claim its keys, and hold them for long (S3). */
   #handOver(job: Job): boolean {
     const { health, nodeId } = this.#parts.neighbours;
-    if (!health.isAside(nodeId) || job.wasHandedOver || job.guest !== null || job.call.access === "read") return false;
-    job.wasHandedOver = true;
+    if (!job.mayBeHandedOver || !health.isAside(nodeId)) return false;
+    job.mayBeHandedOver = false;
     return this.hosts.dispatch(job) === "sent";
   }
 

@@ -46,8 +46,8 @@ export class Job implements CallHandle {
   wasOutdated = false;
   /** Set if the call is that of another node. */
   guest: Guest | null = null;
-  /** Its node has tried to send it to a host, when it had fallen sick (S3). */
-  wasHandedOver = false;
+  /** If its node falls sick, that tries once to send it to a host (S3). */
+  mayBeHandedOver = false;
   /** Others use its keys too. So it queues with them, even if it only reads. */
   isHot = false;
   /** Its present attempt, or its trip to a host. */
