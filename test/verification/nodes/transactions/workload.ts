@@ -112,8 +112,8 @@ export class TransactionWorkload implements Workload {
     const world = this.#world;
     const lifeMs = world.random.chance(0.25) ? oneOf(world.random, [1, 10, 30, 100]) : 0;
     const effects: Effect[] = [];
-    // A host can still run a call that its origin has taken back.
-    let [atOrigin, atHost, confirmed] = [-1, -1, -1];
+    // A host can still run a call that its origin has taken back. So only the last place of the call counts.
+    let [place, confirmed] = [{ lastRun: -1 }, -1];
     const run = (keyspace: Keyspace): number => {
       const [reads, writes] = [new Map<string, string | null>(), new Map<string, string | null>()];
       for (const [name, action] of actions) {
@@ -128,11 +128,14 @@ export class TransactionWorkload implements Workload {
       const expiry = (keyspace.nowMs + lifeMs - wallMsAt(0)) * 1000;
       return effects.push({ reads, writes, ...(lifeMs === 0 ? {} : { expiry }) }) - 1;
     };
-    const end = this.#begin(client, () => effects[confirmed] ?? effects[atOrigin] ?? effects[atHost] ?? NOTHING);
+    const end = this.#begin(client, () => effects[confirmed] ?? effects[place.lastRun] ?? NOTHING);
     const access = [...actions.values()].every((action) => action === "read") ? "read" : "write";
     const keys = [...actions.keys()].slice(0, declared).map(userKey);
-    const pack = (): number => this.#guests.push({ keys, access, run: (keyspace) => (atHost = run(keyspace)) }) - 1;
-    const call: Call<number> = { keys, access, run: (keyspace) => (atOrigin = run(keyspace)) };
+    const pack = (): number => {
+      const host = (place = { lastRun: -1 });
+      return this.#guests.push({ keys, access, run: (keyspace) => (host.lastRun = run(keyspace)) }) - 1;
+    };
+    const call: Call<number> = { keys, access, run: (keyspace) => (place = { lastRun: run(keyspace) }).lastRun };
     client.node.executor.submit(world.random.chance(this.#travelChance) ? { ...call, pack } : call, (outcome) => {
       if (outcome.status === "ok") confirmed = outcome.result;
       if (outcome.status === "thrown") world.report("answers", `${client.nodeId}: ${String(outcome.error)}`);
