@@ -73,7 +73,7 @@ it("returns no value that was damaged in the cache after its hash was checked (P
 });
 
 it("catches a mutant that confirms a known hash without reading the bytes", () => {
-  expect(survivesDamageInCache((bytes) => bytes.length)).toBe(false);
+  expect(() => survivesDamageInCache((bytes) => bytes.length)).toThrow("'ready' instead of 'damaged'");
 });
 
 it.each([6000, 100_000])("writes and reads many keys of %i bytes in one turn", { tags: "slow" }, (size) => {
