@@ -72,6 +72,8 @@ export interface PendingOperation {
   helpTick: number;
   /** When the write stops waiting for free space (D12). 0 = it has never waited. */
   spaceUntilTick: number;
+  /** Then its refusal names that cause, even if some space has just become free. */
+  hasLackedSpace: boolean;
   /** What this key instance has evaluated for it at `lastProposed`, if the list of requests cannot keep the result (P14). */
   largeResults: readonly LargeResult[] | null;
   /** An entry lists it, but only the target of its Forward has the result. Nothing proposes it any more. */
@@ -115,6 +117,7 @@ export function newPending(
     isOvertaken: false,
     helpTick: 0,
     spaceUntilTick: 0,
+    hasLackedSpace: false,
     largeResults: null,
     awaitsResult: false,
     done: false,

@@ -101,12 +101,13 @@ function isLargeCleanup({ plog: { chosen }, operations }: KeyInstance): boolean 
 export function awaitSpace(context: Context, instance: KeyInstance, effects: Effects): void {
   const { tick } = context;
   // A store that is nearly full has a narrow window, also in the moments in which it has space.
-  const outcome = lacksDiskSpace(context) || windowBytesOf(context) < context.maxEntryBytes ? OUT_OF_SPACE : NO_TURN;
+  const lacksSpace = lacksDiskSpace(context) || windowBytesOf(context) < context.maxEntryBytes;
   for (const pending of instance.operations.filter(needsSpace)) {
     pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * SHARE_FOR_MERGE);
+    pending.hasLackedSpace ||= lacksSpace;
     // A claim only brings fairness, and a deletion may be waiting for its outcome (T8).
-    const isDue = tick >= pending.spaceUntilTick || (pending.operation.kind === "claim" && outcome === OUT_OF_SPACE);
-    if (isDue) finish(context, instance, pending, outcome, effects);
+    const isDue = tick >= pending.spaceUntilTick || (pending.operation.kind === "claim" && lacksSpace);
+    if (isDue) finish(context, instance, pending, pending.hasLackedSpace ? OUT_OF_SPACE : NO_TURN, effects);
   }
   instance.operations = instance.operations.filter(({ done }) => !done);
   if (!mustAwaitSpace(context, instance)) instance.retryTick = tick + 1;

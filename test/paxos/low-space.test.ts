@@ -46,6 +46,21 @@ describe("a replica", () => {
     expect(scenario.answers.get(waits)).toBe("OK at 3 (null)");
   });
 
+  it.each([
+    ["DISKFULL", true],
+    ["BUSY", false],
+  ])("refuses with %s behind a used window, if a lack of space came first: %s (D12)", (code, diskFull) => {
+    const scenario = new Scenario();
+    const { context } = scenario.replica(0);
+    context.peersWindowBytes = context.proposedBytes = context.maxEntryBytes;
+    Object.assign(context, { diskFull, mergeFreesSpace: diskFull });
+    const late = scenario.invokeFor(0, RETRY_TIMEOUT * 30, set("a"));
+    scenario.advance(RETRY_TIMEOUT * 15);
+    Object.assign(context, { diskFull: false, mergeFreesSpace: false });
+    scenario.advance(RETRY_TIMEOUT * 10);
+    expect(scenario.answers.get(late)).toBe(`NOT APPLIED ${code}`);
+  });
+
   it("lets values wait while merge frees space, and refuses them if that takes too long (D12)", () => {
     // A value was proposed while the store hoped for free space, and its batch failed in the end. A later batch that
     // built on it was durable without it, so the node had to stop.
