@@ -72,7 +72,6 @@ import { EXPIRY_NAMES } from "../kv/expiry.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
 import { needsPages } from "../executor/paged-calls.js";
 import { writeOutcomeOf } from "../values/steps.js";
-import { CallQueue } from "./node/call-queue.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions };
 
@@ -102,7 +101,6 @@ export class PlogNode {
   #onIdle: (() => void) | null = null;
   readonly #calls: ExecutorCalls;
   readonly #gate: StartGate;
-  readonly #queue: CallQueue;
   readonly #nowMs = (): number => this.now();
   /** Ends the calls that have no time limit. */
   readonly #closed = new AbortController();
@@ -116,7 +114,6 @@ export class PlogNode {
     const { reach, clock, feed } = replica;
     this.#maxValueBytes = replica.maxValueBytes;
     this.#gate = new StartGate(replica);
-    this.#queue = new CallQueue(clock, replica.requestMs);
     this.#calls = new ExecutorCalls({
       closed: this.#closed.signal,
       nowMs: this.#nowMs,
@@ -739,7 +736,7 @@ export class PlogNode {
   }
 
   #enqueue<T>(doubt: "not-applied" | undefined, bytes: number, run: () => Promise<T>): Promise<T> {
-    return this.#queue.pass(doubt, bytes, this.#gate.isOpen ? run : () => this.#gate.pass(run));
+    return this.#replica.queue.pass(doubt, bytes, this.#gate.isOpen ? run : () => this.#gate.pass(run));
   }
 
   #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {

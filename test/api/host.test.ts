@@ -77,11 +77,20 @@ describe("a burst of calls", () => {
         .then((end) => `${end} at ${Date.now()}`),
     );
     await vi.runAllTimersAsync();
-    return Promise.all(ends);
+    const texts = await Promise.all(ends);
+    expect(queue.refusedBusy).toBe(texts.filter((text) => text.startsWith("BUSY")).length);
+    return texts;
   }
 
   it("waits beyond the time limit while calls succeed, up to the limit of memory", async () => {
     expect((await endsOf(5, () => "ok")).slice(-2)).toEqual(["ok at 4000", "BUSY not-applied at 0"]);
+  });
+
+  it("counts the calls that the node refuses as busy", async () => {
+    const ends = await endsOf(1, () => {
+      throw new PlogError("BUSY", "no turn", "not-applied");
+    });
+    expect(ends).toEqual(["BUSY not-applied at 1000"]);
   });
 
   it("is refused after one time limit if no call succeeds", async () => {

@@ -27,6 +27,8 @@ interface Waiting {
 }
 
 export class CallQueue {
+  /** Calls that were rejected with BUSY, by the queue or by the node. */
+  refusedBusy = 0;
   readonly #clock: Clock;
   readonly #requestTicks: number;
   readonly #limits: QueueLimits;
@@ -48,7 +50,7 @@ export class CallQueue {
     const bytes = CALL_BYTES + dataBytes;
     if (this.#waitingBytes + bytes > this.#limits.waitingBytes) {
       const text = `waiting calls take ${Math.round(this.#waitingBytes / 2 ** 20)} MiB; await some before you make more`;
-      return Promise.reject(new PlogError("BUSY", text, doubt));
+      return this.#reject(new PlogError("BUSY", text, doubt));
     }
     this.#waitingBytes += bytes;
     return new Promise((resolve) => {
@@ -68,7 +70,7 @@ export class CallQueue {
       return result;
     } catch (error) {
       if (error instanceof PlogError && (error.retryable || error.code === "UNKNOWN")) this.#refuseOverdue(error);
-      throw error;
+      return this.#reject(error);
     } finally {
       this.#running--;
       const next = this.#first;
@@ -82,8 +84,13 @@ export class CallQueue {
     const text = `the call was not begun, because those before it fail: ${cause.message}`;
     while (this.#first !== null && Math.max(this.#first.sinceTick, this.#servedTick) <= dueTick) {
       const call = this.#remove(this.#first);
-      call.resolve(Promise.reject(new PlogError(cause.retryable ? cause.code : "BUSY", text, call.doubt)));
+      call.resolve(this.#reject(new PlogError(cause.retryable ? cause.code : "BUSY", text, call.doubt)));
     }
+  }
+
+  #reject(error: unknown): Promise<never> {
+    if (error instanceof PlogError && error.code === "BUSY") this.refusedBusy++;
+    return Promise.reject(error);
   }
 
   #remove(first: Waiting): Waiting {

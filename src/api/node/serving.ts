@@ -14,6 +14,7 @@ import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
 import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
 import { isReady } from "../../services/monitoring/readiness.js";
+import { CallQueue } from "./call-queue.js";
 import { otherGroupsAnswer } from "./first-contact.js";
 import { emitWarnings } from "../../storage/places/place.js";
 import { nextTick } from "../../storage/real-timers.js";
@@ -29,6 +30,7 @@ export interface ServingNode {
   readonly feed: ChangeFeed;
   /** Limits the number of concurrent requests; further ones wait. */
   readonly admission: Admission;
+  readonly queue: CallQueue;
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   /** Resolves if the replica stops because of an error. */
@@ -75,7 +77,8 @@ export function serve(
   const vitals = new Vitals(realPlatform(clock));
   vitals.certificates = certificates;
   const admission = admissionOf(pausingMicroseconds(clock), requestMs);
-  vitals.countClients = () => ({ clients: 0, refusedBusy: admission.expired, flow: admission.report() });
+  const queue = new CallQueue(clock, requestMs);
+  vitals.countClients = () => ({ clients: 0, refusedBusy: queue.refusedBusy, flow: admission.report() });
   const feed = new ChangeFeed();
   feed.attach(service, clock);
   const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });
@@ -88,7 +91,7 @@ export function serve(
   });
   const haveAnswered = otherGroupsAnswer(node, config.nodeId);
   return {
-    ...{ service, clock, feed, admission, failed, requestMs },
+    ...{ service, clock, feed, admission, queue, failed, requestMs },
     reach: (begin, done) => begin(services, done),
     maxValueBytes: () => maxValueBytes,
     startWaitMs: requestMs,

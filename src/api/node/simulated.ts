@@ -14,6 +14,7 @@ import type { Host, SimulatedNodes } from "../../sim/nodes.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { sleep } from "../../services/common/timers.js";
 import { VirtualClock } from "../../sim/virtual-time.js";
+import { CallQueue } from "./call-queue.js";
 import { admissionOf, type ServingNode } from "./serving.js";
 import { isReady } from "../../services/monitoring/readiness.js";
 
@@ -34,6 +35,7 @@ export class SimulatedNode implements ServingNode {
   readonly clock: Clock;
   readonly feed = new ChangeFeed();
   readonly admission: Admission;
+  readonly queue: CallQueue;
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   readonly failed = new Promise<never>(() => undefined);
@@ -60,6 +62,7 @@ export class SimulatedNode implements ServingNode {
     };
     this.clock = new VirtualClock(cluster.time, { enter }, { wallOffsetMs: 0 });
     this.admission = admissionOf(this.clock, requestMs);
+    this.queue = new CallQueue(this.clock, requestMs);
     this.feed.attach(this.service, this.clock);
   }
 

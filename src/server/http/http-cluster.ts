@@ -110,7 +110,7 @@ export async function respondCluster(
     if (answer === null) send(request, response, 204);
     else sendJson(request, response, 200, answer);
   } catch (error) {
-    sendError(request, response, error);
+    sendError(request, response, error, context.counters);
   }
 }
 

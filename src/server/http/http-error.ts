@@ -47,7 +47,3 @@ export function wrongType(type = "structure"): HttpError {
 export function absent(): HttpError {
   return new HttpError(404, "ABSENT", "there is no such key");
 }
-
-export function isBusy(error: unknown): boolean {
-  return error instanceof HttpError && error.code === "BUSY";
-}

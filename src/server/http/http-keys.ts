@@ -11,7 +11,7 @@ import { type Condition, type Expiring, NO_EXPIRY, type Operation } from "../../
 import type { ServerContext } from "../state/server-context.js";
 import { accessOf, checkHost, type Permit } from "./access.js";
 import { parseRange } from "./byte-range.js";
-import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType, isBusy } from "./http-error.js";
+import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.js";
 import { encodeValue, JSON_TYPE } from "./json-value.js";
 import { KeyOperations, type ReadResult, recovering } from "./key-operations.js";
 import {
@@ -75,8 +75,7 @@ export class HttpKeys {
           throw new HttpError(405, "ERR", `a key has the methods ${METHODS}`);
       }
     } catch (error) {
-      if (isBusy(error)) this.#context.counters.busy++;
-      sendError(request, response, error);
+      sendError(request, response, error, this.#context.counters);
     }
   }
 

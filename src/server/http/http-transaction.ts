@@ -7,7 +7,7 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import type { ServerContext } from "../state/server-context.js";
 import { accessOf, checkHost } from "./access.js";
-import { badRequest, HttpError, refused, isBusy } from "./http-error.js";
+import { badRequest, HttpError, refused } from "./http-error.js";
 import { encodeValue, isJson, JSON_TYPE } from "./json-value.js";
 import { KeyOperations } from "./key-operations.js";
 import { readJson } from "./request-body.js";
@@ -99,8 +99,7 @@ export async function respondTransaction(
     unread.add(body.length, response);
     send(request, response, 200, JSON_TYPE, body);
   } catch (error) {
-    if (isBusy(error)) context.counters.busy++;
-    sendError(request, response, error);
+    sendError(request, response, error, context.counters);
   }
 }
 

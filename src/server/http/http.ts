@@ -173,7 +173,8 @@ export class HttpListener {
     const target = targetOf(request);
     if (target.path.startsWith("/v1/") && !this.#connections.admit(request.socket)) {
       response.setHeader("connection", "close");
-      sendError(request, response, new HttpError(503, "BUSY", tooManyClients(this.#context.limits)));
+      const { limits, counters } = this.#context;
+      sendError(request, response, new HttpError(503, "BUSY", tooManyClients(limits)), counters);
       return;
     }
     if (target.path.startsWith(KEYS_PATH)) {

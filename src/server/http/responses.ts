@@ -37,13 +37,19 @@ export function send(
   response.end(request.method === "HEAD" ? undefined : body);
 }
 
-export function sendError(request: IncomingMessage, response: ServerResponse, error: unknown): void {
+export function sendError(
+  request: IncomingMessage,
+  response: ServerResponse,
+  error: unknown,
+  counters: { busy: number },
+): void {
   if (!(error instanceof HttpError)) {
     response.destroy();
     if (error instanceof RequestAborted) return;
     throw error; // a defect of plogdb: it ends the process
   }
   const { status, code, message, outcome } = error;
+  if (code === "BUSY") counters.busy++;
   if (status === 401) response.setHeader("www-authenticate", AUTHENTICATE);
   if (status === 408) response.setHeader("connection", "close");
   if (status === 503) response.setHeader("retry-after", "1");

@@ -53,8 +53,6 @@ export class Admission {
   /** Operations at the node. */
   inFlight = 0;
   bound: number;
-  /** Clients that were refused in the queue. */
-  expired = 0;
   readonly flow: Flow;
   readonly #options: AdmissionOptions;
   readonly #usual: number;
@@ -223,7 +221,6 @@ export class Admission {
     for (const [waiter, { sinceUs }] of this.#waiting) {
       if (sinceUs > oldestUs || !this.flow.shedsOverdue(this.#servedUs > oldestUs, nowUs)) break;
       this.#waiting.delete(waiter);
-      this.expired++;
       waiter.expire();
     }
     this.#schedule();
