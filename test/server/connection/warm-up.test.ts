@@ -1,7 +1,8 @@
 // Goal: a restarted node settles only when it is warm, and its warm-up leaves nothing that a user sees (S6). Method: real
 // servers in this process, of which one has a client.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
+import { clusterMapKey, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
+import { Requests } from "../../../src/replica/loop/requests.js";
 import { ProgramCall } from "../../../src/server/calls/program-call.js";
 import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
 import { until } from "../../support/processes.mjs";
@@ -20,6 +21,7 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
     vi.restoreAllMocks();
   });
   await cluster.stop(2);
+  const writes = vi.spyOn(Requests.prototype, "write");
   options.warmsUp = true;
   await cluster.open(2);
   await listener.must("CONFIG", "SET", "notify-keyspace-events", "KEA");
@@ -39,7 +41,8 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   const info = await cluster.connect(2).must("INFO", "everything");
   for (const field of ["total_commands_processed", "keyspace_hits", "number_of_cached_scripts", "commits"])
     expect(info).toContain(`\n${field}:0\r`);
-  expect(info, "the warm-up has made hundreds of writes, and background work can make a few").toMatch(/\nwrites:\d\r/);
+  const writesOfMap = writes.mock.calls.filter(([key]) => key === clusterMapKey(0)).length;
+  expect(Number(/\nwrites:(\d+)/.exec(String(info))?.[1])).toBeLessThanOrEqual(writesOfMap);
   expect(info).not.toMatch(/cmdstat_(get|eval)|db\d+:keys/);
   expect(await listener.must("PING")).toEqual(["pong", ""]);
   const left = await new Promise((resolve) => {
