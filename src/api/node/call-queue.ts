@@ -70,7 +70,8 @@ export class CallQueue {
       return result;
     } catch (error) {
       if (error instanceof PlogError && (error.retryable || error.code === "UNKNOWN")) this.#refuseOverdue(error);
-      return this.#reject(error);
+      if (error instanceof PlogError) this.#count(error);
+      throw error;
     } finally {
       this.#running--;
       const next = this.#first;
@@ -88,9 +89,13 @@ export class CallQueue {
     }
   }
 
-  #reject(error: unknown): Promise<never> {
-    if (error instanceof PlogError && error.code === "BUSY") this.refusedBusy++;
+  #reject(error: PlogError): Promise<never> {
+    this.#count(error);
     return Promise.reject(error);
+  }
+
+  #count({ code }: PlogError): void {
+    if (code === "BUSY") this.refusedBusy++;
   }
 
   #remove(first: Waiting): Waiting {

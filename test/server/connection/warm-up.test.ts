@@ -42,7 +42,7 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   for (const field of ["total_commands_processed", "keyspace_hits", "number_of_cached_scripts", "commits"])
     expect(info).toContain(`\n${field}:0\r`);
   const writesOfMap = writes.mock.calls.filter(([key]) => key === clusterMapKey(0)).length;
-  expect(Number(/\nwrites:(\d+)/.exec(String(info))?.[1])).toBeLessThanOrEqual(writesOfMap);
+  expect(Number(/\\nwrites:(\d+)/.exec(JSON.stringify(info))?.[1])).toBeLessThanOrEqual(writesOfMap);
   expect(info).not.toMatch(/cmdstat_(get|eval)|db\d+:keys/);
   expect(await listener.must("PING")).toEqual(["pong", ""]);
   const left = await new Promise((resolve) => {
