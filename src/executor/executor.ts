@@ -27,6 +27,7 @@ import { changesOf, type RunResult } from "./run.js";
 import type { KeyEvent } from "./workspace.js";
 import type { Lister } from "./lists/list-loads.js";
 import { TaskSlots } from "./tasks/task-slots.js";
+import { TOO_LATE } from "./transactions/coordinator.js";
 
 /** Timers cannot be longer than 2^31 ms. */
 const LONGEST_TIMER_MS = 2 ** 30;
@@ -38,12 +39,21 @@ const TOO_MANY_WAIT: CallFailure = {
   message: "too many clients wait for keys, try again later",
 };
 
+const LATE_FOR_SPACE: CallFailure = {
+  status: "not-applied",
+  code: "DISKFULL",
+  message:
+    "the call was not done in time, while writes waited for space; nothing was changed; delete keys or enlarge the store",
+};
+
 export interface ExecutorParts extends Pick<AttemptParts, "commits" | "pages" | "clock" | "random" | "requestTicks"> {
   readonly neighbours: Neighbours;
   readonly wallMs: () => number;
   readonly maxValueBytes: () => number;
   /** True if `onChange` is called for the key. */
   readonly holds: (key: Key) => boolean;
+  /** See KeyService. */
+  readonly hasAwaitedSpace: () => boolean;
 }
 
 export class Executor {
@@ -374,7 +384,9 @@ export class Executor {
       job.timer?.cancel();
       this.#parking.remove(job);
     }
-    job.done(outcome);
+    // Each of its writes may have got space in time, and yet all together took too long (D12).
+    const isLate = (outcome === LATE || outcome === TOO_LATE) && job.call.access === "write";
+    job.done(isLate && this.#parts.hasAwaitedSpace() ? LATE_FOR_SPACE : outcome);
   }
 }
 

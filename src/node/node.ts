@@ -212,6 +212,7 @@ export class Node implements KeyService {
       wallMs: () => time.now().wallMs,
       maxValueBytes: () => this.maxValueBytes,
       holds: (key) => this.holds(key),
+      hasAwaitedSpace: () => this.hasAwaitedSpace,
     });
   }
 
@@ -279,6 +280,11 @@ export class Node implements KeyService {
   get leastWriteUs(): number {
     const replica = this.#replicas.first;
     return replica === undefined ? 0 : replica.flushUs + 2 * replica.leastRoundTripUs;
+  }
+
+  get hasAwaitedSpace(): boolean {
+    const { clock, requestTicks } = this.#parts;
+    return this.#holding().some(([, replica]) => clock.tick() - replica.awaitedSpaceTick < requestTicks);
   }
 
   get isCutOff(): boolean {

@@ -66,6 +66,8 @@ export interface Context {
   peersWindowBytes: number;
   /** At least the size of the entries in this replica's rounds. The host counts it. */
   proposedBytes: number;
+  /** When a write last waited for free space. */
+  awaitedSpaceTick: number;
   /** How often this replica had no space for an entry. */
   entriesNotStored: number;
   /**

@@ -102,6 +102,7 @@ export function awaitSpace(context: Context, instance: KeyInstance, effects: Eff
   const { tick } = context;
   // A store that is nearly full has a narrow window, also in the moments in which it has space.
   const lacksSpace = lacksDiskSpace(context) || windowBytesOf(context) < context.maxEntryBytes;
+  if (lacksDiskSpace(context)) context.awaitedSpaceTick = tick;
   for (const pending of instance.operations.filter(needsSpace)) {
     pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * SHARE_FOR_MERGE);
     pending.hasLackedSpace ||= lacksSpace;

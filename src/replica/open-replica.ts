@@ -332,6 +332,7 @@ function newContext(
     mergeFreesSpace: false,
     hasReserve: false,
     lacksMemory: false,
+    awaitedSpaceTick: -Infinity,
     openRanges: Infinity,
     restedLsn: 0,
     ownWindowBytes: Infinity,

@@ -315,6 +315,10 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return this.#state === "failed" || this.#state === "closed";
   }
 
+  get awaitedSpaceTick(): number {
+    return this.#context.awaitedSpaceTick;
+  }
+
   get isCutOff(): boolean {
     return this.#sessions.majority.isCutOff;
   }

@@ -91,6 +91,8 @@ export interface KeyService extends ReplicaService, NodeAdmin {
   readonly health: Health;
   /** What a write takes without any wait for a processor: a flush, and two of the shortest round trips. */
   readonly leastWriteUs: number;
+  /** True if writes have waited for merge at this node, within the time of a request (D12). */
+  readonly hasAwaitedSpace: boolean;
   /**
    * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
    * such operations with ELSEWHERE.

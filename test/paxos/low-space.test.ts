@@ -59,6 +59,7 @@ describe("a replica", () => {
     Object.assign(context, { diskFull: false, mergeFreesSpace: false });
     scenario.advance(RETRY_TIMEOUT * 10);
     expect(scenario.answers.get(late)).toBe(`NOT APPLIED ${code}`);
+    expect(context.awaitedSpaceTick > 0).toBe(diskFull);
   });
 
   it("lets values wait while merge frees space, and refuses them if that takes too long (D12)", () => {

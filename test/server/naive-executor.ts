@@ -78,6 +78,7 @@ export function naiveExecutor(
     random: new Random(1),
     maxValueBytes: () => maxValueBytes,
     holds: () => true,
+    hasAwaitedSpace: () => false,
   };
   return { executor: new Executor({ ...common, ...parts }), commits, pages, storedPages };
 }

@@ -49,6 +49,7 @@ export class NaiveService implements KeyService {
   readonly health = new Health("n1", new SystemClock());
   readonly budget = new Budget(new SystemClock());
   readonly leastWriteUs = 0;
+  readonly hasAwaitedSpace = false;
   clusterLevel = NEWEST_LEVEL;
   servesAllKeys = true;
   readonly isJoined = true;

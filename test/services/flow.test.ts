@@ -50,7 +50,7 @@ it("lets a few callers wait for each other only if no other connection is busy",
 
 it("gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {
   let [leastWriteUs, hasPressure] = [500, false];
-  const load = { leastWriteUs: () => leastWriteUs, hasPressure: () => hasPressure };
+  const load = { leastWriteUs: () => leastWriteUs, hasAwaitedSpace: () => false, hasPressure: () => hasPressure };
   const flow = new Flow({ requestMs: REQUEST_MS, load }, new Set());
   const stateWith = (backlogs: number): string => {
     Object.assign(flow, { backlogs }).beginRound();
@@ -72,4 +72,10 @@ it("gives many connections rounds only on a slow disk, and only while they do no
     "crowded pressure",
     "normal none",
   ]);
+});
+
+it.each([true, false])("a node that completes nothing has stalled, unless its writes wait for merge: %s", (waits) => {
+  const load = { leastWriteUs: () => 500, hasAwaitedSpace: () => waits, hasPressure: () => false };
+  const flow = new Flow({ requestMs: 3000, load }, { size: 1 });
+  expect([flow.shedsOverdue(false, 0), flow.report(0).reason]).toEqual(waits ? [false, "queue"] : [true, "stall"]);
 });

@@ -35,7 +35,7 @@ import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, STAGIN
 import type { IntentReads } from "./reads.js";
 import { type Resolver, STILL_LOCKED } from "./resolver.js";
 
-const TOO_LATE: CommitOutcome = {
+export const TOO_LATE: CommitOutcome = {
   status: "not-applied",
   code: "BUSY",
   message: "the transaction was not ready in time; it was not applied and never will be; repeat it",
@@ -293,8 +293,15 @@ export class Coordinator {
     );
   }
 
+  /**
+   * After its grace period, another node may have revoked a staged attempt. With all its intents, it would end in doubt if
+   * its keys are forgotten meanwhile. While it lacks one, it has certainly lost.
+   */
   #mayWait(attempt: Attempt): boolean {
-    return attempt.waitsLeft >= 0 && attempt.lost.length === 0 && this.#host.clock.tick() < lastWaitTick(attempt);
+    const { checks, beganTick, transaction, waitsLeft, lost } = attempt;
+    const tick = this.#host.clock.tick();
+    if (checks === STAGING && tick >= beganTick + transaction.graceMs) return false;
+    return waitsLeft >= 0 && lost.length === 0 && tick < lastWaitTick(attempt);
   }
 
   /** Keys that were absent at different times may never have been absent together. So a whole round must pass (T18). */

@@ -57,7 +57,7 @@ export interface FlowOptions {
   /** The bound of a new process, and the size of its first round. */
   readonly first?: number;
   /** See KeyService and LoadSignal. Only a node with connections needs them. */
-  readonly load?: { leastWriteUs(): number; hasPressure(): boolean };
+  readonly load?: { leastWriteUs(): number; hasAwaitedSpace(): boolean; hasPressure(): boolean };
 }
 
 export class Flow {
@@ -152,7 +152,9 @@ export class Flow {
 
   /** True if a client is refused that has had no turn in time. `hasServed`: others have succeeded meanwhile. */
   shedsOverdue(hasServed: boolean, nowUs: number): boolean {
-    if (hasServed) return this.#queue.size >= this.manyClients && this.#isOverloaded(nowUs);
+    // Writes that wait for merge end soon, and reads and deletions behind them will succeed.
+    if (hasServed || this.#load?.hasAwaitedSpace() === true)
+      return this.#queue.size >= this.manyClients && this.#isOverloaded(nowUs);
     this.#stalledUntilUs = nowUs + this.#requestUs;
     return true;
   }

@@ -148,6 +148,7 @@ export class ModelCluster {
       mergeFreesSpace: false,
       hasReserve: false,
       lacksMemory: false,
+      awaitedSpaceTick: -Infinity,
       openRanges: Infinity,
       restedLsn: 0,
       ownWindowBytes: Infinity,
