@@ -147,7 +147,7 @@ export function stepsOfUnits(scale, seed) {
       ["restart", "kill", "freeze", "cut"].map((part) => ({
         part,
         argv: [process.execPath, "test/clients/matrix/matrix.mjs", "--faults", part],
-        minutes: 5,
+        minutes: part === "restart" ? 10 : 5, // nine nodes warm up, one after the other
       })),
     traces: one("sim:versions"),
     "engine mutants": one("mutants:engine"),

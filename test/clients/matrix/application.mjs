@@ -48,7 +48,11 @@ export class Application {
 
   /** @param {() => ServerProcess} start */
   async #supervise(start) {
-    for (; !this.#isOver; this.workerEnds++) await (this.#worker = start()).exited;
+    for (; !this.#isOver; this.workerEnds++) {
+      const worker = (this.#worker = start());
+      await worker.exited;
+      if (!this.#isOver) console.error(`a worker of ${this.client.name} has ended: ${worker.stderr.slice(-3000)}`);
+    }
   }
 
   /** @param {string} line */
