@@ -11,7 +11,7 @@ import type { SeenKey } from "../codec/call-message.js";
 import type { KeyState } from "../values/content.js";
 import { Attempt, type AttemptParts, type Ending } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
-import { type Call, type CallFailure, type CallHandle, type CallOutcome, GIVEN_UP, LATE } from "./call.js";
+import { type Call, type CallFailure, type CallHandle, type CallOutcome, GIVEN_UP, LATE, UNDECIDED } from "./call.js";
 import { Contention } from "./contention.js";
 import { Deadlines, JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
@@ -90,6 +90,8 @@ export class Executor {
       reportEvents: this.#reportEvents,
       onOverdue: (job, tick) => {
         const outcome = job.attempt === null ? this.#outcomeWithoutRun(job, tick) : job.attempt.outcomeAtDeadline(tick);
+        // Its writes end by their own deadlines. If they have only waited for space, the outcome is certain then (D12).
+        if (outcome === UNDECIDED && parts.hasAwaitedSpace()) return;
         if (outcome !== null) this.#finish(job, outcome);
       },
     });

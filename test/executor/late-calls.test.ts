@@ -1,4 +1,4 @@
-/** Goal: a call that runs out of time names a lack of space, if there was one (D12). Method: simulated nodes. */
+/** Goal: a call that runs out of time for lack of space gets a certain outcome, which names that cause (D12). Method: simulated nodes. */
 import { expect, it, onTestFinished, vi } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import type { CallOutcome } from "../../src/executor/call.js";
@@ -6,21 +6,42 @@ import { Replica } from "../../src/replica/replica.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { Scene, text } from "./transactions/scene.js";
 
-it.each([
-  ["DISKFULL", Infinity],
-  ["BUSY", 0],
-])("a call whose attempts all lose gets %s, if writes have waited for space until tick %d", (code, untilTick) => {
-  const scene = new Scene();
+const KEYS = ["a", "b"].map(userKey);
+
+/** `hinder` prepares node 1, which then appends to both keys. */
+function append(hasAwaitedSpace: boolean, hinder: (scene: Scene) => void): [CallOutcome, string | null] {
+  const scene = new Scene({ tuning: { requestMs: 1000 } });
   scene.change(1, { a: text("old"), b: text("old") });
-  const { commits, executor } = scene.node(1);
-  const keys = ["a", "b"].map(userKey);
   onTestFinished(() => void vi.restoreAllMocks());
-  vi.spyOn(Replica.prototype, "awaitedSpaceTick", "get").mockReturnValue(untilTick);
-  vi.spyOn(commits, "commit").mockImplementation((_branches, _sinceMs, _deadlineTick, done) => {
-    scene.cluster.time.after(200_000, () => done({ status: "lost", keys: [] }));
-  });
+  if (hasAwaitedSpace) vi.spyOn(Replica.prototype, "awaitedSpaceTick", "get").mockReturnValue(Infinity);
+  hinder(scene);
   const run = (keyspace: Keyspace) =>
-    keys.map((key) => keyspace.apply(key, { kind: "append", value: Buffer.from("!"), maxBytes: 9 }));
-  const outcome = scene.answer<CallOutcome>((done) => executor.submit({ keys, access: "write", run }, done));
-  expect([outcome, scene.get(2, "a")]).toMatchObject([{ status: "not-applied", code }, "old"]);
+    KEYS.map((key) => keyspace.apply(key, { kind: "append", value: Buffer.from("!"), maxBytes: 9 }));
+  const { executor } = scene.node(1);
+  return [scene.answer((done) => executor.submit({ keys: KEYS, access: "write", run }, done)), scene.get(2, "a")];
+}
+
+it.each([
+  ["DISKFULL", true],
+  ["BUSY", false],
+])("a call whose attempts all lose gets %s, if writes have waited for space: %s", (code, hasAwaitedSpace) => {
+  const ended = append(hasAwaitedSpace, (scene) => {
+    vi.spyOn(scene.node(1).commits, "commit").mockImplementation((_branches, _sinceMs, _deadlineTick, done) => {
+      scene.cluster.time.after(200_000, () => done({ status: "lost", keys: [] }));
+    });
+  });
+  expect(ended).toMatchObject([{ status: "not-applied", code }, "old"]);
+});
+
+it.each([
+  ["ok", true],
+  ["unknown", false],
+])("a call whose decision is late ends as %s, if writes have waited for space: %s", (status, hasAwaitedSpace) => {
+  const [outcome] = append(hasAwaitedSpace, (scene) => {
+    const node = scene.node(1);
+    const write = node.write.bind(node);
+    node.write = (...all) =>
+      all[1].kind === "commit" ? void scene.cluster.time.after(1_300_000, () => write(...all)) : write(...all);
+  });
+  expect(outcome.status).toBe(status);
 });
