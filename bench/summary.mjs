@@ -40,8 +40,8 @@ const ROWS = [
       ),
     ),
   ),
-  rate("jobs of BullMQ per second, with files in memory", "programs", "bullmq"),
-  row("requests per second on a model of mechanical disks", "mechanical", { phase: "highest" }, "perSecond", count, [
+  rate("jobs of BullMQ per second, with the data on a RAM disk", "programs", "bullmq"),
+  row("requests per second on simulated mechanical disks", "mechanical", { phase: "highest" }, "perSecond", count, [
     "three",
     "redis",
     "etcd",
