@@ -39,11 +39,11 @@ const TOO_MANY_WAIT: CallFailure = {
   message: "too many clients wait for keys, try again later",
 };
 
+/** It is no DISKFULL, because a lack of time must stop the rest of a pipeline (C29). */
 const LATE_FOR_SPACE: CallFailure = {
-  status: "not-applied",
-  code: "DISKFULL",
+  ...LATE,
   message:
-    "the call was not done in time, while writes waited for space; nothing was changed; delete keys or enlarge the store",
+    "the call was not done in time, while writes waited for space; nothing was changed; repeat it, or make space",
 };
 
 export interface ExecutorParts extends Pick<AttemptParts, "commits" | "pages" | "clock" | "random" | "requestTicks"> {

@@ -13,7 +13,7 @@ function append(hasAwaitedSpace: boolean, hinder: (scene: Scene) => void): [Call
   const scene = new Scene({ tuning: { requestMs: 1000 } });
   scene.change(1, { a: text("old"), b: text("old") });
   onTestFinished(() => void vi.restoreAllMocks());
-  if (hasAwaitedSpace) vi.spyOn(Replica.prototype, "awaitedSpaceTick", "get").mockReturnValue(Infinity);
+  vi.spyOn(Replica.prototype, "awaitedSpaceTick", "get").mockReturnValue(hasAwaitedSpace ? Infinity : 0);
   hinder(scene);
   const run = (keyspace: Keyspace) =>
     KEYS.map((key) => keyspace.apply(key, { kind: "append", value: Buffer.from("!"), maxBytes: 9 }));
@@ -22,15 +22,16 @@ function append(hasAwaitedSpace: boolean, hinder: (scene: Scene) => void): [Call
 }
 
 it.each([
-  ["DISKFULL", true],
-  ["BUSY", false],
-])("a call whose attempts all lose gets %s, if writes have waited for space: %s", (code, hasAwaitedSpace) => {
+  ["writes waited for space", true],
+  ["other calls", false],
+])("a call whose attempts all lose gets BUSY, with the cause: %s", (cause, hasAwaitedSpace) => {
   const ended = append(hasAwaitedSpace, (scene) => {
     vi.spyOn(scene.node(1).commits, "commit").mockImplementation((_branches, _sinceMs, _deadlineTick, done) => {
       scene.cluster.time.after(200_000, () => done({ status: "lost", keys: [] }));
     });
   });
-  expect(ended).toMatchObject([{ status: "not-applied", code }, "old"]);
+  expect(ended).toMatchObject([{ status: "not-applied", code: "BUSY" }, "old"]);
+  expect(JSON.stringify(ended)).toContain(cause);
 });
 
 it.each([

@@ -30,7 +30,7 @@ it("answers probes when clients and silent connections have taken all places", a
     expect(await exchange(port, requestText("GET", path))).toMatch(/^HTTP.1.1 200/);
   }
   expect(JSON.stringify(await client.ask("INFO", "stats"))).toMatch(/rejected_connections:[1-9]/);
-  expect(JSON.stringify(await client.ask("INFO", "plogdb"))).toContain("requests_refused_busy:1");
+  expect(JSON.stringify(await client.ask("INFO", "plogdb"))).toMatch(/requests_refused_busy:1\b/);
   await client.ask("SET", "a", "news");
   for (const answer of await Promise.all(waits)) expect(answer).toMatch(/news$/);
 });
