@@ -3,6 +3,7 @@
  * that has restarted, and one that has only followed while all clients used another.
  */
 import { every, type TimerHandle } from "../../base/clock.js";
+import { GROWTH_LEVEL } from "../../base/levels.js";
 import type { Services } from "../../services/services.js";
 import type { ServerContext } from "../state/server-context.js";
 import { Rehearsal } from "./rehearsal.js";
@@ -47,14 +48,15 @@ export class WarmUp {
   }
 
   #look(): void {
-    const [{ service, clock, executor }, { vitals }] = [this.#node, this.#context];
+    const [{ service, clock }, { vitals }] = [this.#node, this.#context];
     if (this.#isWarm()) this.close();
     if (this.#isWarm() || !service.isJoined) return;
     if (++this.#looks === 1) vitals.isWarming = this.#hasRestarted();
     // Catching up comes first, and takes other paths than usual work.
     if (vitals.isWarming && !service.stats().hasCompared) return;
     const { peerClientReports, report } = service.budget.signal;
-    const havePeersClients = peerClientReports > this.#reports && executor.isEnabled;
+    // An older node would not know that the hidden keys begin at a horizon, and take their records for damaged (F13).
+    const havePeersClients = peerClientReports > this.#reports && service.clusterLevel >= GROWTH_LEVEL;
     this.#reports = peerClientReports;
     this.#looksWithClients = havePeersClients && !report.hasClients ? this.#looksWithClients + 1 : 0;
     vitals.isWarming &&= havePeersClients || this.#looks < LOOKS.restarted;

@@ -2,6 +2,8 @@
 // servers in this process, of which one has a client.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterMapKey, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
+import { GROWTH_LEVEL } from "../../../src/base/levels.js";
+import { Node } from "../../../src/node/node.js";
 import { Requests } from "../../../src/replica/loop/requests.js";
 import { ProgramCall } from "../../../src/server/calls/program-call.js";
 import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
@@ -54,4 +56,11 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
     found: true,
     value: new TextEncoder().encode("0"),
   });
+
+  await cluster.stop(2);
+  cleanUp.mockClear();
+  vi.spyOn(Node.prototype, "clusterLevel", "get").mockReturnValue(GROWTH_LEVEL - 1);
+  await cluster.open(2);
+  await until("it settles again", async () => (await probe()).includes("[+] settled"));
+  expect(cleanUp, "there is no warm-up beside nodes that do not know hidden keys").not.toHaveBeenCalled();
 });
