@@ -31,6 +31,8 @@ export class HashRanges {
   readonly saves = new Saves();
   /** The record with ANY_RANGE_KEY is durable. */
   #isMarked = false;
+  /** The last batch that has got it. Thousands of copies in one batch would not fit into a run (D6). */
+  #markToken = -1;
 
   constructor(store: Store, slots: SlotNotes) {
     this.#store = store;
@@ -150,7 +152,8 @@ export class HashRanges {
 
   /** Adds the record of the hash range to the batch `token`. `done` is called when it is durable, or never. */
   save(range: HashRange, lossAll: number, token: number, done: () => void): void {
-    if (!this.#isMarked) {
+    if (!this.#isMarked && token !== this.#markToken) {
+      this.#markToken = token;
       // Batches can complete out of order (D14). So each one writes ANY_RANGE_KEY, until one of them is durable.
       putMark(this.#store, ANY_RANGE_KEY);
       this.saves.add(token, () => {
@@ -177,6 +180,7 @@ export class HashRanges {
     if (number < 0) {
       this.#store.drop(key);
       this.#isMarked = false;
+      this.#markToken = -1;
     } else this.#records.damaged.add(key);
     this.save(range, lossAll, token, () => undefined);
     return true;
