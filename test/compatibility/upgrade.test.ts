@@ -227,7 +227,9 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   await until("all nodes use the new protocol", async () =>
     (await infos(cluster)).every((info) => info.get("protocol_version") === String(NEWEST_LEVEL)),
   );
-  for (const info of await infos(cluster)) expect(info.get("loss"), info.get("loss_reason")).toBe("0");
+  // The first release takes two notes of a newer node for damaged keys, and counts that as a loss of these keys.
+  const loss = name === FIRST_RELEASE ? "loss_all" : "loss";
+  for (const info of await infos(cluster)) expect(info.get(loss), info.get("loss_reason")).toBe("0");
   await workload.further(WRITES);
   await workload.stop();
   bank ??= await Bank.open(cluster);
