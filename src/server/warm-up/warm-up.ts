@@ -29,6 +29,7 @@ export class WarmUp {
   #looks = 0;
   #looksWithClients = 0;
   #reports = 0;
+  #served = { requests: 0, tick: -Infinity };
 
   constructor(context: ServerContext, node: Services) {
     this.#context = context;
@@ -72,8 +73,20 @@ export class WarmUp {
     vitals.isWarming &&= clock.tick() < untilTick;
     if (this.#isWarm() || rehearsal.hasFailed) {
       if (rehearsal.cleanUp()) this.close();
-    } else if (service.health.of(config.nodeId) === undefined && !this.#context.restoreHold.isHeld)
-      rehearsal.send(service.budget.signal.waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
+      return;
+    }
+    // Its own clients warm a node as well, and would only lose the time that the rehearsal takes.
+    const isUsed = this.#hasOwnClients(clock.tick()) && !vitals.isWarming;
+    if (isUsed || service.health.of(config.nodeId) !== undefined || this.#context.restoreHold.isHeld) return;
+    rehearsal.send(service.budget.signal.waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
+  }
+
+  /** The load signal cannot tell, because it counts the rehearsal too. */
+  #hasOwnClients(tick: number): boolean {
+    const { readLatency, writeLatency } = this.#context.vitals;
+    const requests = readLatency.count + writeLatency.count;
+    if (requests !== this.#served.requests) this.#served = { requests, tick };
+    return tick < this.#served.tick + LOOK_MS * LOOKS.follower;
   }
 
   /** The next warm-up of this node cleans up the keys of an interrupted one. */

@@ -64,3 +64,31 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   await until("it settles again", async () => (await probe()).includes("[+] settled"));
   expect(cleanUp, "there is no warm-up beside nodes that do not know hidden keys").not.toHaveBeenCalled();
 });
+
+it("a follower warms up only while it has no clients of its own", { tags: "slow" }, async () => {
+  const options = { warmsUp: true };
+  const cluster = await TestCluster.start(3, options);
+  const send = vi.spyOn(Rehearsal.prototype, "send");
+  // Each step looks at this, and the warm-up must outlast the test.
+  const steps = vi.spyOn(Rehearsal.prototype, "hasFailed", "get").mockImplementation(function (this: Rehearsal) {
+    this.sent = 0;
+    return false;
+  });
+  const sendsInSteps = async (): Promise<number> => {
+    send.mockClear();
+    steps.mockClear();
+    await until("some steps have passed", () => steps.mock.calls.length > 10);
+    return send.mock.calls.length / steps.mock.calls.length;
+  };
+  const readers = [cluster.connect(0), cluster.connect(1)];
+  const reading = setInterval(() => readers.forEach((reader) => reader.send(["GET", "key"])), 20);
+  onTestFinished(() => {
+    clearInterval(reading);
+    vi.restoreAllMocks();
+  });
+  await until("the third node keeps rehearsing", async () => (await sendsInSteps()) > 0.3);
+  readers.push(cluster.connect(2));
+  await until("it pauses", async () => (await sendsInSteps()) === 0);
+  readers.pop();
+  await until("it continues", async () => (await sendsInSteps()) > 0.3);
+});
