@@ -1,7 +1,7 @@
 /**
  * The profile "filling" of `npm run sim`: Redis clients fill the stores of healthy nodes, whose disks are slow and whose merge
- * begins late. A write gets OK, or a refusal that names the lack of space, and a read at another node agrees with that.
- * Lists and deletions work, WAIT counts only stored copies, and FLUSHALL brings the space back.
+ * begins late. A write gets OK or DISKFULL, and a read at another node agrees with that. Lists and deletions work, WAIT
+ * counts only stored copies, and FLUSHALL brings the space back.
  */
 import { SteadyCopies } from "../../../src/services/monitoring/steady-copies.js";
 import { REQUEST_MS } from "../../../src/sim/nodes.js";
@@ -25,16 +25,7 @@ const STEADY_US = 1_500_000;
 /** Long names, so that a connection soon forgets which keys it has written. */
 const PADDING = "k".repeat(600);
 
-const says = (reply: RespValue | undefined, text: string): boolean => JSON.stringify(reply).includes(text);
-const isFull = (reply: RespValue | undefined): boolean => says(reply, "DISKFULL");
-const isLate = (reply: RespValue): boolean =>
-  says(reply, "BUSY the call was not done in time, while writes waited for space");
-
-/** A round of many writes can run out of time although each one gets space. That stops its pipeline (C29). */
-function refusedAmong(replies: readonly RespValue[]): boolean[] {
-  const isBehindLate = (at: number) => says(replies[at], "BUSY not executed") && replies.slice(0, at).some(isLate);
-  return replies.map((reply, at) => isFull(reply) || (replies.length > 1 && isLate(reply)) || isBehindLate(at));
-}
+const isFull = (reply: RespValue | undefined): boolean => JSON.stringify(reply).includes("DISKFULL");
 
 class FillingWorkload implements Workload {
   readonly #world: World;
@@ -97,21 +88,19 @@ class FillingWorkload implements Workload {
     const value = 2 * roomy.length > cluster.hosts.length ? BULK_VALUE : this.#value;
     const writes = keys.map((key) => [isList ? "RPUSH" : "SET", key, value]);
     this.#ask([["CLIENT", "ORDER", oneOf(random, ["KEY", "CONNECTION"])], ...writes], ([, ...replies]) => {
-      const refused = refusedAmong(replies);
-      for (const [at, reply] of replies.entries())
-        this.#expect(reply === (isList ? 1 : "OK") || refused[at] === true, "write", reply);
-      this.#read(keys, refused, () => {
+      for (const reply of replies) this.#expect(reply === (isList ? 1 : "OK") || isFull(reply), "write", reply);
+      this.#read(keys, replies, () => {
         if (replies.some(isFull)) this.#listAndDelete(() => this.#write(refusalsLeft - 1));
         else this.#write(refusalsLeft);
       });
     });
   }
 
-  #read(keys: readonly string[], refused: readonly boolean[], done: () => void): void {
+  #read(keys: readonly string[], written: readonly RespValue[], done: () => void): void {
     const reads = keys.map((key) => ["EXISTS", key]);
     this.#ask(reads, (replies) => {
       for (const [at, key] of keys.entries()) {
-        const isStored = refused[at] !== true;
+        const isStored = !isFull(written[at]);
         this.#expect(replies[at] === Number(isStored), isStored ? "read after OK" : "read after DISKFULL", replies[at]);
         if (isStored) this.#stored.add(key);
       }
