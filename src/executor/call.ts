@@ -67,6 +67,13 @@ export const LATE: Extract<CallFailure, { status: "not-applied" }> = {
   message: "the call was not done in time, because of other calls or changes of its keys; nothing was changed",
 };
 
+/** It is no DISKFULL, because a lack of time must stop the rest of a pipeline (C29). */
+export const LATE_FOR_SPACE: CallFailure = {
+  ...LATE,
+  message:
+    "the call was not done in time, while writes waited for space; nothing was changed; repeat it, or make space",
+};
+
 export const GIVEN_UP: CallFailure = {
   status: "not-applied",
   code: "BUSY",

@@ -11,7 +11,16 @@ import type { SeenKey } from "../codec/call-message.js";
 import type { KeyState } from "../values/content.js";
 import { Attempt, type AttemptParts, type Ending } from "./attempt.js";
 import { type Batch, BatchQueue } from "./batch-queue.js";
-import { type Call, type CallFailure, type CallHandle, type CallOutcome, GIVEN_UP, LATE, UNDECIDED } from "./call.js";
+import {
+  type Call,
+  type CallFailure,
+  type CallHandle,
+  type CallOutcome,
+  GIVEN_UP,
+  LATE,
+  LATE_FOR_SPACE,
+  UNDECIDED,
+} from "./call.js";
 import { Contention } from "./contention.js";
 import { Deadlines, JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
@@ -37,13 +46,6 @@ const TOO_MANY_WAIT: CallFailure = {
   status: "not-applied",
   code: "BUSY",
   message: "too many clients wait for keys, try again later",
-};
-
-/** It is no DISKFULL, because a lack of time must stop the rest of a pipeline (C29). */
-const LATE_FOR_SPACE: CallFailure = {
-  ...LATE,
-  message:
-    "the call was not done in time, while writes waited for space; nothing was changed; repeat it, or make space",
 };
 
 export interface ExecutorParts extends Pick<AttemptParts, "commits" | "pages" | "clock" | "random" | "requestTicks"> {

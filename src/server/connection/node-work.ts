@@ -1,6 +1,6 @@
 /** Carries out the rounds and requests of one connection at the node, and collects their outcomes. It knows no order. */
 import { assert } from "../../base/assert.js";
-import type { CallFailure, CallHandle, CallOutcome } from "../../executor/call.js";
+import { type CallFailure, type CallHandle, type CallOutcome, LATE_FOR_SPACE } from "../../executor/call.js";
 import { CallStopped, type ProgramResult } from "../../redis/calls/program.js";
 import type { WritePlan } from "../../redis/plans/data-plan.js";
 import { ManyKeys } from "../../redis/plans/many-keys.js";
@@ -435,11 +435,12 @@ export class NodeWork implements ReplySink, RouteFacts {
 
   #onFailed(first: PendingReply, round: readonly PendingReply[], failure: CallFailure, hasScript: boolean): void {
     const { series } = programOf(first);
-    if (round.length > 1 && failure.status === "not-applied" && isOutOfSpace(failure.code) && hasWriter(round)) {
-      // A full store takes no transaction, but it takes single deletions (T16).
+    const full = failure.status === "not-applied" && isOutOfSpace(failure.code) ? failure.code : null;
+    if (round.length > 1 && (full !== null || failure === LATE_FOR_SPACE) && hasWriter(round)) {
+      // A full store takes no transaction, but it takes single deletions (T16). A single write waits for merge only once.
       for (let next: PendingReply | null = first; next !== null; next = next.successor)
         if (next.program?.access === "write") next.maxRound = 1;
-      this.#owner.endRound(first, failure.code);
+      this.#owner.endRound(first, full);
     } else if (round.length > 1 && (failure.status === "thrown" || concernsSomeKeys(failure))) {
       // Smaller rounds find the command that fails, if any does. Each try of a script can cost its whole time limit.
       for (const pending of round) pending.maxRound = hasScript ? 1 : round.length >> 1;

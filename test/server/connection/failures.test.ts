@@ -1,6 +1,8 @@
 // Goal: a failure refuses the commands behind it and changes nothing, durations count from the change, and no call outlives
 // its time (C29 to C32). Method: a server over a service in memory that refuses operations, or holds its answers back.
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { LATE, LATE_FOR_SPACE } from "../../../src/executor/call.js";
+import { Executor } from "../../../src/executor/executor.js";
 import { until } from "../../support/processes.mjs";
 import { startTestServer } from "../harness.js";
 import { bulk, error, errorLike, OK } from "../sessions.js";
@@ -40,6 +42,22 @@ describe("a failure", () => {
     client.send(...Array.from({ length: 128 }, (_, at) => ["SET", `k${at}`, "v"]));
     expect(await client.receiveMany(128)).toEqual(Array(128).fill(error("DISKFULL full")));
     expect(tries).toBeLessThanOrEqual(2 * 128);
+  });
+
+  it.each([
+    ["waits for merge, and its writes go one by one", LATE_FOR_SPACE, [1, 1, 2], bulk("2")],
+    ["other calls, and is refused", LATE, Array(3).fill(errorLike(/^BUSY /)), null],
+  ])("is avoided only if single writes can do better: a round is late from %s", async (_, late, replies, value) => {
+    const { client } = await startTestServer();
+    onTestFinished(() => void vi.restoreAllMocks());
+    const submit = vi.spyOn(Executor.prototype, "submit").mockImplementation((_call, done) => {
+      setImmediate(() => done(late));
+      return { losses: 0 } as ReturnType<Executor["submit"]>;
+    });
+    client.send(["INCR", "a"], ["INCR", "b"], ["INCR", "a"]);
+    expect(await client.receiveMany(3)).toEqual(replies);
+    expect(await client.ask("GET", "a")).toEqual(value);
+    expect(submit).toHaveBeenCalledOnce();
   });
 
   it.each(["connection", "key"])("refuses a read behind a write of unknown outcome (order: %s)", async (order) => {
