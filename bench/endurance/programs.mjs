@@ -14,6 +14,8 @@ const SESSION_SECONDS = 30;
 const WINDOW_SECONDS = 30;
 const POINTS = 3;
 const KEPT_JOBS = 200;
+/** BullMQ's default is 10,000. Its stream would grow for 40 minutes, and the programs' data must be level before that. */
+const KEPT_EVENTS = 1000;
 /** Without these, ioredis sends unanswered commands again. */
 const ONCE = { enableOfflineQueue: false, maxRetriesPerRequest: 0, autoResendUnfulfilledCommands: false };
 
@@ -33,7 +35,9 @@ function nodeRedisAt(port, options = {}) {
 function queue(ports, traffic) {
   const unseen = new Set();
   const clients = ports.map(ioredisAt);
-  const queues = clients.map((connection) => new Queue("mail", { connection }));
+  const queues = clients.map(
+    (connection) => new Queue("mail", { connection, streams: { events: { maxLen: KEPT_EVENTS } } }),
+  );
   const settings = {
     concurrency: 4,
     lockDuration: 10_000,
