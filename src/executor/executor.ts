@@ -388,9 +388,15 @@ export class Executor {
       job.timer?.cancel();
       this.#parking.remove(job);
     }
+    job.done(this.#withCause(job, outcome));
+  }
+
+  #withCause({ call, isWithdrawn }: Job, outcome: CallOutcome): CallOutcome {
+    // After another refusal, its connection might repeat the call in parts (C32).
+    if (isWithdrawn && (outcome.status === "not-applied" || outcome.status === "thrown")) return GIVEN_UP;
     // Each of its writes may have got space in time, and yet all together took too long (D12).
-    const isLate = (outcome === LATE || outcome === TOO_LATE) && job.call.access === "write";
-    job.done(isLate && this.#parts.hasAwaitedSpace() ? LATE_FOR_SPACE : outcome);
+    const isLate = (outcome === LATE || outcome === TOO_LATE) && call.access === "write";
+    return isLate && this.#parts.hasAwaitedSpace() ? LATE_FOR_SPACE : outcome;
   }
 }
 

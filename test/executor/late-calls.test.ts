@@ -1,7 +1,8 @@
 /** Goal: a call that runs out of time for lack of space gets a certain outcome, which names that cause (D12). Method: simulated nodes. */
 import { expect, it, onTestFinished, vi } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import type { CallOutcome } from "../../src/executor/call.js";
+import { type CallHandle, type CallOutcome, GIVEN_UP } from "../../src/executor/call.js";
+import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
 import { Replica } from "../../src/replica/replica.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { Scene, text } from "./transactions/scene.js";
@@ -33,6 +34,22 @@ it.each([
   expect(ended).toMatchObject([{ status: "not-applied", code: "BUSY" }, "old"]);
   expect(JSON.stringify(ended)).toContain(cause);
 });
+
+it.each([TOO_LATE, { status: "not-applied", code: "DISKFULL", message: "full" } as const])(
+  "a call that is withdrawn during a commit which ends with $code is given up, so that nobody repeats it (C32)",
+  (refusal) => {
+    const ended = append(true, (scene) => {
+      const submit = vi.spyOn(scene.node(1).executor, "submit");
+      vi.spyOn(scene.node(1).commits, "commit").mockImplementation((_branches, _sinceMs, _deadlineTick, done) => {
+        scene.cluster.time.after(200_000, () => {
+          for (const { value } of submit.mock.results) (value as CallHandle).withdraw();
+          done(refusal);
+        });
+      });
+    });
+    expect(ended).toEqual([GIVEN_UP, "old"]);
+  },
+);
 
 it.each([
   ["ok", true],
