@@ -17,6 +17,8 @@ const LOOKS = { restarted: 2, follower: 4 } as const;
 const STEP = { ms: 10, usual: 32, yielding: 1 } as const;
 /** With a longer wait for an event loop of the group, the warm-up yields to clients (B1). */
 const MOST_WAIT_US = 10_000;
+/** Each request of its own clients delays a follower's rehearsal. So a busy node pauses, and a rare request hardly matters. */
+const PAUSE = { msPerRequest: 50, mostMs: 1000 } as const;
 /** Clients return after this time even if the node is not warm. */
 const MOST_DELAY_MS = 20_000;
 
@@ -29,7 +31,10 @@ export class WarmUp {
   #looks = 0;
   #looksWithClients = 0;
   #reports = 0;
-  #served = { requests: 0, tick: -Infinity };
+  /** The requests of clients until the last step, and those of them that came during the rehearsal. */
+  #served = 0;
+  #servedMeanwhile = 0;
+  #pausedUntilTick = 0;
 
   constructor(context: ServerContext, node: Services) {
     this.#context = context;
@@ -45,7 +50,7 @@ export class WarmUp {
   }
 
   #isWarm(): boolean {
-    return (this.#rehearsal?.sent ?? 0) + this.#context.counters.readHits >= REQUESTS;
+    return (this.#rehearsal?.sent ?? 0) + Math.max(this.#context.counters.readHits, this.#servedMeanwhile) >= REQUESTS;
   }
 
   #look(): void {
@@ -63,6 +68,7 @@ export class WarmUp {
     vitals.isWarming &&= havePeersClients || this.#looks < LOOKS.restarted;
     if (vitals.isWarming ? !havePeersClients : this.#looksWithClients < LOOKS.follower) return;
     const rehearsal = (this.#rehearsal = new Rehearsal(this.#context, this.#node));
+    this.#takeNewRequests();
     const untilTick = clock.tick() + MOST_DELAY_MS;
     this.#timer.cancel();
     this.#timer = every(clock, STEP.ms, () => this.#step(rehearsal, untilTick));
@@ -83,10 +89,17 @@ export class WarmUp {
 
   /** The load signal cannot tell, because it counts the rehearsal too. */
   #hasOwnClients(tick: number): boolean {
-    const { readLatency, writeLatency } = this.#context.vitals;
-    const requests = readLatency.count + writeLatency.count;
-    if (requests !== this.#served.requests) this.#served = { requests, tick };
-    return tick < this.#served.tick + LOOK_MS * LOOKS.follower;
+    const requests = this.#takeNewRequests();
+    this.#servedMeanwhile += requests;
+    const pauseMs = Math.max(0, this.#pausedUntilTick - tick) + requests * PAUSE.msPerRequest;
+    this.#pausedUntilTick = tick + Math.min(pauseMs, PAUSE.mostMs);
+    return pauseMs > 0;
+  }
+
+  #takeNewRequests(): number {
+    const [{ readLatency, writeLatency }, before] = [this.#context.vitals, this.#served];
+    this.#served = readLatency.count + writeLatency.count;
+    return Math.max(0, this.#served - before);
   }
 
   /** The next warm-up of this node cleans up the keys of an interrupted one. */

@@ -65,7 +65,9 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   expect(cleanUp, "there is no warm-up beside nodes that do not know hidden keys").not.toHaveBeenCalled();
 });
 
-it("a follower warms up only while it has no clients of its own", { tags: "slow" }, async () => {
+it("a follower warms up only while its own clients send little, and ends when they have warmed it", {
+  tags: "slow",
+}, async () => {
   const options = { warmsUp: true };
   const cluster = await TestCluster.start(3, options);
   const send = vi.spyOn(Rehearsal.prototype, "send");
@@ -87,8 +89,15 @@ it("a follower warms up only while it has no clients of its own", { tags: "slow"
     vi.restoreAllMocks();
   });
   await until("the third node keeps rehearsing", async () => (await sendsInSteps()) > 0.3);
-  readers.push(cluster.connect(2));
+  const own = cluster.connect(2);
+  readers.push(own);
   await until("it pauses", async () => (await sendsInSteps()) === 0);
   readers.pop();
-  await until("it continues", async () => (await sendsInSteps()) > 0.3);
+  await until("it continues beside single requests", async () => {
+    await own.ask("GET", "key");
+    return (await sendsInSteps()) > 0.3;
+  });
+  const cleanUp = vi.spyOn(Rehearsal.prototype, "cleanUp");
+  own.send(...Array.from({ length: 8000 }, () => ["GET", "key"]));
+  await until("it ends", () => cleanUp.mock.calls.length > 0);
 });
