@@ -9,7 +9,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Cluster } from "../../test/support/cluster.mjs";
-import { FAULTS } from "./faults.mjs";
+import { AGEING_PASSES, collectAllRanges } from "./ageing.mjs";
+import { FAULTS, restart } from "./faults.mjs";
 import { compareLevels, drawCurves, readSample } from "./levels.mjs";
 import { check, eventually, PATIENCE_MS, Traffic } from "./traffic.mjs";
 import { withHome } from "../lib/home.mjs";
@@ -62,6 +63,12 @@ await withHome(dir, async (home) => {
   const cluster = await Cluster.plan({ parent: home, storage: "{ size: 64MiB }", extra: SETTINGS });
   for (const node of cluster.nodes) node.spawn();
   await Promise.all(cluster.nodes.map((node) => node.serving(PATIENCE_MS)));
+  if (seconds >= JUDGED_SECONDS) {
+    for (let pass = 0; pass < AGEING_PASSES; pass++) await collectAllRanges(cluster.nodes[0]);
+    // The memory that this has taken would hide a later growth.
+    await Promise.all(cluster.nodes.map((node) => restart(node, "SIGTERM")));
+    await recover(cluster);
+  }
   const ports = cluster.nodes.map(({ plan }) => plan.clientPort);
   const programs = await Promise.all(PROGRAMS.map(([, open]) => open(ports, traffic)));
   for (const [at, [name, , perSecond]] of PROGRAMS.entries())

@@ -4,7 +4,7 @@ import { PATIENCE_MS } from "./traffic.mjs";
 
 const OUTAGE_MS = 5000;
 
-async function restart(node, signal, meanwhile = () => undefined) {
+export async function restart(node, signal, meanwhile = () => undefined) {
   await node.process.end(signal);
   meanwhile();
   await sleep(OUTAGE_MS);

@@ -14,7 +14,8 @@ const FIGURES = {
   residentMib: { title: "resident memory, MiB", most: 1.1, noise: 0 },
   heapMib: { title: "JavaScript heap, MiB", most: 1.1, noise: 1, share: 0.1 },
   descriptors: { title: "open descriptors", most: 1, noise: 4 },
-  liveKib: { title: "live data on disk, KiB", most: 1.2, noise: 64 },
+  // Over half of it is constant: see ageing.mjs.
+  liveKib: { title: "live data on disk, KiB", most: 1.12, noise: 64 },
   deadKeys: { title: "dead keys", most: 1.3, noise: 100 },
   cpuMsPerSecond: { title: "processor time, ms per second", most: 1.5, noise: 10 },
   medianMs: { title: "median latency of all programs, ms", most: 2, noise: 2, isOfClients: true },
