@@ -152,7 +152,13 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
 
   it.skipIf(NO_PYTHON !== "")(`python3-redis finds the nodes${NO_PYTHON}`, async () => {
     const port = String(cluster.node(nodes - 2).plan.clientPort);
-    expect((await run(PYTHON ?? "", ["-c", SCRIPT, port])).stdout).toBe(`${nodes}\n`);
+    let found = "";
+    const findsAll = async (): Promise<boolean> => {
+      found = (await run(PYTHON ?? "", ["-c", SCRIPT, port])).stdout;
+      return found === `${nodes}\n`;
+    };
+    // Its commands must succeed each time. But it is not told of a restarted node until that has warmed up (S6).
+    await until("it knows all nodes", findsAll, undefined, () => found);
   });
 
   const noCli = missing("redis-cli");
