@@ -121,7 +121,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
   map.whyNeeded = (id, done) => void whyNeeded({ map, queries }, id).then(done);
   const clusterKeys = new ClusterKeys({ ...parts, requestMs, random });
-  const flush = new Flush({ ...parts, requestMs, random }, clusterKeys);
+  const flush = new Flush({ ...parts, executor, requestMs, random }, clusterKeys);
   executor.lister = clusterKeys;
   const orders = new Orders({ config, source, layout, map, spares, queries, slotSizes, clock }, calls);
   const own = config.nodes.find(({ id }) => id === nodeId);

@@ -38,6 +38,32 @@ describe("FLUSHDB and FLUSHALL", () => {
     });
   });
 
+  it.each([{ add: ["INCRBY", "hot"] }, { add: ["HINCRBY", "hot", "field"] }])(
+    "leave nothing of the old value of a key that others keep changing with $add.0",
+    async ({ add }) => {
+      const OLD = 1e9;
+      const { connect } = await startNodes();
+      const client = connect(0);
+      let isWriting = true;
+      const writers = [0, 1, 2].map(async (node) => {
+        const writer = connect(node);
+        while (isWriting) await writer.ask(...add, "1");
+      });
+      try {
+        for (let round = 0; round < 5; round++) {
+          await until("the key is large", async () => typeof (await client.ask(...add, String(OLD))) === "number");
+          expect(await client.ask("FLUSHALL")).toEqual(OK);
+          let sum: unknown;
+          await until("the key is read", async () => typeof (sum = await client.ask(...add, "0")) === "number");
+          expect(sum).toBeLessThan(OLD);
+        }
+      } finally {
+        isWriting = false;
+        await Promise.all(writers);
+      }
+    },
+  );
+
   it("wait while INFO of their node still counts the removed keys", async () => {
     // The counts fall only after some queries, as at a node that stores the removals late.
     const left = new Map<KeyService, number>();

@@ -8,8 +8,7 @@ import { runTask, type Task, waitFor } from "../../base/task.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import { RANKS } from "../../values/key-lists.js";
 import type { ClusterKeys } from "./cluster-keys.js";
-import { KeyRemoval } from "./key-removal.js";
-import type { KeysHost } from "./questions.js";
+import { KeyRemoval, type RemovalHost } from "./key-removal.js";
 
 const PAGE_KEYS = 2000;
 /** A node stores the removals of other nodes a few milliseconds late (P13). A flush waits about 40 ms at most. */
@@ -35,20 +34,20 @@ interface Report {
 type Done = (problem: string | null) => void;
 
 export class Flush {
-  readonly #host: KeysHost;
+  readonly #host: RemovalHost;
   readonly #keys: ClusterKeys;
   readonly #closing = new AbortController();
   /** For the databases of each running flush: the clients that came later. One further flush serves them all. */
   readonly #waiting = new Map<string, Done[]>();
 
-  constructor(host: KeysHost, keys: ClusterKeys) {
+  constructor(host: RemovalHost, keys: ClusterKeys) {
     this.#host = host;
     this.#keys = keys;
     host.service.budget.account("flush").debt.add(() => ({ waiting: this.#countLeft() }));
     host.calls.serveTask("flush", orderShape, (order) => this.#serve(order));
   }
 
-  /** Keys that are written meanwhile may stay. */
+  /** Keys that are created meanwhile may stay. */
   begin(databases: readonly number[], done: Done): void {
     if (this.#waiting.get(databases.join())?.push(done) === undefined) this.#runFor(databases, [done]);
   }

@@ -3,6 +3,7 @@
  * version that was read: a removal of unknown outcome can take effect late, and must not hit a value that was written since.
  */
 import type { Key } from "../../base/key.js";
+import type { Executor } from "../../executor/executor.js";
 import { IGNORE_REPLIES } from "../../values/keys.js";
 import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { KeysHost } from "./questions.js";
@@ -29,8 +30,12 @@ const GIVE_UP_MS = 30_000;
 /** Gets null, or why a key may still be there. */
 type Done = (problem: string | null) => void;
 
+export interface RemovalHost extends KeysHost {
+  readonly executor: Pick<Executor, "submit">;
+}
+
 export class KeyRemoval {
-  readonly #host: KeysHost;
+  readonly #host: RemovalHost;
   readonly #closing: AbortSignal;
   /** The maximum size of the recent values. It decays with each read. */
   #largest = 0;
@@ -40,7 +45,7 @@ export class KeyRemoval {
   #progressMs = 0;
   #problem: string | null = null;
 
-  constructor(host: KeysHost, closing: AbortSignal) {
+  constructor(host: RemovalHost, closing: AbortSignal) {
     this.#host = host;
     this.#closing = closing;
     this.#granted = host.service.countKeys() <= FREE_KEYS ? FREE_KEYS : 0;
@@ -110,7 +115,8 @@ export class KeyRemoval {
     const { service } = this.#host;
     const onWrite = (_tag: number, written: WriteOutcome): void => {
       if (written.status === "not-applied") done(`${written.code} ${written.message}`);
-      else done(written.status === "unknown" ? written.message : null); // removed, or written meanwhile
+      else if (written.status === "failed") this.#removeChanged(key, done);
+      else done(written.status === "unknown" ? written.message : null);
     };
     const onRead = (_tag: number, read: ReadOutcome): void => {
       if (read.status === "refused") done(`${read.code} ${read.message}`);
@@ -124,5 +130,16 @@ export class KeyRemoval {
       }
     };
     this.#account.run(() => service.read(key, { ...IGNORE_REPLIES, onRead }, 0));
+  }
+
+  /**
+   * A write such as INCR or HSET keeps old data, so the key must still go. A call wins also against steady writers (C11).
+   * This one cannot travel, so it too removes only a version that this node has read.
+   */
+  #removeChanged(key: Key, done: Done): void {
+    this.#host.executor.submit({ keys: [key], access: "write", run: (keyspace) => keyspace.delete(key) }, (outcome) => {
+      if (outcome.status === "ok") done(null);
+      else done(outcome.status === "thrown" ? String(outcome.error) : outcome.message);
+    });
   }
 }
