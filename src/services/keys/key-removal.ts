@@ -133,8 +133,8 @@ export class KeyRemoval {
   }
 
   /**
-   * A write such as INCR or HSET keeps old data, so the key must still go. A call wins also against steady writers (C11).
-   * This one cannot travel, so it too removes only a version that this node has read.
+   * A write such as INCR or HSET keeps old data, so the key must still go. Where a call can claim the key, it wins also against
+   * steady writers (C11). This one cannot travel, so it too removes only a version that this node has read.
    */
   #removeChanged(key: Key, done: Done): void {
     this.#host.executor.submit({ keys: [key], access: "write", run: (keyspace) => keyspace.delete(key) }, (outcome) => {
