@@ -22,10 +22,8 @@ export async function collectAllRanges(node) {
   for (let first = 0; first < NAMES; first += PIPELINE) {
     client.send(...Array.from({ length: PIPELINE }, (_, at) => ["SET", `old:${before + first + at}`, "", "EX", "1"]));
     const replies = await client.receiveMany(PIPELINE);
-    check(
-      !JSON.stringify(replies).includes("error"),
-      `a write fails before any fault: ${JSON.stringify(replies.at(-1))}`,
-    );
+    const failure = replies.map((reply) => JSON.stringify(reply)).find((text) => text.includes("error"));
+    check(failure === undefined, `a write fails before any fault: ${failure}`);
   }
   client.close();
   await eventually("the expired keys are forgotten", async () => (await forgotten()) > before + NAMES - FEW_DEAD_KEYS);
