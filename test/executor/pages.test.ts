@@ -1,8 +1,9 @@
 /** The life of pages on simulated nodes, with the usual sizes and times. */
-import { afterEach, describe, expect, it } from "vitest";
+import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import { slotOfName } from "../../src/base/hash-slot.js";
 import { type Key, userKey } from "../../src/base/key.js";
 import type { CallOutcome } from "../../src/executor/call.js";
+import { PageStore } from "../../src/executor/pages/page-store.js";
 import type { LoadedPage } from "../../src/executor/pages/pages.js";
 import type { Node } from "../../src/node/node.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
@@ -112,6 +113,45 @@ describe("pages", () => {
     expect(pageCount()).toBeGreaterThan(written / 2);
     until(() => pageCount() === 0, 10_000);
   });
+
+  it.each([
+    { flushMs: 10, writers: 0, least: 200, most: 1024 },
+    { flushMs: 300, writers: 0, least: 1, most: 128 },
+    { flushMs: 300, writers: 12, least: 200, most: 1024 },
+  ])(
+    "are deleted at the pace of flushes of $flushMs ms, and of writers ($writers)",
+    { tags: "slow" },
+    ({ flushMs, writers, least, most }) => {
+      start({ leastFlushUs: 1000, mostFlushUs: 1000 });
+      for (let n = 0; n < 4; n++) push(2500);
+      cluster.runUntil(() => false, 6000);
+      let [open, mostOpen] = [0, 0];
+      const remove = PageStore.prototype.delete;
+      const spy = vi.spyOn(PageStore.prototype, "delete").mockImplementation(function (this: PageStore, name, done) {
+        mostOpen = Math.max(mostOpen, ++open);
+        remove.call(this, name, (isGone) => {
+          open--;
+          done(isGone);
+        });
+      });
+      onTestFinished(() => spy.mockRestore());
+      for (const host of cluster.hosts) host.slowness = flushMs;
+      write(KEY, { kind: "delete" });
+      // By then, the inner pages have been read, and the leaves are due.
+      cluster.runUntil(() => false, 4500);
+      for (let writer = 0; writer < writers; writer++) {
+        const key = userKey(`other:${writer}`);
+        const run = (keyspace: Keyspace) => {
+          const list = new List(keyspace.tree(key, "list"));
+          for (let n = 0; n < 400; n++) list.push("right", ELEMENT);
+        };
+        nodeOf().executor.submit({ keys: [key], access: "write", run }, () => undefined);
+      }
+      cluster.runUntil(() => false, 2000);
+      expect(mostOpen).toBeGreaterThanOrEqual(least);
+      expect(mostOpen).toBeLessThanOrEqual(most);
+    },
+  );
 
   it("leave the cache of every node when another one deletes them", () => {
     start();

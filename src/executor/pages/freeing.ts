@@ -21,6 +21,12 @@ export const PAGE_US = 100;
 /** See DebtReport. */
 const MOST_GROWTH = 1 << 15;
 const MAX_IN_FLIGHT = 1024;
+/**
+ * Background work has as many pages in flight as it has lately deleted within this time. More would only wait,
+ * and their late rounds would be repeated until nodes have no time for anything else.
+ */
+const WINDOW_TICKS = 200;
+const LEAST_WINDOW = 64;
 /** With this many pages in the lists, further ones are left to the sweep. With half as many, none waits for readers. */
 const MAX_WAITING = 1 << 17;
 const MAX_FAILURES = 5;
@@ -63,6 +69,8 @@ export class Freeing {
   /** A stack: a tree is deleted depth first, so only few of its names are in memory. */
   readonly #due: Item[] = [];
   #inFlight = 0;
+  /** `deleted` counts since the last sample. */
+  readonly #background = { window: LEAST_WINDOW, inFlight: 0, deleted: 0 };
   #timer: TimerHandle | null = null;
   #isClosed = false;
   #pagesWritten = 0;
@@ -78,7 +86,7 @@ export class Freeing {
     this.#account = parts.budget.account("pages");
     // The list has only the tops of trees. The growth of the store shows whether writers add garbage faster than it goes.
     this.#account.debt.add(() => ({
-      waiting: this.#due.length + Math.max(0, this.#sample.pages - this.#fewestPages),
+      waiting: this.#due.length + this.#growth,
       mostGrowth: MOST_GROWTH,
       lacksSpace: lacksSpace(parts.store) || this.isBehind,
     }));
@@ -91,6 +99,10 @@ export class Freeing {
 
   get isBehind(): boolean {
     return 2 * this.waiting > MAX_WAITING;
+  }
+
+  get #growth(): number {
+    return Math.max(0, this.#sample.pages - this.#fewestPages);
   }
 
   add(garbage: readonly Garbage[], when: "now" | "after-readers"): void {
@@ -121,22 +133,27 @@ export class Freeing {
     const { clock, options, store } = this.#parts;
     const tick = clock.tick();
     const isUrgent = lacksSpace(store) || this.isBehind;
-    if (tick >= this.#sample.tick + SAMPLE_TICKS) this.#sampleStore(tick);
+    if (tick >= this.#sample.tick + SAMPLE_TICKS) this.#takeSample(tick);
     const { affordableTicks, pages } = this.#sample;
     this.#delayed.release(tick - (isUrgent ? 0 : Math.min(options.freeDelayMs, affordableTicks)), this.#due);
     this.#failed.release(tick - RETRY_TICKS, this.#due);
     const { written } = this.#pages.counters;
-    for (const item of this.#take(written - this.#pagesWritten)) this.#free(item);
+    for (const item of this.#take(written - this.#pagesWritten)) this.#free(item, null);
     this.#pagesWritten = written;
-    const portion = this.#take(this.#account.portion(PAGE_US, PORTION.least, Math.min(PORTION.most, this.#due.length)));
+    // If writers outrun the deletions, the budget must be the limit, because only it can brake them (B4).
+    const window = this.#background.window + this.#growth;
+    const most = Math.min(PORTION.most, this.#due.length, window - this.#background.inFlight);
+    const portion = this.#take(this.#account.portion(PAGE_US, PORTION.least, most));
     this.#account.spend(portion.length * PAGE_US);
-    for (const item of portion) this.#free(item);
+    for (const item of portion) this.#freeInBackground(item);
     this.#fewestPages = this.#due.length === 0 ? Infinity : Math.min(this.#fewestPages, pages);
     this.#schedule();
   };
 
-  #sampleStore(tick: number): void {
-    const last = this.#sample;
+  #takeSample(tick: number): void {
+    const [last, background] = [this.#sample, this.#background];
+    background.window = Math.max(LEAST_WINDOW, Math.floor((background.deleted * WINDOW_TICKS) / (tick - last.tick)));
+    background.deleted = 0;
     const { bytesWritten, space, keysByClass } = this.#parts.store.stats();
     const ticksPerByte = (tick - last.tick) / Math.max(1, bytesWritten - last.bytesWritten);
     const freeBytes = Math.max(1, space.usableBytes - space.liveBytes);
@@ -148,10 +165,19 @@ export class Freeing {
     return this.#due.splice(Math.max(0, this.#due.length - Math.min(wanted, MAX_IN_FLIGHT - this.#inFlight)));
   }
 
-  #free(item: Item): void {
+  #freeInBackground(item: Item): void {
+    this.#background.inFlight++;
+    this.#free(item, (hasSucceeded) => {
+      this.#background.inFlight--;
+      if (hasSucceeded && !item.isSubtree) this.#background.deleted++;
+    });
+  }
+
+  #free(item: Item, done: ((hasSucceeded: boolean) => void) | null): void {
     const { name, isSubtree, failures = 0 } = item;
     const end = (hasSucceeded: boolean): void => {
       this.#inFlight--;
+      done?.(hasSucceeded);
       if (hasSucceeded || failures >= MAX_FAILURES) return;
       this.#failed.add({ name, isSubtree, failures: failures + 1 }, this.#parts.clock.tick());
     };
