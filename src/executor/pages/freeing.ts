@@ -86,7 +86,7 @@ export class Freeing {
     this.#account = parts.budget.account("pages");
     // The list has only the tops of trees. The growth of the store shows whether writers add garbage faster than it goes.
     this.#account.debt.add(() => ({
-      waiting: this.#due.length + this.#growth,
+      waiting: this.#due.length + this.#growth(),
       mostGrowth: MOST_GROWTH,
       lacksSpace: lacksSpace(parts.store) || this.isBehind,
     }));
@@ -101,7 +101,7 @@ export class Freeing {
     return 2 * this.waiting > MAX_WAITING;
   }
 
-  get #growth(): number {
+  #growth(): number {
     return Math.max(0, this.#sample.pages - this.#fewestPages);
   }
 
@@ -141,7 +141,7 @@ export class Freeing {
     for (const item of this.#take(written - this.#pagesWritten)) this.#free(item, null);
     this.#pagesWritten = written;
     // If writers outrun the deletions, the budget must be the limit, because only it can brake them (B4).
-    const window = this.#background.window + this.#growth;
+    const window = this.#background.window + this.#growth();
     const most = Math.min(PORTION.most, this.#due.length, window - this.#background.inFlight);
     const portion = this.#take(this.#account.portion(PAGE_US, PORTION.least, most));
     this.#account.spend(portion.length * PAGE_US);
