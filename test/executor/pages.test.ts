@@ -150,6 +150,9 @@ describe("pages", () => {
       cluster.runUntil(() => false, 2000);
       expect(mostOpen).toBeGreaterThanOrEqual(least);
       expect(mostOpen).toBeLessThanOrEqual(most);
+      if (writers > 0) return; // their pages stay
+      cluster.runUntil(() => false, 8500);
+      expect(pageCount()).toBe(0);
     },
   );
 
