@@ -5,6 +5,7 @@
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
 import { rangeOfBucket } from "../../src/replica/gate/survey.js";
+import { Collection } from "../../src/replica/collection/collection.js";
 import { Expiry } from "../../src/replica/expiry/expiry.js";
 import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { bucketOf } from "../../src/sim/store/memory-scan.js";
@@ -120,6 +121,47 @@ describe("a key that clients of all nodes write without a pause", () => {
     expect(attempts).toBeLessThanOrEqual(ROUNDS * 3);
     expect(times.filter((us) => us > usualUs * 2).length).toBeLessThanOrEqual(attempts * REPLICAS.length);
     expect(Math.max(...times), "a hold, an attempt and a decision (F16)").toBeLessThan(100_000);
+    cluster.end();
+  });
+});
+
+describe("a steady pass", () => {
+  const PASS_MS = 12_000;
+
+  /** Returns a cluster with dead keys all over the hash ranges, and a count of those that are still held. */
+  function withDeadKeys(): [SimulatedCluster, () => number] {
+    const cluster = started(5, { collection: { collects: true, passSeconds: PASS_MS / 1000 } });
+    const keys = Array.from({ length: 30 }, (_, at) => userKey(`dead:${at}`));
+    for (const key of keys) {
+      write(cluster, 0, key, set("x"));
+      write(cluster, 0, key, { kind: "delete" });
+    }
+    return [cluster, () => keys.filter((key) => cluster.nodeStore(0)?.newest(key) !== null).length];
+  }
+
+  it("reaches all hash ranges although no replica lives as long as a pass", () => {
+    const [cluster, held] = withDeadKeys();
+    for (let restart = 0; restart < 20; restart++) {
+      cluster.kill(restart % REPLICAS.length);
+      cluster.start(restart % REPLICAS.length);
+      cluster.run(PASS_MS / 7);
+    }
+    expect(held()).toBe(0);
+    cluster.end();
+  });
+
+  it("catches up after a pause", () => {
+    const [cluster, held] = withDeadKeys();
+    cluster.run(1000);
+    const putBack = replaced(Collection.prototype, "beat", () => () => undefined);
+    cluster.run(PASS_MS / 2);
+    putBack();
+    expect(held()).toBeGreaterThan(20);
+    for (let step = 0; step < 6; step++) {
+      write(cluster, 0, userKey("awake"), set("x"));
+      cluster.run(PASS_MS / 10);
+    }
+    expect(held()).toBe(0);
     cluster.end();
   });
 });

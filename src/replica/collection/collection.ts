@@ -11,7 +11,7 @@ import type { StoreStatus } from "../../storage/store.js";
 import type { CollectionOptions } from "../common/options.js";
 import type { HashRanges } from "../gate/ranges.js";
 import type { CollectionStats } from "./collection-stats.js";
-import { Collector, type AttemptResult, cutoffAt } from "./collector.js";
+import { Collector, type AttemptResult } from "./collector.js";
 import type { CollectionHost } from "./host.js";
 import { Participant } from "./participant.js";
 import { describeFailure, describeObstacle } from "./problems.js";
@@ -210,7 +210,7 @@ export class Collection {
       if (!this.#schedule.takesExpired && this.#obstacle() === "") this.#succeededTick = context.tick;
     }
     if (this.#obstacle() !== "" || this.isPaused()) return;
-    const ranges = this.#schedule.take(context.tick, store, slots, cutoffAt(context.wallMs), this.#collector.running);
+    const ranges = this.#schedule.take(context.tick, store, slots, context.wallMs, this.#collector.running);
     if (ranges === null) return;
     for (const range of ranges) {
       if (!this.#collector.isRunning(range) && !this.#ranges.paused.has(this.#ranges.get(range)))

@@ -10,7 +10,7 @@ import type { CollectionOptions } from "../common/options.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import { deadRanges } from "../gate/survey.js";
 import type { Account } from "../../base/budget.js";
-import { CLOCK_MARGIN_MS } from "./collector.js";
+import { CLOCK_MARGIN_MS, cutoffAt } from "./collector.js";
 import { isShortOfMemory, UNLIMITED_MEMORY } from "../../storage/memory-limit.js";
 
 /**
@@ -40,6 +40,8 @@ const MOST_BLOCK_RANGES = 64;
 const STRIDE = 1566;
 const SHORTEST_SECONDS = 1;
 const MOST_LATE_TICKS = 100;
+/** A steady pass that was delayed is up to so many times as fast, until it has caught up with the clock. */
+const CATCH_UP = 4;
 const ROUNDING = 1e-6;
 const MAX_RETRY_DOUBLINGS = 9;
 const HURRY_RETRY_DOUBLINGS = 3;
@@ -108,11 +110,11 @@ export class Schedule {
   readonly #account: Account;
   #urgent: UrgentPass | null = null;
   #keysPerRange = 0;
-  #passes = 0;
   /** Tick of the end of the last pass. */
   passedTick: number;
-  /** The next hash range to examine, and since when it has been the next one. */
-  #next = 0;
+  /** The next step of the steady pass. Steps count from the clock's zero, and each examines one hash range. */
+  #next = Infinity;
+  /** Since when the next step, or the next block of an urgent pass, has been the next one. */
   #nextTick = -1;
   #found: number[] = [];
   readonly #failures = new Map<number, { readonly count: number; readonly tick: number }>();
@@ -155,7 +157,7 @@ export class Schedule {
   }
 
   /** The hash ranges to collect now, while `running` attempts are under way. Null if none is due. */
-  take(tick: number, store: Store, slots: OpenSlots, cutoff: number, running: number): number[] | null {
+  take(tick: number, store: Store, slots: OpenSlots, wallMs: number, running: number): number[] | null {
     const [account, urgent] = [this.#account, this.#urgent];
     const costUs = COST_US.attempt + COST_US.key * this.#keysPerRange;
     const count = account.portion(
@@ -167,9 +169,9 @@ export class Schedule {
     if (this.#found.length === 0) {
       const find: FindDead = (from, to, least) =>
         account
-          .run(() => deadRanges(store, slots, from, to, cutoff, least))
+          .run(() => deadRanges(store, slots, from, to, cutoffAt(wallMs), least))
           .filter((range) => !this.#waits(range, tick));
-      if (urgent === null) this.#look(tick, find);
+      if (urgent === null) this.#look(tick, wallMs, find);
       else this.#lookUrgently(urgent, tick, find);
     }
     if (urgent === null && this.#found.length === 0) return null;
@@ -178,7 +180,7 @@ export class Schedule {
     return ranges;
   }
 
-  /** The number of hash ranges whose time has come. A pass that was delayed does not speed up afterwards to catch up. */
+  /** The number of steps that the pace allows. A pause causes no burst. */
   #due(tick: number, rangeTicks: number): number {
     if (this.#nextTick < 0) this.#nextTick = tick;
     this.#nextTick = Math.max(this.#nextTick, tick - Math.max(rangeTicks, MOST_LATE_TICKS));
@@ -199,18 +201,23 @@ export class Schedule {
     this.passedTick = tick;
   }
 
-  #look(tick: number, find: FindDead): void {
+  /** The pass follows the clock, so that the shares of the replicas fit together also after restarts and pauses. */
+  #look(tick: number, wallMs: number, find: FindDead): void {
     const rangeTicks = (this.#options.passSeconds * 1000) / HASH_RANGES;
-    const count = Math.min(HASH_RANGES - this.#next, this.#due(tick, rangeTicks));
+    // The time of the cluster is 0 while it is unknown.
+    const present = Math.floor((wallMs || tick) / rangeTicks);
+    const cycle = HASH_RANGES * this.#replicas;
+    this.#next = Math.min(this.#next, present);
+    // Leaving out whole cycles of shares neglects no hash range.
+    this.#next += cycle * Math.max(0, Math.floor((present - this.#next) / cycle) - 1);
+    const [from, stepTicks] = [this.#next % HASH_RANGES, rangeTicks / CATCH_UP];
+    const count = Math.min(HASH_RANGES - from, present - this.#next, this.#due(tick, stepTicks));
     if (count < 1) return;
-    this.#nextTick = Math.max(this.#nextTick + count * rangeTicks, tick - rangeTicks);
-    const share = (this.#self + this.#passes) % this.#replicas;
-    this.#found = find(this.#next, this.#next + count, 1).filter((range) => range % this.#replicas === share);
+    this.#nextTick = Math.max(this.#nextTick + count * stepTicks, tick - stepTicks);
+    const share = (this.#self + Math.floor(this.#next / HASH_RANGES)) % this.#replicas;
+    this.#found = find(from, from + count, 1).filter((range) => range % this.#replicas === share);
     this.#next += count;
-    if (this.#next < HASH_RANGES) return;
-    this.#next = 0;
-    this.#passes++;
-    this.passedTick = tick;
+    if (from + count === HASH_RANGES) this.passedTick = tick;
   }
 
   /** True if the last attempt has failed, and it is too early for another one. */
