@@ -287,6 +287,10 @@ export class Node implements KeyService {
     return this.#holding().some(([, replica]) => clock.tick() - replica.awaitedSpaceTick < requestTicks);
   }
 
+  refusalOfInput(): Refusal | null {
+    return this.#replicas.first?.refusalOfInput() ?? null;
+  }
+
   get isCutOff(): boolean {
     const holding = this.#holding();
     return holding.length > 0 && holding.every(([, replica]) => replica.isCutOff);

@@ -319,6 +319,10 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return this.#context.awaitedSpaceTick;
   }
 
+  refusalOfInput(): Refusal | null {
+    return this.#requests.refusalOfInput();
+  }
+
   get isCutOff(): boolean {
     return this.#sessions.majority.isCutOff;
   }

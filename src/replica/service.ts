@@ -13,6 +13,7 @@ import type { NodeStats } from "./stats/statistics.js";
 import type { GroupNames } from "./group-names.js";
 import type { Budget } from "../base/budget.js";
 import type { Health } from "../base/health.js";
+import type { Refusal } from "./loop/requests.js";
 
 export type { NodeStats, Now };
 
@@ -93,6 +94,11 @@ export interface KeyService extends ReplicaService, NodeAdmin {
   readonly leastWriteUs: number;
   /** True if writes have waited for merge at this node, within the time of a request (D12). */
   readonly hasAwaitedSpace: boolean;
+  /**
+   * Why a request that is read from a socket now must not write: it may have lain there for longer than its time limit (P12).
+   * `write` checks that too, but a command may reach it much later.
+   */
+  refusalOfInput(): Refusal | null;
   /**
    * True if the node also serves keys of other groups, by passing the operations to their nodes. Otherwise it refuses
    * such operations with ELSEWHERE.

@@ -12,6 +12,8 @@ import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
 const STOP_MS = LONG ? 60_000 : 5_000;
 /** Longer than the time limit of a node (3 s) and of the clients. */
 const GIVEN_UP_MS = 6_000;
+/** Longer than the time for which a node takes new input for old. */
+const SLOW_READ_MS = 700;
 const KEYS = 40;
 const WRITES = LONG ? 1000 : 100;
 const OTHERS = [0, 2];
@@ -96,6 +98,41 @@ describe("a node that is stopped and continues", { tags: "slow" }, () => {
       await again.must("SET", pending[0] ?? "", "after");
       expect(await reader.must("GET", pending[0] ?? "")).toBe("after");
       for (const client of [again, reader]) client.close();
+    });
+  });
+
+  it("refuses old commands that would write only after a slow read", async () => {
+    await withCluster({}, async (cluster) => {
+      const [victim, others] = [cluster.node(1), OTHERS.map((at) => cluster.node(at))];
+      const pipelines = [
+        ["SET a zombie", "SET b zombie"],
+        ["HSET c field zombie"],
+        ["EVAL redis.call('set',KEYS[1],'zombie') 1 d"],
+        ["WATCH e", "MULTI", "SET e zombie", "EXEC"],
+        ["FLUSHALL"],
+      ];
+      const clients = await Promise.all(pipelines.map(() => victim.connect()));
+      for (const client of clients) await client.must("SET", "kept", "before");
+      await untilIdle(victim, ...others);
+
+      for (const node of cluster.nodes) node.process?.child.kill("SIGSTOP");
+      const replies = clients.map(async (client, at) => {
+        const sent = (pipelines[at] ?? []).map((line) => client.call(line.split(" "), 60_000));
+        return JSON.stringify((await Promise.all(sent)).at(-1));
+      });
+      await pause(GIVEN_UP_MS);
+      victim.process?.child.kill("SIGCONT");
+      await pause(SLOW_READ_MS);
+      for (const node of others) node.process?.child.kill("SIGCONT");
+
+      expect(await Promise.all(replies)).toEqual(pipelines.map(() => expect.stringMatching(/BUSY|NOQUORUM/)));
+      await untilIdle(victim, ...others);
+      for (const client of clients) {
+        expect(await client.readInTime("EXISTS", "a", "b", "c", "d", "e")).toBe(0);
+        expect(await client.readInTime("GET", "kept")).toBe("before");
+        await client.must("SET", "new", "after");
+        client.close();
+      }
     });
   });
 });

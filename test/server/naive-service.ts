@@ -50,6 +50,7 @@ export class NaiveService implements KeyService {
   readonly budget = new Budget(new SystemClock());
   readonly leastWriteUs = 0;
   readonly hasAwaitedSpace = false;
+  readonly refusalOfInput = (): null => null;
   clusterLevel = NEWEST_LEVEL;
   servesAllKeys = true;
   readonly isJoined = true;

@@ -123,6 +123,12 @@ export class Requests {
     return this.#parts.clients.waiting;
   }
 
+  /** See KeyService. */
+  refusalOfInput(): Refusal | null {
+    const { stall, clock } = this.#parts;
+    return this.#tooLate(stall.at(clock.tick()));
+  }
+
   /**
    * Refuses a write that may be older than its time limit (P12). The write may just as well be new, so the refusal
    * explains the reason.

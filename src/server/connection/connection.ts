@@ -273,6 +273,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const nowUs = this.#context.nowUs();
     this.#lastInputUs = nowUs;
     this.#pipeline.work.awaited.onInput();
+    this.#pipeline.oldInput ??= this.#context.service?.refusalOfInput() ?? null;
     this.#failurePause?.onInput(chunk.length);
     this.#hasWritten &&= !this.#pipeline.isEmpty || this.isInPipeline;
     this.#parser.feed(isBorrowed ? this.#copyOf(chunk) : chunk);
@@ -341,6 +342,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   /** All commands that have arrived were begun. */
   #onCaughtUp(): void {
     const { phase } = this.state;
+    if (!this.#parser.hasIncompleteCommand) this.#pipeline.oldInput = null;
     if (phase === "open") return;
     const isInRequest = this.#parser.hasIncompleteCommand || this.transaction !== null || this.watch !== null;
     if (phase !== "leaving" || !isInRequest) this.quit();

@@ -12,6 +12,7 @@ import type { Command } from "../../redis/plans/command-table.js";
 import { error, failure, type StepPlan } from "../../redis/plans/data-plan.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { RespParser } from "../../redis/resp/resp-parser.js";
+import type { Refusal } from "../../replica/loop/requests.js";
 import { CROWDED_ROUND } from "../../services/common/flow.js";
 import {
   answerNow,
@@ -64,6 +65,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
   queuedReplies = 0;
   /** What waits for a turn is answered -BUSY. */
   isRefusing = false;
+  /** Why the input that has not begun yet may be too old to write (P12). */
+  oldInput: Refusal | null = null;
   /** Bytes of the pending replies. */
   heldBytes = 0;
   /** The time of the present batch of input. */
@@ -239,6 +242,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
     if (plan.kind === "error" || plan.kind === "reply" || plan.kind === "change") return this.#answer(plan);
     if (plan.kind === "authenticate" || plan.kind === "wait") return this.#request(plan);
     if (node === null) return this.#answer(LOADING, plan);
+    if (this.oldInput !== null && writesAtOnce(plan, command))
+      return this.#answer(failure(`${this.oldInput.code} ${this.oldInput.message}`), plan);
     if (plan.kind === "ask") return this.#request(plan);
     if (this.isRefusing) return this.#answer(failure(NO_TURN), plan);
     if (plan.kind === "inspect" || (plan.kind === "read-many" && (plan.isWatch === true || !isOnData(plan, command))))
@@ -490,6 +495,14 @@ export class Pipeline implements OrderOwner, WorkOwner {
     if (command !== null) command.failed++;
     if (text.startsWith("BUSY ")) this.#context.counters.busy++;
   }
+}
+
+/** False for reads, and for blocking commands, whose clients expect to wait. */
+function writesAtOnce(plan: Plan, command: Command | null): boolean {
+  if (plan.kind === "program") return plan.access === "write" && plan.timeoutMs === null;
+  if (plan.kind === "call" && plan.blocking !== null) return false;
+  const flags = command?.spec.flags ?? [];
+  return plan.kind === "script" ? !flags.includes("readonly") : flags.includes("write");
 }
 
 /** False for reads, and for writes that only put one lasting string in the place of another. */

@@ -1,5 +1,6 @@
 // Goal: POST /v1/transaction applies one of its two lists as a whole or refuses, and the routes show structures properly.
-import { expect, it } from "vitest";
+import { expect, it, vi } from "vitest";
+import { Node } from "../../../src/node/node.js";
 import { ask, startHttpNode } from "./http-harness.js";
 
 async function start() {
@@ -81,4 +82,13 @@ it("shows a structure in pages, and never as the value of its key", async () => 
   expect([(await get("contents/list?database=1")).status, (await get("contents/list?from=-1")).status]).toEqual([
     404, 400,
   ]);
+});
+
+it("refuses a transaction that may have waited in its socket for too long, but still reads", async () => {
+  const { client, post } = await start();
+  const stall = vi.spyOn(Node.prototype, "refusalOfInput").mockReturnValue({ code: "BUSY", message: "too old" });
+  expect(await post({ success: [PUT] })).toMatchObject({ status: 503 });
+  expect(await client.must("GET", "a")).toBe(null);
+  stall.mockRestore();
+  expect(await client.must("SET", "a", "2")).toBe("OK");
 });
