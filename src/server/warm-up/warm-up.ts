@@ -19,6 +19,8 @@ const STEP = { ms: 10, usual: 32, yielding: 1 } as const;
 const MOST_WAIT_US = 10_000;
 /** Each request of its own clients delays a follower's rehearsal. So a busy node pauses, and a rare request hardly matters. */
 const PAUSE = { msPerRequest: 50, mostMs: 1000 } as const;
+/** For this long, a follower takes pressure for a burst, and lets it pass. Under a lasting load it must still get warm. */
+const BURST_MS = 10_000;
 /** Clients return after this time even if the node is not warm. */
 const MOST_DELAY_MS = 20_000;
 
@@ -69,22 +71,24 @@ export class WarmUp {
     if (vitals.isWarming ? !havePeersClients : this.#looksWithClients < LOOKS.follower) return;
     const rehearsal = (this.#rehearsal = new Rehearsal(this.#context, this.#node));
     this.#takeNewRequests();
-    const untilTick = clock.tick() + MOST_DELAY_MS;
+    const beganTick = clock.tick();
     this.#timer.cancel();
-    this.#timer = every(clock, STEP.ms, () => this.#step(rehearsal, untilTick));
+    this.#timer = every(clock, STEP.ms, () => this.#step(rehearsal, clock.tick() - beganTick));
   }
 
-  #step(rehearsal: Rehearsal, untilTick: number): void {
+  #step(rehearsal: Rehearsal, passedMs: number): void {
     const [{ service, clock, config }, { vitals }] = [this.#node, this.#context];
-    vitals.isWarming &&= clock.tick() < untilTick;
+    vitals.isWarming &&= passedMs < MOST_DELAY_MS;
     if (this.#isWarm() || rehearsal.hasFailed) {
       if (rehearsal.cleanUp()) this.close();
       return;
     }
+    const { hasPressure, waitUs } = service.budget.signal;
+    const isBurst = hasPressure && passedMs < BURST_MS;
     // Its own clients warm a node as well, and would only lose the time that the rehearsal takes.
-    const isUsed = this.#hasOwnClients(clock.tick()) && !vitals.isWarming;
-    if (isUsed || service.health.of(config.nodeId) !== undefined || this.#context.restoreHold.isHeld) return;
-    rehearsal.send(service.budget.signal.waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
+    const pauses = (this.#hasOwnClients(clock.tick()) || isBurst) && !vitals.isWarming;
+    if (pauses || service.health.of(config.nodeId) !== undefined || this.#context.restoreHold.isHeld) return;
+    rehearsal.send(waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
   }
 
   /** The load signal cannot tell, because it counts the rehearsal too. */

@@ -3,6 +3,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterMapKey, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
 import { GROWTH_LEVEL } from "../../../src/base/levels.js";
+import { LoadSignal } from "../../../src/base/load-signal.js";
 import { Node } from "../../../src/node/node.js";
 import { Requests } from "../../../src/replica/loop/requests.js";
 import { ProgramCall } from "../../../src/server/calls/program-call.js";
@@ -65,7 +66,7 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   expect(cleanUp, "there is no warm-up beside nodes that do not know hidden keys").not.toHaveBeenCalled();
 });
 
-it("a follower warms up only while its own clients send little, and ends when they have warmed it", {
+it("a follower warms up after a burst, only while its own clients send little, and ends when they have warmed it", {
   tags: "slow",
 }, async () => {
   const options = { warmsUp: true };
@@ -88,6 +89,11 @@ it("a follower warms up only while its own clients send little, and ends when th
     clearInterval(reading);
     vi.restoreAllMocks();
   });
+  const pressure = vi.spyOn(LoadSignal.prototype, "hasPressure", "get").mockReturnValue(true);
+  const beganMs = performance.now();
+  await until("it begins in spite of lasting pressure", () => send.mock.calls.length > 0);
+  expect(performance.now() - beganMs, "it has waited for the end of a burst").toBeGreaterThan(10_000);
+  pressure.mockRestore();
   await until("the third node keeps rehearsing", async () => (await sendsInSteps()) > 0.3);
   const own = cluster.connect(2);
   readers.push(own);
