@@ -42,6 +42,8 @@ const SHORTEST_SECONDS = 1;
 const MOST_LATE_TICKS = 100;
 /** A steady pass that was delayed is up to so many times as fast, until it has caught up with the clock. */
 const CATCH_UP = 4;
+/** It also ends a little early. Otherwise an outage at the same minute of each hour would always hit the same hash ranges. */
+const PASS_SHARE = 0.971;
 const ROUNDING = 1e-6;
 const MAX_RETRY_DOUBLINGS = 9;
 const HURRY_RETRY_DOUBLINGS = 3;
@@ -114,6 +116,7 @@ export class Schedule {
   passedTick: number;
   /** The next step of the steady pass. Steps count from the clock's zero, and each examines one hash range. */
   #next = Infinity;
+  #hadTime = false;
   /** Since when the next step, or the next block of an urgent pass, has been the next one. */
   #nextTick = -1;
   #found: number[] = [];
@@ -203,11 +206,13 @@ export class Schedule {
 
   /** The pass follows the clock, so that the shares of the replicas fit together also after restarts and pauses. */
   #look(tick: number, wallMs: number, find: FindDead): void {
-    const rangeTicks = (this.#options.passSeconds * 1000) / HASH_RANGES;
+    const rangeTicks = (this.#options.passSeconds * 1000 * PASS_SHARE) / HASH_RANGES;
     // The time of the cluster is 0 while it is unknown.
-    const present = Math.floor((wallMs || tick) / rangeTicks);
+    const hasTime = wallMs > 0;
+    const present = Math.floor((hasTime ? wallMs : tick) / rangeTicks);
     const cycle = HASH_RANGES * this.#replicas;
-    this.#next = Math.min(this.#next, present);
+    this.#next = hasTime === this.#hadTime ? Math.min(this.#next, present) : present;
+    this.#hadTime = hasTime;
     // Leaving out whole cycles of shares neglects no hash range.
     this.#next += cycle * Math.max(0, Math.floor((present - this.#next) / cycle) - 1);
     const [from, stepTicks] = [this.#next % HASH_RANGES, rangeTicks / CATCH_UP];
