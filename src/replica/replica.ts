@@ -320,7 +320,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   refusalOfInput(): Refusal | null {
-    return this.#requests.refusalOfInput();
+    // Without a pulse, each pause of the clients would look like a stall.
+    return this.#state === "loading" || this.#isOver() ? null : this.#requests.refusalOfInput();
   }
 
   get isCutOff(): boolean {

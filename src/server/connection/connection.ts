@@ -342,9 +342,10 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   /** All commands that have arrived were begun. */
   #onCaughtUp(): void {
     const { phase } = this.state;
-    if (!this.#parser.hasIncompleteCommand) this.#pipeline.oldInput = null;
+    const isUnfinished = this.#parser.hasIncompleteCommand || this.transaction !== null;
+    if (!isUnfinished) this.#pipeline.oldInput = null;
     if (phase === "open") return;
-    const isInRequest = this.#parser.hasIncompleteCommand || this.transaction !== null || this.watch !== null;
+    const isInRequest = isUnfinished || this.watch !== null;
     if (phase !== "leaving" || !isInRequest) this.quit();
   }
 

@@ -501,8 +501,8 @@ export class Pipeline implements OrderOwner, WorkOwner {
 function writesAtOnce(plan: Plan, command: Command | null): boolean {
   if (plan.kind === "program") return plan.access === "write" && plan.timeoutMs === null;
   if (plan.kind === "call" && plan.blocking !== null) return false;
-  const flags = command?.spec.flags ?? [];
-  return plan.kind === "script" ? !flags.includes("readonly") : flags.includes("write");
+  if (plan.kind === "script") return plan.call.writeRefusal === null && !plan.call.isLoad;
+  return command?.spec.flags.includes("write") === true;
 }
 
 /** False for reads, and for writes that only put one lasting string in the place of another. */

@@ -57,7 +57,9 @@ export class HttpKeys {
     try {
       checkHost(this.#context, target);
       const key = keyOf(target, this.#context.limits.maxKeyBytes);
+      const tooOld = this.#context.service?.refusalOfInput() ?? null;
       const { permit } = await accessOf(this.#context, request);
+      if (tooOld !== null && (request.method === "PUT" || request.method === "DELETE")) throw refused(tooOld);
       switch (request.method) {
         case "GET":
         case "HEAD":

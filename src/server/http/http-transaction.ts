@@ -74,12 +74,14 @@ export async function respondTransaction(
     // A page of another site cannot send this type without the server's consent (CORS).
     const type = request.headers["content-type"] ?? "";
     if (!isJson(type) || type.includes(",")) throw new HttpError(415, "ERR", `send Content-Type: ${JSON_TYPE}`);
+    const tooOld = context.service?.refusalOfInput() ?? null;
     const { permit } = await accessOf(context, request);
     const given = parse(await readJson(context, request, response, MAX_BYTES));
     const steps = given.success.concat(given.failure);
     const access = steps.every(({ op }) => op === "get") ? "read" : "write";
     for (const { key } of given.conditions) permit(["get", clientBytes(key)]);
     for (const { op, key } of steps) permit([COMMAND_OF[op], clientBytes(key)]);
+    if (tooOld !== null && access === "write") throw refused(tooOld);
     const { refusal } = context.now();
     if (refusal !== null && steps.some((step) => "ttlMs" in step))
       throw refused({ code: "NOQUORUM", message: refusal });

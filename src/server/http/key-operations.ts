@@ -38,7 +38,6 @@ export class KeyOperations {
 
   /** Rejects with an HttpError if the write was rejected, or if its outcome is unknown. */
   async write(key: Key, operation: Operation): Promise<WriteResult> {
-    this.#refuseIfOld();
     const bytes = valueBytes(operation);
     const { writeLatency } = this.#context.vitals;
     const outcome = await this.#run([key], bytes, writeLatency, (service) => writeKey(service, key, operation));
@@ -50,7 +49,6 @@ export class KeyOperations {
 
   /** Runs a call at the executor. Rejects with an HttpError. */
   async call<Result>(call: Call<Result>): Promise<Result> {
-    if (call.access === "write") this.#refuseIfOld();
     const { node, vitals, tracking } = this.#context;
     const onChanged: Call["onChanged"] = (changes) => {
       for (const [key, stamp] of changes) if (isUserKey(key)) tracking.onWritten(key, stamp, null);
@@ -71,11 +69,6 @@ export class KeyOperations {
     if (error instanceof NeedsUpgrade) throw refused({ code: "LOADING", message: error.message });
     if (error instanceof DamagedStructure) throw refused({ code: "CORRUPT", message: error.message });
     throw error instanceof WrongKind ? wrongType() : error;
-  }
-
-  #refuseIfOld(): void {
-    const refusal = this.#context.service?.refusalOfInput() ?? null;
-    if (refusal !== null) throw refused(refusal);
   }
 
   /**

@@ -12,7 +12,7 @@ async function start() {
   };
   const post = (body: unknown, type = "application/json") =>
     send(url("transaction"), "POST", { "content-type": type }, typeof body === "string" ? body : JSON.stringify(body));
-  return { client: node.client, post, get: (path: string) => send(url(path)) };
+  return { client: node.client, url, post, get: (path: string) => send(url(path)) };
 }
 
 const PUT = { op: "put", key: "a", value: "1" };
@@ -84,11 +84,16 @@ it("shows a structure in pages, and never as the value of its key", async () => 
   ]);
 });
 
-it("refuses a transaction that may have waited in its socket for too long, but still reads", async () => {
-  const { client, post } = await start();
+it("refuses writes that may have waited in their sockets for too long, but still reads", async () => {
+  const { client, post, get, url } = await start();
+  await client.must("SET", "a", "before");
   const stall = vi.spyOn(Node.prototype, "refusalOfInput").mockReturnValue({ code: "BUSY", message: "too old" });
   expect(await post({ success: [PUT] })).toMatchObject({ status: 503 });
-  expect(await client.must("GET", "a")).toBe(null);
+  expect(await ask(url("keys/a"), "PUT", {}, "after")).toMatchObject({ status: 503 });
+  expect(await ask(url("keys/a"), "DELETE")).toMatchObject({ status: 503 });
+  expect(await get("keys/b")).toMatchObject({ status: 404 });
+  expect(await post({ success: [{ op: "get", key: "a" }] })).toMatchObject({ results: [{ value: "before" }] });
+  expect(await client.must("EVAL_RO", "return redis.call('get', KEYS[1])", "1", "a")).toBe("before");
   stall.mockRestore();
-  expect(await client.must("SET", "a", "2")).toBe("OK");
+  expect(await client.must("SET", "a", "after")).toBe("OK");
 });
