@@ -42,7 +42,7 @@ const SHORTEST_SECONDS = 1;
 const MOST_LATE_TICKS = 100;
 /** A steady pass that was delayed is up to so many times as fast, until it has caught up with the clock. */
 const CATCH_UP = 4;
-/** It also ends a little early. Otherwise an outage at the same minute of each hour would always hit the same hash ranges. */
+/** Each steady pass ends a little early. Otherwise an outage at the same minute of each hour would always hit the same hash ranges. */
 const PASS_SHARE = 0.971;
 const ROUNDING = 1e-6;
 const MAX_RETRY_DOUBLINGS = 9;
