@@ -2,7 +2,7 @@
 // for Kubernetes, with the ports and paths that the manifests name. Method: the files' own text, a node's /metrics page, and
 // promtool where it is installed.
 import { spawnSync } from "node:child_process";
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
@@ -199,14 +199,24 @@ it("the image's check of the engine runs as it is written", () => {
 
 it("the nodes of the Compose file are published where they tell clients to find them, and only on the loopback", () => {
   const { services } = parse(readFileSync(`${DEPLOY}compose.yaml`, "utf8")) as {
-    services: Record<string, { environment: Record<string, string>; ports: string[]; volumes: string[] }>;
+    services: Record<
+      string,
+      { environment: Record<string, string>; command: string[]; ports: string[]; volumes: string[] }
+    >;
   };
   expect(Object.keys(services)).toEqual(["n1", "n2", "n3"]);
-  for (const [name, { environment, ports, volumes }] of Object.entries(services)) {
-    const { nodeId, nodes, listen, peer, data } = loadConfig(`${DEPLOY}compose-node.yaml`, environment, {});
+  const image = temporaryDirectory();
+  copyFileSync(`${DEPLOY}compose-node.yaml`, join(image, "compose-node.yaml"));
+  const [, writeFiles = ""] =
+    /^RUN (.*compose-node.*)$/m.exec(readFileSync(`${DEPLOY}compose.Containerfile`, "utf8")) ?? [];
+  expect(spawnSync("sh", ["-c", writeFiles], { cwd: image }).status).toBe(0);
+  for (const [name, { environment, command, ports, volumes }] of Object.entries(services)) {
+    const file = join(image, command.at(-1) ?? "");
+    const { nodeId, nodes, listen, peer, data, sentinelPort } = loadConfig(file, environment, {});
     const own = nodes.find(({ id }) => id === nodeId);
     expect(own?.peer).toEqual({ host: name, port: peer.port });
     expect(ports).toContain(`${own?.client.host}:${own?.client.port}:${listen.port}`);
+    expect(ports).toContain(`${own?.client.host}:${sentinelPort}:${sentinelPort}`);
     expect(ports.filter((port) => !port.startsWith("127.0.0.1:"))).toEqual([]);
     expect(volumes).toEqual([`${name}:${data.join()}`]);
   }
