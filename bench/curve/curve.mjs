@@ -24,7 +24,7 @@ import { StalledDisk } from "./stalled-disk.mjs";
 
 const LOAD = { valueBytes: 120, readShare: 0.75, connectionsPerNode: 64 };
 
-const options = readBenchOptions("bench -- curve", "Whether failures stay flat through bulk work and faults.", {
+const options = readBenchOptions("bench:curve", "Whether failures stay flat through bulk work and faults.", {
   ...{ keys: 30_000, load: 0.4, spike: 2, seconds: 4, limit: 60, cores: 0.33, "compared-cores": 0.2 },
   ...{ runs: 1, sessions: false, "stall-seconds": 8, events: [Object.keys(EVENTS), namesFrom(Object.keys(EVENTS))] },
   ...{ "slow-clock": 1, "flush-us": 0, cgroup: "", unlimited: false, "skip-curve": false, "skip-comparison": false },
