@@ -3,7 +3,7 @@
  * holder, and ask it each time they route a key. Heartbeats carry its version, so a node can ask for a newer map.
  *
  * Until a machine is replaced or added, a stored map does not name the nodes. So far, nodes and groups are those of the
- * configuration, and a node that has joined knows none.
+ * configuration, and a node that has joined knows none. Only a single node with `join` names itself sooner.
  */
 import { SLOTS, slotOfName } from "../base/hash-slot.js";
 import { groupOfMapKey, isDataKey, type Key } from "../base/key.js";
@@ -15,6 +15,7 @@ import { isReplacedIn, withOwnAddresses } from "./replacement.js";
 import {
   BOOTSTRAP_GROUP,
   type ClusterMap,
+  fixedMap,
   holderOf,
   homeOf,
   type MapGroup,
@@ -66,7 +67,7 @@ export class KnownMap {
   constructor(nodes: readonly MapNode[] = [], placement: Placement = NO_PLACEMENT) {
     this.#configured = nodes;
     this.#current = firstMap(placement);
-    this.#route({ ...this.#current, version: 0, nodes, placement: placement.digest });
+    this.#route({ ...this.#current, version: 0, placement: placement.digest }, nodes);
   }
 
   /** The newest map as it is stored; at first the initial map of the configuration. */
@@ -255,14 +256,27 @@ export class KnownMap {
   /** Takes a map over, and calls the listeners. Returns false if the map is not newer. */
   adopt(map: ClusterMap, bytes = encodeMap(map)): boolean {
     if (map.version <= this.version) return false;
+    this.#take(map, bytes, map.nodes);
+    return true;
+  }
+
+  /**
+   * For a node that is a whole cluster, although its configuration has `join`. It takes the first version, which is the
+   * same as without `join` (M1), and routes all keys to itself.
+   */
+  beginAlone(self: MapNode): void {
+    const first = fixedMap([{ number: BOOTSTRAP_GROUP, space: 0, members: [self.id], first: 0, last: SLOTS - 1 }]);
+    this.#take(first, encodeMap(first), [self]);
+  }
+
+  #take(map: ClusterMap, bytes: Uint8Array, nodes: readonly MapNode[] | undefined): void {
     this.#current = map;
     this.#bytes = bytes;
-    if (map.nodes !== undefined) {
-      this.#route(map);
+    if (nodes !== undefined) {
+      this.#route(map, nodes);
       for (const run of this.#routeListeners) run();
     }
     for (const run of [...this.#listeners]) run();
-    return true;
   }
 
   /**
@@ -279,9 +293,9 @@ export class KnownMap {
     return () => this.#listeners.delete(run);
   }
 
-  #route(map: ClusterMap): void {
+  #route(map: ClusterMap, nodes: readonly MapNode[]): void {
     this.#routes = map;
-    this.#nodes = this.readdressed(map.nodes ?? []);
+    this.#nodes = this.readdressed(nodes);
     this.#groups = map.groups.map((group) => groupInUse(map, group));
     this.#byNumber = new Map(this.#groups.map((group) => [group.number, group]));
     this.#ranges = holders(map);

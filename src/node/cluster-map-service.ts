@@ -280,11 +280,16 @@ export class ClusterMapService {
 
   /** Writes this node's addresses to the map, for nodes whose configuration files do not name this node. */
   *#reportAddresses(map: ClusterMap): Task<void> {
-    const { nodes, nodeId, log } = this.#parts;
+    const { nodes, nodeId, placement, log } = this.#parts;
     const own = nodes.find(({ id }) => id === nodeId);
-    if (own === undefined || withOwnAddresses(map, own) === map) return;
+    if (own === undefined) return;
+    // A single node with `join` is about to grow. Commands that get the file of a spare find it through the map.
+    const isUnnamed = (now: ClusterMap): boolean =>
+      now.nodes === undefined && placement.groups.length === 0 && mapHolders(now).length === 1;
+    const edit: Edit = (now) => (isUnnamed(now) ? { ...now, nodes: [own] } : withOwnAddresses(now, own));
+    if (edit(map) === map) return;
     try {
-      yield* this.#change((newest) => withOwnAddresses(newest, own));
+      yield* this.#change(edit);
     } catch (error) {
       log.warn({ error: String(error) }, "the cluster map does not have the new addresses of this node yet");
     }

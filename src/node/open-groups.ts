@@ -8,10 +8,9 @@
  */
 import { assert } from "../base/assert.js";
 import type { Clock } from "../base/clock.js";
-import { SLOTS } from "../base/hash-slot.js";
 import { Random } from "../base/random.js";
 import type { Placement } from "../map/index.js";
-import { BOOTSTRAP_GROUP, fixedMap, type MapNode } from "../map/cluster-map.js";
+import type { MapNode } from "../map/cluster-map.js";
 import type { TcpLimits } from "../net/options.js";
 import type { DialledAddress, Sockets } from "../net/sockets.js";
 import { PeerPort } from "../net/peer-port.js";
@@ -138,10 +137,7 @@ function offerOwnCluster({ clusterId, nodeId, self, map, shared }: Parts, done: 
   const relay = new SinkRelay();
   const store = shared.open(NO_NAMESPACE, relay);
   readIdentity(store, relay, ({ record }) => {
-    if (isAlone(record, clusterId, nodeId)) {
-      const only = { number: BOOTSTRAP_GROUP, space: 0, members: [nodeId], first: 0, last: SLOTS - 1 };
-      map.adopt({ ...fixedMap([only]), nodes: [self] });
-    }
+    if (isAlone(record, clusterId, nodeId)) map.beginAlone(self);
     store.close(done);
   });
 }
