@@ -3,7 +3,7 @@
  * holder, and ask it each time they route a key. Heartbeats carry its version, so a node can ask for a newer map.
  *
  * Until a machine is replaced or added, a stored map does not name the nodes. So far, nodes and groups are those of the
- * configuration, and a node that has joined knows none. Only a single node with `join` names itself sooner.
+ * configuration, and a node that has joined knows none.
  */
 import { SLOTS, slotOfName } from "../base/hash-slot.js";
 import { groupOfMapKey, isDataKey, type Key } from "../base/key.js";

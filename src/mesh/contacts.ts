@@ -65,7 +65,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   readonly #parts: ContactsParts;
   readonly #links: NodeLinks;
   /** Connected nodes that have introduced themselves. */
-  readonly #introduced = new Map<string, MapNode>();
+  readonly #introduced = new Map<string, { readonly node: MapNode; readonly hasData: boolean }>();
   /** The disks of connected nodes by process, as a leftover can have the name of a member. Older releases name none. */
   readonly #storageIds = new Map<string, Map<number, string | undefined>>();
   /** The disks of connected nodes that have the address which this node knows for them. */
@@ -282,7 +282,14 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
 
   /** Connected nodes that are in no group and have no data of one. */
   get spares(): readonly MapNode[] {
-    return [...this.#introduced.values()].filter(({ id }) => !this.#parts.map.isMember(id));
+    const { map } = this.#parts;
+    return [...this.#introduced.values()].flatMap(({ node, hasData }) =>
+      hasData || map.isMember(node.id) ? [] : node,
+    );
+  }
+
+  introductionOf(nodeId: string): MapNode | undefined {
+    return this.#introduced.get(nodeId)?.node;
   }
 
   get nodeIds(): readonly string[] {
@@ -355,7 +362,9 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
         if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
         if (this.#hasKnownAddress(nodeId, node)) this.#atKnownAddress.set(nodeId, storageId);
         if (this.#parts.replicas.storageIdsOf(nodeId).includes(storageId ?? "")) this.#addresses.set(nodeId, node.peer);
-        if (node.id === nodeId && !hasData) this.#introduced.set(nodeId, node);
+        // A leftover with data must not hide a spare of the same name.
+        const hidesSpare = hasData && this.#introduced.get(nodeId)?.hasData === false;
+        if (node.id === nodeId && !hidesSpare) this.#introduced.set(nodeId, { node, hasData });
         return;
       }
       case "map":

@@ -62,6 +62,8 @@ export interface ClusterMapServiceParts {
   readonly requestMs: number;
   /** If this function is missing, this node coordinates no moves of slots. */
   readonly askProgress?: AskProgress;
+  /** Knows the entries with which connected nodes have introduced themselves. */
+  readonly contacts?: { introductionOf(nodeId: string): MapNode | undefined };
   readonly slotsPerMove?: number;
   readonly log: Log;
   readonly clock: Clock;
@@ -143,6 +145,19 @@ export class ClusterMapService {
   /** The newest known map; at first the initial map of the configuration. */
   get map(): ClusterMap {
     return this.#parts.known.current;
+  }
+
+  /**
+   * The map for commands. A file with `join` need not name the members. So in a cluster of one node, this adds the entry
+   * of that node. No group has chosen the result: it must not be stored, or sent to a peer (M1).
+   */
+  get shownMap(): ClusterMap {
+    const { map } = this;
+    const { placement, nodes, contacts } = this.#parts;
+    const [only = "", ...others] = map.groups.flatMap(({ members }) => members);
+    if (map.nodes !== undefined || placement.groups.length > 0 || others.length > 0) return map;
+    const entry = nodes.find(({ id }) => id === only) ?? contacts?.introductionOf(only);
+    return entry === undefined ? map : { ...map, nodes: [entry] };
   }
 
   /**
@@ -280,16 +295,11 @@ export class ClusterMapService {
 
   /** Writes this node's addresses to the map, for nodes whose configuration files do not name this node. */
   *#reportAddresses(map: ClusterMap): Task<void> {
-    const { nodes, nodeId, placement, log } = this.#parts;
+    const { nodes, nodeId, log } = this.#parts;
     const own = nodes.find(({ id }) => id === nodeId);
-    if (own === undefined) return;
-    // A single node with `join` is about to grow. Commands that get the file of a spare find it through the map.
-    const isUnnamed = (now: ClusterMap): boolean =>
-      now.nodes === undefined && placement.groups.length === 0 && mapHolders(now).length === 1;
-    const edit: Edit = (now) => (isUnnamed(now) ? { ...now, nodes: [own] } : withOwnAddresses(now, own));
-    if (edit(map) === map) return;
+    if (own === undefined || withOwnAddresses(map, own) === map) return;
     try {
-      yield* this.#change(edit);
+      yield* this.#change((newest) => withOwnAddresses(newest, own));
     } catch (error) {
       log.warn({ error: String(error) }, "the cluster map does not have the new addresses of this node yet");
     }

@@ -217,7 +217,7 @@ function start(parts: Parts, opened: OnGroups): void {
     },
   });
   const askProgress = moves.askProgress.bind(moves);
-  const service = new ClusterMapService({ ...parts, service: node, known: map, random, askProgress });
+  const service = new ClusterMapService({ ...parts, service: node, known: map, random, askProgress, contacts });
   const close = (done: () => void): void => {
     service.close();
     node.close(done);

@@ -2,7 +2,7 @@
 // the first node is a member like any other one afterwards: it comes back on an empty disk, and can leave. Method: real processes,
 // the operator's commands, ioredis and node-redis. The long form grows to six, leaves the first three, and kills each process, and
 // then all at once.
-import { appendFileSync, mkdirSync, rmSync } from "node:fs";
+import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
 import { parseMap } from "../../src/map/map-text.js";
@@ -69,6 +69,33 @@ it("grows from one node, which then comes back on an empty disk", {
     for (const reader of [spares.at(-1) ?? cluster.node(0), cluster.node(0)]) {
       await counters.expectApplied(reader, "once");
     }
+  });
+});
+
+it("grows with the file of a spare, and takes the zone of its last start", {
+  tags: "slow",
+  timeout: 3 * MOVED_WITHIN_MS,
+}, async () => {
+  await withCluster({ nodes: 1, extra: "timeouts: { requestMs: 60000 }" }, async (cluster) => {
+    const first = cluster.node(0);
+    const [spare] = await Promise.all([startSpare(cluster, "n2", "b"), startSpare(cluster, "n3", "c")]);
+    const zoneAtSpare = async (): Promise<string | undefined> => {
+      const map = parseMap(JSON.stringify(await spare.report(["REPLICA", "MAP"]).catch(() => null)));
+      return map?.nodes?.find(({ id }) => id === "n1")?.zone;
+    };
+    await nameOthers(cluster, "n2", "n3");
+    const { configFile } = first.plan;
+    for (const zone of ["wrong", "right"]) {
+      await first.kill();
+      writeFileSync(configFile, readFileSync(configFile, "utf8").replace(/zone: \w+/, `zone: ${zone}`));
+      await first.start();
+      await until("the spare names n1", async () => (await zoneAtSpare()) === zone, MOVED_WITHIN_MS);
+    }
+    const words = ["cluster", "add", "n2", "n3", "--wait", "--config", spare.plan.configFile];
+    const isAdded = async (): Promise<boolean> =>
+      (await runCommand(words, cluster.dir, MOVED_WITHIN_MS)).stdout.includes("hold their share");
+    await until("the spares are added", isAdded, MOVED_WITHIN_MS);
+    expect(await zoneAtSpare()).toBe("right");
   });
 });
 

@@ -1,4 +1,5 @@
-// Goal: a cluster of one node that starts again with `join` has one map of each version (M1), and its spare learns its addresses.
+// Goal: a cluster of one node that starts again with `join` has one map of each version (M1), and its spare can name it to commands.
+// Such a start writes no version, because a spare with a newer map would suspend an older copy of the only disk (M14).
 // Method: simulated nodes. The first one has `join` in its configuration as soon as a second machine exists.
 import { expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.js";
@@ -7,57 +8,27 @@ import { NodesScene } from "../verification/nodes/scene.js";
 
 const KEY = userKey("a");
 
-/** A single node that has stored a key and its map, and a spare that has not started yet. */
-function newScene() {
+it.each([
+  { drained: [], stored: [1] },
+  { drained: ["n1"], stored: [1, 2] },
+])("gives its spare only the stored versions $stored", ({ drained, stored }) => {
   const versions = new Map<string, number>();
   const scene = new NodesScene(1, { watch: { onMap: (map) => versions.set(mapText(map), map.version) } });
   onTestFinished(() => scene.end());
+  const first = scene.host("n1");
   expect(scene.set("n1", KEY, "1")).toBe("ok");
-  scene.until("the map is stored", () => versions.size > 0);
+  for (const id of drained) first.process?.opened?.map.drain(id, true, () => undefined);
+  scene.until("the map is stored", () => versions.size === stored.length);
   const spare = scene.add();
-  const restart = (): void => {
-    scene.kill(scene.host("n1"), "silent");
-    scene.startAll();
-  };
-  const expectServed = (): void => {
-    scene.until("the spare knows the group", () => spare.process?.opened?.layout.isMember("n1") === true);
-    expect(spare.process?.opened?.map.map.nodes).toEqual([scene.host("n1").self]);
-    scene.until("they are connected", () => scene.host("n1").process?.opened?.spares().length === 1);
-    scene.run(500);
-    expect(scene.get("n1", KEY)).toBe("1");
-  };
-  return { scene, restart, expectServed, versions: () => [...versions.values()] };
-}
-
-it("names itself in a new version of the map, and only once", () => {
-  const { restart, expectServed, versions } = newScene();
   for (let starts = 0; starts < 2; starts++) {
-    restart();
-    expectServed();
-    expect(versions()).toEqual([1, 2]);
+    scene.kill(first, "silent");
+    scene.startAll();
+    scene.until("they are connected", () => first.process?.opened?.spares().length === 1);
+    scene.run(500);
+    expect([...versions.values()]).toEqual(stored);
+    expect(scene.get("n1", KEY)).toBe("1");
+    for (const { process } of [first, spare])
+      expect(process?.opened?.map.shownMap).toMatchObject({ drained, nodes: [first.self] });
+    expect(spare.process?.opened?.spares()).toEqual([]);
   }
-});
-
-it("keeps what earlier versions have changed", () => {
-  const { scene, restart, expectServed, versions } = newScene();
-  scene.host("n1").process?.opened?.map.drain("n1", true, () => undefined);
-  scene.until("it is drained", () => scene.map.drained.length > 0);
-  restart();
-  expectServed();
-  expect(versions()).toEqual([1, 2, 3]);
-  expect(scene.map.drained).toEqual(["n1"]);
-});
-
-it("may lose its power at any moment of that start", () => {
-  const versionsAtCut = new Set<number>();
-  for (let ms = 1; ms <= 30; ms++) {
-    const { scene, restart, expectServed, versions } = newScene();
-    restart();
-    scene.run(ms);
-    versionsAtCut.add(scene.map.version);
-    restart();
-    expectServed();
-    expect(versions()).toEqual([1, 2]);
-  }
-  expect([...versionsAtCut]).toEqual([1, 2]);
 });

@@ -35,7 +35,7 @@ const status: Handler = (args) => {
 
 const map = reply((out, server) => {
   if (server.node === null) out.error(LOADING.text);
-  else out.verbatim(mapText(server.node.map.map));
+  else out.verbatim(mapText(server.node.map.shownMap));
 });
 
 /** Prefixes of answers that are errors. */
