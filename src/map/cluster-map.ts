@@ -149,6 +149,12 @@ export function fixedMap(groups: readonly PlacedGroup[], version = 1, drained: r
   };
 }
 
+/** Undefined unless the cluster is a single node with one group. */
+export function onlyMember({ groups }: ClusterMap): string | undefined {
+  const ids = groups.flatMap(({ members }) => members);
+  return ids.length === 1 ? ids[0] : undefined;
+}
+
 export function heldRange({ first, last }: SlotInterval, group: number, wasMoved: boolean): SlotRange {
   return { first, last, group, stage: "held", to: -1, wasMoved };
 }

@@ -15,11 +15,11 @@ import { isReplacedIn, withOwnAddresses } from "./replacement.js";
 import {
   BOOTSTRAP_GROUP,
   type ClusterMap,
-  fixedMap,
   holderOf,
   homeOf,
   type MapGroup,
   type MapNode,
+  onlyMember,
   rangeOfSlot,
   type SlotRange,
 } from "./cluster-map.js";
@@ -48,6 +48,7 @@ export class KnownMap {
   /** The nodes that have just announced their stop. They are no part of the map. */
   readonly stopping = new Set<string>();
   #configured: readonly MapNode[];
+  readonly #self: MapNode | undefined;
   readonly #routeListeners: (() => void)[] = [];
   readonly #listeners = new Set<() => void>();
   #current: ClusterMap;
@@ -64,7 +65,8 @@ export class KnownMap {
   /** No chain of groups joins all nodes. */
   #isDivided = false;
 
-  constructor(nodes: readonly MapNode[] = [], placement: Placement = NO_PLACEMENT) {
+  constructor(nodes: readonly MapNode[] = [], placement: Placement = NO_PLACEMENT, self?: MapNode) {
+    this.#self = self;
     this.#configured = nodes;
     this.#current = firstMap(placement);
     this.#route({ ...this.#current, version: 0, placement: placement.digest }, nodes);
@@ -256,27 +258,21 @@ export class KnownMap {
   /** Takes a map over, and calls the listeners. Returns false if the map is not newer. */
   adopt(map: ClusterMap, bytes = encodeMap(map)): boolean {
     if (map.version <= this.version) return false;
-    this.#take(map, bytes, map.nodes);
-    return true;
-  }
-
-  /**
-   * For a node that is a whole cluster, although its configuration has `join`. It takes the first version, which is the
-   * same as without `join` (M1), and routes all keys to itself.
-   */
-  beginAlone(self: MapNode): void {
-    const first = fixedMap([{ number: BOOTSTRAP_GROUP, space: 0, members: [self.id], first: 0, last: SLOTS - 1 }]);
-    this.#take(first, encodeMap(first), [self]);
-  }
-
-  #take(map: ClusterMap, bytes: Uint8Array, nodes: readonly MapNode[] | undefined): void {
     this.#current = map;
     this.#bytes = bytes;
+    const nodes = map.nodes ?? this.#nodesIfAlone(map);
     if (nodes !== undefined) {
       this.#route(map, nodes);
       for (const run of this.#routeListeners) run();
     }
     for (const run of [...this.#listeners]) run();
+    return true;
+  }
+
+  /** With `join`, the configuration has no groups. A node that is a cluster of its own takes its group from the map. */
+  #nodesIfAlone(map: ClusterMap): readonly MapNode[] | undefined {
+    const self = this.#self;
+    return self !== undefined && this.#groups.length === 0 && onlyMember(map) === self.id ? [self] : undefined;
   }
 
   /**

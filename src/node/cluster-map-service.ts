@@ -28,7 +28,7 @@ import {
 import { IGNORE_REPLIES } from "../values/keys.js";
 import type { Log } from "./log.js";
 import { type AskProgress, MoveService } from "./move-service.js";
-import { homeOf } from "../map/cluster-map.js";
+import { homeOf, onlyMember } from "../map/cluster-map.js";
 import type { KnownMap } from "../map/known-map.js";
 import type { KeyService } from "../replica/service.js";
 import { type Condition, NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
@@ -154,8 +154,8 @@ export class ClusterMapService {
   get shownMap(): ClusterMap {
     const { map } = this;
     const { placement, nodes, contacts } = this.#parts;
-    const [only = "", ...others] = map.groups.flatMap(({ members }) => members);
-    if (map.nodes !== undefined || placement.groups.length > 0 || others.length > 0) return map;
+    const only = onlyMember(map);
+    if (map.nodes !== undefined || placement.groups.length > 0 || only === undefined) return map;
     const entry = nodes.find(({ id }) => id === only) ?? contacts?.introductionOf(only);
     return entry === undefined ? map : { ...map, nodes: [entry] };
   }

@@ -8,9 +8,10 @@
  */
 import { assert } from "../base/assert.js";
 import type { Clock } from "../base/clock.js";
+import { SLOTS } from "../base/hash-slot.js";
 import { Random } from "../base/random.js";
 import type { Placement } from "../map/index.js";
-import type { MapNode } from "../map/cluster-map.js";
+import { BOOTSTRAP_GROUP, fixedMap, type MapNode } from "../map/cluster-map.js";
 import type { TcpLimits } from "../net/options.js";
 import type { DialledAddress, Sockets } from "../net/sockets.js";
 import { PeerPort } from "../net/peer-port.js";
@@ -99,7 +100,7 @@ export function openGroups(options: GroupsOptions, machine: Machine, opened: OnG
   const { nodes, nodeId, placement } = options;
   const self = nodes.find(({ id }) => id === nodeId);
   assert(self !== undefined, "a node is in its own configuration");
-  const map = new KnownMap(nodes, placement);
+  const map = new KnownMap(nodes, placement, self);
   const relay = new Relay(map.nodeIds, nodeId, map.connections);
   map.onChange(() => relay.follow(map.nodeIds, map.connections));
   const clock = new NodeTurns(machine.clock);
@@ -131,13 +132,15 @@ export function openGroups(options: GroupsOptions, machine: Machine, opened: OnG
 /**
  * A cluster of one node can grow only if its configuration has `join` (M13). But a node with `join` normally waits for
  * the map of another cluster. So if the disk shows that this node is a cluster of its own, this function adopts the map
- * of that cluster.
+ * of that cluster. It must equal the first version that the node stores without `join` (M1).
  */
-function offerOwnCluster({ clusterId, nodeId, self, map, shared }: Parts, done: () => void): void {
+function offerOwnCluster({ clusterId, nodeId, map, shared }: Parts, done: () => void): void {
   const relay = new SinkRelay();
   const store = shared.open(NO_NAMESPACE, relay);
   readIdentity(store, relay, ({ record }) => {
-    if (isAlone(record, clusterId, nodeId)) map.beginAlone(self);
+    if (isAlone(record, clusterId, nodeId)) {
+      map.adopt(fixedMap([{ number: BOOTSTRAP_GROUP, space: 0, members: [nodeId], first: 0, last: SLOTS - 1 }]));
+    }
     store.close(done);
   });
 }

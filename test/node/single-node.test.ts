@@ -32,3 +32,23 @@ it.each([
     expect(spare.process?.opened?.spares()).toEqual([]);
   }
 });
+
+it("learns from its spare that it has lost the only copy, and answers no read", () => {
+  const alarms: string[] = [];
+  const scene = new NodesScene(1, { watch: { onAlarm: (_host, text) => alarms.push(text) } });
+  onTestFinished(() => scene.end());
+  const first = scene.host("n1");
+  expect(scene.set("n1", KEY, "1")).toBe("ok");
+  const spare = scene.add();
+  scene.start(spare);
+  scene.until("the spare has the map", () => spare.process?.opened?.layout.version === 1);
+  scene.wipe(first);
+  for (let starts = 0; starts < 2; starts++) {
+    alarms.length = 0;
+    scene.start(first);
+    scene.until("the loss is reported", () => alarms.some((text) => text.includes("the only copy of some keys")));
+    scene.run(5000);
+    expect(scene.get("n1", KEY)).toBe("refused");
+    scene.kill(first, "silent");
+  }
+});

@@ -4,7 +4,7 @@
  * other nodes under `join` before the cluster grows.
  */
 import { formatAddress, type ServerConfig } from "../../config/index.js";
-import type { ClusterMap, MapNode } from "../../map/index.js";
+import { type ClusterMap, type MapNode, onlyMember } from "../../map/cluster-map.js";
 
 /** What the next start of this node reads. */
 export interface ConfigSource {
@@ -21,12 +21,12 @@ export interface ConfigSource {
  * has started the node.
  */
 export function missingJoin(
-  { groups }: ClusterMap,
+  map: ClusterMap,
   config: Pick<ServerConfig, "nodeId" | "join" | "peer">,
   source: ConfigSource | null,
   added: readonly MapNode[],
 ): string | null {
-  if (groups.length !== 1 || groups[0]?.members.length !== 1 || added.length === 0) return null;
+  if (onlyMember(map) === undefined || added.length === 0) return null;
   const own = formatAddress(config.peer);
   let join: ServerConfig["join"];
   try {
