@@ -63,6 +63,7 @@ PlainPattern ReadPlainPattern(const JobFields& from) {
       .random_share = from["randomShare"].Real(0, 1),
       .skew = from["skew"].Real(0, 10),
       .visits_once = from["visitsOnce"].Flag(),
+      .takes_next = from["takesNext"].Flag(),
       .poisson = from["poisson"].Flag(),
       .passes = from["passes"].Whole(),
       .operations = from["operations"].Whole(),

@@ -1,5 +1,5 @@
 // With one block size, a permutation visits each block once, so a disk of any size needs no memory. Several sizes need
-// a bitmap.
+// a bitmap, and so does the order of fio.
 #include "device/plain_io_plan.h"
 
 #include <algorithm>
@@ -79,7 +79,7 @@ bool PlainPlan::HasDoneAmount() const {
 void PlainPlan::Rewind(Cursor* cursor) {
   cursor->key = random_.Next();
   cursor->visited = 0;
-  if (pattern_.visits_once && block_bytes_ != largest_bytes_) {
+  if (pattern_.visits_once && (pattern_.takes_next || block_bytes_ != largest_bytes_)) {
     cursor->taken.assign(cursor->region->bytes / block_bytes_ / 64 + 1, 0);
   }
 }

@@ -36,6 +36,7 @@ struct PlainPattern {
   double random_share = 0;   // the other operations continue where the last one of their direction has ended
   double skew = 0;           // exponent of a Zipf distribution; 0 = uniform
   bool visits_once = false;  // random operations of a pass do not overlap
+  bool takes_next = false;   // as in fio, a drawn block that was visited gives way to the next free one
   bool poisson = false;      // of the times between operations at a fixed rate
   uint64_t passes = 0;
   uint64_t operations = 0;
@@ -77,7 +78,7 @@ class PlainPlan {
     std::array<uint64_t, 2> positions = {};
     uint64_t key = 0;             // of this pass's permutation
     uint64_t visited = 0;         // blocks
-    std::vector<uint64_t> taken;  // with several sizes: a bit for each block
+    std::vector<uint64_t> taken;  // a bit for each block, unless a permutation orders them
   };
 
   void Rewind(Cursor* cursor);

@@ -71,8 +71,8 @@ function mannerOf(all, { unit, options }) {
     advice: setOf(all.flatMap(({ opening }) => [...opening.advice])),
     queue: setOf(all.map(({ depth }) => (depth > 0 ? "asynchronous" : "blocking"))),
     directions: shareOf(all, ({ isRead }) => isRead),
-    "content, zeros": shareOf(writes, ({ head }) => head === "\\x00".repeat(8)),
-    "content, pattern": shareOf(writes, ({ head }) => head === "\\xab\\x12".repeat(4)),
+    "content, zeros": shareOf(writes, ({ head }) => head === "\\x00".repeat(16)),
+    "content, pattern": shareOf(writes, ({ head }) => head === "\\xab\\x12".repeat(8)),
     "order, alignment": shareOfNeighbours(
       all,
       ({ opening }) => opening,

@@ -25,6 +25,7 @@ export interface PlainPattern {
   readonly randomShare: number;
   readonly skew: number;
   readonly visitsOnce: boolean;
+  readonly takesNext: boolean;
   readonly poisson: boolean;
   readonly passes: number;
   readonly operations: number;

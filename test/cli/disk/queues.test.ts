@@ -11,6 +11,7 @@ import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { planOf, runJobs } from "./run-jobs.js";
 
 const MIB = 1 << 20;
+const HAS_STRACE = spawnSync("strace", ["true"]).status === 0;
 let file = "";
 
 beforeEach(() => {
@@ -53,7 +54,7 @@ it("blocks compress as buffer_compress_percentage says", async () => {
   expect(deflateSync(readFileSync(file)).length / MIB).toBeCloseTo(0.3, 1);
 });
 
-it.runIf(spawnSync("strace", ["true"]).status === 0).each([
+it.runIf(HAS_STRACE).each([
   ["io_uring_setup", "ran with libaio"],
   ["io_uring_setup,io_setup", "ran with threads for a depth of 32"],
 ])("without %s, a job says that it %s (needs strace)", (calls, warning) => {
@@ -63,6 +64,20 @@ it.runIf(spawnSync("strace", ["true"]).status === 0).each([
   const printed = String(execFileSync("strace", [...strace.split(" "), process.execPath, COMMAND, ...words]));
   expect(JSON.parse(printed).jobs).toMatchObject([{ write: { total_ios: 256 }, sync: { total_ios: 5 } }]);
   expect(printed).toContain(warning);
+});
+
+// The shares are those of fio 3.33 in a region of 25 blocks.
+it.runIf(HAS_STRACE).each([
+  ["tausworthe", 0.13],
+  ["lfsr", 0.04],
+])("with %s, a share of %s of the random writes follow their neighbour (needs strace)", (generator, share) => {
+  const strace = ["-f", "--seccomp-bpf", "-s0", "-e", "trace=pwrite64", "-o", `${file}.trace`];
+  const job = `bench disk --name=a --size=100k --loops=100 --rw=randwrite --random_generator=${generator} --seed=1`;
+  execFileSync("strace", [...strace, process.execPath, COMMAND, ...job.split(" "), `--filename=${file}`, "--destroy"]);
+  const offsets = [...readFileSync(`${file}.trace`, "utf8").matchAll(/, 4096, (\d+)/g)].map(([, at]) => Number(at));
+  expect(offsets).toHaveLength(2500);
+  const neighbours = offsets.filter((offset, i) => offset - 4096 === offsets[i - 1]).length;
+  expect(Math.abs(neighbours / offsets.length - share)).toBeLessThan(0.03);
 });
 
 it("the comparison with fio draws every option that a job file can have", () => {

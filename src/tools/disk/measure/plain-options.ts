@@ -8,6 +8,8 @@ import { type Options, OVERTIME, type PlainJob, regionsOf } from "./jobs.js";
 const ADVICE: Readonly<Record<string, number>> = { 0: -1, random: 1, sequential: 2 };
 /** With several sizes, a job needs a bit for each block to visit it only once. */
 const MAX_MAPPED_BLOCKS = 2 ** 31;
+/** In a larger region, under 0.2 % of the random operations of fio follow their neighbour. */
+const SMALL_REGION_BLOCKS = 2 ** 16;
 export const CHUNK_BYTES = 512;
 
 function directionOf({ options, bytes, rate, readShare }: PlainJob, direction: Direction): PlainPattern["reads"] {
@@ -39,6 +41,13 @@ export function overlapOf(job: PlainJob): "never" | "as in fio" | "unlike fio" {
   return hasOneSize || (reads.alignBytes === writes.alignBytes && blocks <= MAX_MAPPED_BLOCKS) ? "never" : "unlike fio";
 }
 
+/** If fio draws a block that it has visited, it takes the next free one. So in small regions it often takes neighbours. */
+function takesNextBlock(job: PlainJob): boolean {
+  if (job.options === undefined || job.options.random_generator === "lfsr") return false;
+  const { alignBytes } = bothDirectionsOf(job).reads;
+  return regionsOf(job).every(({ bytes }) => bytes / alignBytes <= SMALL_REGION_BLOCKS);
+}
+
 function plainPatternOf(job: PlainJob): PlainPattern {
   const { options = {}, order, readShare, rate, seconds, shares } = job;
   const count = (name: string, otherwise = 0): number => Number(options[name] ?? otherwise);
@@ -51,6 +60,7 @@ function plainPatternOf(job: PlainJob): PlainPattern {
     randomShare: order === "sequential" ? 0 : count("percentage_random", 100) / 100,
     skew: order === "sequential" ? 0 : order,
     visitsOnce: overlapOf(job) === "never",
+    takesNext: takesNextBlock(job),
     poisson: options.rate_process === "poisson",
     passes: options.io_size === undefined && job.options !== undefined ? loops : 0,
     operations: Math.min(isPaced ? Math.ceil(rate * seconds) : count("number_ios") * loops, Number.MAX_SAFE_INTEGER),
