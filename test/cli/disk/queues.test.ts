@@ -80,6 +80,23 @@ it.runIf(HAS_STRACE).each([
   expect(Math.abs(neighbours / offsets.length - share)).toBeLessThan(0.03);
 });
 
+it("a random job with percentage_random=0 stays in its file when it reaches the end, as in fio", async () => {
+  const next = `${file}.next`;
+  writeFileSync(next, Buffer.alloc(3 * MIB, 1));
+  const job = `filename=${file}:${next} size=2m io_size=1028k file_service_type=sequential zero_buffers`;
+  await runJobs(planOf(`name=a ${job} rw=randwrite percentage_random=0`, { destroy: true }));
+  expect([file, next].map((path) => readFileSync(path).includes(0))).toEqual([true, false]);
+});
+
+it.each([
+  ["0", false],
+  ["512k", true],
+  ["1m", false],
+])("with offset_increment=%s, verifying jobs get a remark that they overwrite each other: %s", (step, isRemarked) => {
+  const { remarks = [] } = plan(`rw=write verify=crc32c numjobs=2 offset_increment=${step}`);
+  expect(remarks.some(({ text }) => text.includes("overwrite each other"))).toBe(isRemarked);
+});
+
 it("the comparison with fio draws every option that a job file can have", () => {
   expect(FIO_OPTIONS.filter((name) => !DRAWN.has(name)).sort()).toEqual(NOT_DRAWN.toSorted());
 });

@@ -43,6 +43,16 @@ export function withinLimits(group: readonly PlainJob[], remarks: Remark[]): Pla
   });
 }
 
+/** Streams with the same region agree on its content, but these do not. */
+function hasShiftedRegions(job: PlainJob): boolean {
+  return [...groupedBy(regionsOf(job), ({ path }) => path).values()].some((own) =>
+    own.some(({ offset, bytes }, i) => {
+      const next = own[i + 1]?.offset ?? offset;
+      return next > offset && next < offset + bytes;
+    }),
+  );
+}
+
 function onVerifying(job: PlainJob): Note[] {
   const { options = {}, verifying, callers, readShare, sizes, direct } = job;
   if (verifying === undefined) return [];
@@ -58,6 +68,10 @@ function onVerifying(job: PlainJob): Note[] {
     [
       callers > job.shares.length && job.order === "sequential",
       "has several threads for a file, whose operations can overtake each other.",
+    ],
+    [
+      hasShiftedRegions(job),
+      "has numjobs that overwrite each other, so a sound disk can fail, as with fio. Make offset_increment at least as large as size.",
     ],
     [unused.length > 0, `verifies each block once in a pass, and ignores ${unused.join(", ")}.`],
     [
@@ -226,7 +240,7 @@ function onLoad(job: PlainJob): Note[] {
     [
       operations !== undefined && rampSeconds > 0,
       verifying === undefined
-        ? "does its whole amount after ramp_time."
+        ? "does its whole amount after ramp_time, in a queue of its own."
         : "counts the work of ramp_time towards its amount.",
     ],
     [
