@@ -16,7 +16,7 @@ import { run, runTraced } from "./diff-fio/trace.mjs";
 import { npmScript, printer, wholeNumber } from "./options.mjs";
 import { root } from "./steps.mjs";
 
-/** A difference counts if each of so many runs has it. Each run gives plogdb other random numbers. */
+/** A difference counts if each of so many runs has it. Each run gives both tools other random numbers. */
 const RUNS = 3;
 
 const options = npmScript("diff:fio", "Runs random jobs with fio and with plogdb, and compares their system calls.")
@@ -44,13 +44,15 @@ function toolIn(home, argv, text) {
  * @param {string} home
  */
 async function runBoth({ text, sections }, number, home) {
-  const fio = () => toolIn(home, ["fio"], text);
+  const fio = () => toolIn(home, number === 1 ? ["fio"] : ["fio", `--randseed=${number}`], text);
   const plogdb = () =>
     toolIn(home, [process.execPath, resolve(program), "bench", "disk", "--destroy", `--seed=${number}`], text);
   const traced = (/** @type {ReturnType<typeof toolIn>} */ { argv, cwd }) => runTraced([...argv, "job.fio"], cwd);
   const [theirs, ours] = await Promise.all([traced(fio()), traced(plogdb())]);
   if (ours.code === 2)
     return { outcome: `refused: ${ours.text.split("\n")[0]?.replace(/.*: /, "")}`, remarks: [], silent: [] };
+  if (ours.code === 3 && ours.text.includes("overwrite each other") && theirs.text.includes("multiple writers"))
+    return { outcome: "both warn of jobs that overwrite each other", remarks: [], silent: [] };
   if (ours.code !== 0)
     return {
       outcome: "plogdb fails",

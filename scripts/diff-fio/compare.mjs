@@ -54,6 +54,13 @@ function shareOfNeighbours(all, keyOf, holds) {
   return { hits: pairs.filter(Boolean).length, of: pairs.length };
 }
 
+/** True if several threads work through one descriptor. */
+function sharesOpenings(/** @type {Transfer[]} */ all) {
+  return [...groupedBy(all, ({ opening }) => opening).values()].some((own) =>
+    own.some(({ thread }) => thread !== own[0]?.thread),
+  );
+}
+
 function pagesOf(/** @type {Transfer[]} */ all) {
   const pages = all.flatMap(({ opening, offset, bytes }) =>
     Array.from({ length: bytes / PAGE_BYTES }, (_, i) => `${opening.file} ${Math.floor(offset / PAGE_BYTES) + i}`),
@@ -85,10 +92,12 @@ function mannerOf(all, { unit, options }) {
       ({ thread }) => thread,
       (a, b) => a.opening.file === b.opening.file,
     );
+  // fio opens its files again for each pass. The jump between two passes counts for both tools.
+  const hasPool = sharesOpenings(all);
   for (const [name, own] of Object.entries({ reads, writes })) {
     facts[`order, sequential ${name}`] = shareOfNeighbours(
       own,
-      ({ opening }) => opening,
+      ({ opening, thread }) => (hasPool ? opening : `${thread} ${opening.file}`),
       (a, b) => a.offset + a.bytes === b.offset,
     );
     for (const units of [1, 2, 3, 4])
@@ -144,9 +153,17 @@ function amountsOf(all, section) {
 function flushesOf(all, section) {
   const { time_based: isTimed, rw = "" } = section.options;
   const isExact = !isTimed && !hasMixedSizes(section) && !/rw/.test(rw);
+  // A repeated flush has nothing to do. But in a pool of threads, the flushes of several writes can follow the last one.
+  const hasPool = sharesOpenings(all);
+  // fio opens a file again to read it back. A flush at that close has nothing to do either.
+  const verifies = (section.options.verify ?? section.options.verify_pattern) !== undefined;
+  const writers = new Set(all.flatMap(({ isRead, opening }) => (isRead ? [] : opening)));
+  const calls = all
+    .filter(({ opening }) => !verifies || writers.has(opening))
+    .flatMap(({ flushes }) => (hasPool ? flushes : [...new Set(flushes)]));
   return Object.fromEntries(
     ["fsync", "fdatasync"].map((call) => {
-      const hits = all.filter(({ flushes }) => flushes.has(call)).length;
+      const hits = calls.filter((one) => one === call).length;
       return [
         `flushes, ${call}`,
         isExact ? { value: hits, slack: 0 } : { hits, of: all.filter(({ isRead }) => !isRead).length },
