@@ -52,3 +52,32 @@ it("learns from its spare that it has lost the only copy, and answers no read", 
     scene.kill(first, "silent");
   }
 });
+
+it.each([false, true])(
+  "finds its grown cluster on an empty disk after an outdated spare (restart: %s)",
+  { tags: "slow" },
+  (restarts) => {
+    const scene = new NodesScene(1);
+    onTestFinished(() => scene.end());
+    const first = scene.host("n1");
+    expect(scene.set("n1", KEY, "1")).toBe("ok");
+    const outdated = scene.add();
+    scene.start(outdated);
+    scene.until("the spare has the map", () => outdated.process?.opened?.layout.version === 1);
+    scene.operator.carryOut(["grow"]);
+    scene.isolate("n2");
+    expect(scene.runUntil(() => scene.operator.waitsFor === null, 60_000)).toBe(true);
+    scene.wipe(first);
+    scene.network.heal();
+    scene.isolate("n1", "n2");
+    scene.start(first);
+    scene.until("it has the old map", () => first.process?.opened?.layout.version === 1);
+    scene.run(5000);
+    expect(scene.get("n1", KEY)).toBe("refused");
+    if (restarts) scene.kill(first);
+    scene.network.heal();
+    scene.start(first);
+    scene.untilWhole();
+    expect(scene.get("n1", KEY)).toBe("1");
+  },
+);

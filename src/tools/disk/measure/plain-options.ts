@@ -53,13 +53,11 @@ function plainPatternOf(job: PlainJob): PlainPattern {
   const count = (name: string, otherwise = 0): number => Number(options[name] ?? otherwise);
   const [service, turn = 1] = (options.file_service_type ?? "").split(":");
   const loops = job.operations === undefined ? 0 : count("loops", 1);
-  // Even with percentage_random=0, fio draws an offset when a random job has reached the very end of its file.
-  const leastShare = regionsOf(job).every(({ bytes }) => bytes % job.bytes === 0) ? Number.EPSILON : 0;
   const isPaced = job.options === undefined && rate > 0 && Number.isFinite(seconds);
   return {
     ...bothDirectionsOf(job),
     readShare,
-    randomShare: order === "sequential" ? 0 : Math.max(count("percentage_random", 100) / 100, leastShare),
+    randomShare: order === "sequential" ? 0 : count("percentage_random", 100) / 100,
     skew: order === "sequential" ? 0 : order,
     visitsOnce: overlapOf(job) === "never",
     takesNext: takesNextBlock(job),
