@@ -38,6 +38,14 @@ function toolIn(home, argv, text) {
   return { argv, cwd };
 }
 
+/** @type {(printed: string, sections: import("./diff-fio/jobs.mjs").Section[]) => boolean} */
+function failsOnlyByOverlap(printed, sections) {
+  const remark = /^.*overwrite each other/m.exec(printed)?.[0] ?? "";
+  const remarked = sections.filter(({ title, own }) => remark.includes(`"${own.name ?? title}`));
+  const isRemarked = (/** @type {string} */ line) => remarked.some((one) => line.endsWith(`/${one.options.filename}`));
+  return printed.match(/^FAILED: .*/gm)?.every(isRemarked) ?? false;
+}
+
 /**
  * @param {import("./diff-fio/jobs.mjs").JobFile} file
  * @param {number} number
@@ -51,7 +59,7 @@ async function runBoth({ text, sections }, number, home) {
   const [theirs, ours] = await Promise.all([traced(fio()), traced(plogdb())]);
   if (ours.code === 2)
     return { outcome: `refused: ${ours.text.split("\n")[0]?.replace(/.*: /, "")}`, remarks: [], silent: [] };
-  if (ours.code === 3 && ours.text.includes("overwrite each other") && theirs.text.includes("multiple writers"))
+  if (ours.code === 3 && failsOnlyByOverlap(ours.text, sections) && theirs.text.includes("multiple writers"))
     return { outcome: "both warn of jobs that overwrite each other", remarks: [], silent: [] };
   if (ours.code !== 0)
     return {
@@ -84,8 +92,11 @@ async function trySeed(seed, home) {
     number <= RUNS && silent.length > 0 && !silent.some(({ aspect }) => /^(exit|verdict)/.test(aspect));
     number++
   ) {
-    const again = (await runBoth(file, number, home)).silent.map(nameOf);
-    silent = silent.filter((one) => again.includes(nameOf(one)));
+    const again = await runBoth(file, number, home);
+    const names = again.silent.map(nameOf);
+    // A run that has compared nothing refutes nothing.
+    if (again.outcome.startsWith("compared")) silent = silent.filter((one) => names.includes(nameOf(one)));
+    else silent = [...silent, ...again.silent];
   }
   summary.outcomes[outcome] = (summary.outcomes[outcome] ?? 0) + 1;
   for (const remark of remarks) summary.intended[remark] = (summary.intended[remark] ?? 0) + 1;

@@ -205,12 +205,12 @@ function factsOfFile({ files, openings }, file) {
 /** @type {(trace: Trace, sections: Section[]) => Record<string, Fact>} */
 function factsOfRings({ rings }, sections) {
   const all = [...rings.values()];
+  const sizes = all.map(({ entries }) => entries);
+  // plogdb makes new rings after a ramp.
+  const hasRamp = sections.some(({ options }) => options.ramp_time !== undefined);
   const isExact = !sections.some((one) => one.options.time_based || hasMixedSizes(one));
   return {
-    "queue, rings": all
-      .map(({ entries }) => entries)
-      .sort()
-      .join(),
+    "queue, rings": hasRamp ? setOf(sizes) : sizes.sort().join(),
     "submitted to rings": isExact ? String(sum(all.map(({ submitted }) => submitted))) : "",
   };
 }

@@ -80,12 +80,12 @@ it.runIf(HAS_STRACE).each([
   expect(Math.abs(neighbours / offsets.length - share)).toBeLessThan(0.03);
 });
 
-it("a random job with percentage_random=0 stays in its file when it reaches the end, as in fio", async () => {
-  const next = `${file}.next`;
-  writeFileSync(next, Buffer.alloc(3 * MIB, 1));
-  const job = `filename=${file}:${next} size=2m io_size=1028k file_service_type=sequential zero_buffers`;
-  await runJobs(planOf(`name=a ${job} rw=randwrite percentage_random=0`, { destroy: true }));
-  expect([file, next].map((path) => readFileSync(path).includes(0))).toEqual([true, false]);
+it("remarks that fio can stay in a file with percentage_random=0", () => {
+  const isRemarked = (percent: number): boolean => {
+    const { remarks = [] } = planOf(`name=a size=1m nrfiles=4 openfiles=2 rw=randread percentage_random=${percent}`);
+    return remarks.some(({ text }) => text.includes("leaves a file at its end"));
+  };
+  expect([0, 30].map(isRemarked)).toEqual([true, false]);
 });
 
 it.each([

@@ -70,7 +70,7 @@ function onVerifying(job: PlainJob): Note[] {
       "has several threads for a file, whose operations can overtake each other.",
     ],
     [
-      hasShiftedRegions(job),
+      !onlyChecks && hasShiftedRegions(job),
       "has numjobs that overwrite each other, so a sound disk can fail, as with fio. Make offset_increment at least as large as size.",
     ],
     [unused.length > 0, `verifies each block once in a pass, and ignores ${unused.join(", ")}.`],
@@ -119,6 +119,12 @@ function onFiles(job: PlainJob, files: Files): Note[] {
     [
       shares.length > 1 && options.filename === undefined && options.filename_format?.includes("$jobnum") === false,
       "runs all its numjobs; without $jobnum in filename_format, fio 3.33 runs only one.",
+    ],
+    [
+      job.order !== "sequential" &&
+        options.percentage_random === "0" &&
+        (options.openfiles ?? options.file_service_type) !== undefined,
+      "leaves a file at its end; with percentage_random=0, fio can stay in it, and never reach the other files.",
     ],
     [disks > 1, `has a result for each of its ${disks} disks; fio reports their sum.`],
     [
@@ -240,7 +246,7 @@ function onLoad(job: PlainJob): Note[] {
     [
       operations !== undefined && rampSeconds > 0,
       verifying === undefined
-        ? "does its whole amount after ramp_time, in a queue of its own."
+        ? "does its whole amount after ramp_time."
         : "counts the work of ramp_time towards its amount.",
     ],
     [
