@@ -38,14 +38,6 @@ function toolIn(home, argv, text) {
   return { argv, cwd };
 }
 
-/** With lfsr and blockalign in a small file, fio 3.33 can do nothing, and yet exit with 0. */
-function isSkippedByFio(/** @type {import("./diff-fio/compare.mjs").Difference} */ { sections, aspect, theirs }) {
-  const hasBoth = sections.every(
-    (one) => one.options.random_generator === "lfsr" && one.options.blockalign !== undefined,
-  );
-  return hasBoth && aspect === "queue" && theirs === '"none"';
-}
-
 /** @type {(printed: string, sections: import("./diff-fio/jobs.mjs").Section[]) => boolean} */
 function failsOnlyByOverlap(printed, sections) {
   const remark = /^.*overwrite each other/m.exec(printed)?.[0] ?? "";
@@ -77,7 +69,6 @@ async function runBoth({ text, sections }, number, home) {
     };
   if (theirs.code !== 0) return { outcome: "fio fails", remarks: [], silent: [] };
   const all = compareTraces(theirs.trace, ours.trace, sections);
-  if (all.some(isSkippedByFio)) return { outcome: "fio fails", remarks: [], silent: [] };
   const verifying = sections.find((one) => one.options.verify ?? one.options.verify_pattern);
   const verdicts = verifying === undefined || number > 1 ? [] : await compareVerdicts(fio(), plogdb(), verifying);
   const remarks = [...new Set(all.flatMap((one) => remarkOn(one, ours.text) ?? []))];

@@ -155,12 +155,7 @@ function flushesOf(all, section) {
   const isExact = !isTimed && !hasMixedSizes(section) && !/rw/.test(rw);
   // A repeated flush has nothing to do. But in a pool of threads, the flushes of several writes can follow the last one.
   const hasPool = sharesOpenings(all);
-  // fio opens a file again to read it back. A flush at that close has nothing to do either.
-  const verifies = (section.options.verify ?? section.options.verify_pattern) !== undefined;
-  const writers = new Set(all.flatMap(({ isRead, opening }) => (isRead ? [] : opening)));
-  const calls = all
-    .filter(({ opening }) => !verifies || writers.has(opening))
-    .flatMap(({ flushes }) => (hasPool ? flushes : [...new Set(flushes)]));
+  const calls = all.flatMap(({ flushes }) => (hasPool ? flushes : [...new Set(flushes)]));
   return Object.fromEntries(
     ["fsync", "fdatasync"].map((call) => {
       const hits = calls.filter((one) => one === call).length;
@@ -205,12 +200,12 @@ function factsOfFile({ files, openings }, file) {
 /** @type {(trace: Trace, sections: Section[]) => Record<string, Fact>} */
 function factsOfRings({ rings }, sections) {
   const all = [...rings.values()];
-  const sizes = all.map(({ entries }) => entries);
-  // plogdb makes new rings after a ramp.
-  const hasRamp = sections.some(({ options }) => options.ramp_time !== undefined);
   const isExact = !sections.some((one) => one.options.time_based || hasMixedSizes(one));
   return {
-    "queue, rings": hasRamp ? setOf(sizes) : sizes.sort().join(),
+    "queue, rings": all
+      .map(({ entries }) => entries)
+      .sort()
+      .join(),
     "submitted to rings": isExact ? String(sum(all.map(({ submitted }) => submitted))) : "",
   };
 }
