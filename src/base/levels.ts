@@ -7,7 +7,7 @@
  * The newest protocol version that this program supports. Each message or stored format that older programs do not know
  * needs a higher one. Two peers use the lower one of their versions (P34).
  */
-export const PROTOCOL_VERSION = 15;
+export const PROTOCOL_VERSION = 16;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
 export const NEWEST_LEVEL = 13;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
@@ -63,6 +63,7 @@ export const RELEASES = [
   { version: "0.5.0", protocol: 13 },
   { version: "0.6.0", protocol: 14 },
   { version: "0.7.0", protocol: 15 },
+  { version: "0.8.0", protocol: 16 },
 ] as const;
 
 /** The programs that support a protocol version or level, for messages: "plogdb 0.3.0 or later". */

@@ -301,7 +301,7 @@ describe("what needs attention", () => {
     expect(finding({ diverged: 1 })[0]).toMatch(/^critical: n1 found different values/);
     expect(texts({ clockAheadMs: -5000, version: "9" })).toEqual([
       "warning: The clock of n1 is 5.0 s behind.",
-      "note: The nodes run several releases: 0.7.0, 9.",
+      "note: The nodes run several releases: 0.8.0, 9.",
     ]);
     expect(texts({ state: "failed", memory: { usedBytes: 90 << 20, limitBytes: 100 << 20 } })).toEqual([
       "critical: n1 has stopped serving after a failure.",
