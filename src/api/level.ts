@@ -15,6 +15,7 @@ import { STORE_NAMES } from "../kv/options.js";
 import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "../kv/storage.js";
 import { readText } from "../storage/places/read-text.js";
 import { queueMicrotask, setImmediate } from "../storage/real-timers.js";
+import { takeArgumentsAtOnce, withOwnBytes } from "./level/arguments.js";
 
 /** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
 export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}
@@ -147,7 +148,8 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   }
 
   /** @internal */
-  _getMany(keys: readonly Buffer[], options: ReadOptions): Promise<(Buffer | undefined)[]> {
+  _getMany(given: readonly Buffer[], options: ReadOptions): Promise<(Buffer | undefined)[]> {
+    const keys = given.length > READ_AT_ONCE ? withOwnBytes(given) : given;
     return this.#withSnapshot(options, async (snapshot) => {
       const values: (Buffer | undefined)[] = [];
       while (values.length < keys.length) {
@@ -205,7 +207,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
 
   /** @internal */
   _clear(options: LevelRange): Promise<void> {
-    return this.#track(this.#clear(options));
+    return this.#track(this.#clear(withOwnBytes(options)));
   }
 
   /** A snapshot of the whole range would have to keep every deleted value. So each step lists its keys in a new one. */
@@ -223,7 +225,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
 
   /** @internal */
   _iterator(options: LevelRange): LevelIterator {
-    return new LevelIterator(this, options, options.snapshot?.inner ?? this.store.snapshot());
+    return new LevelIterator(this, withOwnBytes(options), options.snapshot?.inner ?? this.store.snapshot());
   }
 
   /** @internal */
@@ -231,3 +233,5 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     return new LevelSnapshot(options, this.store.snapshot());
   }
 }
+
+takeArgumentsAtOnce(PlogLevel.prototype);

@@ -83,6 +83,7 @@ import { type Bounds, type Change, type Engine, Writer } from "./writer.js";
 import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
 import { emitWarnings, placeWarningsOf } from "../storage/places/place.js";
 import { type Listing, listingOf } from "./listing.js";
+import { callersContext, copied } from "./callers.js";
 
 export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.js";
 export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../storage/store.js";
@@ -340,11 +341,12 @@ export class KvStore {
     const [inner, expiresAtMs] = [keyOf(key), expiryOption("update", options)];
     requireFunction("change", change);
     return this.#transactions.run(async (attempt) => {
-      const changed = await change(await attempt.get(inner));
+      const changed = await copied(change(await attempt.get(inner)));
       if (changed === null) attempt.write(deletionOf(inner));
       else if (changed !== undefined) {
+        const value = copied(valueOf(changed));
         const header = headerWithExpiry(expiresAtMs ?? (await attempt.expiresAt(inner)) ?? undefined);
-        attempt.write(putOf(inner, valueOf(changed), header));
+        attempt.write(putOf(inner, value, header));
       }
       return attempt.get(inner);
     });
@@ -363,7 +365,7 @@ export class KvStore {
    * ```
    */
   on(event: "change", listener: (change: Change) => void): this {
-    this.#listenersOf(event, listener).add(listener);
+    this.#listenersOf(event, listener).set(listener, callersContext());
     return this;
   }
 
@@ -844,14 +846,15 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
     isOn(options, "preload"),
   ];
   let turn: CallBatch | null = null;
+  const inContext = callersContext();
   const sink: StoreSink = {
     onDurable: (token, status) => turn?.onDurable(token, status),
     onRead: (tag, status, value) => turn?.onRead(tag, status, value),
     onFailed: (message) => {
       turn?.onFailed(message);
-      options.onFailed?.(statusError("failed", message));
+      inContext(() => options.onFailed?.(statusError("failed", message)));
     },
-    onDamaged: (key, position) => options.onDamaged?.({ key: keyBytes(key), position }),
+    onDamaged: (key, position) => inContext(() => options.onDamaged?.({ key: keyBytes(key), position })),
   };
   const store = await new Promise<Engine>((resolve, reject) => {
     // `maxValue` limits the values of callers, and not the journal.

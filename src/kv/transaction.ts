@@ -14,6 +14,7 @@ import { MomentView, type PresentView, type View } from "./views.js";
 import { copyOf, costOf } from "./writer.js";
 import { warnOfSurplusOptions } from "./no-options.js";
 import { clearTimeout, setTimeout } from "../storage/real-timers.js";
+import { callersContext } from "./callers.js";
 
 const MAX_ATTEMPTS = 8;
 /** The second attempt holds other writes back for at most this long, and each further one for twice as long. */
@@ -180,7 +181,11 @@ export class Transactions {
     return this.#present.writer.turn.call(async () => {
       let outcome = await this.#attempt(body, null, (commit) => this.#commits.add(commit));
       for (let attempts = 1; outcome === null && attempts < MAX_ATTEMPTS; attempts++) {
-        outcome = await this.#attemptAlone(body, FIRST_HOLD_MS << (attempts - 1));
+        const inContext = callersContext(); // the gate runs its sections in the context of the call that shut it
+        outcome = await this.#attemptAlone(
+          (attempt) => inContext(() => body(attempt)),
+          FIRST_HOLD_MS << (attempts - 1),
+        );
       }
       if (outcome !== null) return outcome.result;
       const text = `other writes changed what the transaction had read in each of ${MAX_ATTEMPTS} attempts`;

@@ -8,6 +8,7 @@ import { CallBatch } from "./call-batch.js";
 import { isJournalKey, keyBytes, keyTooLong, type Write } from "./values.js";
 import { WriteGate } from "./write-gate.js";
 import { queueMicrotask } from "../storage/real-timers.js";
+import type { InContext } from "./callers.js";
 
 export type Engine = Store & Pick<NativeStore, "buildOrder" | "range" | "fail">;
 
@@ -42,7 +43,7 @@ export class Writer {
   readonly bounds: Bounds;
   readonly gate: WriteGate;
   readonly history: History;
-  readonly listeners = new Set<(change: Change) => void>();
+  readonly listeners = new Map<(change: Change) => void, InContext>();
   /** False while no key has had an expiry. Reads then need not look at headers. */
   mayExpire = false;
   readonly #onExpiring: () => void;
@@ -111,7 +112,7 @@ export class Writer {
       if (kind === "mark" || isJournalKey(key)) continue;
       const change = { type: kind === "put" ? kind : deletion, key: keyBytes(key) };
       // An exception of a listener is uncaught, and does not make a durable write look failed.
-      for (const listener of this.listeners) queueMicrotask(() => listener(change));
+      for (const [listener, inContext] of this.listeners) queueMicrotask(() => inContext(() => listener(change)));
     }
   }
 }

@@ -20,6 +20,7 @@ import type {
   StateMachine,
   StateMachineOptions,
 } from "./types.js";
+import { callersContext } from "../../kv/callers.js";
 
 const MAX_REQUEST_ID_BYTES = 256;
 /** Of one call of the executor, so that a long read does not hold up the node. */
@@ -155,7 +156,11 @@ export class Logs {
    */
   follow(target: string | { readonly prefix: string }, options: FollowOptions = {}): AsyncIterableIterator<LogEvent> {
     checkOptions("follow", options, { from: true, signal: true });
-    const checked = { from: options.from, signal: signalOf(options.signal) };
+    const [{ from }, inContext] = [options, callersContext()];
+    const checked = {
+      from: typeof from === "function" ? (entity: string) => inContext(() => from(entity)) : from,
+      signal: signalOf(options.signal),
+    };
     if (typeof target === "string") return follow(this.#host, target, "one", checked);
     checkOptions("follow", target, { prefix: true });
     return follow(this.#host, target.prefix, "all", checked);

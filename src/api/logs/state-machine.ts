@@ -16,6 +16,7 @@ import { type LogHost, resultOf } from "./host.js";
 import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.js";
 import { RANKS } from "../../values/key-lists.js";
 import { queueMicrotask } from "../../storage/real-timers.js";
+import { callersContext, copied } from "../../kv/callers.js";
 
 const NAMES: OptionNames<StateMachineOptions> = {
   prefix: true,
@@ -102,6 +103,7 @@ function listing(host: LogHost, prefix: Key, isFollowed: (key: Key) => boolean):
 class Application {
   readonly #options: StateMachineOptions;
   readonly #ended: AbortSignal;
+  readonly #inContext = callersContext();
   readonly #running = new Set<Promise<unknown>>();
 
   constructor(options: StateMachineOptions, ended: AbortSignal) {
@@ -123,7 +125,7 @@ class Application {
         }),
       snapshot:
         snapshot &&
-        ((key, done) => this.#run(done, async () => snapshotOf(await snapshot.call(options, entityOf(key))))),
+        ((key, done) => this.#run(done, async () => snapshotOf(await copied(snapshot.call(options, entityOf(key)))))),
     };
   }
 
@@ -131,7 +133,8 @@ class Application {
     if (this.#ended.aborted || failure.status === "unknown") return;
     const [error, entity] = [callError(failure, "read"), entityOf(key)];
     if (error instanceof PlogError && error.retryable) return;
-    if (this.#options.onError !== undefined) queueMicrotask(() => this.#options.onError?.(error, entity));
+    if (this.#options.onError !== undefined)
+      queueMicrotask(() => this.#inContext(() => this.#options.onError?.(error, entity)));
     else process.emitWarning(`the state machine has failed on the log ${JSON.stringify(entity)}: ${String(error)}`);
   }
 
@@ -150,7 +153,7 @@ class Application {
   #run<Result>(done: Done<Result>, work: () => Promise<Result>): void {
     const running = Promise.resolve().then(() => {
       this.#ended.throwIfAborted();
-      return work();
+      return this.#inContext(work);
     });
     const end: Done<Result> = (outcome) => {
       this.#running.delete(running);
