@@ -41,7 +41,7 @@ groups:
       # The nodes judge themselves, and the metric carries severity and remedy. The kinds that are left out have their own
       # alerts below.
       - alert: PlogdbCriticalProblem
-        expr: plogdb_problem{severity="critical", kind!~"full|out-of-memory|diverged"} == 1
+        expr: plogdb_problem{severity="critical", kind!~"full|out-of-memory|lacks-keys|diverged"} == 1
         for: 30s
         annotations:
           summary: "{{ $labels.instance }} has the problem {{ $labels.kind }}; plogdb cluster status has the details"
@@ -83,6 +83,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Keys fill the memory of {{ $labels.instance }}, and it refuses writes"
+          action: "{{ $labels.remedy }}"
+      - alert: PlogdbLacksKeys
+        expr: plogdb_problem{kind="lacks-keys"} == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} lacks keys for which it had no space, so they have a copy less"
           action: "{{ $labels.remedy }}"
       - alert: PlogdbLowOnMemory
         expr: plogdb_problem{kind="low-on-memory"} == 1

@@ -68,8 +68,9 @@ export interface Context {
   proposedBytes: number;
   /** When a write last waited for free space. */
   awaitedSpaceTick: number;
-  /** How often this replica had no space for an entry. */
+  /** How often this replica had no space for an entry, and when that last happened. */
   entriesNotStored: number;
+  notStoredTick: number;
   /**
    * True unless a majority answers and votes for all keys. Writes then use two phases, which propose nothing before a
    * majority has promised. So a write that finds no majority ends as NOT APPLIED (P10).

@@ -41,9 +41,10 @@ function fitsStore(context: Context, { key, plog, writes, newInRange }: KeyInsta
 }
 
 function hasSpaceFor(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
-  const fits = fitsStore(context, instance, entry);
-  if (!fits) context.entriesNotStored++;
-  return fits;
+  if (fitsStore(context, instance, entry)) return true;
+  context.entriesNotStored++;
+  context.notStoredTick = context.tick;
+  return false;
 }
 
 export function isSmallOfCluster(key: Key, bytes: number): boolean {

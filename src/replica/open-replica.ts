@@ -339,6 +339,7 @@ function newContext(
     peersWindowBytes: Infinity,
     proposedBytes: 0,
     entriesNotStored: 0,
+    notStoredTick: -Infinity,
     groupSpace: "enough",
     doubtsMajority: false,
     mayBeBehind: false,

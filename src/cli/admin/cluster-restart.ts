@@ -26,14 +26,22 @@ export interface RestartOptions extends WaitOptions {
 
 export async function clusterRestart(options: RestartOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
-  await untilAllReady(options, output);
+  const left = new Map<string, NodeEntry>();
   for (const [name, [node]] of groupedBy(await clusterNodes(options, access), ({ id }) => machineOf(id))) {
-    if (node === undefined) continue;
-    if (!hasClientPort(node)) {
+    if (node !== undefined && hasClientPort(node)) left.set(name, node);
+    else {
       output.event("skipped", { node: name });
       output.line(`${name} is left out: it runs inside a program`);
-      continue;
     }
+  }
+  // A machine that lacks keys goes first: the restart may bring it more space, and no complete one can be spared before.
+  const nextMachine = async (): Promise<readonly [string, NodeEntry] | undefined> => {
+    const [lacking] = await untilAllReady(options, output, (id) => left.has(machineOf(id)));
+    return [...left].find(([name]) => lacking === undefined || name === machineOf(lacking));
+  };
+  for (let next = await nextMachine(); next !== undefined; ) {
+    const [name, node] = next;
+    left.delete(name);
     const before = await runOf(node, access);
     if (before === null) throw halted(name, "it does not answer");
     output.event("restarting", { node: name });
@@ -41,7 +49,7 @@ export async function clusterRestart(options: RestartOptions, output: Output): P
     if (options.with === undefined) await askToEnd(name, node, access);
     else await runCommand(options.with, name, node);
     await untilNewRun(name, async () => ((await runOf(node, access)) ?? before) !== before, options, output);
-    await untilAllReady(options, output);
+    next = await nextMachine();
     output.event("restarted", { node: name });
   }
   output.event("ready", {});

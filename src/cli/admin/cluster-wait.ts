@@ -1,6 +1,6 @@
 /** `plogdb cluster wait`: ends when the cluster can spare the next node, for example during a rolling restart. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { reasonToWait } from "../../services/monitoring/readiness.js";
+import { apartFromLackingKeys, reasonToWait } from "../../services/monitoring/readiness.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { clusterNodes } from "../../tools/common/cluster-nodes.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
@@ -22,8 +22,12 @@ export async function clusterWait(options: WaitOptions, output: Output): Promise
   return EXIT.ok;
 }
 
-/** Throws a CommandError after the timeout. */
-export async function untilAllReady(options: WaitOptions, output: Output): Promise<void> {
+/** Returns the nodes that lack keys and may do so. Throws a CommandError after the timeout. */
+export async function untilAllReady(
+  options: WaitOptions,
+  output: Output,
+  mayLackKeys: (node: string) => boolean = () => false,
+): Promise<readonly string[]> {
   const { timeout } = options;
   if (!/^\d+$/.test(timeout)) throw new CommandError(EXIT.usage, `--timeout ${timeout}: use a whole number of seconds`);
   const endMs = performance.now() + 1000 * Number(timeout);
@@ -31,8 +35,12 @@ export async function untilAllReady(options: WaitOptions, output: Output): Promi
   for (let reportMs = 0; ; ) {
     const nodes = await clusterNodes(options, access);
     const all = await Promise.all(nodes.map((node) => statusOfMember(node, nodes, access)));
-    const reasons = all.flatMap((one) => (one.reached ? (reasonToWait(one.status) ?? []) : `${one.node}: ${one.why}.`));
-    if (reasons.length === 0) return;
+    const reasons = all.flatMap((one) => {
+      if (!one.reached) return `${one.node}: ${one.why}.`;
+      return reasonToWait(mayLackKeys(one.node) ? apartFromLackingKeys(one.status) : one.status) ?? [];
+    });
+    if (reasons.length === 0)
+      return all.filter((one) => one.reached && one.status.catchUp.lacksKeys).map(({ node }) => node);
     const refusal = reasons.find((reason) => /\b(NOAUTH|WRONGPASS|NOPERM)\b/.test(reason));
     if (refusal !== undefined) throw new CommandError(EXIT.failed, refusal);
     if (performance.now() >= endMs)

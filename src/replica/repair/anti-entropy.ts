@@ -19,6 +19,7 @@ import { RangeJob, type RangeOptions } from "./range-job.js";
 import { Responder } from "./responder.js";
 import { Settler } from "./settler.js";
 import { Stream } from "./stream.js";
+import { HASH_RANGES } from "../../codec/collection.js";
 
 /** A store with up to this many keys is compared in one chunk. */
 const SMALL_KEYS = 2000;
@@ -62,8 +63,10 @@ export interface AntiEntropyStats {
   readonly found: Readonly<PassFindings>;
   /** Ticks since the last pass ended; -1 = none has ended. */
   readonly sinceTicks: number;
-  /** A pass without gaps has begun and ended since this replica last reached a majority again. */
+  /** A pass without gaps has begun and ended since this replica last reached a majority again, or left out an entry. */
   readonly hasCompared: boolean;
+  /** The store had no space for an entry, and no such pass has followed. */
+  readonly lacksKeys: boolean;
 }
 
 interface Pass {
@@ -99,6 +102,11 @@ interface Pass {
   followedAt: number;
   /** State of the slots at the beginning (OpenSlots.changes). */
   readonly slots: number;
+}
+
+/** Until then, an early pass would only find the same keys lacking. */
+function storesAll({ diskFull, hasReserve, openRanges }: AntiEntropyHost["context"]): boolean {
+  return !diskFull || (hasReserve && openRanges >= HASH_RANGES);
 }
 
 export class AntiEntropy {
@@ -151,7 +159,11 @@ export class AntiEntropy {
   }
 
   get hasCompared(): boolean {
-    return this.#comparedTick > this.#contact.cutOffTick;
+    return this.#comparedTick > this.#contact.cutOffTick && !this.#lacksKeys();
+  }
+
+  #lacksKeys(): boolean {
+    return this.#peers.length > 0 && this.#host.context.notStoredTick >= this.#comparedTick;
   }
 
   #backlog(): number {
@@ -172,6 +184,7 @@ export class AntiEntropy {
       found: this.#found,
       sinceTicks: this.#endedTick < 0 ? -1 : tick - this.#endedTick,
       hasCompared: this.hasCompared,
+      lacksKeys: this.#lacksKeys(),
     };
   }
 
@@ -272,6 +285,8 @@ export class AntiEntropy {
     pace.takeBytes(counters.bytesFetched - this.#pacedBytes);
     this.#pacedBytes = counters.bytesFetched;
     this.#noticeReturned();
+    if (this.#lacksKeys() && storesAll(context))
+      this.#nextPassTick = Math.min(this.#nextPassTick, context.tick + GAP_TICKS);
     if (this.#contact.isMajority) this.#settler.beat();
     if (this.#stream !== null) this.#driveStream(this.#stream);
     else if (this.#pass === null && context.tick >= this.#nextPassTick && !this.#waitsForPeer()) this.#begin();
@@ -569,7 +584,7 @@ export class AntiEntropy {
     if (pass.includesLearners) this.#afterLearners(pass);
     const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
-    const gapTicks = pass.hasGap && !this.hasCompared && !context.lacksMemory ? GAP_TICKS : jittered;
+    const gapTicks = pass.hasGap && !this.hasCompared && storesAll(context) ? GAP_TICKS : jittered;
     const pause = Math.min(isDone ? jittered : this.#retryTicks, jittered, gapTicks);
     this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;
     this.#nextPassTick = Math.min(context.tick + pause, Math.max(context.tick, pass.followedAt));

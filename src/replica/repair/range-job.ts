@@ -330,6 +330,7 @@ export class RangeJob {
       if (step === undefined || !pace.mayTake) break;
       pace.takeKey();
       if (this.#hasMemoryFor(step.key)) this.#do(step.key, step.action);
+      else context.notStoredTick = context.tick;
     }
     this.#steps.splice(0, at);
     if (this.#steps.length > 0) return;

@@ -16,6 +16,8 @@ export interface PeerView {
   readonly rttUs: number;
   /** The node has been sick, or has had a slow disk, for some seconds. It leads no keys (P17). */
   readonly isSlow: boolean;
+  /** The node may lack entries. */
+  readonly isBehind: boolean;
   /** Whether the node counts towards a majority. "silent": it does not answer. */
   readonly role: "voter" | "learner" | "silent";
 }
@@ -45,6 +47,7 @@ export function viewPeers(context: PeerContext, identity: Identity, sessions: Vi
         incarnation,
         rttUs: 0,
         isSlow,
+        isBehind: sessions.majority.own.isBehind,
         role: roleOf(sessions.majority.own),
       };
     }
@@ -52,7 +55,8 @@ export function viewPeers(context: PeerContext, identity: Identity, sessions: Vi
     const { incarnation, refused: detail, roundTripUs } = peer;
     const state = stateOf(peer, context.suspected[replica] === true);
     const role = answers(peer) ? roleOf(peer.standing) : "silent";
-    return { replica, nodeId, state, detail, incarnation, rttUs: Math.round(roundTripUs), isSlow, role };
+    const { isBehind } = peer.standing;
+    return { replica, nodeId, state, detail, incarnation, rttUs: Math.round(roundTripUs), isSlow, role, isBehind };
   });
 }
 
@@ -85,6 +89,7 @@ export function mergePeers(groups: readonly (readonly PeerView[])[], nodeIds: re
         incarnation: Math.max(...views.map(({ incarnation }) => incarnation)),
         rttUs: times.length === 0 ? 0 : Math.min(...times),
         isSlow: views.some(({ isSlow }) => isSlow),
+        isBehind: views.some(({ isBehind }) => isBehind),
         role: ROLES.findLast((role) => views.some((view) => view.role === role)) ?? worst.role,
       },
     ];

@@ -45,6 +45,7 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
     antiEntropy: {
       restoring: false,
       hasCompared: true,
+      lacksKeys: false,
       passes: 0,
       bucketsDone: DIGEST_BUCKETS,
       backlog: 0,

@@ -170,6 +170,10 @@ const STATISTICS = {
     (r) => r.antiEntropy.hasCompared,
     (groups) => groups.every((one) => one),
   ),
+  lacksKeys: fact(
+    (r) => r.antiEntropy.lacksKeys,
+    (groups) => groups.some((one) => one),
+  ),
   sweepFound: fact((r) => r.antiEntropy.found, mergeFindings),
   catchUpBacklog: gauge("Keys that wait to be fetched, restored or examined.", (r) => r.antiEntropy.backlog),
   catchUpAgeTicks: gauge("Milliseconds since the backlog's pass began.", (r) => r.antiEntropy.backlogAgeTicks, most),

@@ -61,6 +61,8 @@ export interface NodeCondition {
     readonly keysFetched: number;
     /** It has compared all keys since it last reached a majority again. Reported from 0.4.0 on. */
     readonly isDone?: boolean;
+    /** It had no memory or disk space for some writes, and has not fetched them yet. Reported from 0.8.0 on. */
+    readonly lacksKeys?: boolean;
   };
   readonly verification: {
     readonly passes: number;

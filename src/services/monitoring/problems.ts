@@ -85,6 +85,13 @@ export const RULES: readonly Rule[] = [
         : null,
   },
   {
+    kind: "lacks-keys",
+    severity: "critical",
+    remedy:
+      "Stop no other node. It catches up when it has memory and disk space: see docs/operate/memory.md#a-node-that-lacks-keys.",
+    find: lackingText,
+  },
+  {
     kind: "old-intent",
     severity: "critical",
     remedy:
@@ -225,6 +232,11 @@ export const RULES: readonly Rule[] = [
     find: (status) => aboutPlaces(status, "not-mounted", "copy-on-write"),
   },
 ];
+
+/** Null: the node has had space for all writes, or has fetched them since. */
+export function lackingText({ node, catchUp }: JudgedStatus): string | null {
+  return catchUp.lacksKeys === true ? `${node} lacks keys for which it had no space, so they have a copy less.` : null;
+}
 
 /** Null: the node does not load its cache. */
 export function loadingText({ node, cache }: JudgedStatus): string | null {

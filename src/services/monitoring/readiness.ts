@@ -1,7 +1,7 @@
 /** Whether a request to this node can succeed. A full store counts as ready, because clients must reach it to delete keys. */
 import { majorityOf } from "../../paxos/quorum.js";
 import type { GroupReport } from "./cluster-report.js";
-import { type JudgedStatus, loadingText, whyInvalid } from "./problems.js";
+import { type JudgedStatus, lackingText, loadingText, whyInvalid } from "./problems.js";
 import { groupReport, replicaStatus } from "./replica-status.js";
 import type { ReportedNode } from "./vitals.js";
 
@@ -58,20 +58,31 @@ export function reasonToWait(status: JudgedStatus): string | null {
   if (status.sick?.some((one) => one.node === node) === true) return `${node} is sick.`;
   const hasCompared = peers.length <= 1 || (catchUp.isDone ?? verification.passes > 0);
   const warming = status.isWarming === true ? `${node} warms up.` : null;
-  return loadingText(status) ?? (hasCompared ? warming : `${node} catches up.`);
+  return lackingText(status) ?? loadingText(status) ?? (hasCompared ? warming : `${node} catches up.`);
+}
+
+/** The status of a node, as if it did not lack the keys for which it had no space. */
+export function apartFromLackingKeys(status: JudgedStatus): JudgedStatus {
+  const { catchUp } = status;
+  if (catchUp.lacksKeys !== true) return status;
+  return { ...status, isWarming: false, catchUp: { ...catchUp, lacksKeys: false, isDone: true } };
 }
 
 const SETTLED = new WeakSet<ReportedNode>();
 
 /**
  * The further check of `/readyz?settled`: since its start, the node has become able to do the work of another one. A missing
- * peer does not count, because clients then need this node all the more.
+ * peer does not count, because clients then need this node all the more. Lacking keys count at any time, unless no peer
+ * is up to date either: only clients can make space, so they must reach some node.
  */
 export function settledCheck(node: ReportedNode | null): Check {
   const verdict = (reason: string | null): Check => ({ name: "settled", ok: reason === null, detail: reason ?? "yes" });
   if (node === null) return verdict("not yet");
-  if (SETTLED.has(node)) return verdict(null);
-  const reason = reasonToWait({ ...replicaStatus(node), groups: [], sick: [] });
+  const { lacksKeys, peers } = node.service.stats();
+  const isOutdone = lacksKeys && peers.some(({ role, isBehind }) => role === "voter" && !isBehind);
+  if (SETTLED.has(node) && !isOutdone) return verdict(null);
+  const status = { ...replicaStatus(node), groups: [], sick: [] };
+  const reason = reasonToWait(isOutdone ? status : apartFromLackingKeys(status));
   if (reason === null) SETTLED.add(node);
   return verdict(reason);
 }

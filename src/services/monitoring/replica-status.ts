@@ -75,6 +75,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
       ageMs: stats.catchUpAgeTicks,
       keysFetched: stats.keysFetched,
       isDone: stats.hasCompared,
+      lacksKeys: stats.lacksKeys,
     },
     verification: {
       passes: stats.sweepPasses,

@@ -155,6 +155,7 @@ export class ModelCluster {
       peersWindowBytes: Infinity,
       proposedBytes: 0,
       entriesNotStored: 0,
+      notStoredTick: -Infinity,
       groupSpace: "enough",
       doubtsMajority: false,
       mayBeBehind: false,
