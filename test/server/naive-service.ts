@@ -191,7 +191,17 @@ export class NaiveService implements KeyService {
       deadKeysProblem: "",
       unfenced: [],
       peers: [
-        { replica: 0, nodeId: "n1", state: "self", detail: "", incarnation: 1, rttUs: 0, isSlow: false, role: "voter" },
+        {
+          replica: 0,
+          nodeId: "n1",
+          state: "self",
+          detail: "",
+          incarnation: 1,
+          rttUs: 0,
+          isSlow: false,
+          isBehind: false,
+          role: "voter",
+        },
       ],
       isCutOff: false,
       writes,
