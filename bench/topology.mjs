@@ -15,7 +15,8 @@ import { DEFAULT_REPAIR } from "../dist/replica/common/options.js";
 import { completeReplacement, encodeMap, firstMap, placementOf } from "../dist/map/index.js";
 import { withAddedNodes, withoutNodes } from "../dist/map/move-orders.js";
 import { nextStep } from "../dist/map/move-steps.js";
-import { KEYS_PER_MOVE, SLOTS_PER_MOVE } from "../dist/node/move-service.js";
+import { KEYS_PER_MOVE } from "../dist/replica/moves/slot-counts.js";
+import { SLOTS_PER_MOVE } from "../dist/node/move-service.js";
 import { readBenchOptions } from "./lib/options.mjs";
 import { printResult } from "./lib/table.mjs";
 

@@ -67,12 +67,19 @@ Napi::Value StoreCalls::ReadBulk(const Napi::CallbackInfo& info) {
 
 Napi::Value StoreCalls::ListPlaces(const Napi::CallbackInfo& info) {
   if (!RequireStore(info.Env(), "listPlaces")) return info.Env().Undefined();
+  const Arguments arguments(info);
   size_t header_class = 0;
-  uint64_t least_lsn = 0;
-  if (!Arguments(info).Size(2, UINT8_MAX, &header_class) || !Arguments(info).SafeInteger(3, &least_lsn))
-    return Refuse(info.Env(), "listPlaces takes a class and an LSN");
+  std::span<uint8_t> slots;
+  PlaceQuery query;
+  if (!arguments.Size(2, UINT8_MAX, &header_class) || !arguments.SafeInteger(3, &query.least_lsn) ||
+      !(info[4].IsUndefined() || (arguments.Buffer(4, &slots) && slots.size() == kHashSlots))) {
+    return Refuse(info.Env(), "listPlaces takes a class, an LSN and slots");
+  }
+  query.header_class = static_cast<uint8_t>(header_class);
+  query.slots = slots;
+  if (info[5].IsBoolean()) query.in_namespace = info[5].As<Napi::Boolean>().Value();
   return AdvanceCursor(info, [&](uint64_t cursor, uint64_t until, size_t limit, std::vector<uint64_t>* out) {
-    return store_->ListPlaces(cursor, until, limit, static_cast<uint8_t>(header_class), least_lsn, out);
+    return store_->ListPlaces(cursor, until, limit, query, out);
   });
 }
 

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <vector>
@@ -305,6 +306,14 @@ struct PartQuery {
   bool in_namespace = false;  // which of the bucket's keys count: those in its namespace, or those in none
 };
 
+// Selects keys for bulk work (D30).
+struct PlaceQuery {
+  uint8_t header_class = 0;          // 0 = any
+  uint64_t least_lsn = 0;            // of the highest record
+  std::span<const uint8_t> slots;    // one byte per hash slot, 0 = not wanted; empty = all are wanted
+  std::optional<bool> in_namespace;  // only the keys in a namespace, or only those in none
+};
+
 // Receives the newest live record of a key. It runs under a lock of the index, so it must be quick and must not call
 // the store.
 using KeyVisitor = void (*)(void* context, std::span<const uint8_t> key, uint64_t position,
@@ -391,10 +400,9 @@ class Store {
   virtual uint64_t IterateDue(uint64_t cursor, uint64_t until, size_t limit, uint32_t now, KeyVisitor visit,
                               void* context) = 0;
 
-  // Walks like Iterate, and appends two numbers for each key: a handle of 37 bits, and the block of its highest record.
-  // Several keys can share a handle, which is listed once. A class other than 0 selects the keys of that class (D30).
-  // Records below `least_lsn` are left out.
-  virtual uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class, uint64_t least_lsn,
+  // Walks like Iterate, and appends three numbers for each selected key: a handle of 37 bits, the block of its highest
+  // record, and its hash slot. Keys that share a handle follow each other (D30).
+  virtual uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, const PlaceQuery& query,
                               std::vector<uint64_t>* out) const = 0;
   // Visits the keys that have these handles now.
   virtual void VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const = 0;

@@ -20,12 +20,13 @@ constexpr std::array<uint16_t, 256> MakeTable() {
 
 constexpr std::array<uint16_t, 256> kTable = MakeTable();
 
+}  // namespace
+
 uint32_t SlotOfStoredKey(std::string_view key) {
+  if (key.empty()) return 0;
   if (key[0] != kPagePrefix || key.size() < 3) return SlotOfKey(key.substr(1));
   return (uint32_t{static_cast<uint8_t>(key[1])} << 8 | static_cast<uint8_t>(key[2])) % kHashSlots;
 }
-
-}  // namespace
 
 uint32_t SlotOfKey(std::string_view name) {
   const size_t open = name.find('{');

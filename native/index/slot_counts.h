@@ -19,6 +19,8 @@ inline constexpr char kPagePrefix = 'p';
 
 // Returns the hash slot of a key. `name` is the key without its namespace prefix and its database character.
 uint32_t SlotOfKey(std::string_view name);
+// The same for a key that begins with the character of its database, or for a page.
+uint32_t SlotOfStoredKey(std::string_view key);
 
 inline bool IsCountedBySlot(uint8_t header_class) { return header_class == kLiveClass || header_class == kPageClass; }
 

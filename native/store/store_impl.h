@@ -40,7 +40,7 @@ class StoreImpl : public Store, private WriterObserver {
     if (options_.is_replica()) scheduler_->IndexNames();
     scheduler_->LoadCache();
   }
-  uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class, uint64_t least_lsn,
+  uint64_t ListPlaces(uint64_t cursor, uint64_t until, size_t limit, const PlaceQuery& query,
                       std::vector<uint64_t>* out) const override;
   void VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const override;
   uint64_t ListUndecided(uint64_t cursor, size_t limit, std::vector<uint64_t>* out) const override;

@@ -8,16 +8,17 @@
 
 namespace plogdb {
 
-uint64_t StoreImpl::ListPlaces(uint64_t cursor, uint64_t until, size_t limit, uint8_t header_class, uint64_t least_lsn,
+uint64_t StoreImpl::ListPlaces(uint64_t cursor, uint64_t until, size_t limit, const PlaceQuery& query,
                                std::vector<uint64_t>* out) const {
-  uint64_t last = UINT64_MAX;
   return index_.Walk(cursor, until, limit, [&](const KeyEntry& entry) {
     if (entry.slots == 0) return true;
     const Slot& top = entry.slot[entry.slots - 1];
-    if (top.lsn < least_lsn) return true;
-    const uint64_t handle = entry.hash >> kUnusedBits;
-    if ((header_class == 0 || top.header[0] == header_class) && std::exchange(last, handle) != handle)
-      out->insert(out->end(), {handle, top.place.block});
+    if (top.lsn < query.least_lsn || (query.header_class != 0 && top.header[0] != query.header_class)) return true;
+    const size_t prefix = NamespaceBytes(entry.key);
+    if (query.in_namespace.has_value() && *query.in_namespace != (prefix > 0)) return true;
+    const uint32_t slot = SlotOfStoredKey(entry.key.substr(prefix));
+    if (query.slots.empty() || query.slots[slot] != 0)
+      out->insert(out->end(), {entry.hash >> kUnusedBits, top.place.block, slot});
     return true;
   });
 }

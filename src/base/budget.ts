@@ -70,6 +70,10 @@ export class Account {
     return false;
   }
 
+  get hasClients(): boolean {
+    return !this.#budget.signal.isIdle;
+  }
+
   /** How many items of this cost to begin now. A portion shares frames and flushes, so it may overdraw the account. */
   portion(itemUs: number, least: number, most: number): number {
     if (most <= 0 || !this.mayWork()) return 0;

@@ -29,9 +29,9 @@ export const CLOCKS_VERSION = 8;
 export const MOVES_LEVEL = 9;
 /** The first protocol version in which peers report their standing. */
 export const STANDING_VERSION = 10;
-/** The first protocol version with repair in the order of the disk (P37). */
-export const STREAM_VERSION = 12;
-/** The first protocol version that compares parts of buckets (P38), and streams only recent records. */
+/** The first protocol version in which a peer lists the states of named keys (P37). */
+export const STATES_VERSION = 12;
+/** The first protocol version that compares parts of buckets (P38). */
 export const PARTS_VERSION = 13;
 /**
  * The first protocol version whose nodes know databases. Older nodes mistake the keys of database 1 and above for
@@ -53,6 +53,8 @@ export const WINDOW_VERSION = 14;
 export const LOAD_VERSION = 14;
 /** The first protocol version in which a standing can name a lack of memory (D37). */
 export const MEMORY_VERSION = 15;
+/** The first protocol version that streams pages of entries (P37). */
+export const STREAM_VERSION = 16;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [

@@ -6,6 +6,7 @@
 import { assert } from "../base/assert.js";
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import { type Key, NODE_NAMESPACE, rawKey } from "../base/key.js";
+import { entryPage, type KeyEntry } from "./entry-page.js";
 import {
   blob,
   checked,
@@ -92,7 +93,31 @@ export interface StatesQuery {
   readonly keys: readonly Key[];
 }
 
-/** Asks for the next keys in the order of the receiver's disk. A new number begins with the first key. */
+/** Asks for the next page of chosen entries, in the order of the receiver's disk. A new number begins a new stream. */
+export interface PageQuery {
+  readonly type: "page-query";
+  readonly loss: number;
+  readonly stream: number;
+  /** All peers had confirmed the loss when this was sent (P31). The answer repeats it. */
+  readonly isPoll: boolean;
+  /** The most keys of the page. */
+  readonly keys: number;
+  /** About how many keys the sender lacks, and a random sample of them. Only a stream's first query needs the sample. */
+  readonly lacking: number;
+  readonly sample: readonly Key[];
+}
+
+export interface PageReply extends Pick<PageQuery, "loss" | "stream" | "isPoll"> {
+  readonly type: "page";
+  readonly rest: "some" | "none" | "declined";
+  /** From 0 to 65,535. */
+  readonly progress: number;
+  readonly entries: readonly KeyEntry[];
+  /** For all other keys of the page, the sender votes, and holds no position above the entry. */
+  readonly unsettled: readonly Key[];
+}
+
+/** This message, the next three and the sample are the streams of protocol versions 12 to 15. They are declined. */
 export interface OrderQuery {
   readonly type: "order-query";
   readonly stream: number;
@@ -170,7 +195,9 @@ export type AntiEntropyMessage =
   | SumsQuery
   | SumsReply
   | PartsQuery
-  | LackingSample;
+  | LackingSample
+  | PageQuery
+  | PageReply;
 
 const MAX_BUCKETS = 65_536;
 const MAX_NAMES = 4096;
@@ -326,6 +353,23 @@ const FORMAT = messages<AntiEntropyMessage>({
     ({ bits, numbers }) => bits <= MAX_PART_BITS && (numbers.at(-1) ?? 0) < MAX_BUCKETS * 2 ** bits,
   ),
   sample: record({ stream: varint, keys: list(sharedKey, MAX_NAMES) }),
+  "page-query": record({
+    loss: varint,
+    stream: varint,
+    isPoll: flag,
+    keys: varint,
+    lacking: varint,
+    sample: list(sharedKey, MAX_NAMES),
+  }),
+  page: record({
+    loss: varint,
+    stream: varint,
+    isPoll: flag,
+    rest: choice(["some", "none", "declined"]),
+    progress: varint,
+    entries: entryPage(sharedKey.read, MAX_NAMES),
+    unsettled: list(sharedKey, MAX_NAMES),
+  }),
 });
 
 export const encodeAntiEntropy = FORMAT.write;

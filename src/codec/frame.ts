@@ -76,10 +76,10 @@ export class FrameWriter {
   }
 
   /** A complete frame with one message of anti-entropy, valid until the next frame is started. */
-  antiEntropy(watermark: number, message: AntiEntropyMessage): Uint8Array {
+  antiEntropy(watermark: number, message: AntiEntropyMessage): Pieces {
     this.#open(KIND_ANTI_ENTROPY, watermark);
     encodeAntiEntropy(this.#out, message);
-    return this.#out.view();
+    return this.#out.pieces();
   }
 
   /** A complete frame with one message of a collection, valid until the next frame is started. */

@@ -15,6 +15,7 @@ import {
   type ProgressQuery,
   type Reports,
 } from "../replica/moves/agreement.js";
+import { KEYS_PER_MOVE } from "../replica/moves/slot-counts.js";
 import { groupOf, type MapGroup, type SlotInterval, type ClusterMap, type SlotRange } from "../map/cluster-map.js";
 import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/map-changes.js";
 import { mapHolders } from "../map/stored-map.js";
@@ -23,11 +24,7 @@ import type { Budget } from "../base/budget.js";
 import { nextHomes, plannedMoves, sizeOf } from "../map/move-plan.js";
 import { nextStep, type PlanStep } from "../map/move-steps.js";
 
-/**
- * Limits for a range that moves at once: about this many keys, and at most this many slots. Writes wait while the range
- * is closed.
- */
-export const KEYS_PER_MOVE = 5000;
+/** The most slots of a range that moves at once. Its writes wait while it is closed. */
 export const SLOTS_PER_MOVE = 2048;
 /** Pause before the replicas are asked again. There is none while writes of clients wait. */
 const ASK_MS = 50;

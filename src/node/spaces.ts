@@ -3,10 +3,10 @@
  * emptied in between. Before the first record is deleted, a note says that the namespace has no owner. So the next
  * start deletes what a crash has left there, and no group mistakes partly deleted data for complete data.
  */
-import type { Key } from "../base/key.js";
+import { nextSelected } from "../storage/bulk.js";
 import { NAMESPACES, NO_NAMESPACE } from "../storage/namespace.js";
 import type { SharedStore } from "../storage/shared-store.js";
-import type { Cursor, Store, StoreStatus } from "../storage/store.js";
+import type { StoreStatus } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
 import { NodeError } from "../replica/common/node-error.js";
 import { SinkRelay } from "../replica/open-replica.js";
@@ -94,9 +94,11 @@ export class Spaces {
       store.close(() => done(problem));
     };
     const step = (): void => {
-      const keys = this.#isClosing ? [] : nextKeys(store, cursor);
+      const keys = this.#isClosing ? [] : nextSelected(store, cursor, KEYS_PER_STEP);
       if (keys.length === 0) {
-        end(this.#isClosing ? new NodeError("io", "the node is closing") : null);
+        if (this.#isClosing) end(new NodeError("io", "the node is closing"));
+        else if (cursor.done) end(null);
+        else this.#clock.after(1, step);
         return;
       }
       for (const key of keys) store.drop(key);
@@ -120,12 +122,6 @@ export class Spaces {
   close(): void {
     this.#isClosing = true;
   }
-}
-
-function nextKeys(store: Store, cursor: Cursor): Key[] {
-  const keys: Key[] = [];
-  while (!cursor.done && keys.length < KEYS_PER_STEP) store.iterate(cursor, KEYS_PER_STEP, (key) => keys.push(key));
-  return keys;
 }
 
 function problemOf(status: StoreStatus): NodeError | null {

@@ -412,6 +412,6 @@ export function decodeExpected(
   bytes: Uint8Array | null,
   { position, hash }: Pick<Entry, "position" | "hash">,
 ): Entry | null {
-  const entry = bytes === null ? null : decodeEntry(bytes);
+  const entry = bytes === null ? null : decodeEntry(bytes, hash);
   return entry?.position === position && entry.hash === hash ? entry : null;
 }

@@ -196,11 +196,7 @@ function findIdentity(
     let hasKeys = found.record !== null || found.isDamaged;
     const cursor = store.beginIteration();
     const step = (): void => {
-      if (!hasKeys) {
-        store.iterate(cursor, KEYS_PER_STEP, () => {
-          hasKeys = true;
-        });
-      }
+      hasKeys ||= store.bulk.listPlaces(cursor, KEYS_PER_STEP, {}).length > 0;
       if (hasKeys || cursor.done) done(found, hasKeys);
       else clock.defer(step);
     };

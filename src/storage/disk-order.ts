@@ -3,15 +3,13 @@
  * eight bytes per key. So, as in the order of hashes, a key that exists throughout is visited exactly once, even if it
  * is written or merged meanwhile. It reads no value.
  */
-import { HANDLES } from "./bulk.js";
+import { HANDLES, PLACE, PLACES_PER_STEP, type Selection } from "./bulk.js";
 import type { Cursor, KeyVisitor, Store } from "./store.js";
 
 /** The keys of a zone are sorted when the iteration reaches it. */
 const ZONE_BLOCKS = 1024;
 /** The values of one step take a bounded time to read, however few keys lie in each zone. */
 const ZONES_PER_STEP = 8;
-/** Takes about a millisecond. */
-const PLACES_PER_STEP = 8192;
 
 interface Zone {
   /** Block within the zone × HANDLES + handle. */
@@ -22,8 +20,7 @@ interface Zone {
 export class DiskOrder {
   readonly #store: Store;
   readonly #cursor: Cursor;
-  readonly #headerClass: number;
-  readonly #leastLsn: number;
+  readonly #selection: Selection;
   readonly #zones = new Map<number, Zone>();
   /** The numbers of the remaining zones, falling. Null during the walk. */
   #numbers: number[] | null = null;
@@ -31,12 +28,16 @@ export class DiskOrder {
   #listed = 0;
   #visited = 0;
 
-  /** Covers the keys of `cursor`. With a class, most keys of other classes are left out. So are those below `leastLsn`. */
-  constructor(store: Store, cursor = store.beginIteration(), headerClass = 0, leastLsn = 0) {
+  /** Covers the selected keys of `cursor`, and the few others that share a handle with one of them. */
+  constructor(store: Store, cursor = store.beginIteration(), selection: Selection = {}) {
     this.#store = store;
     this.#cursor = cursor;
-    this.#headerClass = headerClass;
-    this.#leastLsn = leastLsn;
+    this.#selection = selection;
+  }
+
+  /** The keys that the walk has found so far. */
+  get size(): number {
+    return this.#listed;
   }
 
   get done(): boolean {
@@ -64,10 +65,13 @@ export class DiskOrder {
   }
 
   #walk(): void {
-    const places = this.#store.bulk.listPlaces(this.#cursor, PLACES_PER_STEP, this.#headerClass, this.#leastLsn);
-    for (let at = 0; at < places.length; at += 2) {
-      const block = places[at + 1] ?? 0;
-      this.#add(Math.floor(block / ZONE_BLOCKS), (block % ZONE_BLOCKS) * HANDLES + (places[at] ?? 0));
+    const places = this.#store.bulk.listPlaces(this.#cursor, PLACES_PER_STEP, this.#selection);
+    let last = -1;
+    for (let at = 0; at < places.length; at += PLACE.numbers) {
+      const handle = places[at + PLACE.handle] ?? 0;
+      const block = places[at + PLACE.block] ?? 0;
+      if (handle !== last) this.#add(Math.floor(block / ZONE_BLOCKS), (block % ZONE_BLOCKS) * HANDLES + handle);
+      last = handle;
     }
   }
 

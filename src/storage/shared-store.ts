@@ -209,7 +209,9 @@ class NamespacedStore implements Store {
   #bulkOf(bulk: BulkAccess): BulkAccess {
     return {
       loadCache: bulk.loadCache.bind(bulk),
-      listPlaces: bulk.listPlaces.bind(bulk),
+      listPlaces: (cursor, limit, selection) =>
+        bulk.listPlaces(cursor, limit, { ...selection, inNamespace: this.#hasPrefix }),
+      handleOf: (key) => bulk.handleOf(this.#inStore(key)),
       listUndecided: bulk.listUndecided.bind(bulk),
       markChosen: bulk.markChosen.bind(bulk),
       sumParts: (buckets, bits, leastLoss) => {
@@ -229,9 +231,8 @@ class NamespacedStore implements Store {
 
   #isEmpty(): boolean {
     const cursor = this.beginIteration();
-    let seen = 0;
-    while (!cursor.done && seen === 0) this.iterate(cursor, KEYS_PER_SCAN, () => seen++);
-    return seen === 0;
+    while (!cursor.done) if (this.bulk.listPlaces(cursor, KEYS_PER_SCAN, {}).length > 0) return false;
+    return true;
   }
 
   #inStore(key: Key): Key {

@@ -582,6 +582,18 @@ export interface RecordName {
 /** Null: the record does not exist any more, or is damaged. It says nothing about the key. */
 export type BulkValues = readonly (Uint8Array | null)[];
 
+/** The keys that a walk notes. Each field narrows them (D30). */
+export interface Selection {
+  /** Byte 0 of the newest header. */
+  readonly headerClass?: number;
+  /** Of the newest record. */
+  readonly leastLsn?: number;
+  /** A byte for each hash slot, which is 0 if its keys are not wanted. */
+  readonly slots?: ArrayBuffer;
+  /** Only the keys in a namespace, or only those in none. */
+  readonly inNamespace?: boolean;
+}
+
 /**
  * Calls for work on many keys, so that it needs no seek for each. disk-order.ts and chosen-ranges.ts build on them. The
  * walks take a cursor of `Store.beginIteration`, and examine about `limit` keys.
@@ -595,10 +607,12 @@ export interface BulkAccess extends NameAccess {
    */
   read(records: readonly RecordName[], done: (values: BulkValues) => void): void;
   /**
-   * Two numbers for each key: a handle, and the block of its newest record. Keys can share a handle, which is listed
-   * once. A class other than 0 leaves out most keys of other classes. Records below `leastLsn` are left out (D30).
+   * Three numbers for each selected key: a handle, the block of its newest record, and its hash slot. Keys that share a
+   * handle follow each other (D30).
    */
-  listPlaces(cursor: Cursor, limit: number, headerClass: number, leastLsn: number): ArrayLike<number>;
+  listPlaces(cursor: Cursor, limit: number, selection: Selection): ArrayLike<number>;
+  /** The handle that the key has whenever it is stored. */
+  handleOf(key: Key): number;
   /** Visits the keys that have these handles now. */
   visitHandles(handles: readonly number[], visit: KeyVisitor): void;
   /**

@@ -303,6 +303,16 @@ export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
   sums: fc.record({ loss: wide, query: wide, open: fc.boolean(), busy: fc.boolean(), sums: digests }),
   "parts-query": fc.record({ loss: wide, query: wide, after: u64, bits: fc.nat(16), numbers: rising }),
   sample: fc.record({ stream: wide, keys: names }),
+  "page-query": fc.record({ loss: wide, stream: wide, isPoll: fc.boolean(), keys: wide, lacking: wide, sample: names }),
+  page: fc.record({
+    loss: wide,
+    stream: wide,
+    isPoll: fc.boolean(),
+    rest: fc.constantFrom("some", "none", "declined"),
+    progress: bucket,
+    entries: keys.chain((all) => fc.tuple(...all.map(({ key, top }) => entryAt(top).map((entry) => ({ key, entry }))))),
+    unsettled: names,
+  }),
 });
 
 export const anyAntiEntropyMessage = fc.oneof(...Object.values(ANTI_ENTROPY_MESSAGES));

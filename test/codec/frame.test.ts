@@ -173,7 +173,7 @@ describe("a frame with a control message", () => {
 
 describe("a frame of anti-entropy", () => {
   carriesUnchanged(ANTI_ENTROPY_MESSAGES, "antiEntropy", (message, watermark) =>
-    writer.antiEntropy(watermark, message),
+    joinPieces(writer.antiEntropy(watermark, message)),
   );
 
   it("never lists a node's own records", () => {
@@ -186,7 +186,7 @@ describe("a frame of anti-entropy", () => {
     const digests = new Uint8Array(65_536 * 8);
     digests[8 * 4000] = 1;
     const reply = { type: "digests", loss: 0, first: 0, digests, keys: 1, open: false } as const;
-    expect(writer.antiEntropy(0, reply).length).toBeLessThan(60);
+    expect(joinPieces(writer.antiEntropy(0, reply)).length).toBeLessThan(60);
   });
 });
 
@@ -247,7 +247,7 @@ describe("reading a malformed frame", () => {
   it("reports a frame of one message that was cut or extended", () => {
     const frames = fc.oneof(
       anyControl.map((control) => writer.control(1, control).slice()),
-      anyAntiEntropyMessage.map((message) => writer.antiEntropy(1, message).slice()),
+      anyAntiEntropyMessage.map((message) => joinPieces(writer.antiEntropy(1, message))),
     );
     fc.assert(
       fc.property(frames, fc.nat(), (payload, cut) => {
@@ -262,7 +262,7 @@ describe("reading a malformed frame", () => {
   it("yields no state of a key that is out of range, however the frame was changed", () => {
     fc.assert(
       fc.property(anyAntiEntropyMessage, changes, (message, list) => {
-        const received = receive(changed(writer.antiEntropy(1, message), list));
+        const received = receive(changed(joinPieces(writer.antiEntropy(1, message)), list));
         for (const one of received.antiEntropy) {
           if (one.type !== "list") continue;
           expectInRange(one.keys, "keys");

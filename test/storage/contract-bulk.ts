@@ -47,7 +47,7 @@ export function bulkContract(scene: () => Scene): void {
       const { store } = session;
       for (const at of [9, 3]) await put(session, keyAt(at), 2, 2, bytes(10, 1));
       const seen: Key[] = [];
-      const order = new DiskOrder(store, store.beginIteration(), 0, load(store, keyAt(9)).slot[0].lsn);
+      const order = new DiskOrder(store, store.beginIteration(), { leastLsn: load(store, keyAt(9)).slot[0].lsn });
       while (!order.done) order.step(7, (key) => seen.push(key));
       expect(seen).toEqual([keyAt(9), keyAt(3)]);
     });

@@ -65,7 +65,7 @@ export class Sweep {
       if (partsLeft > 1 && !lacksSpace(store)) this.#rest(partsLeft - 1);
       // Without `isEnabled`, a load returns no stamps.
       else if (commits.isEnabled && countPages(store) > 0)
-        this.#step(new DiskOrder(store, store.beginIteration(), CLASS_PAGE));
+        this.#step(new DiskOrder(store, store.beginIteration(), { headerClass: CLASS_PAGE }));
       else this.#rest(HURRY);
     });
   }

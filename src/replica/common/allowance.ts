@@ -7,6 +7,7 @@ import { type Account, Budget } from "../../base/budget.js";
 import type { Clock } from "../../base/clock.js";
 import { Health } from "../../base/health.js";
 import { DEFAULT_REPAIR } from "./options.js";
+import { PAGE } from "./page-reader.js";
 
 /** Estimates for a key that gets an instance, one that is stored in bulk, and one that is only listed (B5). */
 const COST_US = { single: 30, bulk: 4, listed: 2 } as const;
@@ -88,6 +89,15 @@ export class Allowance {
   get bulkKeys(): number {
     const most = this.#isWithinLimits() ? Math.floor(this.#keys.level * this.#bulkGain) : 0;
     return this.account.portion(COST_US.bulk, PORTION_BULK_KEYS, most);
+  }
+
+  get hasClients(): boolean {
+    return this.account.hasClients;
+  }
+
+  /** The keys to ask a peer for at once. Its clients wait while it makes the page. */
+  get pageKeys(): number {
+    return Math.min(this.hasClients ? PORTION_BULK_KEYS : PAGE.keys, Math.ceil(this.#keys.most * this.#bulkGain));
   }
 
   takeListed(keys: number): void {

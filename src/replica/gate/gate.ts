@@ -23,8 +23,8 @@ interface Waiting extends WaitingInput {
   readonly sinceTick: number;
 }
 
-/** Inputs wait for a hash range, named by its number, for a change of the slots, or for the first record of their key. */
-type Reason = number | "slots" | "early" | "new";
+/** Inputs wait for a hash range, named by its number, for a change of the slots, or for a copied record of their key. */
+type Reason = number | "slots" | "early" | "copied";
 
 /** A message is dropped if this many inputs wait for the same reason. */
 export const MAX_WAITING = 1024;
@@ -39,7 +39,7 @@ interface GateParts {
   readonly slots: Pick<OpenSlots, "stateOf" | "isOpen">;
   readonly ranges: Pick<HashRanges, "pauseOf">;
   readonly context: Pick<Context, "tick">;
-  readonly newKeys?: { has(key: Key): boolean };
+  readonly copiedKeys?: { has(key: Key): boolean };
   readonly sendElsewhere: (request: WaitingInput) => void;
 }
 
@@ -54,8 +54,8 @@ export class Gate {
 
   /** True if the input must not reach a key instance now. `range` is unknown until the key's records are loaded. */
   stops(key: Key, input: Input, range: number | undefined): boolean {
-    if (this.#parts.newKeys?.has(key) === true) {
-      if (input.type === "write" || input.type === "read" || input.type === "message") this.#add("new", key, input);
+    if (this.#parts.copiedKeys?.has(key) === true) {
+      if (input.type === "write" || input.type === "read" || input.type === "message") this.#add("copied", key, input);
       return true;
     }
     const state = this.#parts.slots.stateOf(key);
@@ -90,7 +90,7 @@ export class Gate {
   }
 
   /** Removes and returns the inputs that are worth another try. Some may have to wait once more. */
-  release(reason: number | "slots" | "new"): WaitingInput[] {
+  release(reason: number | "slots" | "copied"): WaitingInput[] {
     const early = reason === "slots" ? this.#take("early", ({ key }) => this.#parts.slots.isOpen(key)) : [];
     return [...early, ...this.#take(reason)];
   }

@@ -26,7 +26,7 @@ const REFUSALS = {
 interface PausesParts {
   readonly instances: InstanceTable;
   readonly loader: Loader;
-  readonly newKeys: { readonly isWriting: boolean };
+  readonly copiedKeys: { readonly isWriting: boolean };
   readonly wheel: TimingWheel<OpenInstance>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
@@ -48,7 +48,7 @@ export class Pauses {
     const { loader, instances, turns } = this.#parts;
     const all = instances.in(part);
     if (all.some(({ instance }) => instance.durable < instance.writes)) turns.schedule();
-    if (this.#parts.newKeys.isWriting) return false;
+    if (this.#parts.copiedKeys.isWriting) return false;
     return !loader.isReading(part) && all.every(({ instance }) => waitingInputs(instance) !== null);
   }
 

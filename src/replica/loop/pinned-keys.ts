@@ -44,6 +44,6 @@ export class PinnedKeys {
   }
 }
 
-function hasPin({ chosen, acceptedEntry }: Entries): boolean {
+export function hasPin({ chosen, acceptedEntry }: Entries): boolean {
   return isPinning(chosen.transactions) || isPinning((acceptedEntry ?? chosen).transactions);
 }

@@ -151,7 +151,7 @@ export class RecordWriter {
     if (isApart) this.submit();
   }
 
-  /** Puts the first record of a key without an instance into the batch. */
+  /** Puts the chosen entry of a key without an instance into the batch. */
   writeChosen(key: Key, entry: Entry, rights: VotingRights): void {
     encodeHeader(this.#chosenRecord(key, entry, NO_BALLOT, rights), this.#header, this.#writesExpiry(), key);
     this.#store.put(key, entry.position, entry.position, this.#header, entry.bytes);

@@ -38,7 +38,7 @@ import { HeldMessages } from "./held-messages.js";
 import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
 import { PinnedKeys } from "./pinned-keys.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
-import { type ChosenKey, NewKeys } from "./new-keys.js";
+import { type ChosenKey, type Copied, CopiedKeys } from "./copied-keys.js";
 import { Pauses } from "./pauses.js";
 import { ProposalWindow, proposedBytesOf } from "./proposal-window.js";
 import { RecordWriter } from "./record-writer.js";
@@ -100,7 +100,7 @@ export class TurnLoop {
   readonly #instances = new InstanceTable();
   readonly #loader: Loader;
   readonly #outlines: OutlineReads;
-  readonly #newKeys: NewKeys;
+  readonly #copiedKeys: CopiedKeys;
   readonly #held = new HeldMessages();
   readonly #delay: BatchDelay;
   readonly #effects = new Effects();
@@ -159,21 +159,21 @@ export class TurnLoop {
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
     const slots = (this.slots = new OpenSlots(host.slotNotes));
     const { ranges, context } = host;
-    const newKeys = (this.#newKeys = new NewKeys({
+    const copiedKeys = (this.#copiedKeys = new CopiedKeys({
       ...{ context, store: host.store, ranges, slots, records: this.#records, held: this.#held },
       isInUse: (key) => this.hasInstance(key) || loader.has(key),
       onChange: this.#reportChange.bind(this),
       onRestored: (keys) => (host.counters.restored += keys),
     }));
     this.gate = new Gate({
-      newKeys,
+      copiedKeys,
       slots,
       ranges,
       context,
       sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
     });
     this.pinned = new PinnedKeys(instances, host.store);
-    this.pauses = new Pauses({ instances, loader, newKeys, wheel, reply: this.#reply.bind(this), turns: this });
+    this.pauses = new Pauses({ instances, loader, copiedKeys, wheel, reply: this.#reply.bind(this), turns: this });
     const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
     this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });
     this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
@@ -201,7 +201,7 @@ export class TurnLoop {
         if (isNew && slots.isOn) slots.onRecorded(record.flight.key, record.flight.lastToken);
         this.#records.submitIfLarge();
       },
-      isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key) || this.#newKeys.has(key),
+      isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key) || this.#copiedKeys.has(key),
       adopt: (instance, { range, lastToken, largeToken, wakeTick }) => {
         const open = this.#instances.add(instance, range);
         if (lastToken === this.nextToken) this.#held.addInstance(open, instance.writes);
@@ -307,15 +307,20 @@ export class TurnLoop {
     this.#schedule();
   }
 
-  /** Stores the entries of keys of which this replica has nothing, and returns the others. */
-  putNew<Item extends ChosenKey>(items: readonly Item[]): readonly Item[] {
-    if (this.#stopped) return [];
-    this.schedule();
-    return this.#newKeys.put(items);
+  /** False while `putCopies` would leave all keys to instances. */
+  get takesCopies(): boolean {
+    return this.#copiedKeys.isOpen;
   }
 
-  /** Queues inputs that the gate has held back for a hash range, for slots or for new keys. */
-  resume(reason: number | "slots" | "new"): void {
+  /** Stores chosen entries without key instances, as far as possible (P37). */
+  putCopies(items: readonly ChosenKey[]): Copied {
+    if (this.#stopped) return { stored: 0, singles: [] };
+    this.schedule();
+    return this.#copiedKeys.put(items);
+  }
+
+  /** Queues inputs that the gate has held back for a hash range, for slots or for copied keys. */
+  resume(reason: number | "slots" | "copied"): void {
     for (const { key, input } of this.gate.release(reason)) {
       this.enqueue(key, input);
       if (input.type === "write") this.#resumed.add(key);
@@ -386,9 +391,9 @@ export class TurnLoop {
   }
 
   /** Submits what `put` adds to the store as a batch of its own, and returns its token. */
-  putApart(put: () => void): number {
+  putApart(put: (records: Pick<RecordWriter, "writeChosen">) => void): number {
     this.#records.submit();
-    put();
+    put(this.#records);
     const token = this.#held.nextToken;
     this.#records.submit();
     return token;
@@ -451,7 +456,7 @@ export class TurnLoop {
       this.#host.onBatchFailed(status);
       return; // the messages that wait for it must never leave (P2)
     }
-    if (this.#newKeys.onDurable(token)) this.resume("new");
+    if (this.#copiedKeys.onDurable(token)) this.resume("copied");
     for (const record of batch.flights) this.#fast?.onDurable(record);
     for (let i = 0; i < batch.instances.length; i++) {
       const open = batch.instances[i];

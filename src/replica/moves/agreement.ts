@@ -47,7 +47,7 @@ export interface FrozenState {
 export interface MemberProgress {
   /** The replica serves, and has a vote for every key. */
   readonly isWhole: boolean;
-  /** Old group: the replica has a list of all keys of the range. */
+  /** Old group: the replica has a list of all keys of the range, and their digest. */
   readonly isIndexed: boolean;
   /** Old group: nothing is in flight in the range. */
   readonly isQuiet: boolean;
@@ -63,7 +63,7 @@ export interface MemberProgress {
   readonly copy: string;
   /** New group: the replica votes in the range, by the newest map that it knows. */
   readonly hasImported: boolean;
-  /** Approximate number of keys in the range. */
+  /** Approximate number of keys in the range. One with a large value counts as several. */
   readonly keys: number;
   readonly freeBytes: number;
   /** Version of the map that the replica acts on. */

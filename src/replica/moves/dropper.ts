@@ -2,10 +2,11 @@
  * Deletes the keys of slots that have left this group, and of slots that the group has copied for a move that was then
  * cancelled. After a restart, a walk over the store finds the rest.
  */
-import { slotOfName } from "../../base/hash-slot.js";
+import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
 import type { Context } from "../../paxos/context.js";
+import { nextSelected } from "../../storage/bulk.js";
 import type { Cursor, Store } from "../../storage/store.js";
 import type { Account } from "../../base/budget.js";
 import type { SlotIndex } from "./slot-index.js";
@@ -30,6 +31,8 @@ export class Dropper {
   readonly #host: DropperHost;
   #keys: Key[] = [];
   #cursor: Cursor | null = null;
+  /** A byte for each slot: 1 = the walk looks for its keys. */
+  #slots = new ArrayBuffer(0);
   #walkTick: number;
 
   constructor(host: DropperHost) {
@@ -70,10 +73,9 @@ export class Dropper {
       if (this.#walkTick === 0 || context.tick < this.#walkTick) return;
       this.#walkTick = 0;
       this.#cursor = store.beginIteration();
+      this.#slots = new Uint8Array(SLOTS).map((_, slot) => Number(isGone(slot))).buffer;
     }
-    store.iterate(this.#cursor, KEYS_PER_BEAT, (key) => {
-      if (isDataKey(key) && isGone(slotOfName(key))) this.#keys.push(key);
-    });
+    this.#keys = nextSelected(store, this.#cursor, KEYS_PER_BEAT, { slots: this.#slots }).filter(isDataKey);
     if (this.#cursor.done) this.#cursor = null;
   }
 }

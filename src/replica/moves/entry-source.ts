@@ -2,20 +2,19 @@
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { rangeOfSlot } from "../../map/cluster-map.js";
 import { plannedMoves } from "../../map/move-plan.js";
-import { decodeEntry, decodeExpected } from "../../paxos/entry.js";
-import { type BulkValues, needsSeeks } from "../../storage/bulk.js";
-import { recordAt } from "../../storage/read-records.js";
-import type { EntriesQuery, HeldKey, KeyEntry, Member } from "./exchange.js";
+import { type BulkValues, needsSeeks, type RecordName } from "../../storage/bulk.js";
+import { addEntry, completePage, draftPage, type PageDraft } from "../common/page-reader.js";
+import type { EntriesQuery, HeldKey, Member } from "./exchange.js";
 import { UNUSABLE_HASH } from "./parts.js";
 import { ReadAhead } from "./read-ahead.js";
 import type { SourceHost } from "./source-host.js";
 
-/** An answer with entries is not much larger than this, except for one large entry. */
-const ENTRY_BYTES = 1 << 20;
 /** Estimated speed of an answer. While an answer is on its way, a repeated query gets no second one. */
 const BYTES_PER_TICK = 16 << 10;
 /** A read-ahead begins when this many entries outside it were needed from the disk. */
 const MANY_SEEKS = 32;
+/** Further queries are dropped while this many are open. Their senders repeat them. */
+const MAX_OPEN = 256;
 const UNUSED_TICKS = 60_000;
 
 interface Asked {
@@ -25,9 +24,9 @@ interface Asked {
 
 export class EntrySource {
   readonly #host: SourceHost;
-  /** The last answer to each replica. */
-  readonly #sent = new Map<string, { readonly query: number; untilTick: number }>();
-  /** The last query of each replica that waits for the read-ahead. */
+  /** The open queries, by sender and number: when the answer will have arrived. */
+  readonly #open = new Map<string, { untilTick: number }>();
+  /** Those that wait for the read-ahead. */
   readonly #waiting = new Map<string, Asked>();
   #ahead: ReadAhead | null = null;
   #seeks = 0;
@@ -43,49 +42,35 @@ export class EntrySource {
 
   onQuery(from: Member, query: EntriesQuery, hasWaited = false): void {
     const { tick, send } = this.#host;
-    const asker = `${String(from.group)} ${String(from.replica)}`;
-    const last = this.#sent.get(asker);
-    if (last?.query === query.query && tick() < last.untilTick) return;
+    const name = `${from.group} ${from.replica} ${query.query}`;
+    for (const [other, { untilTick }] of this.#open) if (tick() >= untilTick) this.#open.delete(other);
     this.#usedTick = tick();
-    const { entries, onDisk, bytes } = this.#find(from, query);
-    const isUrgent = onDisk.some(({ key }) => this.#isAwaited(from, slotOfName(key)));
-    if (!isUrgent && !hasWaited && this.#readsAhead({ from, query }, onDisk)) {
-      this.#waiting.set(asker, { from, query });
+    if (this.#open.has(name) || this.#open.size + this.#waiting.size >= MAX_OPEN) return;
+    const page = this.#draft(from, query);
+    const isUrgent = page.onDisk.some(({ key }) => this.#isAwaited(from, slotOfName(key)));
+    if (!isUrgent && !hasWaited && this.#readsAhead({ from, query }, page.onDisk)) {
+      this.#waiting.set(name, { from, query });
       return;
     }
-    const sent = { query: query.query, untilTick: Number.POSITIVE_INFINITY };
-    this.#sent.set(asker, sent);
-    this.#read(onDisk, isUrgent, (values) => {
-      if (this.#sent.get(asker) !== sent) return;
-      for (const [at, { key }] of onDisk.entries()) {
-        const entry = values[at] ? decodeEntry(values[at]) : null;
-        if (entry !== null) entries.push({ key, entry });
-      }
-      sent.untilTick = send(from, { type: "entries", query: query.query, entries })
-        ? tick() + bytes / BYTES_PER_TICK
-        : 0;
+    const open = { untilTick: Number.POSITIVE_INFINITY };
+    this.#open.set(name, open);
+    completePage(page, isUrgent ? { read: this.#readAtOnce.bind(this) } : this.#host.store.bulk, () => {
+      if (this.#open.get(name) !== open) return;
+      const isSent = send(from, { type: "entries", query: query.query, entries: page.entries });
+      open.untilTick = isSent ? tick() + page.bytes / BYTES_PER_TICK : 0;
     });
   }
 
-  #find(from: Member, { keys }: EntriesQuery): { entries: KeyEntry[]; onDisk: HeldKey[]; bytes: number } {
-    const { held, group } = this.#host;
+  #draft(from: Member, { keys }: EntriesQuery): PageDraft {
+    const { held, group, store } = this.#host;
     const wanted = from.group === group ? "chosen" : "newest";
-    const found = { entries: [] as KeyEntry[], onDisk: [] as HeldKey[], bytes: 0 };
-    for (const listed of keys) {
-      if (found.bytes >= ENTRY_BYTES) break;
-      held.visit([listed.key], (key, records) => {
-        const state = held.stateOf(key, records, wanted);
-        const record = state === null || state.hash === UNUSABLE_HASH ? null : recordAt(records, state.position);
-        if (state === null || record === null) return;
-        const isFirst = found.bytes === 0;
-        found.bytes += record.valueBytes;
-        if (found.bytes > ENTRY_BYTES && !isFirst) return; // a large entry gets an answer of its own
-        const entry = decodeExpected(record.value ?? this.#ahead?.find(key) ?? null, state);
-        if (entry !== null) found.entries.push({ key, entry });
-        else if (record.value === null) found.onDisk.push(state);
-      });
-    }
-    return found;
+    const names = keys.map(({ key }) => key);
+    const page = draftPage(store, names, (key, records) => {
+      const state = held.stateOf(key, records, wanted);
+      return state?.hash === UNUSABLE_HASH ? null : state;
+    });
+    page.onDisk = page.onDisk.filter((name) => !addEntry(page, name, this.#ahead?.find(name.key) ?? null));
+    return page;
   }
 
   /** True if clients wait for the copy of this slot. */
@@ -100,9 +85,9 @@ export class EntrySource {
     if (onDisk.length === 0) return false;
     if (this.#ahead?.isReading === true) return true;
     const slots = onDisk.map(({ key }) => slotOfName(key));
-    // These keys have changed since, or their slot alone does not fit. Another pass would not help.
-    if (slots.some((slot) => this.#ahead?.covers(slot))) return false;
-    this.#seeks += slots.length;
+    // The other keys have changed since, or their slot alone does not fit. Another pass would not help them.
+    const uncovered = slots.filter((slot) => this.#ahead?.covers(slot) !== true);
+    this.#seeks += uncovered.length;
     if (this.#seeks < MANY_SEEKS) return false;
     this.#seeks = 0;
     if (!needsSeeks(store.stats())) return false;
@@ -110,25 +95,26 @@ export class EntrySource {
     const map = this.#host.map();
     const moving = map === null ? [] : [...plannedMoves(map), ...map.ranges.filter(({ stage }) => stage === "copy")];
     for (const { first, last } of moving) isWanted.fill(1, first, last + 1);
-    this.#ahead = new ReadAhead(store, Math.min(...keys.map(({ key }) => slotOfName(key))), isWanted);
+    // Other replicas may still need the beginning of the range.
+    const slot = Math.min(...keys.map(({ key }) => slotOfName(key)));
+    const { first } = map === null || from.group === group ? { first: slot } : rangeOfSlot(map, slot);
+    const tried = this.#ahead?.first ?? -1;
+    this.#ahead = new ReadAhead(store, tried < first ? first : slot, isWanted);
     return true;
   }
 
-  #read(records: readonly HeldKey[], isUrgent: boolean, done: (values: BulkValues) => void): void {
-    const { store, reads, schedule } = this.#host;
-    if (records.length === 0) done([]);
-    else if (!isUrgent) store.bulk.read(records, done);
-    else {
-      const values: (Uint8Array | null)[] = [];
-      let left = records.length;
-      for (const [at, { key, position }] of records.entries()) {
-        reads.read(key, position, (value) => {
-          values[at] = value;
-          if (--left === 0) done(values);
-        });
-      }
-      schedule();
+  /** Outside the budget of background reads. */
+  #readAtOnce(records: readonly RecordName[], done: (values: BulkValues) => void): void {
+    const { reads, schedule } = this.#host;
+    const values: (Uint8Array | null)[] = [];
+    let left = records.length;
+    for (const [at, { key, position }] of records.entries()) {
+      reads.read(key, position, (value) => {
+        values[at] = value;
+        if (--left === 0) done(values);
+      });
     }
+    schedule();
   }
 
   /** `walk` runs a step if the budget allows one. */
@@ -145,7 +131,7 @@ export class EntrySource {
   }
 
   clear(): void {
-    this.#sent.clear();
+    this.#open.clear();
     this.#waiting.clear();
     this.#ahead = null;
   }

@@ -4,9 +4,9 @@
  * number of its query.
  */
 import type { Key } from "../../base/key.js";
+import type { KeyEntry } from "../../codec/entry-page.js";
 import type { SlotHorizon, SlotInterval } from "../../map/cluster-map.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Entry } from "../../paxos/entry.js";
 
 /** A replica of any group. */
 export interface Member {
@@ -66,11 +66,6 @@ export interface EntriesQuery {
   readonly type: "entries-query";
   readonly query: number;
   readonly keys: readonly HeldKey[];
-}
-
-export interface KeyEntry {
-  readonly key: Key;
-  readonly entry: Entry;
 }
 
 /** An entry can be newer than the listed one. Entries that the sender no longer holds are left out. */

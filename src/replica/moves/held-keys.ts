@@ -22,7 +22,7 @@ export class HeldKeys implements RecordReader {
   }
 
   visit(keys: readonly Key[], each: (key: Key, records: LoadedKey, at: number) => void): void {
-    this.#store.load(keys, this.#results);
+    this.#store.load(keys, this.#results, 0);
     for (const [at, key] of keys.entries()) {
       const records = this.#results[at];
       if (records === undefined) continue;

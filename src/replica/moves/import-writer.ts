@@ -4,17 +4,20 @@
  */
 import { isShortOfMemory } from "../../storage/memory-limit.js";
 import type { Key } from "../../base/key.js";
-import { EXPIRY_LEVEL } from "../../base/levels.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../codec/record.js";
-import { NO_BALLOT } from "../../paxos/ballot.js";
+import type { KeyEntry } from "../../codec/entry-page.js";
+import { RECORD_HEADER_BYTES } from "../../codec/record.js";
 import type { Context } from "../../paxos/context.js";
-import { isLikelyLive } from "../../paxos/entry.js";
 import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
+import type { RecordWriter } from "../loop/record-writer.js";
 import type { TurnLoop } from "../loop/turn.js";
-import type { KeyEntry } from "./exchange.js";
 import type { SlotIndex } from "./slot-index.js";
+
+type Records = Pick<RecordWriter, "writeChosen">;
+
+/** No more entries are fetched while this many batches are on their way to the disk. */
+const MAX_BATCHES = 8;
 
 export interface ImportWriterParts {
   readonly store: Store;
@@ -26,7 +29,6 @@ export interface ImportWriterParts {
 
 export class ImportWriter {
   readonly #parts: ImportWriterParts;
-  readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   readonly #results: LoadedKey[] = [];
   /** Number of batches that are not durable yet. */
   #batches = 0;
@@ -39,6 +41,10 @@ export class ImportWriter {
     return this.#batches > 0;
   }
 
+  get isBusy(): boolean {
+    return this.#batches >= MAX_BATCHES;
+  }
+
   /** See CopyHost in replica/moves/slot-copy.ts. */
   write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean {
     const { store, turns, context, index } = this.#parts;
@@ -48,7 +54,7 @@ export class ImportWriter {
     const end = (): void => {
       if (--left === 0) done();
     };
-    const submit = (put: () => void): void => {
+    const submit = (put: (records: Records) => void): void => {
       left++;
       this.#submit(put, end);
     };
@@ -59,7 +65,7 @@ export class ImportWriter {
       while (to < entries.length && (to === from || bytes < turns.maxBatchBytes)) bytes += sizeOf(entries[to++]);
       if (to > from + 1 && bytes > turns.maxBatchBytes) to--;
       const some = entries.slice(from, to);
-      submit(() => this.#put(some));
+      submit((records) => this.#put(some, records));
       from = to;
     }
     if (dropped.length > 0) {
@@ -75,7 +81,7 @@ export class ImportWriter {
     return true;
   }
 
-  #submit(put: () => void, done: () => void): void {
+  #submit(put: (records: Records) => void, done: () => void): void {
     const { ranges, turns } = this.#parts;
     this.#batches++;
     ranges.saves.add(turns.putApart(put), () => {
@@ -84,23 +90,20 @@ export class ImportWriter {
     });
   }
 
-  #put(entries: readonly KeyEntry[]): void {
+  #put(entries: readonly KeyEntry[], records: Records): void {
     const { store, turns, context, index: known } = this.#parts;
     store.load(
       entries.map(({ key }) => key),
       this.#results,
+      0,
     );
     const rights = { learner: false, votesFrom: 0, loss: context.lossAll };
-    const ballots = { promised: NO_BALLOT, accepted: NO_BALLOT, proposer: 0, chosen: true, baseHash: 0 };
     for (const [at, { key, entry }] of entries.entries()) {
-      const { position, expiryMs } = entry;
       const held = this.#results[at];
       const top = held === undefined || held.slots === 0 ? 0 : newestRecord(held).position;
       // A copy that was given up can have left a record at this position or a higher one.
-      if (held?.corrupt === true || top >= position) store.drop(key);
-      const write = { position, floor: position, entry, ...ballots, ...rights, live: isLikelyLive(entry), expiryMs };
-      encodeHeader(write, this.#header, context.level >= EXPIRY_LEVEL, key);
-      store.put(key, position, position, this.#header, entry.bytes);
+      if (held?.corrupt === true || top >= entry.position) store.drop(key);
+      records.writeChosen(key, entry, rights);
       known.note(key, turns.nextToken);
     }
   }

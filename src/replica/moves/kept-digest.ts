@@ -2,7 +2,7 @@
  * The digest of some slots for the next attempt to close them. It is computed in steps while the slots are copied, and
  * is updated with each change from then on. So clients do not wait for a sum over all keys.
  */
-import type { SlotInterval } from "../../map/cluster-map.js";
+import { overlaps, type SlotInterval } from "../../map/cluster-map.js";
 import type { HeldKey } from "./exchange.js";
 import { UNUSABLE_HASH } from "./parts.js";
 import { SlotDigest } from "./slot-digest.js";
@@ -26,6 +26,10 @@ export class KeptDigest {
 
   isOf({ first, last }: SlotInterval, token: number): boolean {
     return first === this.#slots.first && last === this.#slots.last && token === this.#token;
+  }
+
+  overlaps(slots: SlotInterval): boolean {
+    return overlaps(slots, this.#slots);
   }
 
   /** Updates the digest, because the key at this place holds another entry. */
@@ -60,8 +64,12 @@ export class KeptDigest {
     else this.#digest.remove(held);
   }
 
+  get isComplete(): boolean {
+    return this.#slot > this.#slots.last;
+  }
+
   /** The digest. Null if some keys are not included yet, or cannot be compared. */
   get text(): string | null {
-    return this.#slot > this.#slots.last && this.#unusable === 0 ? this.#digest.text : null;
+    return this.isComplete && this.#unusable === 0 ? this.#digest.text : null;
   }
 }

@@ -3,7 +3,8 @@ import { assert } from "../../base/assert.js";
 import type { ByteReader } from "../../base/cursor.js";
 import { SLOTS } from "../../base/hash-slot.js";
 import { isDataKey } from "../../base/key.js";
-import { readPosition, readOwnBytes, readDataKey } from "../../codec/fields.js";
+import { entryPage } from "../../codec/entry-page.js";
+import { readPosition, readDataKey } from "../../codec/fields.js";
 import {
   checked,
   flag,
@@ -16,8 +17,7 @@ import {
   varint,
 } from "../../codec/format.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
-import { decodeEntry, GENESIS } from "../../paxos/entry.js";
-import type { HeldKey, KeyEntry, MoveMessage, PagePlace } from "./exchange.js";
+import type { HeldKey, MoveMessage, PagePlace } from "./exchange.js";
 
 const slots = { first: varint, last: varint };
 const areSlots = ({ first, last }: SlotInterval): boolean => first <= last && last < SLOTS;
@@ -46,20 +46,6 @@ const heldKey: Format<HeldKey> = {
   },
 };
 
-const keyEntry: Format<KeyEntry> = {
-  write: (out, { key, entry }) => {
-    out.latin1(key);
-    out.shared(entry.bytes);
-  },
-  read: (reader) => {
-    const key = readDataKey(reader);
-    const entry = decodeEntry(readOwnBytes(reader));
-    if (entry !== null) return { key, entry };
-    reader.failed = true;
-    return { key, entry: GENESIS };
-  },
-};
-
 /** The order of the types and of their fields is part of the wire format: append only. */
 export const MOVE_MESSAGE = messages<MoveMessage>({
   "keys-query": checked(record({ query: varint, ...slots, from: place }), areSlots),
@@ -72,7 +58,7 @@ export const MOVE_MESSAGE = messages<MoveMessage>({
     changes,
   }),
   "entries-query": record({ query: varint, keys: list(heldKey) }),
-  entries: record({ query: varint, entries: list(keyEntry) }),
+  entries: record({ query: varint, entries: entryPage(readDataKey) }),
   "horizons-query": checked(record({ query: varint, ...slots }), areSlots),
   horizons: record({ query: varint, horizons: list(checked(record({ ...slots, horizon: varint }), areSlots)) }),
 });

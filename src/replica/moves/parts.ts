@@ -36,7 +36,7 @@ export const UNUSABLE_HASH = -1;
 
 /** Reads the state of single keys from this replica's records. */
 export interface RecordReader {
-  /** Calls `each` with the records of each key. They are valid during the call. */
+  /** Calls `each` with the records of each key, without values. They are valid during the call. */
   visit(keys: readonly Key[], each: (key: Key, records: LoadedKey, at: number) => void): void;
   /** Null: no entry of the key is recorded here. */
   stateOf(key: Key, records: LoadedKey, wanted: Wanted): HeldKey | null;

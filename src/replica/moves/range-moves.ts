@@ -5,6 +5,7 @@
  */
 import { isShortOfMemory } from "../../storage/memory-limit.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
+import { bytesOfPage } from "../../codec/entry-page.js";
 import {
   groupOf,
   holderOf,
@@ -29,7 +30,7 @@ import { HeldKeys } from "./held-keys.js";
 import { ImportWriter } from "./import-writer.js";
 import type { MoveParts, MovingReplica } from "./parts.js";
 import { SlotCopy } from "./slot-copy.js";
-import { countIn } from "./slot-counts.js";
+import { usualRangeSlots, weightOf } from "./slot-counts.js";
 import { SlotIndex } from "./slot-index.js";
 import { Source } from "./source.js";
 import { ValueReads } from "./value-reads.js";
@@ -38,12 +39,14 @@ import type { DebtReport } from "../../base/debt.js";
 import { slotOfName } from "../../base/hash-slot.js";
 
 /** Keys in a step of a walk through the index. */
-const STEP_KEYS = { least: 128, most: 1024 } as const;
+const STEP_KEYS = { least: 128, most: 1024, idle: 4096 } as const;
 const STEP_KEY_US = 2;
+/** Also under a low limit of the rate, because clients wait for the last changes of a range. */
+const LEAST_PAGE_KEYS = 64;
 /** A query of a copy waits for the budget at most this long. Its sender repeats it soon after. */
 const MOST_QUERY_WAIT_TICKS = 150;
 
-/** Number of slots that a replica copies at a time if it was down while they moved. */
+/** The most slots that a replica copies at a time if it was down while they moved. */
 const LATE_SLOTS = 512;
 
 export interface RangeMovesHost {
@@ -95,6 +98,8 @@ export class RangeMoves implements MovingReplica {
   /** The ranges of this group in the last map, as text. Empty = there was no map. */
   #ownRanges = "";
   #numbers = 0;
+  /** The slots of a late copy; 0 while there is none. */
+  #lateSlots = 0;
 
   constructor(host: RangeMovesHost) {
     this.#host = host;
@@ -247,15 +252,19 @@ export class RangeMoves implements MovingReplica {
         copy.follow(range, this.#sourcesOf(map, range));
       }
     }
+    if (!isLate) this.#lateSlots = 0;
     for (const copy of before) if (!this.#copies.includes(copy)) copy.end();
     this.#imports = this.#imports.filter(({ copy }) => this.#copies.includes(copy));
   }
 
   #slotsToCopy(range: SlotRange): SlotInterval[] {
-    const { group } = this.#host.parts;
+    const { group, store, context } = this.#host.parts;
     if (range.to === group && range.stage !== "take") return [range];
     const missing = this.#missing(range, group);
-    return range.stage === "take" ? missing : missing.flatMap((one) => partsOf(one, LATE_SLOTS));
+    if (range.stage === "take" || missing.length === 0) return missing;
+    this.#lateSlots ||= Math.min(LATE_SLOTS, usualRangeSlots(store));
+    // After a loss of all state, no keys are copied here (M10).
+    return missing.flatMap((one) => partsOf(one, context.lossOpen ? LATE_SLOTS : this.#lateSlots));
   }
 
   /** The slots of the range that this replica has to import before it votes there. */
@@ -288,18 +297,18 @@ export class RangeMoves implements MovingReplica {
       {
         self: { group, replica: context.self },
         held: (keys) => this.#held.of(keys, "newest"),
+        prepare: (some) => void this.#index.has(some),
         keysOf: (some) => (this.#index.has(some) ? this.#index.all(some) : null),
         digestOf: this.#index.digestOf.bind(this.#index),
         write: (entries, dropped, done) => {
-          for (const { entry } of entries) {
-            this.#pace.takeKey();
-            this.#pace.takeBytes(entry.bytes.length);
-          }
+          this.#pace.takeBulk(entries.length);
+          this.#pace.takeBytes(bytesOfPage(entries));
           return this.#writer.write(entries, dropped, done);
         },
         isWriting: () => this.#writer.isWriting || turns.endedThrough < earlier,
         hasOpenLoss: () => context.lossOpen,
-        mayFetch: () => this.#pace.mayTake,
+        mayFetch: () => this.#pace.bulkKeys > 0,
+        pageKeys: () => (this.#writer.isBusy ? 0 : Math.max(LEAST_PAGE_KEYS, this.#pace.pageKeys)),
         import: (horizons) => {
           this.#imports.push({ copy, horizons, isWritten: false });
           this.#writeImports();
@@ -388,13 +397,16 @@ export class RangeMoves implements MovingReplica {
   }
 
   #continueCopies(step: (copy: SlotCopy) => void): void {
-    for (const copy of [...this.#copies]) step(copy);
+    this.#pace.account.run(() => {
+      for (const copy of [...this.#copies]) step(copy);
+    });
   }
 
   readonly #walk = (step: (keys: number) => void): void => {
     const { account } = this.#pace;
     const isAwaited = this.#open.isHolding || this.#open.isFrozen;
-    const keys = isAwaited ? STEP_KEYS.most : account.portion(STEP_KEY_US, STEP_KEYS.least, STEP_KEYS.most);
+    const most = account.hasClients ? STEP_KEYS.most : STEP_KEYS.idle;
+    const keys = isAwaited ? most : account.portion(STEP_KEY_US, STEP_KEYS.least, most);
     if (keys > 0) account.run(() => step(keys));
   };
 
@@ -413,26 +425,22 @@ export class RangeMoves implements MovingReplica {
     const isIndexed = isLeaving && this.#index.has(slots);
     const isQuiet = isClosed && isIndexed && ranges.frozen().length === 0 && turns.pauses.isAtRest(slots);
     if (isClosed && isQuiet && isWhole) this.#freeze(range, mayFreeze);
-    if (token > 0 && range?.stage === "copy") this.#index.prepareDigest(slots, token);
+    // Clients would wait for the rest of the digest.
+    const lacksDigest = token > 0 && range?.stage === "copy" && !this.#index.prepareDigest(slots, token);
     const copy = this.#copies.find((one) => one.slots.first === slots.first && one.slots.last === slots.last);
     return {
       isWhole,
-      isIndexed,
+      isIndexed: isIndexed && !lacksDigest,
       isQuiet,
       frozen: isClosed ? this.#frozenState(slots) : null,
-      missingKeys: copy?.missingKeys ?? -1,
+      missingKeys: lacksDigest ? -1 : (copy?.missingKeys ?? -1),
       copy: copy?.digest ?? "",
       hasImported: this.#open.isOn && this.#open.isOpenIn(slots),
       // The next two fields take time, so they are computed only for the queries that need them.
-      keys: token === 0 && (range === null || range.group === group) ? this.#countKeys(slots) : 0,
+      keys: token === 0 && (range === null || range.group === group) ? weightOf(parts.store, slots) : 0,
       freeBytes: version > 0 ? 0 : this.#freeBytes(),
       mapVersion: map?.version ?? 0,
     };
-  }
-
-  #countKeys(slots: SlotInterval): number {
-    const index = this.#index;
-    return index.isComplete(slots) ? index.count(slots) : countIn(this.#host.parts.store, slots);
   }
 
   #freeBytes(): number {
@@ -521,7 +529,7 @@ export class RangeMoves implements MovingReplica {
     this.#walk((keys) => this.#index.step(keys, tick));
     for (const copy of [...this.#copies]) copy.beat(tick);
     this.#source.entries.beat(this.#walk);
-    if (this.#frozen !== null) this.#source.answerWaiting();
+    this.#source.answerWaiting();
     this.#writeImports();
     this.#dropper.beat();
   }

@@ -10,6 +10,7 @@ import type { RecordName } from "../../storage/bulk.js";
 import { DiskOrder } from "../../storage/disk-order.js";
 import { keysIn, readRecords } from "../../storage/read-records.js";
 import type { Store } from "../../storage/store.js";
+import { countsIn } from "./slot-counts.js";
 
 const LEAST_BYTES = 32 << 20;
 const CACHE_SHARE = 1 / 4;
@@ -22,9 +23,9 @@ export class ReadAhead {
   readonly #isWanted: Uint8Array;
   readonly #mostBytes: number;
   readonly #stepKeys: number;
-  readonly #first: number;
+  readonly first: number;
   /** Falls while the entries do not fit. */
-  #last = SLOTS - 1;
+  #last: number;
   readonly #slots = new Map<number, ByteWriter>();
   #bytes = 0;
   #reads = 0;
@@ -33,11 +34,21 @@ export class ReadAhead {
   /** Reads as many as fit of the slots from `first` on that are marked in `isWanted`. */
   constructor(store: Store, first: number, isWanted: Uint8Array) {
     this.#store = store;
-    this.#order = new DiskOrder(store);
-    this.#first = first;
+    this.first = first;
     this.#isWanted = isWanted;
     this.#mostBytes = Math.max(LEAST_BYTES, store.stats().cache.limitBytes * CACHE_SHARE);
     this.#stepKeys = keysIn(store, STEP_BYTES, Number.POSITIVE_INFINITY);
+    // The walk selects little more than what fits, so the other keys of the store cost next to nothing.
+    const counts = countsIn(store, { first, last: SLOTS - 1 });
+    const slots = new Uint8Array(SLOTS);
+    let slot = first;
+    for (let left = 2 * keysIn(store, this.#mostBytes, Number.POSITIVE_INFINITY); left > 0 && slot < SLOTS; slot++) {
+      if (isWanted[slot] !== 1) continue;
+      slots[slot] = 1;
+      left -= counts[slot - first] ?? 0;
+    }
+    this.#last = slot - 1;
+    this.#order = new DiskOrder(store, store.beginIteration(), { slots: slots.buffer });
   }
 
   get isReading(): boolean {
@@ -45,7 +56,7 @@ export class ReadAhead {
   }
 
   covers(slot: number): boolean {
-    return slot >= this.#first && slot <= this.#last && this.#isWanted[slot] === 1;
+    return slot >= this.first && slot <= this.#last && this.#isWanted[slot] === 1;
   }
 
   step(keys: number): void {
@@ -70,7 +81,7 @@ export class ReadAhead {
     out.latin1(key);
     out.blob(value);
     this.#bytes += out.length - before;
-    for (; this.#bytes > this.#mostBytes && this.#last > this.#first; this.#last--) {
+    for (; this.#bytes > this.#mostBytes && this.#last > this.first; this.#last--) {
       this.#bytes -= this.#slots.get(this.#last)?.length ?? 0;
       this.#slots.delete(this.#last);
     }

@@ -8,21 +8,21 @@
  * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
  */
 import type { Key } from "../../base/key.js";
+import type { KeyEntry } from "../../codec/entry-page.js";
 import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/cluster-map.js";
 import {
   type EntriesReply,
   FIRST_PAGE,
   type HeldKey,
   type HorizonsReply,
-  type KeyEntry,
   type KeysReply,
   type Member,
   type MoveMessage,
   type PagePlace,
 } from "./exchange.js";
 
-/** Keys in one query for entries. */
-const MAX_KEYS_PER_QUERY = 64;
+/** Queries that are open at a time, while all keys are compared. */
+const MAX_QUERIES = 6;
 /** If at least this many keys differed, the next comparison begins at once. */
 const MANY_KEYS = 100;
 /** Pause between two comparisons while the old group serves. */
@@ -42,6 +42,8 @@ export interface CopyHost {
   readonly self: Member;
   /** The newest entry that is recorded of each key, null = none. A damaged record has a hash of -1. */
   held(keys: readonly Key[]): readonly (HeldKey | null)[];
+  /** Begins to find the keys for `keysOf`. */
+  prepare(slots: SlotInterval): void;
   /** All keys of the slots that may have a record here. Null if they are not known yet. */
   keysOf(slots: SlotInterval): readonly Key[] | null;
   /** Digest of what is recorded in the slots, for the attempt `token` to close them. Null if it is not known yet. */
@@ -57,6 +59,8 @@ export interface CopyHost {
   isWriting(): boolean;
   /** False while the copy has to rest, so that clients come first. Only called while the old group serves. */
   mayFetch(): boolean;
+  /** The entries to ask for with one query. 0 while many writes wait for the disk. */
+  pageKeys(): number;
   /** Records the import. `done` is called when the record is durable, and this replica may vote from then on. */
   import(horizons: readonly SlotHorizon[], done: () => void): void;
   /** A number that was not used before, also not before a restart. */
@@ -64,6 +68,8 @@ export interface CopyHost {
   /** Returns false if the message was not sent. */
   send(to: Member, message: MoveMessage): boolean;
 }
+
+type Query = Extract<MoveMessage, { readonly type: `${string}-query` }>;
 
 /** One comparison with a source. */
 interface Round {
@@ -76,9 +82,9 @@ interface Round {
   horizons: readonly SlotHorizon[] | null;
   /** Where the next page of keys begins. Null: all keys were listed. */
   from: PagePlace | null;
-  /** Number of the open query, 0 = none. */
-  query: number;
-  /** The query is repeated at this tick. */
+  /** The open queries, oldest first. At most one of them asks for something other than entries. */
+  readonly queries: Query[];
+  /** The oldest query is repeated at this tick. */
   againTick: number;
   repeats: number;
   /** How often in succession the query could not be sent. */
@@ -87,14 +93,12 @@ interface Round {
   readonly seen: Set<Key>;
   /** Keys that the source does not hold any more. */
   readonly gone: Key[];
-  /** Listed entries that this replica lacks and has not fetched yet. */
-  wanted: HeldKey[];
+  /** Listed entries that this replica lacks and has not asked for yet. */
+  readonly wanted: HeldKey[];
   /** Number of listed entries that this replica lacked. */
   differing: number;
   /** The source did not send all that it had listed. */
   hasGaps: boolean;
-  /** The open query asks for entries. */
-  isFetching: boolean;
   /** The source's list cannot change any more, and this replica has recorded all that it lists. */
   isFinal: boolean;
   /** This replica has deleted what the source does not hold. */
@@ -131,7 +135,6 @@ export class SlotCopy {
     this.#host = host;
     this.slots = { first: slots.first, last: slots.last };
     this.#range = range;
-    this.#next = host.self.replica;
   }
 
   /** Applies the stage that a newer map gives the slots. `sources`: replicas that may have the data. */
@@ -178,18 +181,18 @@ export class SlotCopy {
   beat(tick: number): void {
     this.#tick = tick;
     if (this.#isOver || tick < this.#waitTick) return;
-    // Wait until all writes are durable. Otherwise the records would change during the comparison.
-    if (this.#host.isWriting()) return;
     const round = this.#round;
     if (round === null) {
-      this.#begin();
+      // Otherwise the records would change during the comparison.
+      if (!this.#host.isWriting()) this.#begin();
       return;
     }
-    if (round.query === 0) this.#ask(round);
-    else if (tick >= round.againTick) {
-      const most = round.isFetching ? MAX_ENTRY_REPEATS : MAX_REPEATS;
+    const [oldest] = round.queries;
+    if (oldest === undefined || tick < round.againTick) this.#ask(round);
+    else {
+      const most = oldest.type === "entries-query" ? MAX_ENTRY_REPEATS : MAX_REPEATS;
       if (++round.repeats > most || round.unsent > MAX_REPEATS) this.#giveUp();
-      else this.#ask(round);
+      else this.#send(round, oldest);
     }
   }
 
@@ -200,6 +203,8 @@ export class SlotCopy {
     const sources = this.#host.hasOpenLoss() ? own : this.#sources;
     const source = sources[this.#next % Math.max(1, sources.length)];
     if (source === undefined) return;
+    // The index gets ready while the source makes its lists.
+    this.#host.prepare(this.slots);
     const changes = isEqual(this.#compared?.source, source) ? (this.#compared?.changes ?? null) : null;
     this.#round = {
       source,
@@ -207,11 +212,10 @@ export class SlotCopy {
       changes: null,
       horizons: null,
       from: changes ?? FIRST_PAGE,
-      query: 0,
+      queries: [],
       againTick: 0,
       repeats: 0,
       unsent: 0,
-      isFetching: false,
       seen: new Set(),
       gone: [],
       wanted: [],
@@ -235,43 +239,55 @@ export class SlotCopy {
     return source.group === this.#host.self.group;
   }
 
-  /** Sends the next query of the round, or ends the round. */
+  /**
+   * Sends the next queries of the round, or ends the round. A list of changes can name a key twice, so there each step
+   * waits until the one before is durable.
+   */
   #ask(round: Round): void {
-    const { slots } = this;
-    // Clients come first; the next beat tries again.
-    if (round.query === 0 && this.#range.stage === "copy" && !this.#host.mayFetch()) return;
-    if (this.#isOwn(round) && round.horizons === null) {
-      this.#send(round, { type: "horizons-query", query: this.#queryOf(round), ...slots });
+    const { queries, isComplete } = round;
+    if (this.#tick < this.#waitTick || (!isComplete && this.#host.isWriting())) return;
+    if (round.from === null && round.wanted.length + queries.length === 0) {
+      if (!this.#host.isWriting()) this.#end(round);
       return;
     }
-    const isFull = round.wanted.length >= MAX_KEYS_PER_QUERY;
-    if (round.from !== null && !isFull) {
-      this.#send(round, { type: "keys-query", query: this.#queryOf(round), ...slots, from: round.from });
-    } else if (round.wanted.length > 0) {
-      const keys = round.wanted.slice(0, MAX_KEYS_PER_QUERY);
-      this.#send(round, { type: "entries-query", query: this.#queryOf(round), keys });
-    } else this.#end(round);
+    // Clients come first; the next beat tries again.
+    while (queries.length < (isComplete ? MAX_QUERIES : 1) && (this.#range.stage !== "copy" || this.#host.mayFetch())) {
+      const query = this.#nextQuery(round);
+      if (query === null) return;
+      queries.push(query);
+      this.#send(round, query);
+    }
+  }
+
+  #nextQuery(round: Round): Query | null {
+    const [host, { slots }, { from, wanted }] = [this.#host, this, round];
+    const pageKeys = host.pageKeys();
+    if (pageKeys === 0) return null;
+    if (wanted.length >= (from === null ? 1 : pageKeys))
+      return { type: "entries-query", query: host.newNumber(), keys: wanted.splice(0, pageKeys) };
+    if (from === null || round.queries.some(({ type }) => type !== "entries-query")) return null;
+    if (this.#isOwn(round) && round.horizons === null)
+      return { type: "horizons-query", query: host.newNumber(), ...slots };
+    return { type: "keys-query", query: host.newNumber(), ...slots, from };
   }
 
   /** A repeated query keeps its number, so that a late answer counts too. */
-  #queryOf(round: Round): number {
-    if (round.query === 0) round.query = this.#host.newNumber();
-    return round.query;
-  }
-
-  #send(round: Round, message: MoveMessage): void {
-    const isSent = this.#host.send(round.source, message);
+  #send(round: Round, query: Query): void {
+    const isSent = this.#host.send(round.source, query);
+    if (query !== round.queries[0]) return;
     // A dead node must not delay the search for another source.
     round.againTick = this.#tick + (isSent ? ANSWER_TICKS : RETRY_TICKS);
     round.unsent = isSent ? 0 : round.unsent + 1;
-    round.isFetching = message.type === "entries-query";
   }
 
-  #roundOf(query: number): Round | null {
+  /** Closes the query with this number. Null if it is not open. */
+  #roundOf(number: number): Round | null {
     const round = this.#round;
-    if (this.#isOver || round === null || round.query === 0 || round.query !== query) return null;
-    round.query = 0;
+    const at = round?.queries.findIndex(({ query }) => query === number) ?? -1;
+    if (this.#isOver || round === null || at < 0) return null;
+    round.queries.splice(at, 1);
     round.repeats = 0;
+    if (at === 0) round.againTick = this.#tick + ANSWER_TICKS;
     return round;
   }
 
@@ -315,9 +331,12 @@ export class SlotCopy {
   }
 
   onEntries({ query, entries }: EntriesReply): void {
+    const sent = this.#round?.queries.find((one) => one.query === query);
+    if (sent?.type !== "entries-query") return;
     const round = this.#roundOf(query);
     if (round === null) return;
-    const asked = new Map(round.wanted.slice(0, MAX_KEYS_PER_QUERY).map((listed) => [listed.key, listed]));
+    const asked = new Map<Key, HeldKey>();
+    for (const listed of sent.keys) asked.set(listed.key, listed);
     const isOwn = this.#isOwn(round);
     const usable = entries.filter(({ key, entry }) => {
       const listed = asked.get(key);
@@ -327,7 +346,10 @@ export class SlotCopy {
       this.#giveUp(); // this source must send all that it has listed
       return;
     }
-    if (!this.#write(usable, [])) return;
+    if (this.#tick < this.#waitTick || !this.#write(usable, [])) {
+      round.wanted.unshift(...sent.keys);
+      return;
+    }
     for (const { key, entry } of usable) {
       const listed = asked.get(key);
       if (listed?.position !== entry.position || listed.hash !== entry.hash) round.isFinal = false;
@@ -338,9 +360,8 @@ export class SlotCopy {
     if (usable.length === 0) {
       round.isFinal = false;
       round.hasGaps = true;
-    }
-    round.wanted = [...(usable.length === 0 ? [] : asked.values()), ...round.wanted.slice(MAX_KEYS_PER_QUERY)];
-    if (usable.length === 0) this.#ask(round);
+    } else round.wanted.unshift(...asked.values());
+    this.#ask(round);
   }
 
   /** The round continues when the records are durable. False: there is no space, and the round asks again later. */

@@ -2,20 +2,23 @@
  * An index of clients' keys by slot, with the newest recorded entry of each key. It covers only slots that somebody
  * needs.
  *
- * The store is ordered by hash, so finding the keys of a slot takes a walk over the whole store. One walk collects many
- * slots, in small steps. From the beginning of the walk on, the index notes each changed key. So replicas that copy the
- * slots can ask for the changes only, and the digest of all keys is known at any time.
+ * A walk fills the lists of some slots from their handles (slot-handles.ts), in small steps. From the beginning of the walk
+ * on, the index notes each changed key. So replicas that copy the slots can ask for the changes only, and the digest of all
+ * keys is known at any time.
  */
 import { SLOTS, slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
-import type { Cursor, Store } from "../../storage/store.js";
+import type { Store } from "../../storage/store.js";
 import { FIRST_PAGE, type HeldKey, type PagePlace } from "./exchange.js";
 import { KeptDigest } from "./kept-digest.js";
 import type { RecordReader } from "./parts.js";
+import { type Batches, SlotHandles } from "./slot-handles.js";
 
-/** A walk also collects about this many keys of the following slots, so that these need no walk of their own. */
-const KEYS_AHEAD = 200_000;
+/** The engine examines this many keys in the time that one takes to enter the lists. */
+const EXAMINED_PER_LISTED = 8;
+/** If the lists have more keys, a new walk drops those that nobody has asked for in so many steps. */
+const KEPT = { keys: 100_000, steps: 250 } as const;
 /** The lists are dropped when nobody has used them for this long. */
 const UNUSED_TICKS = 60_000;
 /**
@@ -60,13 +63,9 @@ export interface KeyPage {
   readonly next: PagePlace | null;
 }
 
-export interface SlotIndexHost {
+export interface SlotIndexHost extends Batches {
   readonly store: Store;
   readonly held: RecordReader;
-  /** Submits all records that were put so far. Their batches have lower tokens than the returned one. */
-  readonly submit: () => number;
-  /** All batches up to this token are complete. */
-  readonly endedThrough: () => number;
   readonly hasEnded: (token: number) => boolean;
 }
 
@@ -83,13 +82,20 @@ export class SlotIndex {
   #editions = 0;
   /** By slot. */
   readonly #known = new Uint8Array(SLOTS);
-  /** True if there are lists for some slots. */
+  /** By slot: 1 = its lists were dropped in this edition, so places from before do not fit new ones. */
+  readonly #isForgotten = new Uint8Array(SLOTS);
+  /** By slot: the step in which somebody last asked for it. */
+  readonly #askedStep = new Uint32Array(SLOTS);
+  #steps = 0;
+  /** True if there are lists or handles for some slots. */
   #hasLists = false;
   /** By slot; undefined for slots without keys. */
   #slots: (SlotKeys | undefined)[] = [];
   #wanted: SlotInterval[] = [];
-  #walk: Cursor | null = null;
-  /** The next walk waits for this batch: its records may not be in the store's index yet. 0 = it need not wait. */
+  readonly #handles: SlotHandles;
+  /** The handles that the present walk has not visited yet. */
+  #walk: Float64Array[] | null = null;
+  /** The walk waits for this batch: its records may not be in the store's index yet. */
   #afterToken = 0;
   /** Keys whose record has changed since it was read, with the batch that contains the change. */
   readonly #unread = new Map<Key, number>();
@@ -107,6 +113,7 @@ export class SlotIndex {
   /** `edition`: above 0, and different for each start of the node. */
   constructor(host: SlotIndexHost, edition: number) {
     this.#host = host;
+    this.#handles = new SlotHandles(host.store, host);
     this.#firstEdition = edition * EDITIONS;
     this.#edition = this.#firstEdition;
   }
@@ -114,6 +121,7 @@ export class SlotIndex {
   /** True if all keys of the slots are known. Otherwise they will be, some beats later. */
   has({ first, last }: SlotInterval): boolean {
     this.#isUsed = true;
+    this.#askedStep.fill(this.#steps, first, last + 1);
     if (this.isComplete({ first, last })) return true;
     if (!this.#wanted.some((one) => one.first === first && one.last === last)) this.#wanted.push({ first, last });
     return false;
@@ -131,13 +139,14 @@ export class SlotIndex {
 
   /** Notes that the batch `token` changes or deletes the record of the key. */
   note(key: Key, token: number): void {
-    if (!this.#hasLists || !isDataKey(key) || !this.#add(key)) return;
-    this.#unread.set(key, token);
+    if (!this.#hasLists || !isDataKey(key)) return;
+    const slot = slotOfName(key);
+    if (this.#add(key, slot)) this.#unread.set(key, token);
+    else this.#handles.note(key, slot);
   }
 
   /** Adds the key to the lists. Returns false if nobody needs its slot. */
-  #add(key: Key): boolean {
-    const slot = slotOfName(key);
+  #add(key: Key, slot: number): boolean {
     if (this.#known[slot] === NOTHING) return false;
     const keys: SlotKeys = (this.#slots[slot] ??= { places: new Map(), list: [], held: [] });
     if (keys.places.has(key)) return true;
@@ -148,37 +157,35 @@ export class SlotIndex {
     return true;
   }
 
-  /** Examines about `limit` keys of the store, if a walk is due. */
+  /** Works on about `limit` keys, if a walk is due. */
   step(limit: number, tick: number): void {
-    if (this.#isUsed) this.#usedTick = tick;
+    if (this.#isUsed || this.#handles.isWalking) this.#usedTick = tick;
     this.#isUsed = false;
+    this.#steps++;
     const isUseless = tick > this.#usedTick + UNUSED_TICKS || this.#listed > this.#listedByWalk + MOST_NOTED;
     if (this.#walk === null && isUseless && this.#hasLists) this.clear();
+    this.#handles.step(limit * EXAMINED_PER_LISTED);
     if (this.#walk === null && this.#wanted.length > 0) this.#prepare();
     this.#read(Math.max(limit, this.#unread.size * LEAST_READ), () => true);
     this.#digest?.step(limit, this.#heldIn);
     if (this.#walk === null || this.#host.endedThrough() < this.#afterToken) return;
-    // A cursor may miss keys that reach the store after its creation.
-    if (this.#afterToken > 0) this.#walk = this.#host.store.beginIteration();
-    this.#afterToken = 0;
-    const walk = this.#walk;
-    if (walk.done) {
-      if (this.#unread.size > MOST_UNREAD) return;
-      for (let slot = 0; slot < SLOTS; slot++) if (this.#known[slot] === SOME) this.#known[slot] = ALL;
-      this.#walk = null;
-      this.#listedByWalk = this.#listed;
-    } else this.#host.store.iterate(walk, limit, this.#visit);
+    this.#host.store.bulk.visitHandles(takeHandles(this.#walk, limit), this.#visit);
+    if (this.#walk.length > 0 || this.#unread.size > MOST_UNREAD) return;
+    for (let slot = 0; slot < SLOTS; slot++) if (this.#known[slot] === SOME) this.#known[slot] = ALL;
+    this.#walk = null;
+    this.#listedByWalk = this.#listed;
   }
 
   /** Takes the state of a key from its header. That is enough, except for some keys that were never decided. */
   readonly #visit = (key: Key, position: number, header: Uint8Array): void => {
-    if (!isDataKey(key) || !this.#add(key)) return;
+    const slot = slotOfName(key);
+    if (!isDataKey(key) || !this.#add(key, slot)) return;
     let isClear = true;
     const held = this.#host.held.stateIn(key, position, header, "newest", () => {
       isClear = false;
       return 0;
     });
-    if (isClear) this.#set(key, held);
+    if (isClear) this.#set(key, held, slot);
     else if (!this.#unread.has(key)) this.#unread.set(key, 0);
   };
 
@@ -205,8 +212,7 @@ export class SlotIndex {
     return isDurable;
   }
 
-  #set(key: Key, held: HeldKey | null): void {
-    const slot = slotOfName(key);
+  #set(key: Key, held: HeldKey | null, slot = slotOfName(key)): void {
     const keys = this.#slots[slot];
     const at = keys?.places.get(key);
     if (keys === undefined || at === undefined) return;
@@ -221,32 +227,34 @@ export class SlotIndex {
     this.#droppedChanges += MOST_CHANGES / 2;
   }
 
-  /** Begins a walk for the wanted slots. From here on, changes in these slots are noted. */
+  /** Begins a walk for the first wanted slots, once their handles are known. From then on, changes there are noted. */
   #prepare(): void {
-    const { store, submit } = this.#host;
-    const wanted = this.#wanted.splice(0);
-    // The lists have grown large, and those from earlier walks may not be needed any more.
-    if (this.#listed > MOST_NOTED) this.clear();
-    let isDue = false;
-    const collect = (slot: number): void => {
-      if (this.#known[slot] !== NOTHING) return;
-      this.#known[slot] = SOME;
-      isDue = true;
-    };
-    const perSlot = Math.max(1, store.stats().keys / SLOTS);
-    for (const { first, last } of wanted) {
-      for (let slot = first; slot <= last; slot++) collect(slot);
-      const ahead = Math.min(SLOTS, Math.floor(KEYS_AHEAD / perSlot));
-      for (let next = last + 1; next <= last + ahead; next++) collect(next % SLOTS);
-    }
-    if (!isDue) return; // the last walk has found them too
-    this.#beginEdition(); // changes in these slots were not noted until now
+    this.#wanted = this.#wanted.filter((slots) => !this.isComplete(slots));
+    const [wanted] = this.#wanted;
+    const handles = this.#handles;
+    if (wanted === undefined || handles.isWalking) return;
+    if (this.#listed > KEPT.keys) this.#forgetUnused();
     this.#hasLists = true;
-    this.#walk = store.beginIteration();
-    this.#afterToken = submit() - 1;
+    const isNeeded = (slot: number): boolean => this.#known[slot] === NOTHING;
+    const slots = Array.from({ length: wanted.last - wanted.first + 1 }, (_, at) => wanted.first + at).filter(isNeeded);
+    if (!slots.every((slot) => handles.has(slot))) {
+      handles.find(wanted, isNeeded);
+      return;
+    }
+    if (slots.some((slot) => this.#isForgotten[slot] === 1)) this.#beginEdition();
+    for (const slot of slots) this.#known[slot] = SOME;
+    this.#wanted.shift();
+    this.#walk = slots.flatMap((slot) => handles.take(slot));
+    this.#afterToken = this.#host.submit() - 1;
+  }
+
+  #forgetUnused(): void {
+    for (const [slot, asked] of this.#askedStep.entries())
+      if (this.#known[slot] === ALL && asked + KEPT.steps < this.#steps) this.forget({ first: slot, last: slot });
   }
 
   #beginEdition(): void {
+    this.#isForgotten.fill(0);
     this.#edition = this.#firstEdition + (++this.#editions % EDITIONS);
     this.#changes = [];
     this.#droppedChanges = 0;
@@ -308,9 +316,10 @@ export class SlotIndex {
     });
   }
 
-  /** Begins to compute the digest of these slots, for the attempt `token` to close them. */
-  prepareDigest(slots: SlotInterval, token: number): void {
+  /** Begins to compute the digest of these slots, for the attempt `token` to close them. True: it has all keys. */
+  prepareDigest(slots: SlotInterval, token: number): boolean {
     if (this.#digest?.isOf(slots, token) !== true) this.#digest = new KeptDigest(slots, token);
+    return this.#digest.isComplete;
   }
 
   /** Null if the digest is not known yet, or if a key is damaged or lacks this replica's vote. */
@@ -342,14 +351,16 @@ export class SlotIndex {
       this.#slots[slot] = undefined;
     }
     this.#known.fill(NOTHING, first, last + 1);
-    this.#digest = null;
+    if (this.#digest?.overlaps({ first, last }) === true) this.#digest = null;
+    this.#isForgotten.fill(1, first, last + 1);
   }
 
   clear(): void {
-    this.#slots = [];
-    this.#known.fill(NOTHING);
+    this.#handles.clear();
     this.#hasLists = false;
     this.#wanted = [];
+    this.#slots = [];
+    this.#known.fill(NOTHING);
     this.#walk = null;
     this.#unread.clear();
     this.#digest = null;
@@ -357,4 +368,17 @@ export class SlotIndex {
     this.#listedByWalk = 0;
     this.#beginEdition();
   }
+}
+
+/** Removes up to `limit` handles from the lists. */
+function takeHandles(lists: Float64Array[], limit: number): number[] {
+  const handles: number[] = [];
+  while (handles.length < limit) {
+    const list = lists.pop();
+    if (list === undefined) break;
+    const count = limit - handles.length;
+    for (const handle of list.subarray(0, count)) handles.push(handle);
+    if (list.length > count) lists.push(list.subarray(count));
+  }
+  return handles;
 }

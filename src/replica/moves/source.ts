@@ -10,11 +10,6 @@ import type { KeyPage } from "./slot-index.js";
 import type { SourceHost } from "./source-host.js";
 
 const KEYS_PER_PAGE = 500;
-/**
- * Limit for the keys in a page of chosen entries. To look up a chosen entry, the store copies the cached value of the
- * key.
- */
-const CHOSEN_PER_PAGE = 500;
 
 interface Asked {
   readonly from: Member;
@@ -23,7 +18,7 @@ interface Asked {
 
 export class Source {
   readonly #host: SourceHost;
-  /** Queries about a range that is about to be frozen. One for each replica that asks. */
+  /** Queries about a range that is being indexed, or about to be frozen. One for each replica that asks. */
   #waiting: Asked[] = [];
   readonly entries: EntrySource;
 
@@ -49,18 +44,26 @@ export class Source {
     else if (this.#host.index.hasChanges(query, query.from)) this.#list(from, query, "newest", false);
     else {
       // Nothing has changed since the last answer. The next answer waits until the range is frozen, and is then final.
-      this.#waiting = this.#waiting.filter((one) => one.from.replica !== from.replica || one.from.group !== from.group);
-      this.#waiting.push({ from, query });
+      this.#defer(from, query);
     }
   }
 
-  /** Answers the queries that wait, because the range is frozen or the map has changed. */
+  #defer(from: Member, query: KeysQuery): void {
+    this.#waiting = this.#waiting.filter((one) => one.from.replica !== from.replica || one.from.group !== from.group);
+    this.#waiting.push({ from, query });
+  }
+
+  /** Answers the queries that need not wait any longer. */
   answerWaiting(): void {
     for (const { from, query } of this.#waiting.splice(0)) this.onKeysQuery(from, query);
   }
 
   /** `wanted`: null = this replica cannot list the slots now. */
   #list(from: Member, query: KeysQuery, wanted: Wanted | null, isFinal: boolean): void {
+    if (wanted !== null && !this.#host.index.has(query)) {
+      this.#defer(from, query);
+      return;
+    }
     const page = wanted === null ? null : this.#page(query, query.from, wanted);
     const isUsable = page?.keys.every(({ hash }) => hash !== UNUSABLE_HASH) ?? false;
     const answer = page !== null && isUsable ? { isListed: true, ...page } : { isListed: false, keys: [], next: null };
@@ -70,11 +73,9 @@ export class Source {
 
   #page(slots: SlotInterval, from: PagePlace, wanted: Wanted): KeyPage | null {
     const { index } = this.#host;
-    if (!index.has(slots)) return null;
     index.settle(slots);
-    if (wanted === "newest") return index.page(slots, from, KEYS_PER_PAGE);
-    const page = index.page(slots, from, CHOSEN_PER_PAGE);
-    if (page === null) return null;
+    const page = index.page(slots, from, KEYS_PER_PAGE);
+    if (page === null || wanted === "newest") return page;
     const names = page.keys.map(({ key }) => key);
     return { keys: this.#host.held.of(names, wanted).filter((one) => one !== null), next: page.next };
   }

@@ -104,7 +104,10 @@ export class Outbox {
   /** Sends an anti-entropy message at once. Returns false if the transport refused it. */
   antiEntropy(message: AntiEntropyMessage, watermark: number): boolean {
     if (this.#open) this.#send();
-    const taken = this.#transport.send(this.#peer, [this.#writer.antiEntropy(watermark, message)]);
+    const frame = this.#writer.antiEntropy(watermark, message);
+    // Votes must not wait behind many pages. Their sender keeps them, and tries again.
+    if (message.type === "page") return this.#transport.send(this.#peer, frame, MOST_WAITING_BYTES);
+    const taken = this.#transport.send(this.#peer, frame);
     this.#count(taken);
     return taken;
   }

@@ -89,7 +89,7 @@ export function spansOf(store: Store, keys: Parts | Pick<ListQuery, "first" | "e
 const loaded: LoadedKey[] = [];
 
 /** Like an iteration, over those of `keys` that the store holds. */
-export function visitKeys(store: Store, keys: readonly Key[], visit: KeyVisitor): void {
+function visitKeys(store: Store, keys: readonly Key[], visit: KeyVisitor): void {
   store.load(keys, loaded, 0);
   for (const [at, key] of keys.entries()) {
     const records = loaded[at];

@@ -15,7 +15,7 @@ import { Findings, needsDecision, noFindings, type PassFindings } from "./findin
 import type { AntiEntropyHost } from "./host.js";
 import { LearnerSearch } from "./learner-search.js";
 import { Narrowing } from "./narrowing.js";
-import { RangeJob, type RangeOptions } from "./range-job.js";
+import { RangeJob } from "./range-job.js";
 import { Responder } from "./responder.js";
 import { Settler } from "./settler.js";
 import { Stream } from "./stream.js";
@@ -42,9 +42,8 @@ const FENCE_TIMEOUT_TICKS = 3000;
 const BUSY_INTERVAL_TICKS = 250;
 /** This share of `manyKeys` is fetched one by one. */
 const FEW_SEEKS_SHARE = 1 / 32;
-/** Listing this many keys takes about as long as a seek. */
-const LISTED_PER_SEEK = 1000;
-const WHOLE_KEYS_SHARE = 1 / 16;
+/** Streaming this many keys takes about as long as a seek. */
+const STREAMED_PER_SEEK = 1000;
 /** Streams before a pass must complete. So passes also end while the replica keeps falling behind. */
 const MAX_STREAMS = 3;
 
@@ -91,8 +90,6 @@ interface Pass {
   ranges: BucketRange[] | null;
   /** Takes the place of the ranges in a large store. */
   narrowing: Narrowing | null;
-  /** The end of the last range that got a job. */
-  reached: number;
   unrestored: number;
   needsLoss: boolean;
   isComplete: boolean;
@@ -120,8 +117,8 @@ export class AntiEntropy {
   readonly #settler: Settler;
   #stream: Stream | null = null;
   #streamsLeft = MAX_STREAMS;
-  /** What the streams have found since the last complete pass. */
-  #streamed = new Findings();
+  /** The keys that streams have repaired since the last complete pass. */
+  #streamed = 0;
   #pass: Pass | null = null;
   #nextPassTick = 0;
   #retryTicks = RETRY_TICKS;
@@ -252,11 +249,12 @@ export class AntiEntropy {
       case "sums":
         this.#pass?.narrowing?.onSums(peer, message);
         return;
-      case "order":
-        this.#stream?.onOrder(peer, message);
+      case "page":
+        this.#stream?.onPage(peer, message);
         return;
+      case "order":
       case "values":
-        this.#stream?.onValues(message);
+      case "sample":
         return;
       default:
         this.#responder.onQuery(peer, message, boundLoss);
@@ -367,7 +365,6 @@ export class AntiEntropy {
       search: null,
       ranges: null,
       narrowing: null,
-      reached: 0,
       unrestored: 0,
       needsLoss: false,
       isComplete: true,
@@ -488,60 +485,51 @@ export class AntiEntropy {
     if (range.parts !== undefined) peers = peers.filter((peer) => host.knowsParts(peer));
     if (!pass.includesLearners) peers = distinctPeers(peers, pass.digests, range, host.context.random);
     pass.hasGap ||= !this.#hasWitnesses(pass);
-    pass.reached = range.end;
-    this.#jobs.push(this.#newJob({ ...range, peers, isPoll: pass.isPoll }, pass.findings));
-  }
-
-  #newJob(options: Omit<RangeOptions, "query" | "acceptsLoss" | "isBehind">, findings: Findings): RangeJob {
-    const isPoll = options.isPoll && this.#isPoll(options.peers);
+    const isPoll = pass.isPoll && this.#isPoll(peers);
     // A caller that waits for the pass takes it as evidence that no write is missing.
     const [acceptsLoss, isBehind] = [this.acceptsLoss, !this.hasCompared || this.#waiting.length > 0];
-    return new RangeJob(this.#host, { ...options, query: ++this.#query, isPoll, acceptsLoss, isBehind }, findings);
+    const options = { ...range, peers, query: ++this.#query, isPoll, acceptsLoss, isBehind };
+    this.#jobs.push(new RangeJob(host, options, pass.findings));
   }
 
   #readyPeers(): ReplicaId[] {
     return this.#peers.filter((peer) => this.#host.isReady(peer));
   }
 
-  /** True if listing all keys costs less than a seek for each key that this pass will find lacking. */
-  #lacksMany({ findings, ranges, chunk, reached }: Pass): boolean {
+  /** True if streaming all keys costs less than a seek for each key that this pass will find lacking. */
+  #lacksMany({ findings, ranges }: Pass): boolean {
     if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
     if (this.#host.context.lacksMemory) return false;
-    const listed = (this.#mostKeys * Math.max(chunk, reached)) / DIGEST_BUCKETS;
-    return findings.lacking > Math.max(this.#manyKeys * FEW_SEEKS_SHARE, listed / LISTED_PER_SEEK);
+    return (
+      findings.lacking > this.#manyKeys * FEW_SEEKS_SHARE && findings.expected > this.#mostKeys / STREAMED_PER_SEEK
+    );
   }
 
   /** A stream takes the place of the pass, which begins anew afterwards (P37). */
   #beginStream({ includesLearners, digests, findings }: Pass): void {
     const host = this.#host;
     const ready = this.#readyPeers();
-    const able = ready.filter((peer) => host.knowsStreams(peer));
-    const sources = able.filter((peer) => digests.get(peer)?.open !== true);
-    if (sources.length === 0 || (includesLearners && able.length < ready.length)) return;
+    const sources = ready.filter((peer) => host.knowsStreams(peer) && digests.get(peer)?.open !== true);
+    if (sources.length === 0 || (includesLearners && !ready.every((peer) => host.knowsStates(peer)))) return;
     if (host.context.random.below(2) === 0) sources.reverse();
     sources.sort((a, b) => Number(host.isBehind(a)) - Number(host.isBehind(b)));
     this.#endPass(false);
+    const lacksAll = host.context.lossOpen && this.#streamsLeft === MAX_STREAMS;
     this.#streamsLeft--;
     this.#stream = new Stream(host, {
       sources,
-      isOptional: !includesLearners && this.#mostKeys > SMALL_KEYS && !this.#lacksWholeKeys(),
-      sample: includesLearners ? [] : findings.sample,
+      lacking: findings.expected,
+      sample: lacksAll ? [] : findings.sample,
+      isPoll: () => includesLearners && this.#isPoll(this.#readyPeers().filter((peer) => host.knowsStates(peer))),
       newQuery: () => ++this.#query,
-      compare: (names, source) => {
-        const peers = includesLearners ? this.#readyPeers().filter((peer) => host.knowsStreams(peer)) : [source];
-        return this.#newJob({ first: 0, end: DIGEST_BUCKETS, names, peers, isPoll: includesLearners }, this.#streamed);
-      },
     });
-  }
-
-  /** A stream stores keys without any record in bulk, which pays even if the source needs no seeks. */
-  #lacksWholeKeys(): boolean {
-    return this.#host.store.stats().keys + SMALL_KEYS < this.#mostKeys * (1 - WHOLE_KEYS_SHARE);
   }
 
   #driveStream(stream: Stream): void {
     if (!this.#yields()) stream.drive();
     if (!stream.isOver) return;
+    if (!this.#mayHaveLearners) this.#streamed += stream.repaired;
+    // A stream that was declined, or found nothing, would end in the same way again.
     if (stream.repaired === 0) this.#streamsLeft = 0;
     this.#stream = null;
     this.#nextPassTick = this.#host.context.tick;
@@ -575,8 +563,8 @@ export class AntiEntropy {
     this.#endedTick = context.tick;
     if (!pass.hasGap) this.#comparedTick = pass.startedTick;
     const { values } = pass.findings;
-    values.behind += this.#streamed.values.behind;
-    this.#streamed = new Findings();
+    values.behind += this.#streamed;
+    this.#streamed = 0;
     this.#streamsLeft = MAX_STREAMS;
     values.buckets = DIGEST_BUCKETS;
     values.learners = pass.unrestored;

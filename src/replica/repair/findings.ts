@@ -56,13 +56,21 @@ export class Findings {
   lacking = 0;
   /** The first of them. A pass follows the hashes, so they are a random sample. */
   readonly sample: Key[] = [];
+  #reach = 0;
+
+  /** The lacking keys that the whole pass would find. */
+  get expected(): number {
+    return this.#reach === 0 ? 0 : Math.ceil(this.lacking / this.#reach);
+  }
 
   countLostDisks(disks: number): void {
     this.values.lostDisks = Math.max(this.values.lostDisks, disks);
   }
 
-  count(steps: readonly { readonly key: Key; readonly action: Action }[]): void {
+  /** `reach`: the share of all keys that the pass has compared with these. */
+  count(steps: readonly { readonly key: Key; readonly action: Action }[], reach: number): void {
     const { values } = this;
+    this.#reach = Math.max(this.#reach, reach);
     for (const { key, action } of steps) {
       const { kind } = action;
       if ((kind === "fetch" || kind === "restore") && this.lacking++ < SAMPLE_KEYS) this.sample.push(key);

@@ -9,7 +9,7 @@ import type { Counters } from "../common/counters.js";
 import type { Allowance } from "../common/allowance.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
-import type { ChosenKey } from "../loop/new-keys.js";
+import type { ChosenKey, Copied } from "../loop/copied-keys.js";
 
 export interface AntiEntropyHost {
   readonly context: Context;
@@ -26,6 +26,7 @@ export interface AntiEntropyHost {
   send(peer: ReplicaId, message: AntiEntropyMessage): boolean;
   isReady(peer: ReplicaId): boolean;
   knowsStreams(peer: ReplicaId): boolean;
+  knowsStates(peer: ReplicaId): boolean;
   knowsParts(peer: ReplicaId): boolean;
   /** The peer reports that it is catching up. */
   isBehind(peer: ReplicaId): boolean;
@@ -34,8 +35,10 @@ export interface AntiEntropyHost {
   /** Opens an instance of the key, which recovers an undecided position (P27). */
   openInstance(key: Key): void;
   enqueue(key: Key, input: Input): void;
-  /** Stores the entries of keys of which this replica has nothing, and returns the others. */
-  putNew<Item extends ChosenKey>(items: readonly Item[]): readonly Item[];
+  /** Stores chosen entries without key instances, as far as possible. */
+  putCopies(items: readonly ChosenKey[]): Copied;
+  /** False while a freeze is near. */
+  takesCopies(): boolean;
   /** Number of keys in flight. */
   instances(): number;
   /** Deletes the records of the key. */

@@ -1,18 +1,17 @@
 /**
  * Compares a range of buckets with the lists of some peers, key by key. The job requests the lists, acts on the
- * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs. For a stream,
- * a job compares named keys once, and only reports what is lacking (P37).
+ * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs.
  */
 import { isDataKey, type Key, isReplicated } from "../../base/key.js";
 import type { AntiEntropyMessage, KeyState, ListReply, Parts } from "../../codec/anti-entropy.js";
 import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { NOT_POLLED } from "../../paxos/restore.js";
-import { damagedKeys, spansOf, visitKeys } from "./answers.js";
+import { damagedKeys, spansOf } from "./answers.js";
 import { type Action, compare, type OwnState, type PeerState } from "./compare.js";
 import type { Findings } from "./findings.js";
 import type { AntiEntropyHost } from "./host.js";
-import type { KeyVisitor } from "../../storage/store.js";
+import { DIGEST_BUCKETS, type KeyVisitor } from "../../storage/store.js";
 import { loadKey } from "../../storage/loaded-key.js";
 import { rangeOfBucket } from "../gate/survey.js";
 
@@ -37,21 +36,9 @@ interface Step {
   readonly isMissed: boolean;
 }
 
-/** An entry that the peer `from` has listed as chosen. */
-export interface Lacking {
-  readonly key: Key;
-  readonly from: ReplicaId;
-  readonly position: number;
-  readonly hash: number;
-  /** The result of the poll, if the entry's record also gives the vote back (P31). */
-  readonly votesFrom: number | null;
-}
-
 export interface RangeOptions {
   readonly first: number;
   readonly end: number;
-  /** Only these keys of the range. */
-  readonly names?: readonly Key[];
   /** Only these parts of the range. */
   readonly parts?: Parts;
   /** The replica is catching up, so it also waits for missed entries of keys in flight. */
@@ -83,8 +70,6 @@ export class RangeJob {
   #hasGap = false;
   #needsLoss = false;
   #awaitsVotes = false;
-  /** The result of a job with names. */
-  readonly lacking: Lacking[] = [];
 
   constructor(host: AntiEntropyHost, options: RangeOptions, findings: Findings) {
     this.#host = host;
@@ -148,9 +133,8 @@ export class RangeJob {
   }
 
   #queryAfter(after: bigint): AntiEntropyMessage {
-    const { first, end, query, names, parts } = this.#options;
+    const { first, end, query, parts } = this.#options;
     const loss = this.#loss;
-    if (names !== undefined) return { type: "states-query", loss, query, keys: names };
     if (parts !== undefined) return { type: "parts-query", loss, query, after, ...parts };
     return { type: "list-query", loss, query, first, end, after };
   }
@@ -212,13 +196,9 @@ export class RangeJob {
       return;
     }
     const steps = this.#compareAll();
-    if (this.#options.names !== undefined) {
-      this.#report(steps);
-      return;
-    }
     const first = this.#checks === 0;
     this.#checks++;
-    if (first) this.#findings.count(steps);
+    if (first) this.#findings.count(steps, this.#reach());
     this.#unrestored = steps.filter(({ action: { kind } }) => isOfLearner(kind)).length;
     // A key that only lost disks held is in no list. Such a key may exist while this replica and a peer are both still
     // restoring after a loss of all state.
@@ -242,16 +222,12 @@ export class RangeJob {
     this.#phase = "acting";
   }
 
-  #report(steps: readonly Step[]): void {
-    for (const { key, action } of steps) {
-      if (action.kind !== "fetch" && action.kind !== "restore") continue;
-      const { from, position } = action;
-      const hash = this.#lists.find(({ replica }) => replica === from)?.states.get(key)?.chosenHash ?? 0;
-      if (position === 0 || hash === 0) continue;
-      if (action.kind === "fetch") this.#findings.values.behind++;
-      this.lacking.push({ key, from, position, hash, votesFrom: action.kind === "restore" ? action.votesFrom : null });
-    }
-    this.#phase = "over";
+  /** The share of all keys that lies before the end of the range. */
+  #reach(): number {
+    const { store } = this.#host;
+    const [begin, end] = [store.placeOfBucket(0), store.placeOfBucket(DIGEST_BUCKETS)];
+    const until = spansOf(store, this.#options.parts ?? this.#options).at(-1)?.[1] ?? end;
+    return Number(until - begin) / Number(end - begin);
   }
 
   #compareAll(): Step[] {
@@ -290,17 +266,15 @@ export class RangeJob {
   #ownStates(): Map<Key, OwnState> {
     const { store, context, ranges, slots } = this.#host;
     const own = new Map<Key, OwnState>();
-    const { names, parts } = this.#options;
+    const { parts } = this.#options;
     const add: KeyVisitor = (key, top, header) => {
       if (!isReplicated(key) || !slots.isOpen(key)) return;
       const held = heldState(top, header, context, () => ranges.horizonOf(key));
       if (held !== null && held.chosenPosition > top) return; // a leftover from before the key was collected
       own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
     };
-    if (names === undefined) {
-      for (const span of spansOf(store, parts ?? this.#options))
-        for (const cursor = store.beginIteration(...span); !cursor.done; ) store.iterate(cursor, KEYS_PER_STEP, add);
-    } else visitKeys(store, names, add);
+    for (const span of spansOf(store, parts ?? this.#options))
+      for (const cursor = store.beginIteration(...span); !cursor.done; ) store.iterate(cursor, KEYS_PER_STEP, add);
     for (const key of damagedKeys(store, [...own.keys()]))
       own.set(key, this.#damagedState(key, own.get(key)?.top ?? 1));
     return own;

@@ -10,7 +10,7 @@ import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
 import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
-import { LOAD_VERSION, PARTS_VERSION, STREAM_VERSION } from "../../base/levels.js";
+import { LOAD_VERSION, PARTS_VERSION, STATES_VERSION, STREAM_VERSION } from "../../base/levels.js";
 import type { DebtReport } from "../../base/debt.js";
 import { MOST_WAIT_US } from "../../base/load-signal.js";
 
@@ -53,13 +53,15 @@ export class Repair {
       send: (peer: ReplicaId, message: AntiEntropyMessage) => sessions.sendAntiEntropy(peer, message),
       isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
       knowsStreams: (peer: ReplicaId) => sessions.peer(peer).version >= STREAM_VERSION,
+      knowsStates: (peer: ReplicaId) => sessions.peer(peer).version >= STATES_VERSION,
       knowsParts: (peer: ReplicaId) => sessions.peer(peer).version >= PARTS_VERSION,
       isBehind: (peer: ReplicaId) => sessions.peer(peer).standing.isBehind,
       fetch: (peer: ReplicaId, key: Key, position: number, recover: boolean) =>
         turns.send(peer, { type: "fetch", key, position, recover }),
       openInstance: requests.openInstance.bind(requests),
       enqueue: turns.enqueue.bind(turns),
-      putNew: turns.putNew.bind(turns),
+      putCopies: turns.putCopies.bind(turns),
+      takesCopies: () => turns.takesCopies,
       instances: () => turns.instances,
       drop: (key: Key) => {
         if (!slots.isOpen(key)) return;

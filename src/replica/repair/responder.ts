@@ -1,5 +1,12 @@
 /** Decides whether and when the queries of other replicas are answered (P28, P31, P37). */
-import type { AntiEntropyMessage, ListQuery, PartsQuery, StatesQuery, SumsQuery } from "../../codec/anti-entropy.js";
+import type {
+  AntiEntropyMessage,
+  ListQuery,
+  PageQuery,
+  PartsQuery,
+  StatesQuery,
+  SumsQuery,
+} from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { answerDigests, answerList } from "./answers.js";
@@ -9,9 +16,9 @@ import { StreamSource } from "./stream-source.js";
 /** After this time, the peer no longer waits for the answer. */
 const ANSWER_TICKS = 2000;
 
-type Query = Extract<AntiEntropyMessage, { readonly type: `${string}-query` | "sample" }>;
+type Query = Extract<AntiEntropyMessage, { readonly type: `${string}-query` }>;
 /** The answer to such a query can be part of a poll (P31). */
-type PollQuery = ListQuery | PartsQuery | StatesQuery | SumsQuery;
+type PollQuery = ListQuery | PageQuery | PartsQuery | StatesQuery | SumsQuery;
 
 interface Deferred {
   readonly peer: ReplicaId;
@@ -45,6 +52,7 @@ export class Responder {
         if (message.loss === boundLoss) this.#host.send(peer, answerDigests(store, context, message));
         return;
       case "list-query":
+      case "page-query":
       case "parts-query":
       case "states-query":
       case "sums-query":
@@ -52,21 +60,19 @@ export class Responder {
         // A frozen hash range is not listed (F15). A freeze lasts only milliseconds, so the answer waits.
         if (this.mustWait(peer, message)) {
           this.#deferred.push({ peer, message, boundLoss, untilTick: context.tick + ANSWER_TICKS });
-        } else this.#host.send(peer, this.#answer(message));
-        return;
-      case "sample":
-        this.#streams.onSample(peer, message);
+        } else if (message.type === "page-query") this.#streams.onQuery(peer, message, this.#isSettling());
+        else this.#host.send(peer, this.#answer(message));
         return;
       case "order-query":
-        this.#streams.onOrderQuery(peer, message, this.#isSettling());
+        // An older release then asks its other peer, or fetches the keys one by one.
+        this.#host.send(peer, { type: "order", stream: message.stream, rest: "declined", progress: 0, keys: [] });
         return;
       case "values-query":
-        this.#streams.onValuesQuery(peer, message);
         return;
     }
   }
 
-  #answer(message: PollQuery): AntiEntropyMessage {
+  #answer(message: Exclude<PollQuery, PageQuery>): AntiEntropyMessage {
     const { store, context, ranges, slots } = this.#host;
     const busy = this.#host.hasPressure();
     if (message.type !== "sums-query") return answerList(store, context, ranges, slots, message, busy);
@@ -88,6 +94,10 @@ export class Responder {
     const { context } = this.#host;
     const isFrozen = ({ peer, message }: Deferred): boolean => this.mustWait(peer, message);
     const due = this.#deferred.filter((one) => !isFrozen(one));
+    for (const one of this.#deferred) {
+      if (one.message.type === "page-query" && isFrozen(one) && context.tick >= one.untilTick)
+        this.#streams.decline(one.peer, one.message);
+    }
     this.#deferred = this.#deferred.filter((one) => isFrozen(one) && context.tick < one.untilTick);
     for (const { peer, message, boundLoss } of due) this.onQuery(peer, message, boundLoss);
   }
@@ -104,7 +114,7 @@ export class Responder {
 
 function bucketsOf(query: PollQuery): readonly [first: number, end: number] {
   if (query.type === "list-query") return [query.first, query.end];
-  if (query.type === "states-query") return [0, DIGEST_BUCKETS];
+  if (query.type === "states-query" || query.type === "page-query") return [0, DIGEST_BUCKETS];
   const [numbers, perBucket] = query.type === "sums-query" ? [query.buckets, 1] : [query.numbers, 2 ** query.bits];
   return [Math.floor((numbers[0] ?? 0) / perBucket), Math.floor((numbers.at(-1) ?? 0) / perBucket) + 1];
 }

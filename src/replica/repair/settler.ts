@@ -77,7 +77,8 @@ export class Settler {
     }
     if (!cursor.done) return;
     this.#counting = null;
-    if (this.#undecided > this.#manyKeys) this.#order = new DiskOrder(store, store.beginIteration(), 0, this.#leastLsn);
+    if (this.#undecided > this.#manyKeys)
+      this.#order = new DiskOrder(store, store.beginIteration(), { leastLsn: this.#leastLsn });
   }
 
   #read(order: DiskOrder): void {

@@ -1,119 +1,127 @@
-/**
- * The sending side of a stream (P37). It names this replica's keys in the order of its disk, and sends the values of
- * records. It claims nothing about them: the receiver checks each value against the lists.
- */
+/** The sending side of a stream (P37): pages of this replica's chosen entries, in the order of its disk. */
 import { isReplicated, type Key } from "../../base/key.js";
-import type { LackingSample, OrderQuery, OrderReply, ValuesQuery, ValuesReply } from "../../codec/anti-entropy.js";
+import type { PageQuery, PageReply } from "../../codec/anti-entropy.js";
+import { heldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { needsSeeks } from "../../storage/bulk.js";
 import { DiskOrder } from "../../storage/disk-order.js";
 import { newestRecord } from "../../storage/loaded-key.js";
-import { keysIn, readRecords } from "../../storage/read-records.js";
+import { keysIn } from "../../storage/read-records.js";
 import { DIGEST_BUCKETS, type LoadedKey } from "../../storage/store.js";
+import { completePage, draftPage, type EntryName, PAGE } from "../common/page-reader.js";
 import type { AntiEntropyHost } from "./host.js";
 
-const PAGE_KEYS = 512;
-const PAGE_BYTES = 512 << 10;
-/** The order of a receiver that is silent for this long is dropped. */
+/** Pages of a stream that are under way. The engine merges the reads that wait together. */
+export const MAX_PAGES = 32;
+/** The stream of a receiver that is silent for this long is dropped. */
 const IDLE_TICKS = 600_000;
-
 /** A stream begins this share of the sample's span of LSNs before the sample. */
 const MARGIN = 1 / 8;
-
-/** What a sample of the lacking keys shows. It only decides what a stream costs. */
-interface Guess {
-  readonly stream: number;
-  /** The receiver has probably missed only what was written from here on. */
-  readonly leastLsn: number;
-  readonly areCached: boolean;
-}
+/** Fetching one key alone costs as much as streaming this much: from the cache, and with a seek. */
+const SINGLE = { cached: { keys: 16, bytes: 32 << 10 }, sought: { keys: 1000, bytes: 1 << 20 } } as const;
+/** The receiver's estimate can be too low by this factor. */
+const LEAST_GAIN = 2;
 
 interface Session {
   readonly stream: number;
   readonly order: DiskOrder;
-  readonly pageKeys: number;
-  /** Answers that wait for room in the connection. */
-  unsent: ValuesReply[];
+  /** If the order has more keys, fetching the lacking ones alone costs less. */
+  readonly mostKeys: number;
+  /** Keys that the order has handed out, and that no page has yet. */
+  keys: Key[];
+  /** In the order of their queries. They wait for the disk, or for room in the connection. */
+  readonly unsent: { readonly reply: PageReply; isRead: boolean }[];
   askedTick: number;
 }
 
 export class StreamSource {
   readonly #host: AntiEntropyHost;
   readonly #sessions = new Map<ReplicaId, Session>();
-  readonly #guesses = new Map<ReplicaId, Guess>();
 
   constructor(host: AntiEntropyHost) {
     this.#host = host;
   }
 
-  onSample(peer: ReplicaId, { stream, keys }: LackingSample): void {
-    const loaded: LoadedKey[] = [];
-    this.#host.store.load(keys, loaded);
-    const records = loaded.filter(({ slots }) => slots > 0).map(newestRecord);
-    if (records.length === 0) return;
-    const lsns = records.map(({ lsn }) => lsn);
-    const [least, most] = [Math.min(...lsns), Math.max(...lsns)];
-    const leastLsn = Math.max(0, least - Math.ceil((most - least) * MARGIN));
-    this.#guesses.set(peer, { stream, leastLsn, areCached: records.every(({ value }) => value !== null) });
-  }
-
   /** `isSettling`: many entries are not yet known as chosen here, so the stream would leave them out. */
-  onOrderQuery(peer: ReplicaId, query: OrderQuery, isSettling: boolean): void {
-    const { slots, context } = this.#host;
+  onQuery(peer: ReplicaId, query: PageQuery, isSettling: boolean): void {
+    const { store, context } = this.#host;
     const session = this.#sessionOf(peer, query);
-    const keys: Key[] = [];
-    let rest: OrderReply["rest"] = "declined";
-    if (session !== null) {
-      const { order, pageKeys } = session;
-      session.askedTick = context.tick;
-      if (!isSettling) {
-        order.step(pageKeys, (key) => {
-          if (isReplicated(key) && slots.isOpen(key)) keys.push(key);
-        });
-      }
-      rest = order.done ? "none" : "some";
+    const { order, keys, unsent } = session;
+    session.askedTick = context.tick;
+    if (unsent.length >= MAX_PAGES) return;
+    const most = isSettling ? 0 : Math.min(query.keys, PAGE.keys);
+    if (keys.length < most) order.step(most - keys.length, (key) => keys.push(key));
+    if (order.size > session.mostKeys) {
+      this.decline(peer, query);
+      return;
     }
-    const progress = Math.floor((session?.order.progress ?? 0) * (DIGEST_BUCKETS - 1));
-    this.#host.send(peer, { type: "order", stream: query.stream, rest, progress, keys });
+    const unsettled: Key[] = [];
+    const page = draftPage(store, keys, (key, records) => this.#chosenOf(key, records, unsettled));
+    session.keys = keys.slice(page.keys);
+    const rest = order.done && session.keys.length === 0 ? "none" : "some";
+    const progress = Math.floor(order.progress * (DIGEST_BUCKETS - 1));
+    const answer = { reply: { ...emptyPage(query, rest), progress, entries: page.entries, unsettled }, isRead: false };
+    unsent.push(answer);
+    completePage(page, store.bulk, () => {
+      answer.isRead = true;
+      if (this.#sessions.get(peer) === session) this.#send(peer, session);
+    });
   }
 
-  #sessionOf(peer: ReplicaId, { stream, isOptional }: OrderQuery): Session | null {
-    const { store } = this.#host;
+  decline(peer: ReplicaId, query: PageQuery): void {
+    this.#sessions.delete(peer);
+    this.#host.send(peer, emptyPage(query, "declined"));
+  }
+
+  /** Judges a key as a list does (P28). */
+  #chosenOf(key: Key, records: LoadedKey, unsettled: Key[]): EntryName | null {
+    const { context, ranges, slots } = this.#host;
+    if (!isReplicated(key) || !slots.isOpen(key)) return null;
+    const { position: top, header } = newestRecord(records);
+    const held = heldState(top, header, context, () => ranges.horizonOf(key));
+    if (held === null || held.chosenHash === 0 || held.chosenPosition > top) return null;
+    if (!held.votes || held.chosenPosition < top) unsettled.push(key);
+    return { key, position: held.chosenPosition, hash: held.chosenHash };
+  }
+
+  /** The sample only decides what a stream costs: the receiver has probably missed nothing that lies long before it. */
+  #sessionOf(peer: ReplicaId, { stream, sample, lacking }: PageQuery): Session {
     const known = this.#sessions.get(peer);
     if (known?.stream === stream) return known;
-    const guess = this.#guesses.get(peer);
-    const { leastLsn = 0, areCached = false } = guess?.stream === stream ? guess : {};
-    if (isOptional && (areCached || !needsSeeks(store.stats()))) return null;
-    const order = new DiskOrder(store, store.beginIteration(), 0, leastLsn);
-    const pageKeys = keysIn(store, PAGE_BYTES, PAGE_KEYS);
-    const session = { stream, order, pageKeys, unsent: [], askedTick: 0 };
+    const { store } = this.#host;
+    const loaded: LoadedKey[] = [];
+    store.load(sample, loaded, 0);
+    const lsns = loaded.filter(({ slots }) => slots > 0).map((records) => newestRecord(records).lsn);
+    const [least, most] = lsns.length === 0 ? [0, 0] : [Math.min(...lsns), Math.max(...lsns)];
+    const leastLsn = Math.max(0, least - Math.ceil((most - least) * MARGIN));
+    const order = new DiskOrder(store, store.beginIteration(), { leastLsn });
+    const single = needsSeeks(store.stats()) ? SINGLE.sought : SINGLE.cached;
+    const mostKeys = PAGE.keys + lacking * Math.max(LEAST_GAIN, keysIn(store, single.bytes, single.keys));
+    const session = { stream, order, mostKeys, keys: [], unsent: [], askedTick: 0 };
     this.#sessions.set(peer, session);
     return session;
   }
 
-  onValuesQuery(peer: ReplicaId, { query, records }: ValuesQuery): void {
-    const session = this.#sessions.get(peer);
-    if (session === undefined) return;
-    readRecords(this.#host.store, records, 2 * PAGE_BYTES, (values) => {
-      const reply: ValuesReply = { type: "values", query, values };
-      if (this.#sessions.get(peer) === session && !this.#host.send(peer, reply)) session.unsent.push(reply);
-    });
+  #send(peer: ReplicaId, { unsent }: Session): void {
+    while (unsent[0]?.isRead === true && this.#host.send(peer, unsent[0].reply)) unsent.shift();
   }
 
   beat(): void {
     for (const [peer, session] of this.#sessions) {
-      const [reply] = session.unsent;
-      if (reply !== undefined && this.#host.send(peer, reply)) session.unsent.shift();
+      this.#send(peer, session);
       if (this.#host.context.tick > session.askedTick + IDLE_TICKS) this.#sessions.delete(peer);
     }
   }
 
   onGone(peer: ReplicaId): void {
-    this.#guesses.delete(peer);
     this.#sessions.delete(peer);
   }
 
   end(): void {
     this.#sessions.clear();
   }
+}
+
+function emptyPage({ loss, stream, isPoll }: PageQuery, rest: PageReply["rest"]): PageReply {
+  return { type: "page", loss, stream, isPoll, rest, progress: 0, entries: [], unsettled: [] };
 }

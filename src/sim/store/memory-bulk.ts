@@ -1,7 +1,9 @@
 /** Implements `BulkAccess` for a store in memory. */
 import { assert } from "../../base/assert.js";
+import { slotOfName } from "../../base/hash-slot.js";
 import type { Key } from "../../base/key.js";
-import type { BulkAccess, BulkValues, RecordName } from "../../storage/bulk.js";
+import type { BulkAccess, BulkValues, RecordName, Selection } from "../../storage/bulk.js";
+import { keyInNamespace } from "../../storage/namespace.js";
 import type { Cursor, KeyVisitor } from "../../storage/store.js";
 import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
 import { MemoryCursor, memorySums } from "./memory-scan.js";
@@ -41,13 +43,25 @@ export class MemoryBulk extends MemoryNames implements BulkAccess {
     }
   }
 
-  listPlaces(cursor: Cursor, limit: number, headerClass: number, leastLsn: number): number[] {
+  listPlaces(
+    cursor: Cursor,
+    limit: number,
+    { headerClass = 0, leastLsn = 0, slots, inNamespace }: Selection,
+  ): number[] {
+    const wanted = slots && new Uint8Array(slots);
     return this.#take(cursor, limit).flatMap(({ key, newest }) => {
       if (newest.lsn < leastLsn || (headerClass !== 0 && newest.current[0] !== headerClass)) return [];
-      const handle = this.#handles.get(key) ?? this.#keys.push(key) - 1;
-      this.#handles.set(key, handle);
-      return [handle, newest.lsn];
+      const name = keyInNamespace(key);
+      if (inNamespace !== undefined && inNamespace !== (name !== key)) return [];
+      const slot = slotOfName(name);
+      return wanted?.[slot] === 0 ? [] : [this.handleOf(key), newest.lsn, slot];
     });
+  }
+
+  handleOf(key: Key): number {
+    const handle = this.#handles.get(key) ?? this.#keys.push(key) - 1;
+    this.#handles.set(key, handle);
+    return handle;
   }
 
   visitHandles(handles: readonly number[], visit: KeyVisitor): void {

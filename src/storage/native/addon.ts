@@ -101,7 +101,14 @@ export interface StoreCalls extends NameAccess {
   setScrub(options: ScrubOptions): void;
   loadCache(): void;
   readBulk(request: ArrayBuffer, requestBytes: number): void;
-  listPlaces(cursor: ArrayBuffer, keys: number, headerClass: number, leastLsn: number): ArrayBuffer;
+  listPlaces(
+    cursor: ArrayBuffer,
+    keys: number,
+    headerClass: number,
+    leastLsn: number,
+    slots?: ArrayBuffer,
+    inNamespace?: boolean,
+  ): ArrayBuffer;
   sumParts(buckets: ArrayBuffer, bits: number, leastLoss: number, inNamespace: number): ArrayBuffer;
   visitHandles(handles: ArrayBuffer): ArrayBuffer;
   listUndecided(cursor: ArrayBuffer, keys: number): ArrayBuffer;

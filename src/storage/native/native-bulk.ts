@@ -1,11 +1,14 @@
 /** Implements `BulkAccess` with the native engine. Bulk reads have tags of their own, and do not pass the store's sink. */
 import { assert } from "../../base/assert.js";
-import type { BulkAccess, BulkValues, RecordName } from "../bulk.js";
+import type { Key } from "../../base/key.js";
+import { type BulkAccess, type BulkValues, HANDLES, type RecordName, type Selection } from "../bulk.js";
 import type { Cursor, KeyVisitor } from "../store.js";
 import type { OpenHandle } from "./addon.js";
 import { NativeCursor, visitScanned } from "./native-cursor.js";
-import { RequestWriter } from "./request-writer.js";
+import { RequestWriter, writeKey } from "./request-writer.js";
 import type { StoredNames, StoredTally } from "../names.js";
+
+const PLACES_PER_HANDLE = 2n ** 64n / BigInt(HANDLES);
 
 /** A call of `read`, whose records have consecutive tags. */
 interface Reading {
@@ -20,6 +23,7 @@ export class NativeBulk implements BulkAccess {
   readonly #addOutstanding: (answers: number) => void;
   readonly #request = new RequestWriter();
   readonly #readings: Reading[] = [];
+  #key = new Uint8Array(256);
   #nextTag = 0;
 
   constructor(handle: OpenHandle, addOutstanding: (answers: number) => void) {
@@ -52,8 +56,15 @@ export class NativeBulk implements BulkAccess {
     reading.done(reading.values);
   }
 
-  listPlaces(cursor: Cursor, limit: number, headerClass: number, leastLsn: number): Float64Array {
-    return new Float64Array(this.#handle.listPlaces(stateOf(cursor), limit, headerClass, leastLsn));
+  listPlaces(cursor: Cursor, limit: number, selection: Selection): Float64Array {
+    const { headerClass = 0, leastLsn = 0, slots, inNamespace } = selection;
+    return new Float64Array(this.#handle.listPlaces(stateOf(cursor), limit, headerClass, leastLsn, slots, inNamespace));
+  }
+
+  handleOf(key: Key): number {
+    if (this.#key.length < key.length) this.#key = new Uint8Array(2 * key.length);
+    writeKey(this.#key, 0, key);
+    return Number(this.#handle.keyHash(this.#key.buffer, key.length) / PLACES_PER_HANDLE);
   }
 
   visitHandles(handles: readonly number[], visit: KeyVisitor): void {

@@ -1,7 +1,7 @@
 // Goal: a store never gets an entry that it cannot take: its node would end. Method: a writer whose store refuses by itself.
 import { expect, it, vi } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import type { KeyEntry } from "../../../src/replica/moves/exchange.js";
+import type { KeyEntry } from "../../../src/codec/entry-page.js";
 import { ImportWriter, type ImportWriterParts } from "../../../src/replica/moves/import-writer.js";
 import { makeEntry } from "../../../src/paxos/entry.js";
 

@@ -82,6 +82,8 @@ class Copier implements CopyHost {
   readonly digestOf = (): string => digestOf(this.records);
   readonly hasOpenLoss = (): boolean => false;
   readonly isWriting = (): boolean => this.#unsaved.length > 0;
+  readonly prepare = (): void => undefined;
+  readonly pageKeys = (): number => 4;
   readonly mayFetch = (): boolean => true;
   readonly newNumber = (): number => ++this.#numbers;
 

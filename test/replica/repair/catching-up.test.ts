@@ -4,9 +4,9 @@
  */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Key } from "../../../src/base/key.js";
-import { STREAM_VERSION } from "../../../src/base/levels.js";
+import { STATES_VERSION } from "../../../src/base/levels.js";
 import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
-import { NewKeys } from "../../../src/replica/loop/new-keys.js";
+import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
 import { Outbox } from "../../../src/replica/peers/outbox.js";
 import { loadKey, newestRecord } from "../../../src/storage/loaded-key.js";
 import type { ClusterOptions, SimulatedCluster } from "../../verification/group/cluster.js";
@@ -81,7 +81,7 @@ describe("a replica that has missed some writes", () => {
   });
 
   it("asks a peer of an earlier release for whole buckets", () => {
-    const cluster = missing(1, NATIVE, (seed, options) => startedWithOldReplica(seed, options, [0, STREAM_VERSION]));
+    const cluster = missing(1, NATIVE, (seed, options) => startedWithOldReplica(seed, options, [0, STATES_VERSION]));
     cluster.kill(1);
     const types = new Set<string>();
     watch(({ type }) => types.add(type));
@@ -150,7 +150,7 @@ describe("a replica on an empty disk", () => {
 
   /** Runs until the replica has records of a stream in a batch that is not durable. */
   function untilWriting(cluster: SimulatedCluster): readonly Key[] {
-    const put = vi.spyOn(NewKeys.prototype, "put");
+    const put = vi.spyOn(CopiedKeys.prototype, "put");
     onTestFinished(() => put.mockRestore());
     expect(runUntil(cluster, 5000, () => put.mock.calls.length > 0)).toBe(true);
     return put.mock.calls[0]?.[0].map(({ key }) => key) ?? [];

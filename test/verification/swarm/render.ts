@@ -114,6 +114,10 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
       return `asks for the keys of ${message.numbers.length} parts, loss ${message.loss}`;
     case "sample":
       return `lacks ${message.keys.map((key) => key.slice(1)).join(", ")}`;
+    case "page-query":
+      return `asks for a page of stream ${message.stream}, loss ${message.loss}`;
+    case "page":
+      return `streams ${message.entries.map(({ key, entry }) => `${key.slice(1)} at ${entry.position}`).join(", ")}; rest: ${message.rest}`;
     case "order-query":
       return `asks for the next keys of stream ${message.stream}`;
     case "order":

@@ -84,7 +84,7 @@ export function rewritingLists(
           if (message.type !== "list") return;
           const keys = message.keys.map((state) => rewrite(state, from)).filter((state) => state !== null);
           const open = message.open && !closed;
-          sent = new FrameWriter().antiEntropy(0, { ...message, keys, open }).slice();
+          sent = joinPieces(new FrameWriter().antiEntropy(0, { ...message, keys, open }));
         },
       });
       return [sent];
