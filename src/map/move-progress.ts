@@ -14,6 +14,14 @@ export interface MoveProgress {
   readonly text: string;
 }
 
+/** What the node that moves the slots has measured. */
+export interface MovesPace {
+  readonly slotsLeft: number;
+  /** Since this node began or resumed the moves. */
+  readonly slotsMoved: number;
+  readonly secondsLeft: number;
+}
+
 /** `waitsFor`: what the node that moves the slots reports. */
 export function moveProgress(map: ClusterMap, waitsFor = ""): MoveProgress {
   const moving = map.ranges.filter(({ stage }) => stage !== "held");

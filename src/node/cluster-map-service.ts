@@ -27,6 +27,7 @@ import {
 } from "../map/index.js";
 import { IGNORE_REPLIES } from "../values/keys.js";
 import type { Log } from "./log.js";
+import type { MovesPace } from "../map/move-progress.js";
 import { type AskProgress, MoveService } from "./move-service.js";
 import { homeOf, onlyMember } from "../map/cluster-map.js";
 import type { KnownMap } from "../map/known-map.js";
@@ -165,6 +166,16 @@ export class ClusterMapService {
    */
   get movesWaitFor(): string {
     return this.#moves?.waitsFor ?? "";
+  }
+
+  /** Null unless this node runs moves, and has seen how fast they are. */
+  get movesPace(): MovesPace | null {
+    return this.#moves?.pace ?? null;
+  }
+
+  /** See MoveService. */
+  holdMoves(session: string, ms: number): void {
+    this.#moves?.hold(session, ms);
   }
 
   isDrained(nodeId: string): boolean {

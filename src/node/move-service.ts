@@ -22,6 +22,7 @@ import { mapHolders } from "../map/stored-map.js";
 import type { Log } from "./log.js";
 import type { Budget } from "../base/budget.js";
 import { nextHomes, plannedMoves, sizeOf } from "../map/move-plan.js";
+import { moveProgress, type MovesPace } from "../map/move-progress.js";
 import { nextStep, type PlanStep } from "../map/move-steps.js";
 
 /** The most slots of a range that moves at once. Its writes wait while it is closed. */
@@ -67,6 +68,8 @@ const QUICK_MS = 5;
 const QUICK_GROWTH = 1.1;
 /** Interval at which the other members check whether they have to act. */
 const WATCH_MS = 1000;
+/** Further backups at the same time rely on the holds of these. */
+const MOST_HOLDS = 256;
 
 /** Asks a replica how far it is. `done` gets null if there is no answer. */
 export type AskProgress = (
@@ -124,6 +127,10 @@ export class MoveService {
   #closeAfterMs = 0;
   #closeMs = CLOSE_MS;
   #waitsFor = "";
+  /** The end of each backup's hold. */
+  readonly #holds = new Map<string, number>();
+  /** The slots that have moved without an interruption. */
+  #moved: { readonly sinceMs: number; slots: number } | null = null;
 
   constructor(parts: MoveServiceParts) {
     this.#parts = parts;
@@ -133,6 +140,30 @@ export class MoveService {
   /** Why the next slots do not move yet, for operators. Empty if nothing is in the way, or if another node acts. */
   get waitsFor(): string {
     return this.#waitsFor;
+  }
+
+  get pace(): MovesPace | null {
+    if (this.#moved === null || this.#moved.slots === 0) return null;
+    const { sinceMs, slots } = this.#moved;
+    const { slotsLeft } = moveProgress(this.#parts.map.map);
+    return {
+      slotsLeft,
+      slotsMoved: slots,
+      secondsLeft: Math.ceil(((this.#nowMs() - sinceMs) * slotsLeft) / slots / 1000),
+    };
+  }
+
+  /** No range changes its group for so long, unless it is being taken over. A later call replaces that time (M15). */
+  hold(session: string, ms: number): void {
+    const wasHeld = this.#isHeld();
+    this.#holds.delete(session);
+    if (this.#holds.size < MOST_HOLDS) this.#holds.set(session, this.#nowMs() + ms);
+    if (this.#isHeld() !== wasHeld) this.#wake();
+  }
+
+  #isHeld(): boolean {
+    for (const [session, untilMs] of this.#holds) if (this.#nowMs() >= untilMs) this.#holds.delete(session);
+    return this.#holds.size > 0;
   }
 
   start(): void {
@@ -186,11 +217,13 @@ export class MoveService {
     const { map } = this.#parts.map;
     if (map.order === undefined) return Infinity;
     if (!this.#isFirst(map)) {
-      this.#attempt = null;
+      this.#attempt = this.#moved = null;
       this.#waitsFor = "";
       return WATCH_MS;
     }
     const closing = map.ranges.find(({ stage }) => stage === "close" || stage === "take");
+    if (closing?.stage !== "take" && this.#isHeld()) return yield* this.#yieldToBackup(map);
+    this.#moved ??= { sinceMs: this.#nowMs(), slots: 0 };
     // Clients wait for a range in stage "close", so there is no pause in that stage.
     const restMs = closing?.stage === "close" ? 0 : this.#restUntilMs - this.#nowMs();
     if (restMs > 0) return restMs;
@@ -215,7 +248,15 @@ export class MoveService {
       return next === null ? RETRY_MS : yield* this.#write(map, next);
     }
     this.#waitsFor = map.order.isPaused || plannedMoves(map).length === 0 ? "" : TOO_MANY_GROUPS;
+    this.#moved = null;
     return Infinity;
+  }
+
+  *#yieldToBackup(map: ClusterMap): Task<number> {
+    this.#attempt = this.#moved = null;
+    this.#waitsFor = moveProgress(map).isDone ? "" : "a backup is running";
+    const begun = map.ranges.find(({ stage }) => stage !== "held");
+    return begun === undefined ? WATCH_MS : yield* this.#write(map, cancelCopy(map, begun));
   }
 
   /**
@@ -300,7 +341,7 @@ export class MoveService {
     const next = complete(map, range);
     if (typeof next === "string") return next;
     const step = nextStep(next);
-    if (step.kind !== "copy" || nextHomes(next).length > 0) return next;
+    if (step.kind !== "copy" || nextHomes(next).length > 0 || this.#isHeld()) return next;
     return (yield* this.#withCopy(next, step)) ?? next;
   }
 
@@ -344,6 +385,7 @@ export class MoveService {
         this.#closeMs = Math.min(MAX_CLOSE_MS, Math.max(CLOSE_MS, elapsedMs * 2));
         return yield* this.#write(map, take(map, range, { digest: step.digest, horizon: step.horizon }));
       case "complete":
+        if (this.#moved !== null) this.#moved.slots += sizeOf(range);
         this.#mostSlots = Math.min(this.#parts.slotsPerMove ?? SLOTS_PER_MOVE, this.#mostSlots * 2);
         return yield* this.#write(map, yield* this.#withMoved(map, range));
       case "wait":

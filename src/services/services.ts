@@ -137,7 +137,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
     steadyCopies: new SteadyCopies({ ...background, steadyMs: () => changeStreams.source.steadyMs() }),
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),
     publisher: new Publisher(feed, streams, messaging),
-    backups: new BackupCalls({ ...background, commits, pages, notes: node.notes, mapVersion: () => map.map.version }),
+    backups: new BackupCalls({ ...background, commits, pages, notes: node.notes, map }),
     leave: () => announceStop({ ...parts, others, requestMs }),
     close() {
       health.cancel();

@@ -53,6 +53,21 @@ describe("structures", () => {
     await expect(client.must("REPLICA", "EXPORT", "0", "0", "65536", "0")).rejects.toThrow("keys that are no strings");
   });
 
+  it("are written and verified together if they are small, and a changed one is found", async () => {
+    const [source, target, from] = [await TestCluster.start(1), await TestCluster.start(1), newPath()];
+    const [client, copy] = [source.connect(0), target.connect(0)];
+    await Promise.all(ACCOUNTS.map((key) => client.must("HSET", key, "owner", key)));
+    await backup(source, from);
+    const alone = vi.spyOn(KeyClient.prototype, "ask");
+    onTestFinished(() => alone.mockRestore());
+    expect(await restore(target, from)).toMatchObject({ code: 0, written: ACCOUNTS.length, different: 0 });
+    expect(alone).not.toHaveBeenCalled();
+    await copy.must("HSET", "account7", "owner", "account8");
+    expect(await restore(target, from)).toMatchObject({ code: 1, written: 0, different: 1 });
+    expect(await restore(target, from, { policy: "replace" })).toMatchObject({ code: 0, written: 1 });
+    expect(await contentsOf(copy)).toEqual(await contentsOf(client));
+  });
+
   it("appear as a whole, also after an interrupted restore", async () => {
     const [source, target, from] = [await TestCluster.start(1), await TestCluster.start(1), newPath()];
     await source.connect(0).must("RPUSH", "list", ...ELEMENTS);

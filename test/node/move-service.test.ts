@@ -151,6 +151,24 @@ describe("the move service", () => {
     await cluster.reaches(() => cluster.map.groups.map(({ isAdded }) => isAdded), new Array(8).fill(true));
   });
 
+  it("gives a copy up for a backup, and resumes by itself if that backup dies (M15)", async () => {
+    const cluster = new Cluster();
+    const isResting = (): boolean => cluster.map.ranges.every(({ stage }) => stage === "held");
+    cluster.reports = { missingKeys: -1 };
+    await cluster.add();
+    await cluster.reaches(isResting, false);
+    for (const mover of cluster.movers.values()) mover.hold("backup", 5000);
+    await cluster.reaches(isResting, true);
+    cluster.reports = {};
+    const { version } = cluster.map;
+    let steps = 0;
+    await cluster.reaches(() => ++steps > 1500, true);
+    expect(cluster.map.version).toBe(version);
+    expect([...cluster.movers.values()].map(({ waitsFor }) => waitsFor)).toContain("a backup is running");
+    await cluster.reaches(() => [...cluster.movers.values()].some(({ pace }) => (pace?.secondsLeft ?? 0) > 0), true);
+    await cluster.ends();
+  });
+
   it("continues at another node while the first one is gone", async () => {
     const cluster = new Cluster();
     cluster.beforeReport = () => {

@@ -5,6 +5,7 @@ import { BackupError } from "../../backup/backup-error.js";
 import { type BackupSource, ClusterBackup } from "../../backup/cluster/cluster-backup.js";
 import { reportCompletion } from "../../backup/cluster/completion.js";
 import { MemberLink, NotNow } from "../../backup/cluster/members.js";
+import { type HoldOptions, withMovesHeld } from "../../backup/cluster/move-hold.js";
 import { NotServed, Outpaced } from "../../backup/cluster/retry-limit.js";
 import { PlogError } from "../../base/plog-error.js";
 import { parseSize } from "../../config/index.js";
@@ -35,6 +36,8 @@ export interface NodeBackupResult {
 /** Few, because the pages share their connections with consensus. */
 const WORKERS = 3;
 
+class KeysMove extends PlogError {}
+
 export async function backUp(
   services: Services,
   directory: string,
@@ -44,12 +47,20 @@ export async function backUp(
   const to = resolve(pathOf("directory", directory));
   const since = options.since === undefined ? undefined : resolve(pathOf("since", options.since));
   const settings = { to, since, rate: rateOf(options.rate), workers: WORKERS, signal, onProblem: () => undefined };
-  try {
+  const hold: HoldOptions = {
+    ask: (request) => services.backups.ask(services.config.nodeId, request),
+    isMoveError: (error) => error instanceof KeysMove,
+    signal,
+  };
+  const read = async (): Promise<NodeBackupResult> => {
     const source = sourceOf(services, signal);
     const backup = await ClusterBackup.create(source, settings);
     const manifest = await backup.run();
     await reportCompletion(source, manifest);
     return { keys: manifest.keys, keysRead: backup.writer.items, unreadable: manifest.unreadable };
+  };
+  try {
+    return await withMovesHeld(hold, read);
   } catch (error) {
     throw converted(error);
   }
@@ -111,5 +122,5 @@ function restingPlaces(map: ClusterMap): string {
 }
 
 function movingError(): PlogError {
-  return new PlogError("BUSY", "keys are moving to other nodes: make the backup when status() shows no moves");
+  return new KeysMove("BUSY", "keys are moving to other nodes: make the backup when status() shows no moves");
 }

@@ -12,6 +12,10 @@ import { savedUsersShape } from "../saved-users.js";
 export const MOST_NAMES = 256;
 /** The longest time for which a backup delays transactions (C28). */
 export const PAUSE_MS = 1000;
+/** The longest time for which one request keeps slots from moving (M15). */
+export const HOLD_MS = 10_000;
+/** What has become of a structure of "write-all". After "again", the call "write" finds the reason. */
+export const WRITTEN = ["again", "ok", "exists"] as const;
 /** The value of a key that was absent, while a large structure is written to it. */
 export const UNFINISHED = "plogdb: the restore or import of this key is not finished";
 const NEWLINE = 0x0a;
@@ -65,6 +69,11 @@ export const requestShape = z.union([
     z.object({ call: z.literal("end"), session }),
     // A whole backup has ended, which began so long ago. A release before 0.7.0 does not know this call.
     z.object({ call: z.literal("done"), ageMs: whole }),
+    // No slots move for so long; 0 ends that. A release before 0.8.0 knows neither this call nor the next.
+    z.object({ call: z.literal("hold"), session, ms: whole.max(HOLD_MS), isPassedOn: z.boolean() }),
+    // The bytes are items of different keys (codec/key-value.ts), each a structure of one part. The answer has an index of
+    // WRITTEN for each.
+    z.object({ call: z.literal("write-all"), replaces: z.boolean() }),
     // The bytes are a part of a structure (structure-parts.ts). Parts count from 0.
     z.object({
       call: z.literal("write"),
@@ -102,6 +111,8 @@ export const answerShape = z.object({
   keys: z.array(keyOf(isUserKey)).default([]),
   libraries: z.array(z.string()).optional(),
   users: savedUsersShape.optional(),
+  /** With "hold": a range of slots has not come to rest yet. */
+  isMoving: z.boolean().optional(),
   needsLogin: z.boolean().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),

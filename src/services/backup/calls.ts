@@ -35,6 +35,8 @@ import type { ReachedParts } from "../../executor/reach.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { CATALOG_KEY, codeIn, librariesIn } from "../../values/libraries.js";
 import type { Account } from "../../base/budget.js";
+import { mapHolders } from "../../map/stored-map.js";
+import type { ClusterMapService } from "../../node/cluster-map-service.js";
 
 const SILENCE_MS = 3000;
 /** The caller must not take a wait for the budget for silence. */
@@ -47,7 +49,10 @@ const NO_MEMBER = { problem: "LOADING this node does not serve the group" };
 
 type Host = Pick<KeysHost, "service" | "calls" | "admission" | "layout" | "nodeId"> &
   LastBackupHost &
-  WriteHost & { readonly mapVersion: () => number; readonly service: ReachedParts & { readonly clusterLevel: number } };
+  WriteHost & {
+    readonly map: Pick<ClusterMapService, "map" | "holdMoves">;
+    readonly service: ReachedParts & { readonly clusterLevel: number };
+  };
 
 export class BackupCalls {
   readonly last: LastBackup;
@@ -77,7 +82,10 @@ export class BackupCalls {
   /** `known`: the fields of the answer that only the caller knows. */
   async serve(request: BackupRequest, given: Uint8Array = new Uint8Array(0), known: ShortAnswer = {}): Promise<Buffer> {
     const { bytes, ...head } = { ...known, ...(await this.#answer(request, given)) };
-    return encodeCall({ ...head, process: this.#process, mapVersion: this.#host.mapVersion(), format: FORMAT }, bytes);
+    return encodeCall(
+      { ...head, process: this.#process, mapVersion: this.#host.map.map.version, format: FORMAT },
+      bytes,
+    );
   }
 
   #askOther(member: string, request: BackupRequest): Promise<Uint8Array | undefined> {
@@ -99,6 +107,10 @@ export class BackupCalls {
         return this.#pages(request.keys);
       case "write":
         return this.#writes.write(request, bytes);
+      case "write-all":
+        return this.#writes.writeAll(request, bytes);
+      case "hold":
+        return this.#hold(request);
       case "intents": {
         const held = this.#host.service.groupKeys(request.group);
         return held === null ? NO_MEMBER : this.#notes.report(held, request);
@@ -113,6 +125,16 @@ export class BackupCalls {
         this.#notes.end(request.session);
         return {};
     }
+  }
+
+  /** Any node that keeps the map may coordinate the moves, and the backup may not reach it (M15). */
+  #hold(request: RequestOf<"hold">): ShortAnswer {
+    const { map, nodeId } = this.#host;
+    map.holdMoves(request.session, request.ms);
+    for (const holder of request.isPassedOn ? [] : mapHolders(map.map))
+      if (holder !== nodeId)
+        void this.#askOther(holder, { call: "hold", session: request.session, ms: request.ms, isPassedOn: true });
+    return { isMoving: map.map.ranges.some(({ stage }) => stage !== "held") };
   }
 
   async #inBudget(work: () => Promise<ShortAnswer>): Promise<ShortAnswer> {

@@ -4,10 +4,11 @@
  * a part of the structure. After any failure the caller begins again with the first part.
  */
 import { GROWTH_LEVEL, releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
-import { type RequestOf, type ShortAnswer, UNFINISHED } from "../../backup/cluster/calls.js";
-import { type Part, readPart } from "../../backup/structure-parts.js";
+import { MOST_NAMES, type RequestOf, type ShortAnswer, UNFINISHED, WRITTEN } from "../../backup/cluster/calls.js";
+import { isLastPart, type Part, readPart } from "../../backup/structure-parts.js";
 import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
+import { databaseKey, type Key } from "../../base/key.js";
+import { isStructure, readKeyValues } from "../../codec/key-value.js";
 import type { LoadedPage, PageRefusal } from "../../executor/pages/pages.js";
 import type { ReachedParts } from "../../executor/reach.js";
 import type { CommitOutcome, Loaded } from "../../executor/transactions/commits.js";
@@ -56,12 +57,42 @@ export class StructureWrites {
     this.#host = host;
   }
 
-  async write(request: RequestOf<"write">, bytes: Uint8Array): Promise<ShortAnswer> {
-    let session = this.#take(request.session);
+  /** Writes structures of one part each. One round trip reads all their keys, and their commits share a flush. */
+  async writeAll({ replaces }: RequestOf<"write-all">, bytes: Uint8Array): Promise<ShortAnswer> {
+    const all = readKeyValues(bytes);
+    const items = (all ?? []).filter(isStructure).filter(({ value }) => isLastPart(value));
+    const keys = items.map(({ database, key }) => databaseKey(database, key));
+    if (new Set(keys).size !== all?.length || keys.length > MOST_NAMES)
+      return { problem: `ERR these bytes are not up to ${MOST_NAMES} whole structures of different keys` };
+    const bases = keys.length === 0 ? [] : await this.#load(keys);
+    const written = items.map(({ database, key: name, kind, expiryMs, value }, at) => {
+      const key = keys[at] ?? databaseKey(database, name);
+      return this.#write(
+        { call: "write", session: "", part: 0, key, kind, expiryMs, replaces },
+        value,
+        undefined,
+        bases[at],
+      );
+    });
+    const indexOf = ({ problem, status = "ok" }: ShortAnswer): number =>
+      WRITTEN.indexOf(problem !== undefined || status === "lost" ? "again" : status);
+    return { bytes: new Uint8Array((await Promise.all(written)).map(indexOf)) };
+  }
+
+  write(request: RequestOf<"write">, bytes: Uint8Array): Promise<ShortAnswer> {
+    return this.#write(request, bytes, this.#take(request.session));
+  }
+
+  /** The states of the first keys. */
+  #load(keys: readonly Key[]): Promise<readonly Loaded[]> {
+    return new Promise((resolve) => this.#host.commits.load(keys, "strong", resolve));
+  }
+
+  async #write(request: RequestOf<"write">, bytes: Uint8Array, session?: Session, base?: Loaded): Promise<ShortAnswer> {
     try {
       const part = readPart(bytes);
       if (part === null) throw refused({ code: "ERR", message: "these bytes are no part of a structure" });
-      if (request.part === 0) session ??= await this.#begin(request, part);
+      if (request.part === 0) session ??= await this.#begin(request, part, base);
       if (session?.parts !== request.part || session.key !== request.key) throw new Ended(LOST);
       const value = await this.#add(session, part);
       if (part.isLast) await this.#commit(session, { kind: request.kind, value, expiryMs: request.expiryMs });
@@ -89,7 +120,7 @@ export class StructureWrites {
     if (session !== undefined && session.root !== null) this.#host.pages.free(garbageOf(session.root));
   }
 
-  async #begin({ key, kind, replaces }: RequestOf<"write">, { isLast }: Part): Promise<Session> {
+  async #begin({ key, kind, replaces }: RequestOf<"write">, { isLast }: Part, loaded?: Loaded): Promise<Session> {
     const { commits, pages } = this.#host;
     if (!commits.isEnabled)
       throw refused({ code: "LOADING", message: `structures need ${releasesWith(TRANSACTIONS_LEVEL)} at all nodes` });
@@ -97,7 +128,7 @@ export class StructureWrites {
       throw refused({ code: "LOADING", message: `long strings need ${releasesWith(GROWTH_LEVEL)} at all nodes` });
     if (this.#sessions.size >= MOST_SESSIONS)
       throw refused({ code: "BUSY", message: "too many restores are under way" });
-    const [base] = await new Promise<readonly Loaded[]>((resolve) => commits.load([key], "strong", resolve));
+    const base = loaded ?? (await this.#load([key]))[0];
     if (base?.status !== "ok") throw base === undefined ? new Ended(LOST) : refused(base);
     const session = { key, base, root: null, parts: 0, lastKey: null };
     if (base.content === null) return isLast ? session : { ...session, base: await this.#commit(session, PLACEHOLDER) };
@@ -113,7 +144,10 @@ export class StructureWrites {
       session.lastKey = key;
     }
     const sealed = await this.#seal(session, part);
-    const refusal = await new Promise<PageRefusal | null>((resolve) => pages.write(sealed.pages, resolve));
+    const refusal =
+      sealed.pages.length === 0
+        ? null
+        : await new Promise<PageRefusal | null>((resolve) => pages.write(sealed.pages, resolve));
     if (refusal !== null) {
       pages.discard(sealed.pages);
       throw refused(refusal);

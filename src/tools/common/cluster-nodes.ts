@@ -13,6 +13,9 @@ const ASK_MS = 2000;
 /** While the nodes are busy, an answer can be late. */
 const MOST_TRIES = 10;
 
+/** Slots are moving or have moved, so a reader of all keys may have missed some. */
+export class SlotsMoved extends CommandError {}
+
 export interface RunningCluster {
   /** The members of all groups. */
   readonly nodes: readonly NodeEntry[];
@@ -59,7 +62,7 @@ export async function currentPlaces(nodes: readonly NodeEntry[], access: Access)
   if (map === null) throw new CommandError(EXIT.failed, refusal ?? "no node answers");
   if (map.ranges.some(({ stage }) => stage !== "held")) {
     const fix = "run plogdb cluster moves pause first, and plogdb cluster moves resume afterwards";
-    throw new CommandError(EXIT.failed, `slots are moving to other nodes: ${fix}`);
+    throw new SlotsMoved(EXIT.failed, `slots are moving to other nodes: ${fix}`);
   }
   return placesOf(placedGroups(map));
 }

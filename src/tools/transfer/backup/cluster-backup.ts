@@ -3,15 +3,17 @@ import { workerCount } from "../../../backup/cluster/bucket-ranges.js";
 import { ClusterBackup } from "../../../backup/cluster/cluster-backup.js";
 import { BackupError } from "../../../backup/backup-error.js";
 import { reportCompletion } from "../../../backup/cluster/completion.js";
+import { type HoldOptions, withMovesHeld } from "../../../backup/cluster/move-hold.js";
 import { openBackup, verifyBackup } from "../../../backup/directory.js";
 import { backupsIn, Rotation } from "../../../backup/rotation.js";
 import type { Manifest } from "../../../backup/manifest.js";
 import type { BackupWriter } from "../../../backup/writer.js";
 import { DIGEST_BUCKETS } from "../../../storage/store.js";
 import type { AdminOptions } from "../../common/access.js";
+import { SlotsMoved } from "../../common/cluster-nodes.js";
 import { EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
-import { Nodes } from "./nodes.js";
+import { askNode, Nodes } from "./nodes.js";
 import { Progress, shownBytes } from "./progress.js";
 
 export interface BackupOptions extends AdminOptions {
@@ -31,6 +33,20 @@ interface Written {
 }
 
 export async function backupCluster(options: BackupOptions, output: Output): Promise<ExitCode> {
+  const nodes = await Nodes.of(options);
+  const hold: HoldOptions = {
+    ask: (request) => Promise.any(nodes.entries.map(async ({ id }) => askNode(await nodes.connect(id), request))),
+    isMoveError: (error) => error instanceof SlotsMoved,
+  };
+  try {
+    return await withMovesHeld(hold, () => backupResting(options, output));
+  } finally {
+    await nodes.close();
+  }
+}
+
+/** The groups are known only now that no slots move. */
+async function backupResting(options: BackupOptions, output: Output): Promise<ExitCode> {
   const nodes = await Nodes.of(options);
   const complete = async (written: Written): Promise<ExitCode> => {
     await reportCompletion(nodes, written.manifest);

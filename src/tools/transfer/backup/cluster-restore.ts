@@ -3,19 +3,29 @@
  * before anything changes. Repeating the command continues an interrupted restore: keys that are there are only compared.
  */
 import { databaseKey, type Key } from "../../../base/key.js";
-import { isStructure } from "../../../codec/key-value.js";
+import { isStructure, type KeyValue } from "../../../codec/key-value.js";
 import { openBackup, type OpenedBackup, verifyBackup } from "../../../backup/directory.js";
 import { backupsIn } from "../../../backup/rotation.js";
 import { type SavedKey, savedKeys } from "../../../backup/saved-keys.js";
-import { digestOfParts, partsOf } from "../../../backup/structure-parts.js";
+import { digestOfParts, type Parts, partsOf } from "../../../backup/structure-parts.js";
 import type { BackupFile } from "../../../backup/manifest.js";
+import { unlessDamaged } from "../../../values/structures/byte-string.js";
+import { garbageOf, Tree } from "../../../values/structures/tree.js";
 import type { AdminOptions } from "../../common/access.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
 import { readAllKeys } from "./all-keys.js";
 import { KeyClient, KeyRefused } from "./key-client.js";
-import { compareKey, isExpired, type Item, setCommand, type StructureItem, writeStructure } from "./key-writer.js";
+import {
+  compareKey,
+  isExpired,
+  type Item,
+  setCommand,
+  smallPartOf,
+  type StructureItem,
+  writeStructure,
+} from "./key-writer.js";
 import { Nodes } from "./nodes.js";
 import { Progress } from "./progress.js";
 import { Rate } from "../../../backup/cluster/rate.js";
@@ -35,6 +45,8 @@ const KEYS_AT_ONCE = 1000;
  * backup, verification reads only the keys of the backup.
  */
 const MOST_OTHERS = 4;
+/** A structure of up to this size usually has no pages, so a read of all keys brings it whole. */
+const SUMMED_PART_BYTES = 2048;
 
 export interface RestoreOptions extends AdminOptions, AccessOptions {
   readonly from: string;
@@ -80,6 +92,23 @@ function itemOf(saved: SavedKey): Item {
   return { database, key, expiryMs, kind: saved.kind, parts, equals };
 }
 
+/** What stands for a key in the sums; null if it is compared alone. */
+function summedOf(item: Item): Uint8Array | null {
+  return item.kind === "string" ? item.value : summedPartOf(item.parts());
+}
+
+/** The same for a key that was read from the cluster. */
+function summedOfRead({ kind, value }: KeyValue): Uint8Array | null {
+  if (kind === "string") return value;
+  if (kind === "absent" || garbageOf(value).length > 0) return null;
+  return unlessDamaged(() => summedPartOf(partsOf(Tree.open(value, new Map()))));
+}
+
+function summedPartOf(parts: Parts): Uint8Array | null {
+  const part = smallPartOf(parts);
+  return part !== null && part.length <= SUMMED_PART_BYTES ? part : null;
+}
+
 function notRestored({ key }: Item, { message }: Error): CommandError {
   return new CommandError(EXIT.failed, `the key ${JSON.stringify(key.slice(0, 60))} was not restored: ${message}`);
 }
@@ -100,7 +129,7 @@ class ClusterRestore {
   #done = { keys: 0, bytes: 0 };
   /** The cluster had no keys, so none needs to be compared before it is written. */
   #isEmpty = false;
-  #hasStructures = false;
+  #hasUnsummed = false;
   #expired = 0;
   #written = 0;
   /** Keys of the backup that the cluster has with another value, or not at all. */
@@ -173,8 +202,8 @@ class ClusterRestore {
   }
 
   /**
-   * Compares the cluster with the backup: first by a sum of the strings' hashes for each slot, then key by key in
-   * the slots whose sums differ. Structures are compared one by one, and so are all keys if `#mustReadAll` is false.
+   * Compares the cluster with the backup: first by a sum of the keys' hashes for each slot, then key by key in
+   * the slots whose sums differ. Large structures are compared one by one, and so are all keys if `#mustReadAll` is false.
    */
   async #verify(keys: number): Promise<void> {
     const found = (await this.#mustReadAll(keys)) ? new SlotSums() : null;
@@ -182,7 +211,10 @@ class ClusterRestore {
       await this.#phase("verify", () =>
         readAllKeys(this.#nodes, {
           take: (items) => {
-            for (const item of items) if (item.kind === "string") found.add(item);
+            for (const item of items) {
+              const value = summedOfRead(item);
+              if (value !== null) found.add(item, value);
+            }
             this.#done.keys += items.length;
             return Promise.resolve();
           },
@@ -193,10 +225,10 @@ class ClusterRestore {
           isOver: () => false,
         }),
       );
-      if (!this.#hasStructures && this.#sums.equals(found)) return;
+      if (!this.#hasUnsummed && this.#sums.equals(found)) return;
     }
     const isEqual = (item: Item): boolean =>
-      item.kind === "string" && found !== null && this.#sums.isEqual(found, item);
+      summedOf(item) !== null && found !== null && this.#sums.isEqual(found, item);
     const compare = async (item: Item): Promise<void> => {
       const comparison = await compareKey(this.#client, item);
       if (comparison === "equal") return;
@@ -298,8 +330,9 @@ class ClusterRestore {
   async #write(all: readonly Item[]): Promise<void> {
     const { policy } = this.#options;
     for (const item of all) {
-      if (item.kind === "string") this.#sums.add(item);
-      else this.#hasStructures = true;
+      const value = summedOf(item);
+      if (value !== null) this.#sums.add(item, value);
+      else this.#hasUnsummed = true;
     }
     const items = policy === "replace" && !this.#isEmpty ? await this.#unequal(all) : all;
     const strings = this.#client.callEach(

@@ -17,6 +17,7 @@ import type { Connection } from "../../common/connection.js";
 import { askNode, type Nodes, transientProblem } from "./nodes.js";
 import { type Reply, ReplyError } from "../../common/reply-parser.js";
 import { NotServed, RetryLimit } from "../../../backup/cluster/retry-limit.js";
+import { SmallStructures } from "./small-structures.js";
 
 const RETRY_MS = 300;
 /** Resumed calls are removed from `#waiting` together, when this many have accumulated. */
@@ -74,6 +75,7 @@ export class KeyClient {
   #firstWaiting = 0;
   /** The last task of each queue of `amongFew`. */
   readonly #tasks: Promise<unknown>[] = [];
+  readonly smallStructures = new SmallStructures({ wayOf: this.#wayOf.bind(this), send: this.#writeAll.bind(this) });
 
   /** `onProblem` gets the reason while commands are repeated, and "" when they succeed again. */
   constructor(nodes: Nodes, onProblem: (problem: string) => void) {
@@ -147,6 +149,16 @@ export class KeyClient {
   /** Like `call`, for a request that concerns the key or its pages. */
   ask(about: Place, request: BackupRequest, bytes?: Uint8Array, route?: Route): Promise<BackupAnswer> {
     return this.#send(about, 1, (connection) => askNode(connection, request, bytes), route);
+  }
+
+  async #writeAll(first: Place, count: number, replaces: boolean, items: Uint8Array): Promise<Uint8Array> {
+    const ask = (to: Connection): Promise<BackupAnswer> => askNode(to, { call: "write-all", replaces }, items);
+    try {
+      return (await this.#send(first, Math.ceil(count / COMMANDS_AS_ONE), ask)).bytes;
+    } catch (error) {
+      if (error instanceof KeyRefused) return new Uint8Array(0); // a release before 0.8.0
+      throw error;
+    }
   }
 
   /** Runs a task that needs much memory, when few such tasks run. */

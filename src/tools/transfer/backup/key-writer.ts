@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { BackupAnswer } from "../../../backup/cluster/calls.js";
 import { KeyCopies, readKey } from "../../../backup/cluster/key-copies.js";
 import { Spool } from "../../../backup/spool.js";
-import type { Parts } from "../../../backup/structure-parts.js";
+import { isLastPart, type Parts } from "../../../backup/structure-parts.js";
 import { databaseKey } from "../../../base/key.js";
 import { isStructure, type KeyValue } from "../../../codec/key-value.js";
 import type { StructureKind } from "../../../values/content.js";
@@ -17,6 +17,7 @@ import type { Word } from "../../common/command-writer.js";
 import { EXIT } from "../../common/exit.js";
 import { type KeyClient, KeyRefused } from "./key-client.js";
 import { partsOfString, stringOfTree } from "./long-strings.js";
+import { SMALL_PART_BYTES } from "./small-structures.js";
 
 /**
  * What happens to a key that the cluster already has with another value or expiry time. With `missing` (write only
@@ -130,8 +131,21 @@ export function setCommand({ key, expiryMs, value }: StringItem, policy: Policy)
   return words;
 }
 
+/** The only part of a small structure; null for any other. */
+export function smallPartOf(parts: Parts): Uint8Array | null {
+  const [first] = Symbol.iterator in parts ? parts : [];
+  return first !== undefined && isLastPart(first) && first.length <= SMALL_PART_BYTES ? first : null;
+}
+
 /** Only `replace` changes a key that exists. Returns whether the key was written. */
 export async function writeStructure(client: KeyClient, item: StructureItem, policy: Policy): Promise<boolean> {
+  const value = smallPartOf(item.parts());
+  if (value !== null) {
+    const { database, key, kind, expiryMs } = item;
+    const small = { bucket: 0, database, key, kind, version: 0, expiryMs, value };
+    const written = await client.smallStructures.write(small, policy === "replace");
+    if (written !== "again") return written === "ok";
+  }
   for (let writes = 1; writes <= MOST_WRITES; writes++) {
     const status = await writeParts(client, item, policy);
     if (status !== "lost") return status === "ok";

@@ -14,7 +14,7 @@ import {
 import { formatAddress, hasClientPort, loadConfig, type NodeEntry } from "../../../config/index.js";
 import type { Group, Placement } from "../../../map/index.js";
 import { type AdminOptions, accessOf } from "../../common/access.js";
-import { currentPlaces, type RunningCluster, runningCluster } from "../../common/cluster-nodes.js";
+import { currentPlaces, type RunningCluster, runningCluster, SlotsMoved } from "../../common/cluster-nodes.js";
 import { CommandError, EXIT } from "../../common/exit.js";
 import { type Access, dial, loginOf } from "../../common/node-client.js";
 import { Connection, ConnectionLost, ConnectionPool } from "../../common/connection.js";
@@ -182,7 +182,7 @@ export class Nodes {
       if (await areKept()) return;
     }
     const fix = "run plogdb cluster moves pause, and then this command again";
-    throw new CommandError(EXIT.failed, `slots have moved to other nodes meanwhile: ${fix}`);
+    throw new SlotsMoved(EXIT.failed, `slots have moved to other nodes meanwhile: ${fix}`);
   }
 
   /** Sum of the keys that each node holds, and the number of nodes that have answered. */

@@ -15,11 +15,16 @@ export class SlotSums {
   readonly #sums = new Float64Array(SLOTS);
   readonly #out = new ByteWriter();
 
-  add({ database, key, expiryMs, value }: Pick<KeyValue, "database" | "key" | "expiryMs" | "value">): void {
+  /** `value`: a string, or the only part of a structure. */
+  add(
+    { database, key, kind, expiryMs }: Pick<KeyValue, "database" | "key" | "kind" | "expiryMs">,
+    value: Uint8Array,
+  ): void {
     const name = databaseKey(database, key);
     const out = this.#out;
     out.reset();
     out.latin1(name);
+    out.latin1(kind);
     out.varint(expiryMs);
     out.bytes(value);
     const slot = slotOfName(name);
