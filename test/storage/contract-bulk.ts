@@ -2,7 +2,8 @@
 import { describe, expect, it } from "vitest";
 import { type Key, userKey } from "../../src/base/key.js";
 import { isUndecided } from "../../src/codec/record.js";
-import { type BulkValues, isLoading } from "../../src/storage/bulk.js";
+import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
+import { type BulkValues, isLoading, nextSelected } from "../../src/storage/bulk.js";
 import { ChosenRanges } from "../../src/storage/chosen-ranges.js";
 import { DiskOrder } from "../../src/storage/disk-order.js";
 import { readRecords } from "../../src/storage/read-records.js";
@@ -50,6 +51,20 @@ export function bulkContract(scene: () => Scene): void {
       const order = new DiskOrder(store, store.beginIteration(), { leastLsn: load(store, keyAt(9)).slot[0].lsn });
       while (!order.done) order.step(7, (key) => seen.push(key));
       expect(seen).toEqual([keyAt(9), keyAt(3)]);
+    });
+
+    it("selects the keys of some slots, and finds each by its handle", async () => {
+      const { store } = await filled();
+      const wanted = [keyAt(3), keyAt(17)];
+      const slots = new Uint8Array(SLOTS);
+      for (const key of wanted) slots[slotOfName(key)] = 1;
+      expect(new Set(nextSelected(store, store.beginIteration(), 7, { slots: slots.buffer }))).toEqual(new Set(wanted));
+      const seen: Key[] = [];
+      store.bulk.visitHandles(
+        wanted.map((key) => store.bulk.handleOf(key)),
+        (key) => seen.push(key),
+      );
+      expect(seen).toEqual(wanted);
     });
 
     it("reads as many values as fit, and caches none", async () => {

@@ -131,6 +131,14 @@ describe("a range that stays closed", () => {
     expect(copier.imported).toEqual([[{ ...SLOTS, horizon: 3 }]]);
   });
 
+  it("is copied with several pages on their way to the disk", () => {
+    const many: Records = new Map(Array.from({ length: 50 }, (_, at) => [userKey(`k${at}`), entry(1, `v${at}`)]));
+    const copier = new Copier([many, many, many]);
+    copier.isSlow = true;
+    copier.follow({});
+    expect([copier.records, copier.copy.digest]).toEqual([many, ""]);
+  });
+
   it("is copied again if another replica's records have replaced them since", () => {
     const copier = new Copier([newest, late, newest]);
     copier.follow({});

@@ -1,7 +1,7 @@
 // Goal: the index of some slots has all keys and what is recorded of each, as long as somebody uses it, and takes no memory
 // afterwards. Method: a store in memory, and steps at chosen times.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { SLOTS } from "../../../src/base/hash-slot.js";
+import { SLOTS, slotOfName } from "../../../src/base/hash-slot.js";
 import { type Key, userKey } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
 import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
@@ -26,7 +26,7 @@ const old = (i: number): Key => userKey(`old:${i}`);
 class Indexed {
   readonly index: SlotIndex;
   readonly #later: (() => void)[] = [];
-  readonly #store = openMemoryStore(
+  readonly store = openMemoryStore(
     { disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: (run) => void this.#later.push(run) },
     { onDurable: (token) => (this.#ended = token), onRead: ignore, onFailed: ignore, onDamaged: ignore },
   );
@@ -35,8 +35,8 @@ class Indexed {
 
   constructor() {
     const context = { replicas: 3, loss: 0, lossAll: 0, lossOpen: false } as Context;
-    const held = new HeldKeys(this.#store, context, new HashRanges(this.#store, new SlotNotes(this.#store, 0)));
-    const host = { store: this.#store, held, submit: () => 1, endedThrough: () => this.#ended };
+    const held = new HeldKeys(this.store, context, new HashRanges(this.store, new SlotNotes(this.store, 0)));
+    const host = { store: this.store, held, submit: () => 1, endedThrough: () => this.#ended };
     this.index = new SlotIndex({ ...host, hasEnded: (token) => token <= this.#ended }, 2);
     for (let i = 0; i < KEYS; i++) this.put(old(i));
     this.flush();
@@ -56,13 +56,13 @@ class Indexed {
       header,
       false,
     );
-    this.#store.put(key, position, position, header, entry.bytes);
-    this.index.note(key, this.#store.submit());
+    this.store.put(key, position, position, header, entry.bytes);
+    this.index.note(key, this.store.submit());
   }
 
   drop(key: Key): void {
-    this.#store.drop(key);
-    this.index.note(key, this.#store.submit());
+    this.store.drop(key);
+    this.index.note(key, this.store.submit());
   }
 
   flush(): void {
@@ -101,6 +101,27 @@ it("has all keys, also those that were written after the walk", () => {
   const keys = new Map(indexed.keysFrom(FIRST_PAGE));
   expect(keys.size).toBe(KEYS + 1);
   expect([keys.get(userKey("new")), keys.get(old(1)), keys.get(old(2))]).toEqual([1, 2, 1]);
+});
+
+it("walks the store eight times for all ranges, and finds the keys that were written in between", () => {
+  const indexed = new Indexed();
+  const { index } = indexed;
+  const walks = vi.spyOn(indexed.store, "beginIteration");
+  const stored = new Set(Array.from({ length: KEYS }, (_, i) => old(i)));
+  for (let first = 0; first < SLOTS; first += 128) {
+    const range = { first, last: first + 127 };
+    for (let steps = 0; !index.has(range) && steps < 100; steps++) index.step(100, 1);
+    const wanted = [...stored].filter((key) => slotOfName(key) >= first && slotOfName(key) <= range.last);
+    expect(index.all(range).sort()).toEqual(wanted.sort());
+    index.forget(range);
+    for (let i = 0; i < 12; i++) {
+      const key = userKey(`new:${first}:${i % 2}`);
+      stored.add(key);
+      indexed.put(key);
+    }
+    indexed.flush();
+  }
+  expect(walks).toHaveBeenCalledTimes(8);
 });
 
 it("is complete soon, also while clients change more keys than a step examines", () => {

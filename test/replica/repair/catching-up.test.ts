@@ -80,6 +80,21 @@ describe("a replica that has missed some writes", () => {
     expect(listed).toBeLessThanOrEqual(3 * MISSED.length);
   });
 
+  it("gets a third of its keys, and their deletions, in pages that have little else", () => {
+    const cluster = filled(1, { ...NATIVE, collection: { collects: false } });
+    const third = KEYS.filter((_, at) => at % 3 === 0);
+    cluster.kill(2);
+    for (const [at, key] of third.entries()) write(cluster, 0, key, at % 2 === 0 ? set("new") : { kind: "delete" });
+    cluster.run(50);
+    let streamed = 0;
+    watch((message) => (streamed += message.type === "page" ? message.entries.length : 0));
+    restart(cluster, 2);
+    expect(poll(cluster, 3000, isUpToDate)).toBe(true);
+    expect(third.filter((key) => positionAt(cluster, 2, key) < 2)).toEqual([]);
+    expect(streamed).toBeGreaterThan(0.9 * third.length);
+    expect(streamed).toBeLessThan(1.5 * third.length);
+  });
+
   it("asks a peer of an earlier release for whole buckets", () => {
     const cluster = missing(1, NATIVE, (seed, options) => startedWithOldReplica(seed, options, [0, STATES_VERSION]));
     cluster.kill(1);

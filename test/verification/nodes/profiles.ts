@@ -2,6 +2,7 @@
 import { oneOf } from "../draw.js";
 import { FEATURES } from "../model/operations.js";
 import { CONNECTIONS } from "./connections/profile.js";
+import { COPIES } from "./copies.js";
 import { FILLING } from "./filling.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
@@ -79,6 +80,7 @@ const ZONES: Profile = {
 export const NODE_PROFILES: readonly Profile[] = [
   NODES,
   MOVES,
+  COPIES,
   REPLACEMENT,
   ZONES,
   LOGS,

@@ -2,6 +2,7 @@
  * Mutants of P31: how a replica gets its votes back after it lost its disk. A schedule that harms such a mutant is rare,
  * so a scripted scenario catches each.
  */
+import type { RepairTuning } from "../../../../src/replica/common/options.js";
 import type { ClusterTamper } from "../../group/cluster.js";
 import { Scene, sceneKey, set } from "./scene.js";
 import type { ClusterMutant } from "./mutants.js";
@@ -17,7 +18,11 @@ const REPAIR_MS = 5000;
  * it. Then replica 1 loses its disk, and `then` happens to replica 0. What is left does not show the acknowledged value,
  * so no replica may answer. Returns a problem, or null.
  */
-export function loseAcknowledged(then: Then, tamper: ClusterTamper = {}): string | null {
+export function loseAcknowledged(
+  then: Then,
+  tamper: ClusterTamper = {},
+  repair: Partial<RepairTuning> = {},
+): string | null {
   let isHeld = false;
   const frames: ClusterTamper["frames"] = {
     onFrame: (network, from, to, payload) => {
@@ -28,7 +33,7 @@ export function loseAcknowledged(then: Then, tamper: ClusterTamper = {}): string
       return tamper.frames?.onFrame?.(network, from, to, kept) ?? [kept];
     },
   };
-  const scene = new Scene(1, {}, {}, { ...tamper, frames });
+  const scene = new Scene(1, {}, repair, { ...tamper, frames });
   const { cluster } = scene;
   const key = sceneKey("key");
 

@@ -3,7 +3,7 @@
  * their operations until they get an answer, and the oracle observes all replicas.
  */
 import { type Key, userKey } from "../../../../src/base/key.js";
-import type { CollectionOptions, RepairOptions } from "../../../../src/replica/common/options.js";
+import type { CollectionOptions, RepairTuning } from "../../../../src/replica/common/options.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../../../src/values/operation.js";
 import { type ClusterTamper, QUIET, SimulatedCluster } from "../../group/cluster.js";
 import { nameInRange } from "../names.js";
@@ -35,7 +35,7 @@ export class Scene {
   constructor(
     seed: number,
     collection: Partial<CollectionOptions>,
-    repair: Partial<RepairOptions> = {},
+    repair: Partial<RepairTuning> = {},
     tamper: ClusterTamper = {},
   ) {
     const oracle = new Oracle(REPLICAS.length, (checker, text) => this.problems.push(`${checker}: ${text}`));

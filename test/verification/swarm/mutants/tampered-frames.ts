@@ -1,5 +1,6 @@
 /** Changes frames between simulated replicas on their way, for mutants and scripted scenarios. */
 import { joinPieces } from "../../../../src/base/cursor.js";
+import type { KeyEntry } from "../../../../src/codec/entry-page.js";
 import type { KeyState } from "../../../../src/codec/anti-entropy.js";
 import { FrameWriter, readFrame } from "../../../../src/codec/frame.js";
 import type { ReplicaId } from "../../../../src/paxos/ballot.js";
@@ -90,4 +91,16 @@ export function rewritingLists(
       return [sent];
     },
   };
+}
+
+/** The entries of the frame, if it is a page of a stream (P37). */
+export function streamedIn(payload: Uint8Array): readonly KeyEntry[] {
+  let entries: readonly KeyEntry[] = [];
+  readFrame(payload, MOST_REPLICAS, {
+    ...IGNORED,
+    onAntiEntropy: (message) => {
+      if (message.type === "page") entries = message.entries;
+    },
+  });
+  return entries;
 }
