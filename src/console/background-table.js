@@ -1,5 +1,5 @@
 /** The table of the nodes' signals, and of their work in the background. */
-import { count, latency } from "./format.js";
+import { count, duration, latency } from "./format.js";
 
 /** @typedef {import("./live-table.js").Cell} Cell */
 
@@ -52,9 +52,19 @@ export function backgroundRows({ nodes }) {
     const { ownWaitUs, share, brakeMs, work } = report.background;
     /** @type {Cell} */
     const budget = brakeMs > 0 ? { text: `${percent(share)}; writers pause`, tone: "warn" } : percent(share);
-    const kinds = KINDS.map((column) => workCell(work.find(({ kind }) => kind === column.kind)));
+    const kinds = KINDS.map((column) =>
+      column.kind === "moves" && report.movesPace
+        ? movesCell(report.movesPace)
+        : workCell(work.find(({ kind }) => kind === column.kind)),
+    );
     return { id, cells: [id, flowCell(report.flow), latency(ownWaitUs), budget, ...kinds] };
   });
+}
+
+/** @param {{ slotsLeft: number, slotsMoved: number, secondsLeft: number }} pace @returns {Cell} */
+function movesCell({ slotsLeft, slotsMoved, secondsLeft }) {
+  const share = slotsMoved / (slotsMoved + slotsLeft);
+  return { text: `${count(slotsLeft)} slots, ${duration(1000 * secondsLeft)} left`, bar: [{ share, tone: "live" }] };
 }
 
 /** @param {import("../services/common/flow.js").FlowReport | undefined} flow @returns {Cell} */

@@ -171,7 +171,7 @@ export const REPAIR_COLUMNS = [
   { title: "Undecided", help: "writes whose outcome the node does not know yet; normal for a moment", number: true },
   { title: "To fetch", help: "keys that are newer at other nodes", number: true },
   { title: "No vote", help: "keys that the node has lost and not restored yet", number: true },
-  { title: "Comparison" },
+  { title: "Progress", help: "of the present repair, or else of the regular comparison with the other nodes" },
   { title: "Last one", number: true },
   { title: "It found" },
   { title: "Scrub", help: "the search for damage on the disk" },
@@ -180,9 +180,11 @@ export const REPAIR_COLUMNS = [
 /** @param {ClusterReport} cluster @returns {readonly Row[]} */
 export function repairRows({ nodes }) {
   return reported(nodes).map(([id, report]) => {
-    const { undecided, catchUp, verification, loss, learners, scrub, bucketsTotal } = report;
+    const { undecided, catchUp, verification, loss, learners, scrub, bucketsTotal, repair } = report;
     const { level1, level2: old } = undecided;
-    const share = verification.bucketsDone / Math.max(1, bucketsTotal);
+    const share = repair?.share ?? verification.bucketsDone / Math.max(1, bucketsTotal);
+    const done = `${Math.round(100 * share)} %`;
+    const left = typeof repair?.secondsLeft === "number" ? `, ${duration(1000 * repair.secondsLeft)} left` : "";
     return {
       id,
       cells: [
@@ -190,7 +192,7 @@ export function repairRows({ nodes }) {
         old > 0 ? { text: `${count(level1 + old)}, ${count(old)} over 1 s`, tone: "warn" } : count(level1),
         catchUp.backlog > 0 ? { text: `${count(catchUp.backlog)} for ${duration(catchUp.ageMs)}`, tone: "warn" } : "0",
         loss.open ? { text: "most keys", tone: "warn" } : count(learners),
-        { text: `${Math.round(100 * share)} %`, bar: [{ share, tone: "live" }] },
+        { text: repair ? `${repair.step}: ${done}${left}` : done, bar: [{ share, tone: "live" }] },
         verification.sinceMs < 0 ? "never" : `${duration(verification.sinceMs)} ago`,
         foundBy(report),
         scrub.damagedRecords > 0

@@ -234,7 +234,7 @@ describe("the move service", () => {
 
   it("opens a range again that does not close in time, and moves less at a time with many keys", async () => {
     const cluster = new Cluster();
-    cluster.reports = { isQuiet: false, keys: 50_000 };
+    cluster.reports = { isQuiet: false, keys: 250_000 };
     await cluster.add();
     const stage = (): string | undefined => cluster.map.ranges[0]?.stage;
     await cluster.reaches(stage, "close");

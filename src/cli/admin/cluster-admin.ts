@@ -12,10 +12,9 @@ import { type Access, type Answer, askNode } from "../../tools/common/node-clien
 import { type Output, table } from "../../tools/common/output.js";
 import { runServer } from "../server-command.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { clusterNodes, runningCluster } from "../../tools/common/cluster-nodes.js";
-import { currentMoves } from "./move-progress.js";
+import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
+import { reportMoves, reportRepairs } from "./progress-lines.js";
 import { type Ask, stopNode } from "./stop-node.js";
-import { moveProgress } from "../../map/move-progress.js";
 import { machineOf } from "../../base/workers.js";
 import { countInDirectory, workerConfigs } from "../../config/workers.js";
 import { groupedBy } from "../../base/lists.js";
@@ -92,8 +91,8 @@ export async function statusOfMember(
 export async function clusterStatus(options: AdminOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
   const nodes = await clusterNodes(options, access);
-  const [moves, ...all] = await Promise.all([
-    currentMoves(options, access),
+  const [map, ...all] = await Promise.all([
+    newestMap(nodes, access),
     ...nodes.map((node) => statusOfMember(node, nodes, access)),
   ]);
   for (const one of all) {
@@ -123,7 +122,9 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
     "",
   ];
   for (const line of table([head, ...all.map(rowOf)])) output.line(line);
-  reportMoves(moves, output);
+  const statuses = all.flatMap((one) => (one.reached ? one.status : []));
+  reportRepairs(statuses, output);
+  reportMoves(map, statuses, output);
   const refusals = all.flatMap((one) => (!one.reached && one.mayRun ? one : []));
   const reports = all
     .filter((one) => one.reached || !one.mayRun)
@@ -140,14 +141,6 @@ export async function clusterStatus(options: AdminOptions, output: Output): Prom
   });
   const isWell = all.every(({ reached }) => reached) && !problems.some(({ severity }) => severity === "critical");
   return isWell ? EXIT.ok : EXIT.failed;
-}
-
-/** Prints nothing if no slots are to move. */
-function reportMoves(now: Awaited<ReturnType<typeof currentMoves>>, output: Output): void {
-  if (now?.map.order === undefined) return;
-  const { text, ...progress } = moveProgress(now.map, now.waitsFor);
-  output.event("moves", { ...progress, text });
-  if (text !== "") output.line(`moving: ${text}`);
 }
 
 function rowOf(one: NodeStatus): string[] {

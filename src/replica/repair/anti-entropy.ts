@@ -47,7 +47,17 @@ const STREAMED_PER_SEEK = 1000;
 /** Streams before a pass must complete. So passes also end while the replica keeps falling behind. */
 const MAX_STREAMS = 3;
 
+/** How far a replica is that catches up or restores its votes. It copies keys, and then compares all. */
+export interface RepairProgress {
+  readonly step: "copying" | "comparing";
+  /** Of this step, from 0 to 1. */
+  readonly share: number;
+  /** At the speed of this step so far. Null at its beginning. */
+  readonly secondsLeft: number | null;
+}
+
 export interface AntiEntropyStats {
+  readonly progress: RepairProgress | null;
   /** This replica may have no vote for some keys (P31). */
   readonly restoring: boolean;
   /** Number of completed passes. */
@@ -171,10 +181,17 @@ export class AntiEntropy {
     const { tick } = this.#host.context;
     const work = this.#pass ?? this.#stream;
     const backlog = this.#backlog();
+    const restoring = this.#mayHaveLearners || this.#host.context.lossOpen;
+    const bucketsDone = this.#pass?.chunk ?? this.#stream?.progress ?? DIGEST_BUCKETS;
+    const share = bucketsDone / DIGEST_BUCKETS;
+    const isRepairing = work !== null && (work === this.#stream || restoring || !this.hasCompared);
+    const secondsLeft =
+      isRepairing && share > 0 ? Math.ceil(((tick - work.startedTick) * (1 / share - 1)) / 1000) : null;
     return {
-      restoring: this.#mayHaveLearners || this.#host.context.lossOpen,
+      progress: isRepairing ? { step: work === this.#stream ? "copying" : "comparing", share, secondsLeft } : null,
+      restoring,
       passes: this.#passes,
-      bucketsDone: this.#pass?.chunk ?? this.#stream?.progress ?? DIGEST_BUCKETS,
+      bucketsDone,
       backlog,
       backlogAgeTicks: work === null || backlog === 0 ? 0 : tick - work.startedTick,
       keysFetched: this.#host.counters.keysFetched,

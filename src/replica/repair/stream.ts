@@ -40,6 +40,7 @@ interface Arrived {
   readonly poll: PagePoll;
   readonly untilTick: number;
   readonly bytes: number;
+  readonly progress: number;
   /** What is left to store. Null until the poll has ended. */
   items: ChosenKey[] | null;
   /** Entries that need a key instance. */
@@ -87,7 +88,7 @@ export class Stream {
 
   onPage(from: ReplicaId, page: PageReply): void {
     const { context } = this.#host;
-    const { loss, rest, entries } = page;
+    const { loss, rest, entries, progress } = page;
     if (from !== this.#sources[0] || page.stream !== this.#number || loss !== this.#loss) return;
     if (rest === "declined") {
       this.onGone(from);
@@ -96,14 +97,22 @@ export class Stream {
     this.#queries = Math.max(0, this.#queries - 1);
     this.#silentTick = null;
     if (this.#rest !== "none") this.#rest = rest;
-    this.progress = page.progress;
     if (entries.length === 0) return;
     const query = this.#options.newQuery();
     const others = context.peerOrder.filter((peer) => peer !== from);
     const keys = page.isPoll ? entries.map(({ key }) => key) : [];
     if (page.isPoll) for (const peer of others) this.#host.send(peer, { type: "states-query", loss, query, keys });
     const [poll, untilTick] = [new PagePoll(page, others), context.tick + ANSWER_TICKS];
-    this.#arrived.push({ from, query, poll, untilTick, bytes: bytesOfPage(entries), items: null, singles: [] });
+    this.#arrived.push({
+      from,
+      query,
+      poll,
+      untilTick,
+      progress,
+      bytes: bytesOfPage(entries),
+      items: null,
+      singles: [],
+    });
   }
 
   onList(peer: ReplicaId, reply: ListReply): void {
@@ -123,7 +132,7 @@ export class Stream {
   drive(): void {
     if (this.isOver) return;
     for (let pages = 0; pages < STEP_PAGES && this.#arrived[0] !== undefined && this.#store(this.#arrived[0]); pages++)
-      this.#arrived.shift();
+      this.progress = this.#arrived.shift()?.progress ?? 0;
     const [source] = this.#sources;
     if (source === undefined || this.#rest === "none") return;
     const isSilent = this.#silentTick !== null && this.#host.context.tick > this.#silentTick + SILENCE_TICKS;

@@ -43,6 +43,7 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
     turns: { instances: 0, undecided: () => ({ level1: 0, level2: 0 }) },
     counters: new Counters(),
     antiEntropy: {
+      progress: null,
       restoring: false,
       hasCompared: true,
       lacksKeys: false,

@@ -170,6 +170,12 @@ const STATISTICS = {
     (r) => r.antiEntropy.hasCompared,
     (groups) => groups.every((one) => one),
   ),
+  /** Of the group that will take longest. */
+  repairProgress: fact(
+    (r) => r.antiEntropy.progress,
+    (groups) =>
+      groups.filter((one) => one !== null).sort((a, b) => (b.secondsLeft ?? 0) - (a.secondsLeft ?? 0))[0] ?? null,
+  ),
   lacksKeys: fact(
     (r) => r.antiEntropy.lacksKeys,
     (groups) => groups.some((one) => one),

@@ -42,6 +42,10 @@ export interface NodeCondition {
   readonly drained: boolean;
   /** Why ordered moves of slots are waiting. Empty if nothing is in the way, or if another node runs the moves. */
   readonly movesWaitFor?: string;
+  /** From 0.8.0 on, at the node that runs the moves. `slotsMoved` counts since it began or resumed them. */
+  readonly movesPace?: { readonly slotsLeft: number; readonly slotsMoved: number; readonly secondsLeft: number } | null;
+  /** From 0.8.0 on: how far the present step of a repair is. */
+  readonly repair?: { readonly step: string; readonly share: number; readonly secondsLeft: number | null } | null;
   readonly waitingFor: readonly string[];
   readonly loss: {
     readonly number: number;

@@ -57,6 +57,8 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
     mapVersion: map.map.version,
     drained: map.isDrained(nodeId),
     movesWaitFor: map.movesWaitFor,
+    movesPace: map.movesPace,
+    repair: stats.repairProgress,
     waitingFor: stats.waitingFor,
     loss: {
       number: stats.loss,

@@ -155,8 +155,8 @@ describe("a replica that has missed some writes", () => {
 });
 
 describe("a replica on an empty disk", () => {
-  function emptied(seed: number): SimulatedCluster {
-    const cluster = filled(seed, { ...NATIVE, capacityBytes: 16 << 20, repair: { manyKeys: 0 } });
+  function emptied(seed: number, keysPerSecond = 320_000): SimulatedCluster {
+    const cluster = filled(seed, { ...NATIVE, capacityBytes: 16 << 20, repair: { manyKeys: 0, keysPerSecond } });
     cluster.kill(2);
     cluster.wipe(2);
     cluster.start(2);
@@ -182,6 +182,17 @@ describe("a replica on an empty disk", () => {
     expect(statsOf(cluster, 2).keysRestored).toBe(KEYS.length);
     expect(statsOf(cluster, 2).generalSteps).toBeLessThan(KEYS.length / 4);
     expect(listed).toBe(0);
+  });
+
+  it("reports how far the copy is, and about how long the rest takes", () => {
+    const cluster = emptied(5, 100);
+    const progress = () => (cluster.node(2) === null ? null : statsOf(cluster, 2).repairProgress);
+    expect(poll(cluster, 5000, () => progress()?.step === "copying" && (progress()?.share ?? 0) > 0.6)).toBe(true);
+    const seconds = progress()?.secondsLeft ?? 0;
+    expect(seconds).toBeGreaterThan(0);
+    expect(poll(cluster, 1000 * seconds, () => progress()?.step !== "copying")).toBe(true);
+    expect(poll(cluster, 5000, isRestored)).toBe(true);
+    expect(progress()).toBeNull();
   });
 
   it("keeps the order of writes to a key whose first record is on its way to the disk", () => {
