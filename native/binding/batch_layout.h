@@ -141,6 +141,7 @@ inline constexpr Statistic kStatistics[] = {
     {"statRotates", Field<&StoreStats::rotates>},
     {"statIdleBytes", Field<&StoreStats::idle_bytes>},
     {"statKeyBytes", Field<&StoreStats::key_bytes>},
+    {"statHighestPosition", Field<&StoreStats::highest_position>},
 };
 inline constexpr size_t kStatClasses = std::size(kStatistics);
 inline constexpr size_t kStatCount = kStatClasses + 256;

@@ -293,6 +293,8 @@ struct StoreStats {
   uint64_t summary_bytes = 0;    // written
   uint64_t tombstones = 0;       // of deleted keys, as long as older records of these keys can be on the disk (D13)
   uint64_t cache_limit = 0;
+  // No current record has a higher position.
+  uint64_t highest_position = 0;
   uint64_t uncached_keys = 0;  // whose newest value is only on the disk
   double load_progress = 1;    // of LoadCache, from 0 to 1; 1 = no load is under way (D29)
   double load_seconds_left = 0;

@@ -413,6 +413,7 @@ void KeyIndex::AddStats(StoreStats* stats) const {
     stats->keys += sums.live_keys;
     stats->corrupt_keys += sums.corrupt_keys;
     stats->uncached_keys += sums.uncached_keys;
+    stats->highest_position = std::max(stats->highest_position, sums.highest_position);
     stats->cache_hits += sums.hits;
     stats->cache_misses += sums.misses;
     stats->cache_bytes += shard->cache().bytes();

@@ -41,6 +41,7 @@ Contribution ContributionOf(const KeyEntry& entry, uint32_t digest_offset) {
   const Slot* newest = entry.Newest();
   if (newest == nullptr) return out;
   out.live = 1;
+  out.position = entry.slot[entry.slots - 1].position;
   out.uncached = entry.slot[entry.slots - 1].cached == 0 ? 1 : 0;
   out.header_class = newest->header[0];
   out.deadline = DeadlineOf(newest->header.data());
@@ -56,6 +57,7 @@ Contribution ContributionOf(const Record& record, uint64_t hash, uint32_t digest
     return out;
   }
   out.live = 1;
+  out.position = record.position;
   out.uncached = 1;
   out.header_class = record.header[0];
   out.deadline = DeadlineOf(record.header.data());
@@ -121,6 +123,7 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   sums_.live_keys += uint64_t{after.live} - before.live;
   sums_.corrupt_keys += uint64_t{after.corrupt} - before.corrupt;
   sums_.uncached_keys += uint64_t{after.uncached} - before.uncached;
+  sums_.highest_position = std::max(sums_.highest_position, after.position);
   sums_.by_class[before.header_class] -= before.live;
   sums_.by_class[after.header_class] += after.live;
   sums_.classes_seen[after.header_class / 64] |= uint64_t{1} << (after.header_class % 64);

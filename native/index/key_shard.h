@@ -45,6 +45,7 @@ uint64_t DigestOfEntry(const KeyEntry& entry, uint32_t digest_offset);
 
 // What one entry adds to the statistics and digests of its shard.
 struct Contribution {
+  uint64_t position = 0;
   uint64_t digest = 0;
   uint8_t live = 0;
   uint8_t corrupt = 0;
@@ -66,7 +67,7 @@ struct LoadItem {
   // Size in the buffer of KeyLoader.
   size_t stored_bytes() const { return sizeof(LoadItem) + (size_t{bytes} + 7) / 8 * 8; }
 };
-static_assert(sizeof(LoadItem) == 40);
+static_assert(sizeof(LoadItem) == 48);
 inline constexpr size_t LoadItemBound(size_t key_bytes) {
   return sizeof(LoadItem) + PackedBound(key_bytes) + kPackExcess;
 }
@@ -77,7 +78,8 @@ class KeyShard {
     uint64_t live_keys = 0;
     uint64_t corrupt_keys = 0;
     uint64_t uncached_keys = 0;
-    uint64_t key_bytes = 0;  // see StoreStats
+    uint64_t highest_position = 0;  // never falls
+    uint64_t key_bytes = 0;         // see StoreStats
     std::array<uint64_t, 256> by_class{};
     std::array<uint64_t, 4> classes_seen{};  // one bit per class; most stores use only a few
     uint64_t hits = 0;

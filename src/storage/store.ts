@@ -235,6 +235,8 @@ export interface StoreStats {
   readonly keys: number;
   /** Number of keys by byte 0 of their newest record's header. */
   readonly keysByClass: readonly number[];
+  /** No current record has a higher position. */
+  readonly highestPosition: number;
   /** Keys with a damaged current record. */
   readonly corruptKeys: number;
   /** Memory of the index: hash table, keys and headers. */

@@ -175,6 +175,8 @@ export class NaiveService implements KeyService {
     return {
       ...ZEROS,
       hasCompared: true,
+      repairProgress: null,
+      lacksKeys: false,
       nodeId: "n1",
       clusterId: "test",
       protocolVersion: this.protocolVersion,

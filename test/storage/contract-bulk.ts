@@ -67,6 +67,14 @@ export function bulkContract(scene: () => Scene): void {
       expect(seen).toEqual(wanted);
     });
 
+    it("knows a bound on all positions, also after a restart", async () => {
+      const session = await filled();
+      await put(session, keyAt(5), 76, 76, bytes(10, 1));
+      await put(session, keyAt(5), 77, 76, bytes(10, 1));
+      expect(session.store.stats().highestPosition).toBe(77);
+      expect((await scene().restart(session)).store.stats().highestPosition).toBe(77);
+    });
+
     it("reads as many values as fit, and caches none", async () => {
       const { store } = await scene().restart(await filled());
       expect(inHex(await readAll(store))).toEqual(inHex(VALUES));

@@ -417,12 +417,13 @@ export class MemoryStore implements Store {
 
   stats(): StoreStats {
     const keysByClass = new Array<number>(CLASSES).fill(0);
-    let [corruptKeys, uncachedKeys, keyBytes] = [0, 0, 0];
+    let [corruptKeys, uncachedKeys, keyBytes, highestPosition] = [0, 0, 0, 0];
     for (const [key, records] of this.#disk.keys) {
       keyBytes += Math.max(key.length, SHORT_KEY_BYTES);
       if (records[0]?.corrupt === true || records[1]?.corrupt === true) corruptKeys++; // at most two (D5)
       const newest = records[records.length - 1];
       if (newest?.cached === false) uncachedKeys++;
+      highestPosition = Math.max(highestPosition, newest?.position ?? 0);
       const of = newest?.current[0] ?? 0;
       keysByClass[of] = (keysByClass[of] ?? 0) + 1;
     }
@@ -430,6 +431,7 @@ export class MemoryStore implements Store {
     return {
       keys: this.#disk.keys.size,
       keysByClass,
+      highestPosition,
       corruptKeys,
       indexBytes: 0,
       keyBytes,

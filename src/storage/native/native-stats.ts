@@ -12,6 +12,7 @@ export function readStats(from: Float64Array, closed: boolean): StoreStats {
     keysByClass: countsFrom(from, LAYOUT.statClasses),
     corruptKeys: at(LAYOUT.statCorruptKeys),
     indexBytes: at(LAYOUT.statIndexBytes),
+    highestPosition: at(LAYOUT.statHighestPosition),
     keyBytes: at(LAYOUT.statKeyBytes),
     idleBytes: at(LAYOUT.statIdleBytes),
     bytesUsed: at(LAYOUT.statBytesUsed),
