@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { checkDisk, judgeCache, judgeFileSystem, judgeFlush, judgeZones } from "../../src/cli/doctor/disk.js";
-import { checkClientPorts, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
+import { checkClientPorts, checkStoreSize, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
 import { checkRunningNode } from "../../src/cli/doctor/health.js";
 import { loadConfig } from "../../src/config/index.js";
 import { accessOf } from "../../src/tools/common/access.js";
@@ -91,6 +91,21 @@ it("measures the place of the data, and leaves nothing there", async () => {
   const { code, found: others } = await findingsOf({ config, dir });
   expect(code).toBe(1);
   expect(others[0]).toMatchObject({ about: "configuration", level: "problem" });
+});
+
+it("notes a store that is too small for a node with peers", () => {
+  const judged = (count: number, size: string): readonly Finding[] => {
+    const file = join(temporaryDirectory(), "plogdb.yaml");
+    const entries = [1, 2, 3].map((n) => [`n${n}`, { peer: `127.0.0.1:710${n}`, client: `127.0.0.1:700${n}` }]);
+    const own = { cluster: "x", node: "n1", data: ["n1"], listen: "127.0.0.1:7001", peer: "127.0.0.1:7101" };
+    writeFileSync(
+      file,
+      JSON.stringify({ ...own, nodes: Object.fromEntries(entries.slice(0, count)), storage: { size } }),
+    );
+    return checkStoreSize(loadConfig(file, {}, {}));
+  };
+  expect(judged(3, "16MiB")).toMatchObject([{ level: "note", action: "raise it to 64MiB or more" }]);
+  expect([judged(3, "64MiB"), judged(1, "16MiB")]).toEqual([[], []]);
 });
 
 it("notes nodes of several groups that cannot tell cluster clients from others", () => {
