@@ -24,8 +24,6 @@ export class LoadSignal {
   waitUs = 0;
   /** This node's own clients waited long in the last window. */
   isOverloaded = false;
-  /** Counts the reports that a peer has clients. */
-  peerClientReports = 0;
   #lateTicks = 0;
   #beats = 0;
   #requests = 0;
@@ -37,7 +35,11 @@ export class LoadSignal {
 
   /** No member of this node's groups has clients. */
   get isIdle(): boolean {
-    return !this.#hasClients() && this.#tick >= this.#peerClientsUntilTick;
+    return !this.#hasClients() && !this.havePeersClients;
+  }
+
+  get havePeersClients(): boolean {
+    return this.#tick < this.#peerClientsUntilTick;
   }
 
   get hasPressure(): boolean {
@@ -71,7 +73,6 @@ export class LoadSignal {
 
   /** A peer has clients, or runs a release that does not tell. */
   assumeClients(tick: number): void {
-    this.peerClientReports++;
     this.#peerClientsUntilTick = tick + VALID_TICKS;
   }
 

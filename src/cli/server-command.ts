@@ -68,13 +68,11 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
  *
  * The objects of a long pipeline are all alive at once. V8 would conclude that they live long, and make all later ones in the old
  * generation. There they keep what they refer to alive after their own death, which takes a third of the time of a read.
- *
- * V8 would also discard the code that a node without clients has compiled in its warm-up.
  */
 function tuneGarbageCollector(): void {
   if ("bun" in process.versions) return; // it has no V8
   const given = process.execArgv.join(" ").replaceAll("_", "-");
-  for (const flag of ["parallel-scavenge", "allocation-site-pretenuring", "flush-bytecode"])
+  for (const flag of ["parallel-scavenge", "allocation-site-pretenuring"])
     if (!given.includes(flag)) setFlagsFromString(`--no-${flag}`);
 }
 

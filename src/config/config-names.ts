@@ -58,6 +58,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   parameters: byParameter(() => true as const),
   directCalls: true,
   fastPath: true,
+  warmUp: true,
   awaitRestore: true,
   logLevel: true,
   protectedMode: true,

@@ -269,6 +269,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     ...(file.parameters === undefined ? {} : { parameters: parametersOf(file) }),
     ...(file.awaitRestore === undefined ? {} : { awaitRestore: file.awaitRestore }),
     ...(file.fastPath === undefined ? {} : { fastPath: file.fastPath }),
+    ...(file.warmUp === undefined ? {} : { warmUp: file.warmUp }),
     logLevel: file.logLevel ?? "info",
     protectedMode: file.protectedMode ?? true,
   };

@@ -257,6 +257,7 @@ const shape = mapOf({
   logLevel: oneOf(["info", "silent", "error", "warn", "debug"]).optional(),
   directCalls: yesOrNo.optional(),
   fastPath: yesOrNo.optional(),
+  warmUp: yesOrNo.optional(),
   awaitRestore: yesOrNo.optional(),
   protectedMode: z.boolean({ error: (issue) => `${show(issue.input)} is neither true nor false` }).optional(),
 });

@@ -193,6 +193,8 @@ export interface ServerConfig {
   readonly directCalls?: boolean;
   /** False turns off the fast path for uncontended reads and writes. Default: true. */
   readonly fastPath?: boolean;
+  /** In a busy cluster, the server sends itself requests until V8 has compiled its code. Default: true only in `plogdb server`. */
+  readonly warmUp?: boolean;
   /** True keeps clients out of a new cluster until `plogdb restore` has filled it. Default: false. */
   readonly awaitRestore?: boolean;
   readonly logLevel: LogLevel;

@@ -72,6 +72,7 @@ export const SETTINGS: readonly Setting[] = [
   setting("limits.scriptMs", "--script-ms <ms>", "time of a script, and as much again for each 10,000 keys"),
   setting("directCalls", "--direct-calls <true|false>", "has no effect; files and commands that name it stay valid"),
   setting("fastPath", "--fast-path <true|false>", "false: every request takes the general path"),
+  setting("warmUp", "--warm-up <true|false>", "false: no warm-up after a restart, or for a failover"),
   setting("awaitRestore", "--await-restore <true|false>", "true: a new cluster keeps clients out until its restore"),
   setting("logLevel", "--log-level <level>", "silent, error, warn, info or debug"),
 ];

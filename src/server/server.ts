@@ -150,7 +150,8 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
   await Promise.all([users.open(host), pause.open(host), restoreHold.open(host)]);
   context.node = services;
   services.executor.unpack = guestCalls(context);
-  const warmUp = context.source?.startsScripts === true ? new WarmUp(context, services) : null;
+  const warmUp =
+    (context.config.warmUp ?? context.source?.startsScripts) === true ? new WarmUp(context, services) : null;
   const drill = warmUp === null ? null : drillTakeovers(services);
   context.sentinel.open(services);
   return () => {

@@ -28,8 +28,6 @@ export interface TestClusterOptions {
   /** Changes to the loaded configuration, which need not be valid in a file. */
   readonly change?: Partial<ServerConfig>;
   readonly limits?: Partial<ServerLimits>;
-  /** The servers warm up, as those of `plogdb server` do. */
-  readonly warmsUp?: boolean;
   /** Called before the server uses the node. */
   readonly onOpened?: (node: RunningNode) => void;
 }
@@ -125,8 +123,7 @@ export class TestCluster {
       onOpened?.(member.node);
       return member.node;
     };
-    const source = this.#options.warmsUp === true ? { file: "", read: () => config, startsScripts: true } : null;
-    member.server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits }, source);
+    member.server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits });
     return member.server;
   }
 

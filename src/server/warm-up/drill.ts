@@ -13,14 +13,22 @@ const ENOUGH = { takeovers: 64, drills: 16 } as const;
 /** Between distant sites, clients would notice the extra round trip. */
 const MOST_WRITE_US = 25_000;
 
-export function drillTakeovers({ service, clock, vitals }: Services): TimerHandle {
+export function drillTakeovers({ service, clock, config, vitals }: Services): TimerHandle {
   let [writes, drills] = [0, 0];
   const timer = every(clock, LOOK_MS, () => {
     const before = writes;
     writes = vitals.writeLatency.count;
     if (writes < before + LEAST_WRITES || service.leastWriteUs > MOST_WRITE_US) return;
-    if (++drills > ENOUGH.drills || service.stats().twoPhaseRounds >= ENOUGH.takeovers) timer.cancel();
-    else service.health.drillUntilTick = clock.tick() + DRILL_MS;
+    if (++drills > ENOUGH.drills || service.stats().twoPhaseRounds >= ENOUGH.takeovers) {
+      timer.cancel();
+      return;
+    }
+    if (drills === 1)
+      vitals.events.note(
+        `${config.nodeId} warms up for a failover: a few writes take a second round trip.`,
+        clock.wallMs(),
+      );
+    service.health.drillUntilTick = clock.tick() + DRILL_MS;
   });
   return timer;
 }

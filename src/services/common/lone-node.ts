@@ -8,7 +8,7 @@ import { type ClusterMap, type MapNode, onlyMember } from "../../map/cluster-map
 
 /** What the next start of this node reads. */
 export interface ConfigSource {
-  /** The thread for scripts starts with the server, and not with the first script. The server also warms up. */
+  /** The thread for scripts starts with the server, and not with the first script. It is also the default of `warmUp`. */
   readonly startsScripts?: boolean;
   /** The name of the file, for messages to operators. */
   readonly file: string;

@@ -41,6 +41,10 @@ export class RecentEvents {
     if (fetched > 0) this.#noteRepair(node, fetched, atMs);
   }
 
+  note(text: string, atMs: number): void {
+    this.#add({ atMs, severity: "note", text });
+  }
+
   /** Peers that leave and return have events of their own. */
   noteProblem({ kind, severity, text }: Problem, isOver: boolean, atMs: number): void {
     if (kind !== "peer-unreachable")

@@ -3,35 +3,40 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterMapKey, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
 import { GROWTH_LEVEL } from "../../../src/base/levels.js";
-import { LoadSignal } from "../../../src/base/load-signal.js";
 import { Node } from "../../../src/node/node.js";
 import { Requests } from "../../../src/replica/loop/requests.js";
 import { ProgramCall } from "../../../src/server/calls/program-call.js";
+import { PeerLoad } from "../../../src/server/warm-up/peer-load.js";
 import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
 import { until } from "../../support/processes.mjs";
 import { TestCluster } from "../../support/test-cluster.js";
 
+const READS = Array.from({ length: 50 }, () => ["GET", "key"]);
+
 it("a restarted node runs scripts and transactions before it settles, and no figure shows them", {
   tags: "slow",
 }, async () => {
-  const options = { warmsUp: false };
+  const options = { change: { warmUp: false } };
   const cluster = await TestCluster.start(3, options);
   const [calls, cleanUp] = [vi.spyOn(ProgramCall.prototype, "onConfirmed"), vi.spyOn(Rehearsal.prototype, "cleanUp")];
   const [reader, listener] = [cluster.connect(0), cluster.connect(1)];
-  const reading = setInterval(() => reader.send(["GET", "key"]), 20);
+  const read = (): NodeJS.Timeout => setInterval(() => reader.send(...READS), 100);
+  let reading = read();
   onTestFinished(() => {
     clearInterval(reading);
     vi.restoreAllMocks();
   });
   await cluster.stop(2);
   const writes = vi.spyOn(Requests.prototype, "write");
-  options.warmsUp = true;
+  options.change.warmUp = true;
   await cluster.open(2);
   await listener.must("CONFIG", "SET", "notify-keyspace-events", "KEA");
   await listener.must("PSUBSCRIBE", "__key*");
   const probe = async (): Promise<string> => (await cluster.fetch(2, "/readyz?settled&verbose")).text();
   await until("the probe waits for the warm-up", async () => (await probe()).includes("[-] settled: n3 warms up."));
   const confirmed = calls.mock.contexts as ProgramCall[];
+  await until("it has begun", () => confirmed.length > 0);
+  clearInterval(reading);
   await until("scripts run", () => confirmed.filter(({ needsThread }) => needsThread).length > 40);
   await until("transactions run", () => confirmed.some(({ needsThread, keys }) => !needsThread && keys.length > 1));
   // The remaining requests only repeat these.
@@ -59,6 +64,7 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   });
 
   await cluster.stop(2);
+  reading = read();
   cleanUp.mockClear();
   vi.spyOn(Node.prototype, "clusterLevel", "get").mockReturnValue(GROWTH_LEVEL - 1);
   await cluster.open(2);
@@ -66,10 +72,10 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   expect(cleanUp, "there is no warm-up beside nodes that do not know hidden keys").not.toHaveBeenCalled();
 });
 
-it("a follower warms up after a burst, only while its own clients send little, and ends when they have warmed it", {
+it("a follower warms up beside a lasting load, only while its own clients send little, and ends when they have warmed it", {
   tags: "slow",
 }, async () => {
-  const options = { warmsUp: true };
+  const options = { change: { warmUp: true } };
   const cluster = await TestCluster.start(3, options);
   const send = vi.spyOn(Rehearsal.prototype, "send");
   // Each step looks at this, and the warm-up must outlast the test.
@@ -83,17 +89,24 @@ it("a follower warms up after a burst, only while its own clients send little, a
     await until("some steps have passed", () => steps.mock.calls.length > 10);
     return send.mock.calls.length / steps.mock.calls.length;
   };
+  const measure = vi.spyOn(PeerLoad.prototype, "measure");
   const readers = [cluster.connect(0), cluster.connect(1)];
-  const reading = setInterval(() => readers.forEach((reader) => reader.send(["GET", "key"])), 20);
+  let batch = 2;
+  const reading = setInterval(
+    () => readers.forEach((reader, at) => reader.send(...READS.slice(0, at === 2 ? 2 : batch))),
+    20,
+  );
   onTestFinished(() => {
     clearInterval(reading);
     vi.restoreAllMocks();
   });
-  const pressure = vi.spyOn(LoadSignal.prototype, "hasPressure", "get").mockReturnValue(true);
-  const beganMs = performance.now();
-  await until("it begins in spite of lasting pressure", () => send.mock.calls.length > 0);
-  expect(performance.now() - beganMs, "it has waited for the end of a burst").toBeGreaterThan(10_000);
-  pressure.mockRestore();
+  const windows = (): number => measure.mock.results.filter(({ value }) => value !== null).length;
+  await until("each node has measured the light load twice", () => windows() >= 6);
+  expect(steps).not.toHaveBeenCalled();
+  batch = 20;
+  await until("it begins", () => send.mock.calls.length > 0);
+  expect(windows(), "it has let a burst pass").toBeGreaterThan(9);
+  batch = 2;
   await until("the third node keeps rehearsing", async () => (await sendsInSteps()) > 0.3);
   const own = cluster.connect(2);
   readers.push(own);

@@ -1,0 +1,75 @@
+// Goal: `plogdb server` warms up only beside a substantial load, says so in the console, and obeys `warmUp` (S6, S7).
+// Method: processes of the unbundled command, which has the defaults of users.
+import { appendFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it } from "vitest";
+import type { ClusterReport, EventsReport } from "../../src/services/monitoring/cluster-report.js";
+import { DIST } from "../support/built.mjs";
+import { type ClusterNode, withCluster } from "../support/cluster.mjs";
+import { pause, until } from "../support/processes.mjs";
+
+const OPTIONS = { command: join(DIST, "cli/main.js"), storage: "{ size: 64MiB, durability: none }" };
+
+const get = ({ plan }: ClusterNode, path: string): Promise<Response> =>
+  fetch(`http://127.0.0.1:${plan.httpPort}${path}`);
+
+async function warmUps(node: ClusterNode): Promise<string> {
+  const { events } = (await (await get(node, "/v1/events")).json()) as EventsReport;
+  return events.flatMap(({ text }) => /^n\d warms up[^,:]*/.exec(text) ?? []).join();
+}
+
+async function restart(node: ClusterNode): Promise<void> {
+  await node.kill();
+  await node.start();
+  await until(
+    "it settles or warms up",
+    async () => (await get(node, "/readyz?settled")).ok || (await warmUps(node)) !== "",
+  );
+}
+
+/** Sends the commands up to six times a second while `body` runs. */
+async function beside(node: ClusterNode, commands: string[][], body: () => Promise<void>): Promise<void> {
+  const [client, end] = [await node.connect(), new AbortController()];
+  const load = async (): Promise<void> => {
+    while (!end.signal.aborted) await Promise.all([pause(150), ...commands.map((words) => client.call(words, 60_000))]);
+  };
+  await Promise.all([load(), body().finally(() => end.abort())]);
+  client.close();
+}
+
+it("a restarted server warms up only beside a busy node, unless its setting forbids it", { tags: "slow" }, () =>
+  withCluster(OPTIONS, async (cluster) => {
+    const [n1, n2, n3] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+    await beside(n1, [["GET", "key"]], () => restart(n3));
+    expect(await warmUps(n1)).toBe("");
+
+    const reads = Array.from({ length: 100 }, () => ["GET", "key"]);
+    appendFileSync(n2.plan.configFile, "warmUp: false\n");
+    await n3.kill(); // it would warm up as a follower
+    await n2.kill();
+    await beside(n1, reads, async () => {
+      await Promise.all([n2.start(), n3.start()]);
+      await until("n3 warms up", async () => (await warmUps(n3)) !== "");
+      await until("n2 settles", async () => (await get(n2, "/readyz?settled")).ok);
+    });
+    expect(await warmUps(n3)).toBe("n3 warms up");
+
+    const written = async (): Promise<number> => Number((await n3.info()).get("records_written"));
+    await until("its requests write", async () => (await written()) > 200);
+    const { nodes } = (await (await get(n3, "/v1/cluster")).json()) as ClusterReport;
+    expect(nodes[2]?.report?.writes.count, "the load that other nodes see").toBe(0);
+  }),
+);
+
+it("a server with many writes takes keys over while all nodes are healthy", { tags: "slow" }, () =>
+  withCluster({ storage: OPTIONS.storage }, async (cluster) => {
+    const n1 = cluster.node(0);
+    appendFileSync(n1.plan.configFile, "warmUp: true\n");
+    await restart(n1);
+    const writes = Array.from({ length: 60 }, (_, at) => ["SET", `key ${at}`, "value"]);
+    for (const words of writes) await n1.insist(words);
+    await beside(n1, writes, () =>
+      until("it drills", async () => (await warmUps(n1)) === "n1 warms up for a failover"),
+    );
+  }),
+);
