@@ -3,6 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { dirname, join, resolve } from "node:path";
 import { defineConfig, type Plugin } from "vitest/config";
+import { patternWithout, readCostlyTests } from "./scripts/costly-tests.mjs";
 import { isDistCurrent } from "./scripts/dist.mjs";
 import { LongFilesFirst } from "./scripts/long-files-first.mjs";
 
@@ -32,11 +33,12 @@ const sourceToDist: Plugin = {
   },
 };
 
-export default defineConfig({
+export default defineConfig(({ mode }) => ({
   plugins: usesDist ? [sourceToDist] : [],
   test: {
     server: { deps: { external: usesDist ? [new RegExp(`^${COMPILED.replaceAll(/\W/g, "\\$&")}`)] : [] } },
     include: ["test/**/*.test.ts"],
+    ...(mode === "quick" ? { testNamePattern: patternWithout(readCostlyTests()) } : {}),
     globalSetup: usesDist && !isLong ? ["scripts/bundle-command.mjs"] : [],
     sequence: process.argv.some((word) => word.startsWith("--sequence.shuffle")) ? {} : { sequencer: LongFilesFirst },
     pool: "forks",
@@ -55,10 +57,11 @@ export default defineConfig({
     // `{ tags: "slow" }` beside a test, or `// @module-tag slow` at the top of its file.
     tags: [
       { name: "slow", description: "takes several seconds; `npm test` leaves it out" },
+      { name: "essential", description: "`npm test` runs it, whatever it costs" },
       { name: "long", description: "has no short form; `npm run nightly` runs it", ...(isLong ? {} : { skip: true }) },
     ],
     expect: { poll: { timeout: 100_000, interval: 20 } },
     testTimeout: HANGS_MS,
     hookTimeout: HANGS_MS,
   },
-});
+}));

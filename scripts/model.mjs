@@ -3,7 +3,8 @@
 // survived; 3: Spin or gcc is missing.
 // @ts-check
 import { spawnSync } from "node:child_process";
-import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { createHash } from "node:crypto";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { alsoNamed, npmScript, printer } from "./options.mjs";
 import { hasCommand, root, secondsSince } from "./steps.mjs";
@@ -13,6 +14,7 @@ const command = npmScript("model", "Searches the Spin models of the protocol.")
   .option("--only <models...>", "search only these models, such as rounds")
   .option("--scope <name>", "search only this scope or mutant")
   .option("--list", "print the names of the scopes or mutants")
+  .option("--hashes", "print for each name a hash of its model and of this script, as JSON")
   .option("--large", "also search scopes of some million states")
   .option("--mutants", "search the mutants of the models; each must break an assertion");
 alsoNamed(command, "--canaries", "mutants");
@@ -178,6 +180,7 @@ const MUTANTS = {
 };
 
 const directory = join(root, "build", "model");
+const fileOf = (/** @type {string} */ model) => join(root, "test/verification/spin", `${model}.pml`);
 
 /**
  * @param {string} program
@@ -207,11 +210,7 @@ function build(program, args) {
 function search(model, defines) {
   rmSync(directory, { recursive: true, force: true });
   mkdirSync(directory, { recursive: true });
-  build("spin", [
-    "-a",
-    ...defines.map((define) => `-D${define}`),
-    join(root, "test/verification/spin", `${model}.pml`),
-  ]);
+  build("spin", ["-a", ...defines.map((define) => `-D${define}`), fileOf(model)]);
   build("gcc", ["-O1", "-w", "-DSAFETY", "-DNOREDUCE", "-DVECTORSZ=2048", "-o", "pan", "pan.c"]);
   const { output } = run(join(directory, "pan"), ["-m1000000", "-w22", "-E"]);
   writeFileSync(join(directory, "pan.out"), output);
@@ -223,6 +222,17 @@ function search(model, defines) {
 }
 
 const searches = options.mutants ? MUTANTS : options.large ? { ...SCOPES, ...LARGE } : SCOPES;
+if (options.hashes) {
+  const runner = createHash("sha256").update(readFileSync(import.meta.filename));
+  const hashOf = (/** @type {string} */ model) =>
+    runner
+      .copy()
+      .update(readFileSync(fileOf(model)))
+      .digest("hex");
+  const hashes = Object.entries(searches).map(([name, [model]]) => [name, hashOf(model).slice(0, 12)]);
+  console.log(JSON.stringify(Object.fromEntries(hashes)));
+  process.exit(0);
+}
 if (options.list) {
   console.log(options.json ? JSON.stringify(Object.keys(searches)) : Object.keys(searches).join("\n"));
   process.exit(0);

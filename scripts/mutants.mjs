@@ -2,8 +2,8 @@
 // scenario. The last line of standard output is one JSON object: name -> seeds, states or scenarios until the mutant was
 // caught, or null. Exit code 1 means that a mutant survived.
 // @ts-check
-import { existsSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { readTable, SEEDS_FILE, storeInTable } from "./nightly/results.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { buildVerification, fromVerification, root } from "./steps.mjs";
 
@@ -36,9 +36,9 @@ if (list) {
   process.exit(0);
 }
 
-const SEEDS_FILE = join(root, "build", "mutant-seeds.json");
+const seedsFile = join(root, SEEDS_FILE);
 /** The seed that last caught each mutant. It is tried first. @type {Record<string, number>} */
-const lastSeeds = existsSync(SEEDS_FILE) ? JSON.parse(readFileSync(SEEDS_FILE, "utf8")) : {};
+const lastSeeds = readTable(seedsFile);
 /** @type {Record<string, number | null>} */
 const caughtAfter = {};
 for (const suite of suites) {
@@ -46,11 +46,7 @@ for (const suite of suites) {
     if (only !== undefined && only !== name && !(only.endsWith("*") && name.startsWith(only.slice(0, -1)))) continue;
     const started = performance.now();
     const kill = suite.kill(name, effort, lastSeeds[`${suite.name} ${name}`]);
-    if (kill?.seed !== undefined) {
-      lastSeeds[`${suite.name} ${name}`] = kill.seed;
-      writeFileSync(`${SEEDS_FILE}.${process.pid}`, JSON.stringify(lastSeeds));
-      renameSync(`${SEEDS_FILE}.${process.pid}`, SEEDS_FILE);
-    }
+    if (kill?.seed !== undefined) storeInTable(seedsFile, `${suite.name} ${name}`, kill.seed);
     const seconds = ((performance.now() - started) / 1000).toFixed(1);
     const outcome =
       kill === null ? "SURVIVED" : `${kill.count} ${kill.unit} (${kill.where}): ${kill.violation.slice(0, 100)}`;

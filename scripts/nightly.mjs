@@ -1,12 +1,15 @@
 // `npm run nightly`: long tests and searches for a given time. nightly/work.mjs lists them, and nightly/schedule.mjs divides
-// the time. The last line of standard output is one JSON object: step -> result. Exit code 1 means that something failed.
+// the time. The last line of standard output is one JSON object: step -> result. Exit code 1 means that something failed,
+// that nothing was checked, or that a check of the release set has not passed.
 // @ts-check
 import { randomInt } from "node:crypto";
-import { appendFileSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { appendFileSync, mkdirSync } from "node:fs";
+import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
 import { isMachineBusy, runLimited } from "./nightly/process.mjs";
+import { Results, RESULTS_FILE } from "./nightly/results.mjs";
 import { Schedule } from "./nightly/schedule.mjs";
-import { listSearches, stepsOfUnits } from "./nightly/work.mjs";
+import { listSearches, releaseSet, stepsOfUnits } from "./nightly/work.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { buildVerification, printTable, root, run } from "./steps.mjs";
 
@@ -22,8 +25,10 @@ const command = npmScript("nightly", "Runs long tests and searches, and continue
   .option("--scale <n>", "multiply the most work of a night, except of tests, mutants and models", positiveNumber, 1)
   .option("--only <name>", "run only this step, unit or search")
   .option("--list", "print the units and searches with their last results, and run none")
-  .option("--dir <path>", "where results and logs are kept", "build/nightly");
-const { minutes, scale, only, list, dir, json } = command.parse().opts();
+  .option("--release", "run the checks of a release that have not passed with this code; with --only, repeat those")
+  .option("--since <commit>", "with --release: keep the checks that have passed with this commit or a later one")
+  .option("--dir <path>", `where results and logs are kept, in place of ${RESULTS_FILE} and build/nightly`);
+const { minutes, scale, only, list, release, since, dir, json } = command.parse().opts();
 const print = printer(json);
 const newSeed = () => randomInt(1e6, 1e9);
 
@@ -36,11 +41,18 @@ if (!built.ok) {
 }
 buildVerification();
 
-const resultsFile = resolve(root, dir, "results.json");
-/** @type {Record<string, import("./nightly/schedule.mjs").Entry>} */
-const entries = existsSync(resultsFile) ? JSON.parse(readFileSync(resultsFile, "utf8")) : {};
-const logs = resolve(root, dir, new Date().toISOString().slice(0, 19).replaceAll(":", "-"));
+const folder = resolve(root, dir ?? "build/nightly");
+const stored = new Results(dir === undefined ? join(root, RESULTS_FILE) : join(folder, "results.json"), root);
+const logs = join(folder, new Date().toISOString().slice(0, 19).replaceAll(":", "-"));
 const logOf = (/** @type {string} */ name) => join(logs, `${name.replaceAll(/\W+/g, "-").slice(0, 200)}.log`);
+
+const isWanted = (/** @type {{ step: string, name: string }} */ one) => [undefined, one.step, one.name].includes(only);
+
+async function chooseChecks() {
+  const units = (await releaseSet(newSeed())).filter(isWanted);
+  if (units.length === 0) command.error(`error: there is no check ${only}; --release --list names them`);
+  return { units, searches: [] };
+}
 
 async function chooseWork() {
   const steps = stepsOfUnits(scale, newSeed());
@@ -52,8 +64,6 @@ async function chooseWork() {
       allUnits.push({ ...unit, step, name: part === undefined ? step : `${step}: ${part}` });
   }
   const allSearches = await listSearches(scale);
-  const isWanted = (/** @type {{ step: string, name: string }} */ one) =>
-    [undefined, one.step, one.name].includes(only);
   if (![...allUnits, ...allSearches].some(isWanted)) {
     const names = new Set([...Object.keys(steps), ...allSearches.map(({ step }) => step)]);
     command.error(`error: there is no step ${only}; choose from ${[...names].join("; ")}`);
@@ -61,8 +71,6 @@ async function chooseWork() {
   return { units: allUnits.filter(isWanted), searches: allSearches.filter(isWanted) };
 }
 
-/** The tests that ran beside other work. @type {Set<string>} */
-const untimed = new Set();
 /** By search. @type {Map<string, { seeds: number, count: number }>} */
 const undecided = new Map();
 
@@ -88,28 +96,25 @@ function realHost() {
     process.exitCode = 130;
   });
   return {
+    cores: availableParallelism(),
     now: () => (performance.timeOrigin + performance.now()) / 1000,
     secondsLeft: () => (interrupt.signal.aborted ? 0 : 60 * minutes - CLOSING_SECONDS - process.uptime()),
     newSeed,
     run: async (name, argv, limitSeconds) => {
       print(`${new Date().toISOString()} ${name}: ${argv.join(" ").slice(0, 200)}`);
       const isBusy = argv.includes("vitest") && (await isMachineBusy());
-      if (isBusy) untimed.add(name);
       process.env["PLOGDB_BUSY"] = isBusy ? "1" : "0";
       const ended = await runLimited(argv, { log: logOf(name), limitSeconds, signal: interrupt.signal });
-      if (!hasTooManyUndecided(name, argv, ended.output)) return ended;
+      if (!hasTooManyUndecided(name, argv, ended.output)) return { ...ended, wasBusy: isBusy };
       return { ...ended, code: 1, output: ended.output.replaceAll("  tolerated:", "  again:") };
     },
-    recall: (name) => entries[name],
+    recall: (name) => stored.recall(name),
     keep: (name, entry) => {
-      const isNew = entry.at > (entries[name]?.at ?? 0);
-      entries[name] = entry;
-      writeFileSync(`${resultsFile}.new`, JSON.stringify(entries, null, 1), { flush: true });
-      renameSync(`${resultsFile}.new`, resultsFile);
-      print(isNew ? `  ${entry.result}, ${Math.round(entry.seconds)} s` : "  the time was over");
+      const isNew = entry.at > (stored.recall(name)?.at ?? 0);
+      stored.keep(name, entry);
+      print(`  ${name}: ${isNew ? `${entry.result}, ${Math.round(entry.seconds)} s` : "the time was over"}`);
       // The next seeds of a search can pass, and must not hide this finding.
-      if (isNew && entry.result === "FAILED")
-        appendFileSync(resolve(root, dir, "failures.txt"), `${name}: ${logOf(name)}\n`);
+      if (isNew && entry.result === "FAILED") appendFileSync(join(folder, "failures.txt"), `${name}: ${logOf(name)}\n`);
     },
   };
 }
@@ -117,10 +122,11 @@ function realHost() {
 /** @param {Awaited<ReturnType<Schedule["run"]>>} outcomes */
 function summarise(outcomes) {
   const having = (/** @type {string} */ wanted, among = outcomes) => among.filter(({ result }) => result === wanted);
-  for (const { name } of having("not reached"))
-    print(`not reached: ${name}${entries[name]?.result === "FAILED" ? " (FAILED in its last run)" : ""}`);
+  for (const { name, note } of having("not reached"))
+    print(
+      `not reached: ${name}${note && `: ${note}`}${stored.recall(name)?.result === "FAILED" ? " (FAILED in its last run)" : ""}`,
+    );
   for (const { name, note } of having("left out")) print(`left out: ${name}: ${note}`);
-  for (const name of untimed) print(`pauses and rates not judged, because the machine was busy: ${name}`);
   for (const [name, { seeds, count }] of undecided)
     if (count > 0) print(`undecided: ${name}: ${count} of ${seeds} seeds`);
   for (const { name, note } of having("FAILED")) print(`FAILED: ${name}: ${note}\n  ${logOf(name)}`);
@@ -134,11 +140,20 @@ function summarise(outcomes) {
   const results = steps.map(({ step, counts }) => [step, RESULTS[counts.findIndex((count) => count > 0)]]);
   console.log(JSON.stringify(Object.fromEntries(results)));
   if (having("FAILED").length > 0) process.exitCode = 1;
+  if (having("ok").length < (release ? outcomes.length : 1)) process.exitCode ??= 1;
 }
 
-const { units, searches } = await chooseWork();
+const { units, searches } = await (release ? chooseChecks() : chooseWork());
 if (list) {
-  const last = [...units, ...searches].map(({ name }) => [name, entries[name]?.result ?? "not reached"]);
-  if (json) console.log(JSON.stringify(Object.fromEntries(last)));
-  else printTable([["last result", "name"], ...last.map((row) => row.toReversed())]);
-} else summarise(await new Schedule(realHost()).run(units, searches));
+  const last = [...units, ...searches].map(({ name }) => ({ name, result: "not reached", ...stored.recall(name) }));
+  const rows = last.map(({ name, result, commit = "", seconds = "" }) => [result, commit, String(seconds), name]);
+  if (json) console.log(JSON.stringify(Object.fromEntries(last.map(({ name, result }) => [name, result]))));
+  else printTable([["last result", "commit", "seconds", "name"], ...rows]);
+} else {
+  const passed = units.filter(({ name }) => release && only === undefined && stored.hasPassed(name, since));
+  const open = units.filter((unit) => !passed.includes(unit));
+  if (passed.length > 0) print(`${passed.length} of ${units.length} checks have passed in earlier runs`);
+  const outcomes = await new Schedule(realHost()).run(open, searches);
+  for (const { step, name } of passed) outcomes.push({ step, name, result: "ok", seconds: 0, note: "" });
+  summarise(outcomes);
+}

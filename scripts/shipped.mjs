@@ -43,9 +43,14 @@ export function recordPortable() {
   writeFileSync(RECORD, engineHash());
 }
 
+/** True if there are portable binaries of the present sources. */
+export function hasPortable() {
+  return existsSync(RECORD) && readFileSync(RECORD, "utf8") === engineHash();
+}
+
 /** Ships the binary compiled on this machine, unless there are portable ones of the same sources. */
 export async function shipLocal() {
-  if (existsSync(RECORD) && readFileSync(RECORD, "utf8") === engineHash()) return;
+  if (hasPortable()) return;
   removeShipped();
   const { platformName } = await import("../dist/storage/native/addon-file.js");
   copyFileSync(join(root, "build/Release/plogdb.node"), shippedFile(platformName()));

@@ -5,6 +5,7 @@ import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
+import { readCostlyTests } from "./costly-tests.mjs";
 
 /** @typedef {{ name: string, ok: boolean, seconds: number, output: string, passed: number, failed: number, skipped: string[], slow: number, long: number }} StepResult */
 
@@ -66,7 +67,7 @@ export function run(name, [command = "", ...args], { show }) {
  * Vitest, with its counts and the names of the tests that it skipped.
  * @param {string} name
  * @param {readonly string[]} args
- * @param {{ show: boolean, quick?: boolean }} options quick: without the tests tagged "slow", which are counted apart
+ * @param {{ show: boolean, quick?: boolean }} options quick: without the slow and the costly tests, which are counted apart
  * @returns {Promise<StepResult>}
  */
 export async function runVitest(name, args, { quick = false, ...options }) {
@@ -81,7 +82,7 @@ export async function runVitest(name, args, { quick = false, ...options }) {
     `--outputFile.json=${file}`,
   ];
   // Real processes often wait, so there is room for a third worker. Some of the slow tests measure interruptions.
-  if (quick) flags.push("--tags-filter=!slow", "--maxWorkers=3");
+  if (quick) flags.push("--mode=quick", "--tags-filter=!slow", "--maxWorkers=3");
   const result = await run(name, [...tool("vitest/vitest.mjs"), "run", ...flags, ...args], options);
   if (!existsSync(file)) return { ...result, ok: false, failed: 1 };
   const report = JSON.parse(readFileSync(file, "utf8"));
@@ -89,7 +90,10 @@ export async function runVitest(name, args, { quick = false, ...options }) {
   const tests = report.testResults.flatMap((/** @type {any} */ suite) => suite.assertionResults);
   const notRun = tests.filter(({ status }) => status === "pending" || status === "skipped");
   const short = notRun.filter(({ tags }) => process.env["PLOGDB_LONG"] === "1" || !tags.includes("long"));
-  const skipped = short.filter(({ tags }) => !quick || !tags.includes("slow")).map(({ fullName }) => fullName);
+  const costly = new Set(Object.values(readCostlyTests()).flat());
+  const skipped = short
+    .filter(({ tags, fullName }) => !quick || !(tags.includes("slow") || costly.has(fullName)))
+    .map(({ fullName }) => fullName);
   const failed = report.numFailedTests || (result.ok ? 0 : 1); // a file that does not load has no test that fails
   return {
     ...result,

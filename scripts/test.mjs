@@ -1,6 +1,9 @@
 // `npm test`: builds, then runs the tests that need neither root nor a package from apt. At the end it names what it left out,
 // and how to run that. With files or options for vitest, it runs those tests only.
 // @ts-check
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { updateCostlyTests } from "./costly-tests.mjs";
 import { npmScript } from "./options.mjs";
 import {
   canBuildNative,
@@ -9,16 +12,25 @@ import {
   parseForVitest,
   printTable,
   requireLinux,
+  root,
   run,
   runNative,
   runVitest,
 } from "./steps.mjs";
 
-const command = npmScript("test", "Builds, and runs all tests but the slow ones, or the tests of the given files.");
+const command = npmScript("test", "Builds, and runs the quick tests, or all tests of the given files.");
 command.option("--shuffle", "run the files in a random order; --sequence.seed=N repeats one");
+command.option("--update-costly", "run nothing, but update the list of costly tests from the times of the last run");
 const words = parseForVitest(command);
 requireLinux("test");
-const { json, shuffle } = command.opts();
+const { json, shuffle, updateCostly } = command.opts();
+if (updateCostly) {
+  const report = join(root, "build/reports/tests.json");
+  if (!existsSync(report)) command.error("error: no run has measured the tests yet");
+  const costly = updateCostlyTests(report);
+  console.log(json ? JSON.stringify({ costly }) : `test/costly-tests.json lists ${costly} tests`);
+  process.exit(0);
+}
 const show = { show: !json };
 const isLong = process.env["PLOGDB_LONG"] === "1";
 const tools = canBuildNative() ? "" : ` (${NATIVE_TOOLS})`;
@@ -34,7 +46,7 @@ if (results[0]?.ok) {
 const slow = results.reduce((sum, one) => sum + one.slow, 0);
 const long = results.reduce((sum, one) => sum + one.long, 0);
 const leftOut = [
-  ...(slow === 0 ? [] : [`${slow} slow tests: npx vitest run --tags-filter=slow`]),
+  ...(slow === 0 ? [] : [`${slow} slow or costly tests: npx vitest run`]),
   ...(long === 0 ? [] : [`${long} long tests: npx vitest run --tags-filter=long`]),
   ...(hasCommand("redis-cli") ? [] : ["redis-cli and redis-benchmark: sudo apt-get install -y redis-tools"]),
   ...results.flatMap((result) => result.skipped).map((name) => `skipped: ${name}`),

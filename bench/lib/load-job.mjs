@@ -3,6 +3,7 @@
 // "measuring" and "measured" when the measured time begins and ends.
 import { fork } from "node:child_process";
 import { fileURLToPath } from "node:url";
+import { endWithUs } from "../../test/support/reaper.mjs";
 
 /**
  * Resolves with the job's result. `onEvent` is called when the measured time begins ("measuring") and ends ("measured").
@@ -15,6 +16,7 @@ import { fileURLToPath } from "node:url";
 export function runJob(file, job, onEvent = () => undefined) {
   return new Promise((resolve, reject) => {
     const child = fork(fileURLToPath(new URL(file, import.meta.url)), { execArgv: [] });
+    endWithUs(child);
     child.on("error", reject);
     child.on("exit", (code) => reject(new Error(`the load process ended with ${code}`)));
     child.on("message", (/** @type {{ event: string, result: T, message: string }} */ message) => {

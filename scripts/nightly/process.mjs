@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { killTree } from "../../test/support/watchdog.mjs";
 import { root } from "../steps.mjs";
+import { endWithUs } from "../../test/support/reaper.mjs";
 
 /**
  * `wasEnded`: by its limit, or by the signal.
@@ -27,6 +28,7 @@ export async function runLimited([program = "", ...words], { log, limitSeconds, 
   const env = { ...process.env, TMPDIR: temporary };
   const args = words.map((word) => (word === "$TMPDIR" ? temporary : word));
   const child = spawn(program, args, { cwd: root, env, detached: true, stdio: ["ignore", file, file] });
+  endWithUs(child, "group");
   closeSync(file);
   let wasEnded = false;
   const end = () => {

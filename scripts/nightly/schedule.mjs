@@ -10,6 +10,9 @@
  * @property {readonly string[]} argv
  * @property {number} [minutes] how long it takes, if that is more than a few minutes
  * @property {RegExp} [evidence] a run that succeeds without this output has checked nothing
+ * @property {string} [inputs] a hash of all that decides its result. After a success, it runs again only with another hash
+ * @property {boolean} [isTimed] it limits pauses or rates, which it cannot judge on a busy machine
+ * @property {boolean} [sharesMachine] it uses one core, and can run beside others of this kind
  * @property {() => void} [cleanUp]
  */
 
@@ -27,16 +30,18 @@
 
 /**
  * @typedef {"ok" | "FAILED" | "left out" | "not reached"} Result
- * @typedef {{ result: Result, seconds: number, note: string }} Outcome
- * @typedef {Outcome & { at: number }} Entry the last result and its time. `seconds` is what the next run expects
+ * @typedef {{ result: Result, seconds: number, note: string, argv?: readonly string[] }} Outcome
+ * @typedef {{ result: Result, seconds: number, at: number, inputs?: string, again?: string }} Entry the last result and its
+ *   time. `seconds` is what the next run expects, and `again` is the command of a failure
  */
 
 /**
  * @typedef {object} Host
+ * @property {number} cores
  * @property {() => number} now in seconds
  * @property {() => number} secondsLeft
  * @property {() => number} newSeed
- * @property {(name: string, argv: readonly string[], limitSeconds: number) => Promise<import("./process.mjs").Exit>} run
+ * @property {(name: string, argv: readonly string[], limitSeconds: number) => Promise<import("./process.mjs").Exit & { wasBusy?: boolean }>} run
  * @property {(name: string) => Entry | undefined} recall
  * @property {(name: string, entry: Entry) => void} keep
  */
@@ -49,8 +54,11 @@ const HANGS_SECONDS = { unit: 1800, search: 600 };
 const FIRST_BATCH_SECONDS = 300;
 /** Seeds differ in cost, so a small batch says little about a much larger one. */
 const MOST_GROWTH = 10;
+/** Units that share the machine run in groups of so many for each core. A core idles only at the end of a group. */
+const UNITS_PER_CORE = 4;
 /** Searches and tests go on after a finding. It counts even if the run ends before they do. */
 const FINDING = /^\s*(again:|replay:|FAIL |× )/m;
+const NOT_JUDGED = "the machine was too busy to judge pauses and rates";
 
 export class Schedule {
   /** Of this run, by name. @type {Map<string, Outcome>} */
@@ -68,6 +76,11 @@ export class Schedule {
    * @returns {Promise<(Outcome & { step: string, name: string })[]>} units in the order of the next run, then searches
    */
   async run(units, searches) {
+    for (const { name, inputs } of units) {
+      const last = this.#host.recall(name);
+      if (inputs !== undefined && last?.inputs === inputs && last.result === "ok")
+        this.#outcomes.set(name, { result: "ok", seconds: 0, note: "" });
+    }
     await this.#runUnits(units, searches.length === 0 ? 0 : this.#host.secondsLeft() / 2);
     await this.#runSearches(searches);
     await this.#runUnits(units, 0);
@@ -99,17 +112,33 @@ export class Schedule {
    * @param {number} reserved seconds that must remain
    */
   async #runUnits(units, reserved) {
-    for (const unit of this.#byWaiting(units).filter(({ name }) => !this.#outcomes.has(name))) {
-      const last = this.#host.recall(unit.name);
-      const stated = 60 * (unit.minutes ?? 0);
-      const left = this.#host.secondsLeft() - reserved;
-      if (left <= Math.max(stated, last?.seconds ?? 0, 1)) continue;
-      const outcome = await this.#attempt(unit, left, HANGS_SECONDS.unit + 3 * stated);
-      unit.cleanUp?.();
-      if (outcome.result !== "not reached") this.#record(unit.name, outcome);
-      // It keeps its place, but waits for more time than it had. Otherwise it could use up every run.
-      else this.#host.keep(unit.name, { ...outcome, at: 0, ...last, seconds: 1.2 * outcome.seconds });
+    let waiting = this.#byWaiting(units).filter(({ name }) => !this.#outcomes.has(name));
+    while (waiting.length > 0) {
+      const group = waiting[0]?.sharesMachine
+        ? waiting.filter(({ sharesMachine }) => sharesMachine).slice(0, UNITS_PER_CORE * this.#host.cores)
+        : waiting.slice(0, 1);
+      waiting = waiting.filter((unit) => !group.includes(unit));
+      const queue = group.values();
+      const work = async () => {
+        for (const unit of queue) await this.#runUnit(unit, this.#host.secondsLeft() - reserved);
+      };
+      await Promise.all(Array.from({ length: this.#host.cores }, work));
     }
+  }
+
+  /**
+   * @param {Unit} unit
+   * @param {number} leftSeconds
+   */
+  async #runUnit(unit, leftSeconds) {
+    const last = this.#host.recall(unit.name);
+    const stated = 60 * (unit.minutes ?? 0);
+    if (leftSeconds <= Math.max(stated, last?.seconds ?? 0, 1)) return;
+    const outcome = await this.#attempt(unit, leftSeconds, HANGS_SECONDS.unit + 3 * stated);
+    unit.cleanUp?.();
+    if (outcome.result !== "not reached" || outcome.note === NOT_JUDGED) this.#record(unit.name, outcome, unit.inputs);
+    // It keeps its place, but waits for more time than it had. Otherwise it could use up every run.
+    else this.#host.keep(unit.name, { result: "not reached", at: 0, ...last, seconds: 1.2 * outcome.seconds });
   }
 
   /** @param {readonly Search[]} searches */
@@ -172,27 +201,32 @@ export class Schedule {
    * @param {number} hangsSeconds
    * @returns {Promise<Outcome>}
    */
-  async #attempt({ name, argv, evidence }, leftSeconds, hangsSeconds) {
+  async #attempt({ name, argv, evidence, isTimed }, leftSeconds, hangsSeconds) {
     const started = this.#host.now();
-    const { code, wasEnded, output } = await this.#host.run(name, argv, Math.min(leftSeconds, hangsSeconds));
+    const { code, wasEnded, wasBusy, output } = await this.#host.run(name, argv, Math.min(leftSeconds, hangsSeconds));
     const seconds = this.#host.now() - started;
     const note = output.trimEnd().split("\n").at(-1)?.slice(0, 160) ?? "";
     if (wasEnded) {
       const hangs = hangsSeconds < leftSeconds && this.#host.secondsLeft() > 0;
-      if (hangs) return { result: "FAILED", seconds, note: "it hung, and was ended" };
-      return { result: FINDING.test(output) ? "FAILED" : "not reached", seconds, note: "the time was over" };
+      if (hangs) return { result: "FAILED", seconds, argv, note: "it hung, and was ended" };
+      return { result: FINDING.test(output) ? "FAILED" : "not reached", seconds, argv, note: "the time was over" };
     }
-    if (code !== 0) return { result: code === LACKS_TOOLS ? "left out" : "FAILED", seconds, note };
+    if (code !== 0) return { result: code === LACKS_TOOLS ? "left out" : "FAILED", seconds, argv, note };
     if (evidence?.test(output) === false) return { result: "left out", seconds, note: "this machine skips it" };
+    if (isTimed && wasBusy) return { result: "not reached", seconds, note: NOT_JUDGED };
     return { result: "ok", seconds, note };
   }
 
   /**
    * @param {string} name
    * @param {Outcome} outcome
+   * @param {string} [inputs]
    */
-  #record(name, outcome) {
+  #record(name, outcome, inputs) {
+    const { result, seconds, argv = [] } = outcome;
     this.#outcomes.set(name, outcome);
-    this.#host.keep(name, { ...outcome, at: this.#host.now() });
+    const again = argv.map((word) => (/[ !]/.test(word) ? `'${word}'` : word)).join(" ");
+    const more = result === "FAILED" ? { again } : inputs === undefined ? {} : { inputs };
+    this.#host.keep(name, { result, seconds, at: this.#host.now(), ...more });
   }
 }

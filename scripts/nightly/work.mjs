@@ -29,6 +29,12 @@ function npm(line, ...more) {
  */
 const neverLeftOut = (argv) => ["sh", "-c", '"$@" || exit 1', "sh", ...argv];
 
+/** @type {(...words: string[]) => Part} */
+const vitest = (...words) => ({
+  argv: ["npx", "vitest", "run", "--reporter=verbose", "--hideSkippedTests", ...words],
+  evidence: /Tests +\d+ passed/,
+});
+
 /** @param {readonly string[]} argv */
 function jsonOf([program = "", ...words]) {
   const env = { ...process.env, PLOGDB_SEED: "1" }; // some titles of tests name the seed
@@ -81,11 +87,12 @@ function longTests() {
   const files = names.filter((name) => /^(?!.*node_modules).*\.test\.ts$/.test(name)).map((name) => `test/${name}`);
   const containing = (/** @type {RegExp} */ text) =>
     files.filter((file) => text.test(readFileSync(join(root, file), "utf8")));
+  const timed = containing(/\bTIMED\b/);
   /** @type {(part: string, tags: string, paths: string[]) => Part} */
   const unit = (part, tags, paths) => ({
     part,
-    argv: ["npx", "vitest", "run", "--reporter=verbose", "--hideSkippedTests", `--tags-filter=${tags}`, ...paths],
-    evidence: /Tests +\d+ passed/,
+    ...vitest(`--tags-filter=${tags}`, ...paths),
+    isTimed: timed.some((file) => paths[0]?.startsWith(file)),
   });
   const list = "npx vitest list --tags-filter=long --includeTaskLocation --json".split(" ");
   /** @type {{ name: string, file: string, location: { line: number } }[]} */
@@ -126,8 +133,13 @@ export function stepsOfUnits(scale, seed) {
     () => [{ argv: npm(line), minutes }];
   /** @type {(parts: string[], line: string) => Part[]} */
   const each = (parts, line) => parts.map((part) => ({ part, argv: npm(line, part) }));
-  /** @type {(line: string, option: string) => () => Part[]} */
-  const listed = (line, option) => () => each(jsonOf(npm(`${line} --list --json`)), `${line} ${option}`);
+  /** @type {(line: string) => () => Part[]} */
+  const models = (line) => () =>
+    Object.entries(jsonOf(npm(`${line} --hashes`))).map(([part, inputs]) => ({
+      part,
+      inputs,
+      argv: npm(`${line} --scope`, part),
+    }));
   /** @type {(name: string, options?: string) => () => Promise<Part[]>} */
   const suite =
     (name, options = "") =>
@@ -136,9 +148,13 @@ export function stepsOfUnits(scale, seed) {
   const removeDebugAddon = () => rmSync(join(root, "build/Debug"), { recursive: true, force: true });
   return {
     "long tests": () => [...longTests(), { part: "native", argv: npm(`test:native --seed ${seed}`), minutes: 5 }],
-    mutants: listed("mutants --effort 10", "--only"),
-    model: listed("model --large", "--scope"),
-    "model mutants": listed("model --mutants", "--scope"),
+    mutants: () =>
+      each(jsonOf(npm("mutants --list --json")), "mutants --effort 10 --only").map((part) => ({
+        ...part,
+        sharesMachine: true,
+      })),
+    model: models("model --large"),
+    "model mutants": models("model --mutants"),
     benchmarks,
     packages: suite("apps"),
     "suite of Redis": suite("redis", scale < 1 ? "--quick" : ""),
@@ -146,7 +162,7 @@ export function stepsOfUnits(scale, seed) {
     clients: () =>
       ["restart", "kill", "freeze", "cut"].map((part) => ({
         part,
-        argv: [process.execPath, "test/clients/matrix/matrix.mjs", "--faults", part],
+        argv: ["node", "test/clients/matrix/matrix.mjs", "--faults", part],
         minutes: part === "restart" ? 10 : 5, // nine nodes warm up, one after the other
       })),
     traces: one("sim:versions"),
@@ -159,4 +175,38 @@ export function stepsOfUnits(scale, seed) {
     "space of structures": one(`bench:structure-soak --seconds ${scaled(3600, 60)} --kib 1024`, scaled(60)),
     "an hour of programs": one(`bench:endurance --seconds ${scaled(3600, 90)}`, scaled(60)),
   };
+}
+
+/**
+ * The checks that must pass before a release. Each has a fixed size.
+ * @param {number} seed
+ * @returns {Promise<Unit[]>}
+ */
+export async function releaseSet(seed) {
+  /** @type {Record<string, number>} */
+  const counts = { "crash images": 5000, sim: 100, "sim of nodes": 6 };
+  const searches = (await listSearches(1)).flatMap(({ step, name, argvOf }) => {
+    const count = counts[step];
+    return count === undefined ? [] : { step, name, argv: argvOf(count, seed) };
+  });
+  const { RELEASES } = await import("../../dist/base/levels.js");
+  const earlier = RELEASES.slice(0, -1).map(({ version }) => version);
+  const upgrade = "test/compatibility/upgrade.test.ts";
+  const { parts } = await import("../../test/suites/redis/run.mjs");
+  const units = [
+    { step: "upgrades", name: "stored data and names", ...vitest("test/compatibility", `--exclude=${upgrade}`) },
+    ...earlier.map((version) => ({
+      step: "upgrades",
+      name: `upgrade from ${version}`,
+      // Six nodes of older releases are left to the nightly run.
+      ...vitest(upgrade, "-t", `a cluster of ${version}${version === earlier.at(-1) ? "" : " with 3 nodes"}`),
+    })),
+    ...searches,
+    ...parts.map((part) => ({
+      step: "suite of Redis",
+      name: `suite of Redis: ${part}`,
+      argv: npm("test:suites redis --quick", part),
+    })),
+  ];
+  return units.map((unit) => ({ ...unit, name: `release: ${unit.name}` }));
 }

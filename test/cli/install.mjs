@@ -9,6 +9,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  readFileSync,
   rmSync,
   symlinkSync,
   writeFileSync,
@@ -17,6 +18,7 @@ import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { freePorts, until } from "../support/processes.mjs";
+import { endWithUs } from "../support/reaper.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** All that an installation may need. */
@@ -77,6 +79,7 @@ async function tryCluster(folder, environment) {
   const args = ["cluster", "up", "--dir", "cluster", "--base-port", String(base), "--size", "64MiB", "--json"];
   const command = join(folder, "node_modules/.bin/plogdb");
   const cluster = spawn(command, args, { cwd: folder, env: environment, stdio: ["ignore", "pipe", "inherit"] });
+  endWithUs(cluster);
   let printed = "";
   cluster.stdout.on("data", (piece) => (printed += piece));
   const ended = new Promise((resolve) => cluster.once("exit", resolve));
@@ -119,8 +122,16 @@ try {
       run("node", [...queue, "add", "first", "second"], folder, environment);
       const worked = run("node", [...queue, "work"], folder, environment);
       if (worked !== "done 1: first\ndone 2: second\n") throw new Error(`the job queue printed ${worked}`);
+      const manual = readFileSync(join(folder, "node_modules/plogdb/docs/use/storage.md"), "utf8");
+      const examples = [...manual.matchAll(/^```js\n(.*?)^```$/gms)];
+      if (examples.length === 0) throw new Error("storage.md has no example");
+      for (const [, text = ""] of examples) {
+        const place = mkdtempSync(join(folder, "example-"));
+        writeFileSync(join(place, "example.mjs"), text);
+        run("node", ["example.mjs"], place, environment);
+      }
       await tryCluster(folder, environment);
-      console.log(`${way}: installed in ${seconds} s; store, job queue and cluster work`);
+      console.log(`${way}: installed in ${seconds} s; store, examples and cluster work`);
     } catch (error) {
       failed++;
       console.log(`${way}: ${error instanceof Error ? error.message : error}`);

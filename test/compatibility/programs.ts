@@ -4,6 +4,7 @@ import { existsSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
+import { RELEASES } from "../../src/base/levels.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -11,7 +12,8 @@ const RELEASED = fileURLToPath(new URL("released/", import.meta.url));
 const END = `-program-${process.arch}.tar.gz`;
 export const releases = readdirSync(RELEASED)
   .filter((file) => file.endsWith(END))
-  .map((file) => file.slice(0, -END.length));
+  .map((file) => file.slice(0, -END.length))
+  .filter((name) => name !== RELEASES.at(-1)?.version);
 
 /** Returns the command of the release. Its packages are those of this checkout. */
 export function unpackProgram(name: string): string {

@@ -9,6 +9,7 @@ import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import ts from "typescript";
 import { freePorts } from "../support/processes.mjs";
+import { endWithUs } from "../support/reaper.mjs";
 
 /**
  * The command `words` with its flags, and the same for each command that its --help lists.
@@ -79,6 +80,7 @@ async function askNode(root) {
   writeFileSync(join(dir, "plogdb.yaml"), JSON.stringify(config)); // JSON is YAML
   const args = [join(root, "dist/cli/main.js"), "server", "--config", join(dir, "plogdb.yaml")];
   const node = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "ignore"] });
+  endWithUs(node);
   const ended = new Promise((resolve) => node.once("close", resolve));
   try {
     await new Promise((resolve, reject) => {

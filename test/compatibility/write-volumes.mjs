@@ -1,5 +1,5 @@
-// Writes the data against which released.test.ts tests later versions. Run it once in the checkout of a release, after
-// `npm ci`: node test/compatibility/write-volumes.mjs NAME. It writes released/NAME-*.tar.gz: the volumes of closed and
+// Writes the data against which released.test.ts tests later versions. `npm run release` runs it in the built checkout:
+// node test/compatibility/write-volumes.mjs NAME. It writes released/NAME-*.tar.gz: the volumes of closed and
 // of killed processes, and the compiled program for upgrade.test.ts. released/NAME.json lists the content of the volumes
 // and all names on which users rely. With `--program` it writes only the program, and with `--names` only the names.
 import { spawn, spawnSync } from "node:child_process";
@@ -12,6 +12,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { freePort } from "../support/processes.mjs";
 import { writeLogs, writeStructures } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
+import { endWithUs } from "../support/reaper.mjs";
 
 const [name, only] = process.argv.slice(2);
 if (name === undefined || !/^[\w.-]+$/.test(name) || (only !== undefined && !["--program", "--names"].includes(only))) {
@@ -22,6 +23,8 @@ const root = resolve(".");
 const released = fileURLToPath(new URL("released/", import.meta.url));
 const Redis = createRequire(pathToFileURL(join(root, "package.json")))("ioredis").Redis;
 const work = mkdtempSync(join(tmpdir(), "plogdb-volumes-"));
+process.on("exit", () => rmSync(work, { recursive: true, force: true, maxRetries: 5 }));
+for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
 /** An expiry date that no test run will see. */
 const YEAR_2200_MS = 7_258_118_400_000;
 
@@ -91,6 +94,7 @@ async function writeCluster(nodes) {
     stdio: ["ignore", "pipe", "inherit"],
     detached: true,
   });
+  endWithUs(parent, "group");
   parent.stdout.resume();
   const client = new Redis.Cluster([{ host: "127.0.0.1", port: port + 1 }], {
     clusterRetryStrategy: () => 200,
@@ -102,6 +106,7 @@ async function writeCluster(nodes) {
       for (let i = 0; i < 40; i++) await client.set(`probe-${i}`, "1");
       break;
     } catch {
+      if (parent.exitCode !== null) throw new Error(`the cluster has ended with ${parent.exitCode}`);
       await new Promise((next) => setTimeout(next, 200));
     }
   }
@@ -168,4 +173,3 @@ if (only !== "--program") {
   const contents = only === "--names" ? JSON.parse(readFileSync(file, "utf8")) : await writeVolumes();
   writeFileSync(file, `${JSON.stringify({ ...contents, surface: await surfaceOf(root) })}\n`);
 }
-rmSync(work, { recursive: true, force: true });

@@ -7,6 +7,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { freePorts } from "../support/processes.mjs";
 import "../support/built.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { endWithUs } from "../support/reaper.mjs";
 
 const SERVER = fileURLToPath(new URL("../../examples/kv-server/server.mjs", import.meta.url));
 
@@ -28,6 +29,7 @@ async function startThree(): Promise<readonly [Example, Example, Example]> {
   const start = async (node: string): Promise<Example> => {
     const args = ["--node", node, "--nodes", nodes, "--data", join(directory, node), "--http", "0", "--size", "64MiB"];
     const child = spawn(process.execPath, [SERVER, ...args], { stdio: ["ignore", "pipe", "pipe"] });
+    endWithUs(child);
     const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
     let output = "";
     const url = new Promise<string>((resolve, reject) => {

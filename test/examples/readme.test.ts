@@ -8,6 +8,7 @@ import { root } from "../../scripts/steps.mjs";
 import "../support/built.mjs";
 import { freePorts } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { endWithUs } from "../support/reaper.mjs";
 
 function programOf(file: string, after: string, data: string): string {
   const text = readFileSync(join(root, file), "utf8");
@@ -30,6 +31,7 @@ it("the README's program prints what it has written, and grows to three nodes", 
       .replaceAll(/10\.0\.0\.(\d):7501/g, (_, number) => `127.0.0.1:${ports[Number(number)]}`)
       .replace("await node.ready", 'console.log("open"); await node.ready');
     const child = spawn(process.execPath, [...wordsFor(program), "program", name], { cwd: root });
+    endWithUs(child);
     const closed = once(child, "close");
     const kill = async (): Promise<void> => {
       child.kill("SIGKILL");

@@ -11,6 +11,7 @@ import { LONG } from "../support/cluster.mjs";
 import { blocksOf } from "../support/manual.js";
 import { freePorts, until } from "../support/processes.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
+import { endWithUs } from "../support/reaper.mjs";
 
 const HOSTS = ["127.0.1.1", "127.0.2.1", "127.0.3.1"] as const;
 const IDS = Array.from({ length: 40 }, (_, i) => i + 1);
@@ -41,6 +42,7 @@ function scriptOf(block: string): string {
 function start(command: string, words: readonly string[], cwd: string) {
   const env = { PATH: process.env["PATH"], HOME: work, MACHINES: work, CHECKOUT: root };
   const child = spawn(command, words, { cwd, env, detached: true });
+  endWithUs(child, "group");
   const run = { stdin: child.stdin, stdout: "", all: "", code: once(child, "close").then(() => child.exitCode) };
   child.stdout.on("data", (chunk) => (run.stdout += String(chunk)));
   for (const stream of [child.stdout, child.stderr]) stream.on("data", (chunk) => (run.all += String(chunk)));

@@ -1,9 +1,11 @@
 // Goal: the nightly run ends in time, neglects nothing, and hides no failure. Method: its schedule on virtual time, with
 // commands that state their duration and result; and real processes for the ending of a command.
-import { existsSync, readFileSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { runLimited } from "../../scripts/nightly/process.mjs";
+import { Results, RESULTS_FILE } from "../../scripts/nightly/results.mjs";
 import { type Entry, Schedule, type Search, type Unit } from "../../scripts/nightly/schedule.mjs";
 import { isAlive } from "../cli/command.js";
 import { until } from "../support/processes.mjs";
@@ -20,23 +22,29 @@ function search(name: string, more: Partial<Search> = {}): Search {
 
 class Nights {
   readonly entries = new Map<string, Entry>();
+  results: Results | undefined;
+  isBusy = false;
   #now = 1;
   #seeds = 0;
 
   async run(minutes: number, units: readonly Unit[], searches: readonly Search[] = []) {
     const end = this.#now + 60 * minutes;
-    const commands: { name: string; output: string; kept: number }[] = [];
+    const commands: { name: string; output: string; kept: number; beside: number }[] = [];
+    let running = 0;
     const outcomes = await new Schedule({
+      cores: 2,
       now: () => this.#now,
       secondsLeft: () => end - this.#now,
       newSeed: () => ++this.#seeds,
-      recall: (name) => this.entries.get(name),
-      keep: (name, entry) => void this.entries.set(name, entry),
+      recall: (name) => (this.results ? this.results.recall(name) : this.entries.get(name)),
+      keep: (name, entry) => (this.results ? this.results.keep(name, entry) : void this.entries.set(name, entry)),
       run: async (name, [seconds, code, output = ""], limit) => {
-        commands.push({ name, output, kept: this.entries.size });
+        commands.push({ name, output, kept: this.entries.size, beside: running++ });
+        await Promise.resolve();
+        running--;
         this.#now += Math.min(Number(seconds), limit);
         const wasEnded = Number(seconds) > limit;
-        return { code: wasEnded ? null : Number(code), wasEnded, output };
+        return { code: wasEnded ? null : Number(code), wasEnded, wasBusy: this.isBusy, output };
       },
     }).run(units, searches);
     expect(this.#now).toBeLessThanOrEqual(end);
@@ -99,6 +107,83 @@ describe("the schedule", () => {
   it("reports a finding of a command that the end of the run has cut short", async () => {
     const { named } = await new Nights().run(1, [unit("a", 100, 0, "seed 7:\n  again: npm run sim")]);
     expect(named("FAILED")).toEqual(["a"]);
+  });
+
+  it("does not call a test of pauses a success on a busy machine", async () => {
+    const nights = Object.assign(new Nights(), { isBusy: true });
+    const timed = [unit("good", 1), unit("wrong", 1, 1)].map((one) => ({ ...one, isTimed: true }));
+    expect((await nights.run(1, [...timed, unit("untimed", 1)])).commands).toHaveLength(3);
+    expect([...nights.entries.values()].map(({ result }) => result)).toEqual(["not reached", "FAILED", "ok"]);
+  });
+
+  it("repeats a model only if it has changed or failed", async () => {
+    const nights = new Nights();
+    const models = (inputs: string): Unit[] => [
+      { ...unit("same", 1), inputs: "a" },
+      { ...unit("changed", 1), inputs },
+      { ...unit("wrong", 1, 1), inputs: "a" },
+    ];
+    await nights.run(1, models("a"));
+    expect((await nights.run(1, models("b"))).commands.map(({ name }) => name)).toEqual(["changed", "wrong"]);
+  });
+
+  it("runs mutants on all cores, and nothing beside other units", async () => {
+    const units = ["m1", "test", "m2", "m3"].map((name) => ({ ...unit(name, 1), sharesMachine: name !== "test" }));
+    const { commands } = await new Nights().run(1, units);
+    expect(commands.map(({ name }) => name)).toEqual(["m1", "m2", "m3", "test"]);
+    expect([commands[1]?.beside, commands[3]?.beside]).toEqual([1, 0]);
+  });
+});
+
+describe("the results", () => {
+  const git = (cwd: string, ...words: string[]): string =>
+    execFileSync("git", ["-c", "user.name=test", "-c", "user.email=", "-c", "commit.gpgsign=false", ...words], {
+      cwd,
+      encoding: "utf8",
+    }).trim();
+  const resultsOf = (checkout: string): Results => new Results(join(checkout, RESULTS_FILE), checkout);
+
+  function commit(checkout: string, file: string): string {
+    writeFileSync(join(checkout, file), "");
+    git(checkout, "add", "--all");
+    git(checkout, "commit", "--message", file);
+    return git(checkout, "rev-parse", "--short=8", "HEAD");
+  }
+
+  function newCheckout(): [checkout: string, commit: string] {
+    const checkout = temporaryDirectory();
+    git(checkout, "init", "--quiet");
+    mkdirSync(join(checkout, ".ci"));
+    return [checkout, commit(checkout, "code.js")];
+  }
+
+  it("let a second clone continue, and name the commit of each", async () => {
+    const [[first, tested], second] = [newCheckout(), temporaryDirectory()];
+    const nights = Object.assign(new Nights(), { results: resultsOf(first) });
+    const units = ["a", "b", "c"].map((name) => unit(name, 40));
+    await nights.run(1, units);
+    const later = commit(first, "more.js");
+    git(second, "clone", "--quiet", first, ".");
+    nights.results = resultsOf(second);
+    expect((await nights.run(1.9, units)).named("ok")).toEqual(["b", "c"]);
+    expect(units.map(({ name }) => resultsOf(second).recall(name)?.commit)).toEqual([tested, later, later]);
+  });
+
+  it("count for a release only with the same code, or since a named commit", () => {
+    const [checkout, tested] = newCheckout();
+    const results = ["ok", "FAILED", "left out", "not reached"] as const;
+    const passed = (since?: string): string[] => {
+      const stored = resultsOf(checkout);
+      return [...results, "uncommitted"].filter((name) => stored.hasPassed(name, since));
+    };
+    for (const result of results) resultsOf(checkout).keep(result, { result, at: 1, seconds: 1 });
+    commit(checkout, "CHANGELOG.md");
+    expect(passed()).toEqual(["ok"]);
+    writeFileSync(join(checkout, "fix.js"), "");
+    resultsOf(checkout).keep("uncommitted", { result: "ok", at: 1, seconds: 1 });
+    expect(passed()).toEqual([]);
+    const fixed = commit(checkout, "fix.js");
+    expect([passed(), passed(tested), passed(fixed)]).toEqual([[], ["ok"], []]);
   });
 });
 

@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { openStore } from "../../src/api/storage.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { endWithUs } from "../support/reaper.mjs";
 
 const CHILD = fileURLToPath(new URL("grow-child.mjs", import.meta.url));
 const LONG = process.env["PLOGDB_LONG"] === "1";
@@ -26,6 +27,7 @@ const keysFor = (bytes: number): number => Math.floor((bytes * 0.55) / VALUE_BYT
 async function writeAndKill(path: string, bytes: number, first: number, writes: number): Promise<number[]> {
   const options = [path, bytes, keysFor(bytes), VALUE_BYTES, CALLERS, first].map(String);
   const child = spawn(process.execPath, [CHILD, ...options], { stdio: ["ignore", "pipe", "inherit"] });
+  endWithUs(child);
   const ended = once(child, "close");
   const acknowledged: number[] = [];
   for await (const line of createInterface(child.stdout)) {

@@ -8,6 +8,7 @@ import { Cluster } from "../support/cluster.mjs";
 import { freePort } from "../support/processes.mjs";
 import { RedisServer } from "../support/redis-server.mjs";
 import { WORK } from "./debian.mjs";
+import { endWithUs } from "../support/reaper.mjs";
 
 /** Calls `body` with the client ports of a new cluster, and returns its result. */
 export async function withPlogdb(nodes, body) {
@@ -43,6 +44,7 @@ export async function reference(name, files, run) {
 export async function runProgram([command, ...words], { cwd, env, silentSeconds }) {
   const stdio = ["ignore", "pipe", "pipe"];
   const child = spawn(command, words, { cwd, env: { ...process.env, ...env }, detached: true, stdio });
+  endWithUs(child, "group");
   const kill = () => {
     try {
       process.kill(-child.pid, "SIGKILL");
@@ -60,9 +62,7 @@ export async function runProgram([command, ...words], { cwd, env, silentSeconds 
     });
   }
   child.once("exit", kill);
-  process.once("exit", kill);
   const [code] = await once(child, "close");
-  process.off("exit", kill);
   clearTimeout(timer);
   return { code, output };
 }

@@ -5,6 +5,7 @@ import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+import { endWithUs } from "./reaper.mjs";
 
 export { pause };
 
@@ -107,7 +108,7 @@ export class ServerProcess {
    */
   constructor(command, args, cwd) {
     const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(PLOGDB_|npm_)/.test(name)));
-    this.child = spawn(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] });
+    this.child = endWithUs(spawn(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] }));
     running.add(this);
     this.child.stdout.on("data", (chunk) => {
       this.stdout = (this.stdout + chunk).slice(-MAX_OUTPUT);

@@ -25,6 +25,21 @@ it("a process that spins on promises is named and killed, together with its chil
   await until("its child has ended", () => !runs(spinning.stdout.trim()));
 });
 
+it("a killed script leaves neither its servers nor their groups behind", async () => {
+  const program = `
+    const { ServerProcess } = await import("./processes.mjs");
+    const { endWithUs } = await import("./reaper.mjs");
+    const { spawn } = await import("node:child_process");
+    const group = endWithUs(spawn("sh", ["-c", "sleep 600 & echo $!; wait"], { detached: true }), "group");
+    group.stdout.on("data", (pid) => console.log(\`\${new ServerProcess("sleep", ["600"], ".").pid} \${pid}\`));`;
+  const script = new ServerProcess(process.execPath, ["--input-type=module", "-e", program], import.meta.dirname);
+  await until("it has started both", () => script.stdout.endsWith("\n"));
+  const pids = script.stdout.trim().split(" ");
+  expect(pids.map(runs)).toEqual([true, true]);
+  await script.end("SIGKILL");
+  await until("both have ended", () => !pids.some(runs));
+});
+
 it("loops that repeat a command end when their node has stopped", async () => {
   const cluster = await TestCluster.start(1);
   const client = cluster.connect(0);

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../../test/support/processes.mjs";
+import { endWithUs } from "../../../test/support/reaper.mjs";
 
 /** Calls `body` with one function for each process, which runs a task there. */
 export async function withLibraryNodes(parent, size, body) {
@@ -11,7 +12,7 @@ export async function withLibraryNodes(parent, size, body) {
   const nodes = Object.fromEntries((await freePorts(3)).map((port, at) => [`n${at + 1}`, `127.0.0.1:${port}`]));
   const children = Object.keys(nodes).map((node) => {
     const options = { cluster: "bench", node, nodes, data: join(home, node), storage: { size, durability: "flush" } };
-    return fork(new URL("log-node.mjs", import.meta.url), [JSON.stringify(options)]);
+    return endWithUs(fork(new URL("log-node.mjs", import.meta.url), [JSON.stringify(options)]));
   });
   const ends = children.map((child) => once(child, "exit"));
   const failed = Promise.race(ends).then(() => Promise.reject(new Error("a node has ended")));

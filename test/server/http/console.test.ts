@@ -6,6 +6,7 @@ import { addressOf, placeOf } from "../../../src/console/address.js";
 import { bytes, duration, indented, latency, shortName } from "../../../src/console/format.js";
 import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
 import { summaryOf } from "../../../src/console/summary.js";
+import { PLOGDB_VERSION } from "../../../src/services/common/version.js";
 import { problemsOfCluster } from "../../../src/services/monitoring/problems.js";
 import type { ClusterReport, NodeReport } from "../../../src/services/monitoring/cluster-report.js";
 import { Browser, hasChromium, NO_CHROMIUM, type Page } from "../../support/browser.mjs";
@@ -301,7 +302,7 @@ describe("what needs attention", () => {
     expect(finding({ diverged: 1 })[0]).toMatch(/^critical: n1 found different values/);
     expect(texts({ clockAheadMs: -5000, version: "9" })).toEqual([
       "warning: The clock of n1 is 5.0 s behind.",
-      "note: The nodes run several releases: 0.8.0, 9.",
+      `note: The nodes run several releases: ${PLOGDB_VERSION}, 9.`,
     ]);
     expect(texts({ state: "failed", memory: { usedBytes: 90 << 20, limitBytes: 100 << 20 } })).toEqual([
       "critical: n1 has stopped serving after a failure.",

@@ -2,6 +2,7 @@
 import { relative } from "node:path";
 import { afterAll, beforeEach, expect } from "vitest";
 import { endFile } from "../end-of-file.js";
+import { killAll } from "../processes.mjs";
 import { startWatchdog } from "../watchdog.mjs";
 
 const LOADING_MS = 600_000;
@@ -13,6 +14,7 @@ const file = relative(".", expect.getState().testPath ?? "");
 
 watch(file, LOADING_MS);
 afterAll(endFile);
+afterAll(killAll); // the processes of a test that has timed out
 beforeEach(({ task }) => {
   watch(`${file} > ${task.name}`, task.timeout);
 });
