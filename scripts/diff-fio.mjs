@@ -1,8 +1,8 @@
 // `npm run diff:fio`: runs random job files with fio and with `plogdb bench disk`, and compares what reaches the kernel.
 // A difference is silent unless plogdb has remarked on it (diff-fio/intended.mjs).
 //
-// The last line of the output is one JSON object. Exit code 1 means a silent difference, and 3 means that fio 3.33 or
-// strace is missing.
+// The last line of the output is one JSON object. Exit code 1 means a silent difference, or that at most half of the job files were
+// compared. 3 means that fio 3.33 or strace is missing.
 // @ts-check
 import { randomBytes } from "node:crypto";
 import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
@@ -119,5 +119,11 @@ async function work() {
   }
 }
 await Promise.all(Array.from({ length: jobs }, work));
-console.log(JSON.stringify({ seed: first, seeds, ...summary }));
-process.exitCode = summary.silent.length > 0 ? 1 : 0;
+const compared = Object.entries(summary.outcomes).reduce(
+  (sum, [name, count]) => sum + (name.startsWith("compared") ? count : 0),
+  0,
+);
+const isTooFew = compared <= seeds / 2;
+if (isTooFew) print(`only ${compared} of ${seeds} job files were compared`);
+console.log(JSON.stringify({ seed: first, seeds, compared, ...summary }));
+process.exitCode = summary.silent.length > 0 || isTooFew ? 1 : 0;

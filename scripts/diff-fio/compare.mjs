@@ -170,7 +170,6 @@ function flushesOf(all, section) {
 /** @type {(trace: Trace, section: Section, before: Section[]) => Record<string, Fact>} */
 function factsOfSection(trace, section, before) {
   const [all, { options }] = [transfersOf(trace, section), section];
-  if (all.length === 0) return {};
   const [begun, ended] = [all[0]?.at ?? 0, all.at(-1)?.at ?? 0];
   const facts = {
     ...mannerOf(all, section),
@@ -226,9 +225,12 @@ export function compareTraces(theirs, ours, sections) {
   // plogdb reads samples of existing files, in powers of two.
   const isStray = (/** @type {Transfer} */ one) => unitOf(one) === undefined && !one.isRead;
   return [
-    ...sections.flatMap((one, i) =>
-      hidden.includes(one) ? [] : compare((trace) => factsOfSection(trace, one, sections.slice(0, i)), [one]),
-    ),
+    ...sections.flatMap((one, i) => {
+      if (hidden.includes(one)) return [];
+      if ([theirs, ours].some((trace) => transfersOf(trace, one).length === 0))
+        return compare((trace) => ({ idle: { value: Number(transfersOf(trace, one).length === 0), slack: 0 } }), [one]);
+      return compare((trace) => factsOfSection(trace, one, sections.slice(0, i)), [one]);
+    }),
     ...[...new Set([...theirs.files.keys(), ...ours.files.keys()])].flatMap((file) =>
       compare((trace) => factsOfFile(trace, file), usersOf(file)),
     ),

@@ -63,7 +63,7 @@ export async function listSearches(scale) {
     search("beside Redis", 1000, 200_000, "diff:redis --commands COUNT --seed SEED"),
     search("long jobs beside Redis", 50, 10_000, "diff:redis --topic long --commands COUNT --seed SEED"),
     search("Lua beside Redis", 500, 100_000, "diff:redis --lua --commands COUNT --seed SEED"),
-    search("beside fio", 3, 1000, "diff:fio --seeds COUNT --seed SEED"),
+    search("beside fio", 16, 1000, "diff:fio --seeds COUNT --seed SEED"),
     search("walks", 1000, 500_000, "walks --walks COUNT --first SEED"),
     search("fuzz, bytes", 1, 720, "fuzz:bytes --seconds COUNT --seed SEED"),
     search("fuzz, engine", 5, 3600, "fuzz --seconds COUNT --seed SEED"),

@@ -2,7 +2,7 @@
 import { isAbsolute } from "node:path";
 import { groupedBy } from "../../../base/lists.js";
 import { byteSize } from "../units.js";
-import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS } from "./fio-options.js";
+import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.js";
 import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.js";
 import { bytesAt, type JobFile, type Target } from "./places.js";
 import { contentOf, overlapOf } from "./plain-options.js";
@@ -242,11 +242,19 @@ function onLoad(job: PlainJob): Note[] {
       verifying === undefined && overlapOf(job) === "unlike fio",
       "can visit a block twice in a pass, as with norandommap.",
     ],
+    [
+      job.order !== "sequential" &&
+        options.random_generator === "lfsr" &&
+        directionsOf(job.readShare).some(
+          (one) => bytesOf(valueFor(one, options.blockalign) ?? "") > Math.min(...sizesOf(options, one)),
+        ),
+      "stays in its region; with lfsr and a blockalign above bs, fio 3.33 draws offsets beyond it, and ends at the first one.",
+    ],
     [Number(job.order) > 0, "has other popular blocks than fio, and only approximates Zipf's distribution."],
     [
       operations !== undefined && rampSeconds > 0,
       verifying === undefined
-        ? "does its whole amount after ramp_time."
+        ? "does its whole amount after ramp_time, and begins it with a new, empty queue."
         : "counts the work of ramp_time towards its amount.",
     ],
     [

@@ -192,7 +192,10 @@ class StreamRun {
       await this.#io.each(from, to, this.#isOver, (block, buffer) => this.#write(block, buffer, state));
       const endsPass = state.completed % blocks === 0 || state.completed === this.#writes;
       if (flushesAtEnd && endsPass && !this.#isStopped()) await this.#flush(state, "all");
-      if (verifying.readsBack) await this.#io.each(from, state.completed, this.#isStopped, this.#read);
+      if (!verifying.readsBack) continue;
+      await this.#io.each(from, state.completed, this.#isStopped, this.#read);
+      // fio closes the file again after it has read a pass back.
+      if (job.options?.fsync_on_close === "1" && endsPass && !this.#isStopped()) await this.#flush(state, "all");
     }
     this.#isComplete = !this.#isStopped();
     if (flushesAtEnd && this.#isComplete && state.flushed < state.completed) await this.#flush(state, "all");
