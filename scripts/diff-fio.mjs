@@ -1,17 +1,18 @@
-// `npm run diff:fio`: runs random job files with fio and with `plogdb bench disk`, and compares what reaches the kernel.
+// `npm run diff:fio`: runs random job files with fio and with `plogdb bench disk`, and compares what reaches the kernel, and both reports.
 // A difference is silent unless plogdb has remarked on it (diff-fio/intended.mjs).
 //
 // The last line of the output is one JSON object. Exit code 1 means a silent difference, or that at most half of the job files were
 // compared. 3 means that fio 3.33 or strace is missing.
 // @ts-check
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { compareTraces } from "./diff-fio/compare.mjs";
 import { compareVerdicts } from "./diff-fio/damage.mjs";
 import { remarkOn } from "./diff-fio/intended.mjs";
 import { drawJobFile, FOLDERS, OLD } from "./diff-fio/jobs.mjs";
+import { compareReports, REPORT } from "./diff-fio/reports.mjs";
 import { run, runTraced } from "./diff-fio/trace.mjs";
 import { npmScript, printer, wholeNumber } from "./options.mjs";
 import { root } from "./steps.mjs";
@@ -55,11 +56,16 @@ async function runBoth({ text, sections }, number, home) {
   const fio = () => toolIn(home, number === 1 ? ["fio"] : ["fio", `--randseed=${number}`], text);
   const plogdb = () =>
     toolIn(home, [process.execPath, resolve(program), "bench", "disk", "--destroy", `--seed=${number}`], text);
-  const traced = (/** @type {ReturnType<typeof toolIn>} */ { argv, cwd }) => runTraced([...argv, "job.fio"], cwd);
+  const traced = (/** @type {ReturnType<typeof toolIn>} */ { argv, cwd }) =>
+    runTraced([...argv, "--output-format=json", `--output=${REPORT}`, "job.fio"], cwd);
   const [theirs, ours] = await Promise.all([traced(fio()), traced(plogdb())]);
   if (ours.code === 2)
     return { outcome: `refused: ${ours.text.split("\n")[0]?.replace(/.*: /, "")}`, remarks: [], silent: [] };
-  if (ours.code === 3 && failsOnlyByOverlap(ours.text, sections) && theirs.text.includes("multiple writers"))
+  if (
+    ours.code === 3 &&
+    failsOnlyByOverlap(ours.text, sections) &&
+    (theirs.text + readFileSync(join(theirs.cwd, REPORT), "utf8")).includes("multiple writers")
+  )
     return { outcome: "both warn of jobs that overwrite each other", remarks: [], silent: [] };
   if (ours.code !== 0)
     return {
@@ -68,7 +74,7 @@ async function runBoth({ text, sections }, number, home) {
       silent: [{ sections, aspect: "exit", theirs: `${theirs.code}`, ours: `${ours.code}: ${ours.text}` }],
     };
   if (theirs.code !== 0) return { outcome: "fio fails", remarks: [], silent: [] };
-  const all = compareTraces(theirs.trace, ours.trace, sections);
+  const all = [...compareTraces(theirs.trace, ours.trace, sections), ...compareReports(theirs, ours, sections)];
   const verifying = sections.find((one) => one.options.verify ?? one.options.verify_pattern);
   const verdicts = verifying === undefined || number > 1 ? [] : await compareVerdicts(fio(), plogdb(), verifying);
   const remarks = [...new Set(all.flatMap((one) => remarkOn(one, ours.text) ?? []))];

@@ -29,6 +29,7 @@ class JobFields {
   }
   void Require(bool condition) const { *valid_ = *valid_ && condition; }
   bool Flag() const { return value_.ToBoolean(); }
+  std::string Text() const { return value_.IsString() ? value_.As<Napi::String>().Utf8Value() : ""; }
   double Real(double min = 0, double max = 0x1p63) const {
     double number = 0;
     Require(napi_get_value_double(value_.Env(), value_, &number) == napi_ok && number >= min && number <= max);
@@ -86,8 +87,8 @@ PlainStream ReadPlainStream(const JobFields& from, const PlainPattern& pattern) 
     const uint64_t bytes = region["bytes"].Whole();
     for (const auto& direction : pattern.directions)
       from.Require(!direction.sizes.empty() && direction.sizes[0] <= bytes);
-    stream.regions.push_back(
-        {static_cast<int>(region["fd"].Whole(0, INT_MAX)), region["offset"].Whole(), bytes, region["disk"].Whole()});
+    stream.regions.push_back({static_cast<int>(region["fd"].Real(-1, INT_MAX)), region["offset"].Whole(), bytes,
+                              region["disk"].Whole(), region["path"].Text()});
   }
   return stream;
 }
@@ -105,6 +106,7 @@ PlainJob ReadPlainJob(const JobFields& from) {
   job.reap_most = from["reapMost"].Whole();
   job.run_ns = from["runNs"].Real(0, 0x1p80);
   job.advice = static_cast<int>(from["advice"].Real(-1, POSIX_FADV_SEQUENTIAL));
+  job.open_flags = static_cast<int>(from["openFlags"].Whole(0, INT_MAX));
   job.noise_bytes = from["noiseBytes"].Whole(0, 512);
   for (const JobFields& byte : from["filler"].Items()) job.filler.push_back(static_cast<uint8_t>(byte.Whole(0, 255)));
   job.refills = from["refills"].Flag();
@@ -113,6 +115,14 @@ PlainJob ReadPlainJob(const JobFields& from) {
   from.Require(job.pattern.skew != 1);
   from.Require(job.streams.size() * (job.queue == PlainQueue::kBlocking ? job.depth : 1) <= kMaxThreads);
   return job;
+}
+
+// A row consists of doubles.
+template <typename Row>
+Napi::Float64Array NumbersOfRows(Napi::Env env, const std::vector<Row>& rows) {
+  auto numbers = Napi::Float64Array::New(env, rows.size() * (sizeof(Row) / sizeof(double)));
+  if (!rows.empty()) std::memcpy(numbers.Data(), rows.data(), numbers.ByteLength());
+  return numbers;
 }
 
 class PlainIoObject : public Napi::ObjectWrap<PlainIoObject> {
@@ -138,10 +148,8 @@ class PlainIoObject : public Napi::ObjectWrap<PlainIoObject> {
     Napi::Object result = Napi::Object::New(info.Env());
     result.Set("running", io_->running());  // first: after "false", no sample may be left
     result.Set("hasFailed", io_->failed());
-    const std::vector<PlainIo::Sample> samples = io_->Take();
-    auto numbers = Napi::Float64Array::New(info.Env(), samples.size() * sizeof(PlainIo::Sample) / sizeof(double));
-    if (!samples.empty()) std::memcpy(numbers.Data(), samples.data(), numbers.ByteLength());
-    result.Set("samples", numbers);
+    result.Set("samples", NumbersOfRows(info.Env(), io_->Take()));
+    result.Set("usages", NumbersOfRows(info.Env(), io_->Usages()));
     return result;
   }
 

@@ -4,13 +4,16 @@
 
 #include <fcntl.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
 #include <cstring>
+#include <deque>
 #include <thread>
+#include <unordered_map>
 
 #include "base/align.h"
 
@@ -37,18 +40,31 @@ void Randomize(std::span<uint8_t> bytes, size_t every, size_t length, SimRandom*
   }
 }
 
-void AdviseOn(const PlainStream::Region& region, int advice) {
-  (void)posix_fadvise(region.fd, static_cast<off_t>(region.offset), static_cast<off_t>(region.bytes), advice);
+double NsBetween(const timeval& from, const timeval& to) {
+  return 1e9 * static_cast<double>(to.tv_sec - from.tv_sec) + 1e3 * static_cast<double>(to.tv_usec - from.tv_usec);
+}
+
+rusage UsageOfThread() {
+  rusage usage{};
+  (void)getrusage(RUSAGE_THREAD, &usage);
+  return usage;
+}
+
+void AdviseOn(int fd, const PlainStream::Region& region, int advice) {
+  if (fd >= 0 && advice >= 0)
+    (void)posix_fadvise(fd, static_cast<off_t>(region.offset), static_cast<off_t>(region.bytes), advice);
 }
 
 }  // namespace
 
 struct PlainIo::Stream {
-  Stream(const PlainPattern& pattern, const PlainStream& stream, uint64_t seed)
-      : regions(stream.regions), plan(pattern, stream, seed) {}
+  Stream(const PlainPattern& pattern, const PlainStream& stream, size_t index, uint64_t seed)
+      : number(static_cast<double>(index)), regions(stream.regions), plan(pattern, stream, seed) {}
 
+  const double number;
   const std::vector<PlainStream::Region>& regions;
   std::atomic<uint64_t> callers = 0;
+  std::atomic<uint64_t> in_flight = 0;
   std::mutex mutex;
   PlainPlan plan;
 };
@@ -65,6 +81,7 @@ class PlainIo::Caller {
   void Join() {
     if (thread_.joinable()) thread_.join();
   }
+  const Usage& usage() const { return usage_; }
   void MoveSamples(std::vector<Sample>* to) {
     const std::lock_guard lock(mutex_);
     to->insert(to->end(), samples_.begin(), samples_.end());
@@ -76,18 +93,29 @@ class PlainIo::Caller {
     uint8_t* data = nullptr;
     bool has_content = false;  // a read replaces it
     PlainStep step;
+    int fd = -1;
     double begun_ns = 0;
+    Sample sample{};  // what is known of it so far
   };
 
   void Run() {
     Prepare();
     io_.AwaitStart();
+    const rusage before = UsageOfThread();
     while (const std::optional<PlainStep> step = NextStep()) TakeStep(*step);
     DrainTo(0);
     if (--stream_.callers == 0 && job_.pattern.flushes_passes && !io_.failed_) {
       for (const PlainStream::Region& region : stream_.regions) Flush(region, PlainStep::kAll);
     }
+    const rusage after = UsageOfThread();
+    usage_ = {stream_.number,
+              NsBetween(before.ru_utime, after.ru_utime),
+              NsBetween(before.ru_stime, after.ru_stime),
+              static_cast<double>(after.ru_nvcsw + after.ru_nivcsw - before.ru_nvcsw - before.ru_nivcsw),
+              static_cast<double>(after.ru_majflt - before.ru_majflt),
+              static_cast<double>(after.ru_minflt - before.ru_minflt)};
     queue_.reset();
+    while (!opened_.empty()) CloseOldest();
     if (!broken_) memory_.Free();
     --io_.running_;
   }
@@ -105,9 +133,33 @@ class PlainIo::Caller {
     }
     if (stream_.callers++ > 0) return;
     for (const PlainStream::Region& region : stream_.regions) {
-      if (job_.pattern.drops_cache) AdviseOn(region, POSIX_FADV_DONTNEED);
-      if (job_.advice >= 0) AdviseOn(region, job_.advice);
+      if (job_.pattern.drops_cache) AdviseOn(region.fd, region, POSIX_FADV_DONTNEED);
+      AdviseOn(region.fd, region, job_.advice);
     }
+  }
+
+  // Negative: the file cannot be opened, which has stopped the job.
+  int DescriptorOf(const PlainStream::Region& region) {
+    if (region.fd >= 0) return region.fd;
+    if (const auto known = descriptors_.find(&region); known != descriptors_.end()) return known->second;
+    if (opened_.size() >= job_.pattern.open_regions) {
+      DrainTo(0);
+      CloseOldest();
+    }
+    const int fd = open(region.path.c_str(), job_.open_flags | O_CLOEXEC, 0600);
+    if (fd < 0) {
+      Record({.kind = PlainStep::kFlush, .region = &region}, 0, errno);
+      return fd;
+    }
+    if (job_.pattern.drops_cache) AdviseOn(fd, region, POSIX_FADV_DONTNEED);
+    AdviseOn(fd, region, job_.advice);
+    opened_.push_back(&region);
+    return descriptors_[&region] = fd;
+  }
+
+  void CloseOldest() {
+    (void)close(descriptors_.extract(opened_.front()).mapped());
+    opened_.pop_front();
   }
 
   void Fill(Slot* slot) {
@@ -139,23 +191,30 @@ class PlainIo::Caller {
     if (step.kind == PlainStep::kRead || step.kind == PlainStep::kWrite) return Transfer(step);
     DrainTo(0);
     if (step.kind == PlainStep::kFlush) Flush(*step.region, PlainStep::kAll);
-    if (step.kind == PlainStep::kDropCache) AdviseOn(*step.region, POSIX_FADV_DONTNEED);
+    if (step.kind == PlainStep::kDropCache) AdviseOn(step.region->fd, *step.region, POSIX_FADV_DONTNEED);
     if (step.kind == PlainStep::kThink) (void)WaitUntil(io_.NowNs() + job_.pattern.think_ns);
   }
 
   void Transfer(const PlainStep& step) {
     const double due = step.due_ns < 0 ? 0 : WaitUntil(step.due_ns);
     if (IsOver(due)) return;
+    const int fd = DescriptorOf(*step.region);
+    if (fd < 0) return;
     const uint64_t index = free_.back();
     free_.pop_back();
     Slot& slot = slots_[index];
     slot.step = step;
+    slot.fd = fd;
     const PlainQueue::Request request = RequestOf(index, 0);
     if (!request.read) Renew(&slot, request.bytes);
     slot.has_content = !request.read;
-    slot.begun_ns = step.due_ns < 0 ? io_.NowNs() : due;
+    const double now = io_.NowNs();
+    slot.begun_ns = step.due_ns < 0 ? now : due;
+    slot.sample.late_ns = now - slot.begun_ns;
+    slot.sample.depth = static_cast<double>(++stream_.in_flight);
     queue_->Add(request);
-    if (++unsubmitted_ >= job_.submit_batch || step.flush != PlainStep::kNone) Submit();
+    unsubmitted_.push_back(&slot);
+    if (unsubmitted_.size() >= job_.submit_batch || step.flush != PlainStep::kNone) Submit();
     if (free_.empty()) DrainTo(std::min<uint64_t>(job_.low_depth, slots_.size() - 1));
     if (step.flush != PlainStep::kNone && !io_.failed_) Flush(*step.region, step.flush);
   }
@@ -163,13 +222,21 @@ class PlainIo::Caller {
   PlainQueue::Request RequestOf(uint64_t index, uint64_t done) const {
     const PlainStep& step = slots_[index].step;
     const std::span<uint8_t> rest(slots_[index].data + done, step.bytes - done);
-    return {index, step.region->fd, step.kind == PlainStep::kRead, rest, step.offset + done};
+    return {index, slots_[index].fd, step.kind == PlainStep::kRead, rest, step.offset + done};
   }
 
   uint64_t in_flight() const { return slots_.size() - free_.size(); }
 
   void Submit() {
-    if (std::exchange(unsubmitted_, 0) > 0) CheckQueue(queue_->Submit());
+    if (unsubmitted_.empty()) return;
+    CheckQueue(queue_->Submit());
+    const bool queued = job_.queue != PlainQueue::kBlocking;
+    const double now = queued ? io_.NowNs() : 0;
+    for (Slot* slot : unsubmitted_) {
+      slot->sample.submitted = static_cast<double>(unsubmitted_.size());
+      if (queued) slot->sample.submit_ns = now - slot->begun_ns - slot->sample.late_ns;
+    }
+    unsubmitted_.clear();
   }
 
   void DrainTo(uint64_t depth) {
@@ -185,7 +252,10 @@ class PlainIo::Caller {
       // The rest of a short transfer either succeeds, or shows the cause.
       const int error =
           result < 0 ? static_cast<int>(-result) : TransferPlainly(RequestOf(index, static_cast<uint64_t>(result)));
-      Record(slots_[index].step, slots_[index].begun_ns, error);
+      Slot& slot = slots_[index];
+      slot.sample.reaped = static_cast<double>(completions_.size());
+      Record(slot.step, slot.begun_ns, error, slot.sample);
+      --stream_.in_flight;
       free_.push_back(index);
     }
   }
@@ -212,19 +282,25 @@ class PlainIo::Caller {
   }
 
   void Flush(const PlainStream::Region& region, PlainStep::Flush what) {
+    const int fd = DescriptorOf(region);
+    if (fd < 0) return;
     const double begun = io_.NowNs();
-    const int result = what == PlainStep::kAll ? fsync(region.fd) : fdatasync(region.fd);
+    const int result = what == PlainStep::kAll ? fsync(fd) : fdatasync(fd);
     Record({.kind = PlainStep::kFlush, .region = &region}, begun, result == 0 ? 0 : errno);
   }
 
-  void Record(const PlainStep& step, double begun_ns, int error) {
+  void Record(const PlainStep& step, double begun_ns, int error, Sample sample = {}) {
     const bool continues =
         (error == EIO || error == EILSEQ) && step.kind != PlainStep::kFlush && job_.continues[step.kind];
     if (error != 0 && !continues) io_.stop_ = io_.failed_ = true;
-    const double now = io_.NowNs();
+    sample.kind = static_cast<double>(step.kind);
+    sample.end_ns = io_.NowNs();
+    sample.latency_ns = sample.end_ns - begun_ns;
+    sample.bytes = error == 0 ? static_cast<double>(step.bytes) : -error;
+    sample.disk = static_cast<double>(step.region->disk);
+    sample.stream = stream_.number;
     const std::lock_guard lock(mutex_);
-    samples_.push_back({static_cast<double>(step.kind), now, now - begun_ns,
-                        error == 0 ? static_cast<double>(step.bytes) : -error, static_cast<double>(step.region->disk)});
+    samples_.push_back(sample);
   }
 
   PlainIo& io_;
@@ -235,7 +311,10 @@ class PlainIo::Caller {
   std::vector<uint64_t> free_;
   std::unique_ptr<PlainQueue> queue_;
   std::vector<PlainQueue::Completion> completions_;
-  uint64_t unsubmitted_ = 0;
+  std::vector<Slot*> unsubmitted_;
+  std::deque<const PlainStream::Region*> opened_;  // by this thread, the oldest first
+  std::unordered_map<const PlainStream::Region*, int> descriptors_;
+  Usage usage_{};
   bool broken_ = false;  // the queue itself has failed, so its operations cannot be awaited
   SimRandom random_;
   std::mutex mutex_;
@@ -247,7 +326,7 @@ PlainIo::PlainIo(PlainJob job) : job_(std::move(job)) {
   const uint64_t depth = job_.queue == PlainQueue::kBlocking ? 1 : job_.depth;
   SimRandom seeds(job_.seed);
   for (const PlainStream& stream : job_.streams) {
-    streams_.push_back(std::make_unique<Stream>(job_.pattern, stream, seeds.Next()));
+    streams_.push_back(std::make_unique<Stream>(job_.pattern, stream, streams_.size(), seeds.Next()));
     for (uint64_t i = 0; i < job_.depth / depth; ++i) {
       std::unique_ptr<PlainQueue> queue = PlainQueue::Open(job_.queue, depth);
       if (queue == nullptr) {
@@ -271,6 +350,13 @@ std::vector<PlainIo::Sample> PlainIo::Take() {
   std::vector<Sample> all;
   for (const auto& caller : callers_) caller->MoveSamples(&all);
   if (callers_.size() > 1) std::ranges::sort(all, {}, &Sample::end_ns);
+  return all;
+}
+
+std::vector<PlainIo::Usage> PlainIo::Usages() const {
+  std::vector<Usage> all;
+  if (running()) return all;
+  for (const auto& caller : callers_) all.push_back(caller->usage());
   return all;
 }
 

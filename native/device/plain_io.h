@@ -24,8 +24,9 @@ struct PlainJob {
   uint64_t submit_batch = 1;
   uint64_t reap_least = 1;
   uint64_t reap_most = 1;
-  double run_ns = 0;  // 0 = until Stop, or the end of the plans
-  int advice = -1;    // for posix_fadvise; negative = none
+  double run_ns = 0;   // 0 = until Stop, or the end of the plans
+  int advice = -1;     // for posix_fadvise; negative = none
+  int open_flags = 0;  // for regions without a descriptor
   // Every 512 bytes of a block begin with so many random ones. The others repeat the filler.
   uint64_t noise_bytes = 0;
   std::vector<uint8_t> filler;
@@ -43,6 +44,21 @@ class PlainIo {
     double latency_ns;  // at a fixed rate, since the operation was due
     double bytes;       // negative: the errno of a failure
     double disk;
+    double stream;
+    double late_ns;    // the part of the latency before the operation began
+    double submit_ns;  // the next part, until a queue of the kernel had taken it; otherwise 0
+    double depth;      // operations of its stream in flight when it began, with itself
+    double submitted;  // operations of the call that submitted it
+    double reaped;     // and of the call that returned it
+  };
+  // What a thread has used since the start.
+  struct Usage {
+    double stream;
+    double user_ns;
+    double system_ns;
+    double switches;
+    double major_faults;
+    double minor_faults;
   };
 
   explicit PlainIo(PlainJob job);
@@ -57,6 +73,8 @@ class PlainIo {
   bool failed() const { return failed_; }
   // The samples since the previous call, in the order of their ends.
   std::vector<Sample> Take();
+  // Empty while any thread runs.
+  std::vector<Usage> Usages() const;
 
  private:
   struct Stream;

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "base/seeded_random.h"
@@ -19,6 +20,7 @@ struct PlainStream {
     uint64_t offset = 0;
     uint64_t bytes = 0;  // at least the smallest size of each direction
     uint64_t disk = 0;   // appears in the samples
+    std::string path;    // without `fd`, a thread opens the file when it needs it
   };
   std::vector<Region> regions;
   uint64_t total_bytes = 0;

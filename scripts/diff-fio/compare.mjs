@@ -44,7 +44,7 @@ function differencesOf(theirs, ours, sections) {
 
 const unitOf = (/** @type {Transfer} */ { bytes }) => UNITS.findLast((unit) => bytes > 0 && bytes % unit === 0);
 /** @type {(trace: Trace, section: Section) => Transfer[]} */
-const transfersOf = ({ transfers }, { unit }) => transfers.filter((one) => unitOf(one) === unit);
+export const transfersOf = ({ transfers }, { unit }) => transfers.filter((one) => unitOf(one) === unit);
 
 /** @type {(all: Transfer[], keyOf: (one: Transfer) => unknown, holds: (before: Transfer, one: Transfer) => boolean) => Fact} */
 function shareOfNeighbours(all, keyOf, holds) {

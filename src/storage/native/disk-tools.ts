@@ -42,7 +42,8 @@ export interface PlainPattern {
 }
 
 export interface PlainStream {
-  readonly regions: readonly Readonly<Record<"fd" | "offset" | "bytes" | "disk", number>>[];
+  /** With an `fd` of -1, the threads open `path` when they need it. */
+  readonly regions: readonly Readonly<Record<"fd" | "offset" | "bytes" | "disk", number> & { path: string }>[];
   readonly totalBytes: number;
 }
 
@@ -60,6 +61,7 @@ export interface PlainIoOptions {
   readonly reapLeast: number;
   readonly reapMost: number;
   readonly runNs: number;
+  readonly openFlags: number;
   readonly advice: number;
   readonly noiseBytes: number;
   readonly filler: readonly number[];
@@ -72,11 +74,10 @@ export interface PlainIoOptions {
 export interface PlainIo {
   /** The errno with which the kernel has refused the queues, or 0. */
   readonly refusal: number;
-  /**
-   * Five numbers per operation since the last `take`: kind (0 read, 1 write, 2 flush), end and latency in nanoseconds,
-   * bytes or a negative errno, and disk.
-   */
-  take(): { readonly running: boolean; readonly hasFailed: boolean; readonly samples: Float64Array };
+  /** The operations since the last `take`, and at the end the threads: rows of Sample and Usage in native/device/plain_io.h. */
+  take(): { readonly running: boolean; readonly hasFailed: boolean } & Readonly<
+    Record<"samples" | "usages", Float64Array>
+  >;
   stop(): void;
 }
 

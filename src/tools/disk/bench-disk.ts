@@ -16,7 +16,10 @@ import { type Step, stepsOf } from "./measure/steps.js";
 import { TestedDisk } from "./measure/tested-disk.js";
 import { Progress } from "./progress.js";
 import { printEvents } from "./report/events.js";
+import { findingsOf } from "./report/findings.js";
 import { FIO_JSON_START, fioJsonOf } from "./report/fio-json.js";
+import { fioResultsOf, withTallies } from "./report/fio-results.js";
+import { FIO_TERSE_START, fioTerseOf } from "./report/fio-terse.js";
 import { PAGE_START, pageOf } from "./report/page.js";
 import { printRun } from "./report/terminal.js";
 import { checkResultFile, isBlockDevice } from "./target.js";
@@ -27,7 +30,7 @@ export interface BenchDiskFlags extends SetupFlags {
   readonly seed: number;
   readonly report?: string;
   readonly output?: string;
-  readonly outputFormat?: "normal" | "json";
+  readonly outputFormat?: "normal" | "json" | "terse";
 }
 
 const REDRAW_MS = 250;
@@ -35,15 +38,19 @@ const REDRAW_MS = 250;
 const TELLING_SHARE = 0.02;
 
 export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<ExitCode> {
-  const printsFioJson = flags.outputFormat === "json" && flags.output === undefined;
-  const output: Output = printsFioJson ? { ...given, line: () => undefined } : given;
+  const isTerse = flags.outputFormat === "terse";
+  const printsAsFio = (isTerse || flags.outputFormat === "json") && flags.output === undefined;
+  const output: Output = printsAsFio ? { ...given, line: () => undefined } : given;
   if (flags.report !== undefined) checkResultFile("--report", flags.report, PAGE_START, flags);
-  if (flags.output !== undefined) checkResultFile("--output", flags.output, FIO_JSON_START, flags);
+  if (flags.output !== undefined)
+    checkResultFile("--output", flags.output, isTerse ? FIO_TERSE_START : FIO_JSON_START, flags);
   const { targets, size, workload, tools, fio, remarks = [] } = setUp(flags);
   const stop = watchStopSignals(exitNow);
   const startedAt = new Date().toISOString();
   const disks = targets.map((target) => new TestedDisk(target));
-  const steps = stepsOf(workload, tools);
+  const needsTallies = (printsAsFio || flags.output !== undefined) && tools.includes("plain");
+  const plain = needsTallies ? withTallies(workload.plain) : workload.plain;
+  const steps = stepsOf({ ...workload, plain }, tools);
   const where = targets.map(({ path }) => path).join(", ");
   output.line(
     `measuring ${byteSize(size)} of ${where} with ${tools.join(", ")}: about ${Math.ceil(secondsOf(steps))} s`,
@@ -73,9 +80,11 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
   };
   printRun(run, output);
   printEvents(run, disks[0]?.ioMode, output);
-  if (printsFioJson) process.stdout.write(fioJsonOf(run));
+  const results = fioResultsOf(run, plain.flat());
+  const asFio = (): string => (isTerse ? fioTerseOf(results) : fioJsonOf(run, results));
+  if (printsAsFio) printForScript(run, asFio());
   for (const [file, textOf] of [
-    [flags.output, fioJsonOf],
+    [flags.output, asFio],
     [flags.report, pageOf],
   ] as const) {
     if (file === undefined) continue;
@@ -89,6 +98,14 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
   if (run.interrupted || (isInDoubt && code === EXIT.ok)) return EXIT.failed;
   if (code === EXIT.ok && !trigger.hasFired) unlinkFiles(workload.plain.flat());
   return code;
+}
+
+/** A script reads only the figures, so its user sees the remarks on stderr. */
+function printForScript(run: Run, report: string): void {
+  for (const { level, code, text } of findingsOf(run))
+    if (code === "job" || level === "warning" || level === "problem")
+      process.stderr.write(`plogdb: ${level}: ${visible(text)}\n`);
+  process.stdout.write(report);
 }
 
 function unlinkFiles(jobs: readonly PlainJob[]): void {

@@ -175,10 +175,16 @@ function withMeasuring(disk: Command): void {
     .option("--report <file.html>", "write one page with charts and the verdict")
     .option("--output <file.json>", "write the results in the shape of fio's JSON")
     .addOption(
-      choice("--output-format <format>", "json: print that shape instead of text", ["normal", "json"]).conflicts(
+      choice("--output-format <format>", "print one of fio's formats instead of text", [
+        "normal",
         "json",
-      ),
-    );
+        "terse",
+      ]).conflicts("json"),
+    )
+    .addOption(
+      new Option("--minimal", "the same as --output-format terse").implies({ outputFormat: "terse" }).conflicts("json"),
+    )
+    .addOption(choice("--terse-version <number>", "of that format", ["3"]));
   disk
     .command("compare <A> <B>")
     .description(

@@ -48,7 +48,6 @@ describe("a job file", () => {
     ["[a] rw=trim", /rw=trim/],
     ["[a] filename=a:b verify=md5", /with verify, nrfiles and a list/],
     ["[a] size=50%", /size=50%/],
-    ["[a] time_based", /needs a runtime/],
     ["[a] bs=4KiB direct=1", /has 4000/],
     ["[a] numjobs=2000", /at most 1024/],
     ["bs=4k [a]", /before the first/],

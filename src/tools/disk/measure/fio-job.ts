@@ -1,7 +1,7 @@
 /** Turns the options of one section into a job, and refuses those that do not go together. */
 import { constants } from "node:fs";
 import { parsePattern } from "../verify/pattern.js";
-import { bytesOf, directionsOf, rateOf, secondsOf, sizesOf, SYNCHRONOUS } from "./fio-options.js";
+import { bytesOf, directionsOf, isTimeBased, rateOf, secondsOf, sizesOf, SYNCHRONOUS } from "./fio-options.js";
 import { type Section, sharesOf, type Surroundings } from "./fio-regions.js";
 import { endOf, type Options, parseZipf, type PlainJob, regionsOf, type Verifying } from "./jobs.js";
 
@@ -48,7 +48,6 @@ function checkJob(job: PlainJob, options: Options, refuse: Surroundings["refuse"
   const unaligned = steps.find((one) => one % 512 !== 0);
   if ((job.direct || verifying?.hasHeaders === true) && unaligned !== undefined)
     refuse(`${job.direct ? "direct=1" : "verify"} needs multiples of 512 bytes, but bs or offset has ${unaligned}`);
-  if (has("time_based") && job.seconds === Infinity) refuse("time_based needs a runtime");
   if (has("rate") && has("rate_iops")) refuse("use either rate or rate_iops");
   if (verifying === undefined) {
     if (has("verify_only") || has("verify_state_load"))
@@ -90,7 +89,7 @@ export function jobOf(section: Section, name: string, surroundings: Surroundings
     ...{ name, options, notes, bytes, shares, readShare },
     ...(sizes.length > 1 ? { sizes } : {}),
     ...(verifying === undefined ? {} : { verifying }),
-    ...(count("time_based") === 1 ? {} : { operations }),
+    ...(isTimeBased(options) ? {} : { operations }),
     regionBytes: regions.reduce((sum, region) => sum + region.bytes, 0),
     delaySeconds: secondsOf(options.startdelay),
     callers: shares.length * depthOf(options, regions.length, verifying),

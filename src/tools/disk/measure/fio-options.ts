@@ -70,15 +70,11 @@ const WITHOUT_EFFECT: readonly (readonly [why: string, options: Record<string, R
     },
   ],
   [
-    "Each job gives one result with all figures, and --report draws their course",
+    "Each result has all figures, and --report draws their course",
     {
-      ...each(
-        FLAG,
-        "group_reporting new_group gtod_reduce disk_util per_job_logs error_dump log_offset log_unix_epoch log_max_value stats",
-      ),
-      ...each(FLAG, "clat_percentiles lat_percentiles slat_percentiles"),
+      ...each(FLAG, "gtod_reduce disk_util per_job_logs error_dump log_offset log_unix_epoch log_max_value stats"),
       ...each(FLAG, "disable_lat disable_clat disable_slat disable_bw disable_bw_measurement"),
-      ...each(TEXT, "eta eta-newline eta-interval status-interval percentile_list unified_rw_reporting clocksource"),
+      ...each(TEXT, "eta eta-newline eta-interval status-interval unified_rw_reporting clocksource"),
       ...each(
         COUNT,
         "log_avg_msec log_hist_msec log_hist_coarseness bwavgtime iopsavgtime significant_figures unit_base",
@@ -168,7 +164,8 @@ const VALUES = new Map<string, Form>(
     rate: perDirection(orZero(SIZE)),
     rate_iops: perDirection(COUNT),
     random_distribution: { test: (value: string) => value === "random" || parseZipf(value) !== null },
-    stonewall: FLAG,
+    ...each(FLAG, "stonewall group_reporting new_group clat_percentiles lat_percentiles slat_percentiles"),
+    percentile_list: TEXT,
     offset_increment: orZero(PART),
     number_ios: COUNT,
     blockalign: perDirection(SIZE),
@@ -183,7 +180,17 @@ const VALUES = new Map<string, Form>(
     ...each(TEXT, "aux-path trigger trigger-file"),
     "trigger-timeout": TIME,
     // With these values, they describe what happens anyway.
-    ...each(/^0$/, "create_only pre_read dedupe_percentage"),
+    ...each(
+      /^0$/,
+      "create_only pre_read dedupe_percentage nowait atomic bs_unaligned file_append thinktime_spin trim_percentage",
+    ),
+    ...each(
+      /^0$/,
+      "cmdprio_percentage force_async write_barrier unlink_each_loop latency_target flow zonesize zoneskip",
+    ),
+    ...each(/^none$/, "lockfile zonemode write_hint"),
+    io_submit_mode: /^inline$/,
+    rw_sequencer: /^sequential$/,
     kb_base: /^1024$/,
     ...Object.fromEntries(WITHOUT_EFFECT.flatMap(([, options]) => Object.entries(options))),
   }),
@@ -204,7 +211,7 @@ const INSTEAD: readonly (readonly [names: RegExp, advice: string])[] = [
   [/^(thinktime_spin|rate_cycle|latency_.*|flow.*)$/, "set a fixed load with one number in rate_iops"],
   [/^(dedupe_.*)$/, "use zero_buffers, buffer_pattern or buffer_compress_percentage"],
   [/^pre_read$/, "a job begins with an empty page cache: leave it out, and use direct=1"],
-  [/^(minimal|terse-version|append-terse)$/, "use --output-format=json"],
+  [/^(minimal|terse-version|append-terse)$/, "use --minimal or --output-format=json on the command line"],
   [/^(client|server|trigger-remote)$/, "use --verify write with `plogdb bench disk listen` on the other machine"],
   [/^verify$/, "use a checksum such as crc32c; --verify write and --verify check take no options of fio"],
   [/^verify_pattern$/, 'combine up to 512 bytes from 0xff, 255, "text" and %o'],
@@ -269,6 +276,10 @@ export function pathsOf(list: string): string[] {
 export function secondsOf(text = "0", defaultUnit = "s"): number {
   const [, digits = "", unit = defaultUnit] = TIME.exec(text) ?? [];
   return Number(digits) * (SECONDS[unit.toLowerCase()] ?? 1);
+}
+
+export function isTimeBased({ time_based: isSet, runtime }: Options): boolean {
+  return isSet === "1" && secondsOf(runtime) > 0;
 }
 
 /** The main names of all accepted options. */

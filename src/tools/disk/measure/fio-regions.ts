@@ -2,12 +2,13 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { Random } from "../../../base/random.js";
-import { bytesOf, pathsOf, sizesOf } from "./fio-options.js";
+import { bytesOf, isTimeBased, pathsOf, sizesOf } from "./fio-options.js";
 import { MAX_CALLERS, type Options, type Region, type Share } from "./jobs.js";
 
 export interface Section {
   readonly title: string;
   readonly options: Record<string, string>;
+  readonly globalOptions?: Readonly<Record<string, string>>;
   /** Of the last line, if several add up. */
   lastFilename?: string;
   /** See PlainJob. */
@@ -106,11 +107,9 @@ class Regions {
   }
 }
 
-function shareOf(
-  regions: readonly Region[],
-  { size = "", io_size: amount = "", loops = "1", time_based: isTimed }: Options,
-): Share {
-  if (isTimed === "1") return { regions, totalBytes: 0 };
+function shareOf(regions: readonly Region[], options: Options): Share {
+  const { size = "", io_size: amount = "", loops = "1" } = options;
+  if (isTimeBased(options)) return { regions, totalBytes: 0 };
   const sizeBytes = Math.min(
     bytesOf(size) || Infinity,
     regions.reduce((sum, { bytes }) => sum + bytes, 0),

@@ -1,5 +1,8 @@
 /** Turns a job file or a command line of fio into jobs. fio-options.ts lists the options. */
+import { existsSync, readFileSync, statSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
+import { dirname, resolve } from "node:path";
+import { formatSize } from "../../../config/index.js";
 import { usage } from "../target.js";
 import { jobOf } from "./fio-job.js";
 import { nameOf, refusalOf } from "./fio-options.js";
@@ -17,8 +20,41 @@ type Line = { readonly where: string } & (
 export type FioOption = readonly [name: string, value: string];
 
 const COMMAND_LINE = "the command line";
+const MAX_JOB_FILE_BYTES = 2 ** 20;
+/** It also ends files that include each other. */
+const MAX_INCLUDES = 256;
 
-function linesOfFile(text: string, file: string): Line[] {
+export function readJobFile(file: string): string {
+  if (!existsSync(file)) usage(`there is no job file ${file}`);
+  const facts = statSync(file);
+  if (!(facts.isFile() || facts.isFIFO()) || facts.size > MAX_JOB_FILE_BYTES) {
+    usage(`${file} is no job file of at most ${formatSize(MAX_JOB_FILE_BYTES)}; name a disk with --dir`);
+  }
+  return readFileSync(file, "utf8");
+}
+
+/** What the `include` lines of a job file have read so far. */
+interface Included {
+  files: number;
+  bytes: number;
+}
+
+/** As in fio, the name is tried in the current directory, and then beside the file that has the line. */
+function linesOfInclude(name: string, file: string, where: string, included: Included): Line[] {
+  const path = [name, resolve(dirname(file), name)].find((one) => existsSync(one));
+  if (path === undefined) return usage(`${where}: there is no file ${name} to include`);
+  const text = readJobFile(path);
+  included.bytes += text.length;
+  if (++included.files > MAX_INCLUDES || included.bytes > MAX_JOB_FILE_BYTES)
+    usage(
+      `${where}: at most ${MAX_INCLUDES} files and ${formatSize(MAX_JOB_FILE_BYTES)} can be included; does one include itself?`,
+    );
+  const lines = linesOfFile(text, path, included);
+  const section = lines.find((line) => "title" in line);
+  return section === undefined ? lines : usage(`${section.where}: an included file cannot begin a section`);
+}
+
+function linesOfFile(text: string, file: string, included: Included = { files: 0, bytes: 0 }): Line[] {
   return text.split(/\r\n?|\n/).flatMap((raw, i): Line[] => {
     const line = raw
       .replace(/[;#].*/s, "")
@@ -27,6 +63,7 @@ function linesOfFile(text: string, file: string): Line[] {
       .replaceAll("$mb_memory", () => String(Math.floor(totalmem() / 2 ** 20)))
       .trim();
     const [where, title] = [`${file}:${i + 1}`, /^\[(.+)\]$/.exec(line)?.[1]];
+    if (/^include\s/.test(line)) return linesOfInclude(line.slice("include".length).trim(), file, where, included);
     const [written = "", value = "1"] = line.split(/=(.*)/s).map((part) => part.trim());
     return line === "" ? [] : [title === undefined ? { where, written, value } : { where, title }];
   });
@@ -103,7 +140,13 @@ function sectionsOf(lines: readonly Line[]): Section[] {
       present =
         title === "global"
           ? global
-          : { ...global, title, options: { ...global.options, name: title }, notes: [...global.notes] };
+          : {
+              ...global,
+              title,
+              globalOptions: global.options,
+              options: { ...global.options, name: title },
+              notes: [...global.notes],
+            };
       if (present !== global) sections.push(present);
       continue;
     }
@@ -153,7 +196,7 @@ export function parseJobFile(
   const ends = new Map<string, number>();
   const sizeOf = (path: string): number | null => Math.max(sizeOfPlace(path) ?? 0, ends.get(path) ?? 0) || null;
   for (const [at, section] of sections.entries()) {
-    const { title, options } = section;
+    const { title, options, globalOptions = {} } = section;
     // As in fio, a title can name the device.
     if (title.startsWith("/dev/") && options.filename === undefined && options.directory !== undefined)
       usage(`job ${title}: its name is a device, but it has a directory; choose the place with filename`);
@@ -166,9 +209,22 @@ export function parseJobFile(
     if (job.verifying?.onlyChecks !== true)
       for (const { path, offset, bytes } of regionsOf(job))
         ends.set(path, Math.max(ends.get(path) ?? 0, offset + bytes));
-    groups.at(-1)?.push({ ...job, group: groups.length - 1, skippedStreams: skipped[at] ?? 0 });
+    groups.at(-1)?.push({ ...job, globalOptions, group: groups.length - 1, skippedStreams: skipped[at] ?? 0 });
   }
   if (sections.some(({ options }) => options.readonly === "1") && groups.flat().some(writes))
     usage("readonly: a job would write");
-  return groups;
+  return withResults(groups);
+}
+
+/** As in fio, a stream with group_reporting joins the result before it, unless it begins a group. */
+function withResults(groups: readonly PlainJob[][]): PlainJob[][] {
+  let [reportGroup, result] = [-1, -1];
+  return groups.map((jobs) =>
+    jobs.map((job, at) => {
+      const beginsGroup = at === 0 || job.options?.new_group === "1";
+      const joins = (stream: number): boolean => job.options?.group_reporting === "1" && (stream > 0 || !beginsGroup);
+      const shares = job.shares.map((share, stream) => ({ ...share, result: joins(stream) ? result : ++result }));
+      return { ...job, shares, reportGroup: beginsGroup ? ++reportGroup : reportGroup };
+    }),
+  );
 }

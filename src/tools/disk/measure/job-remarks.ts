@@ -5,7 +5,7 @@ import { byteSize } from "../units.js";
 import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.js";
 import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.js";
 import { bytesAt, type JobFile, type Target } from "./places.js";
-import { contentOf, overlapOf } from "./plain-options.js";
+import { contentOf, opensAsItGoes, overlapOf } from "./plain-options.js";
 import type { Remark } from "./results.js";
 
 /** A sentence that follows the name of a job, and whether it applies. */
@@ -115,7 +115,10 @@ function onFiles(job: PlainJob, files: Files): Note[] {
       regions.some(({ path, offset, bytes }) => bytes % least !== 0 && sizeOf(path) > offset + bytes),
       "ends with its last whole block; fio can add one that reaches beyond the size.",
     ],
-    [shares.length > 1 && options.group_reporting !== "1", "has one result for its numjobs, as with group_reporting."],
+    [
+      shares.length > 1 && options.group_reporting !== "1",
+      "has one result for its numjobs in the table; fio's formats list each.",
+    ],
     [
       shares.length > 1 && options.filename === undefined && options.filename_format?.includes("$jobnum") === false,
       "runs all its numjobs; without $jobnum in filename_format, fio 3.33 runs only one.",
@@ -126,7 +129,7 @@ function onFiles(job: PlainJob, files: Files): Note[] {
         (options.openfiles ?? options.file_service_type) !== undefined,
       "leaves a file at its end; with percentage_random=0, fio can stay in it, and never reach the other files.",
     ],
-    [disks > 1, `has a result for each of its ${disks} disks; fio reports their sum.`],
+    [disks > 1, `has a result for each of its ${disks} disks in the table; fio's formats have their sum.`],
     [
       own[0]?.path === dir && (options.filename === undefined ? regions.length > 1 : regions.length > shares.length),
       `uses ${dir} in place of all its files.`,
@@ -150,7 +153,7 @@ function onFiles(job: PlainJob, files: Files): Note[] {
     ],
     [options.create_on_open === "1" && job.fresh !== true, "finds its new files filled, in spite of create_on_open."],
     [
-      options.create_on_open === "1" || regions.length > shares.length,
+      !opensAsItGoes(job) && (options.create_on_open === "1" || regions.length > shares.length),
       "creates and opens all its files before the clock starts; fio opens and closes them as it goes.",
     ],
   ];
@@ -230,13 +233,14 @@ function onLoad(job: PlainJob): Note[] {
       "begins a new pass at the end of its region; with this ioengine, fio begins one when it has done size.",
     ],
     [
-      isDeep && Number(options.openfiles) < regionsOf(job).length / job.shares.length,
+      isDeep && !opensAsItGoes(job) && Number(options.openfiles) < regionsOf(job).length / job.shares.length,
       "keeps its full depth; at the limit of openfiles, fio waits for its queue.",
     ],
     [
       job.order === 0 && Math.min(...sizesOf(options, "read")) !== Math.min(...sizesOf(options, "write")),
       "does its whole amount; with other block sizes for reads than for writes, fio can end a random pass early.",
     ],
+    [options.time_based === "1" && operations !== undefined, "has no runtime, so time_based has no effect, as in fio."],
     [isDeep && options.ioengine === "vsync", "makes a call for each block; with vsync, fio can join neighbours."],
     [
       verifying === undefined && overlapOf(job) === "unlike fio",
@@ -263,7 +267,7 @@ function onLoad(job: PlainJob): Note[] {
     ],
     [
       /[1-9]/.test(`${options.rate}${options.rate_iops}`) && verifying === undefined,
-      "has a fixed rate, so its latencies count from the time when an operation was due; fio leaves that wait out.",
+      "has a fixed rate, so its latencies count from the time when an operation was due; fio's formats leave that wait out.",
     ],
     [options.rate !== undefined && sizes !== undefined, "turns its rate into operations of the mean size."],
     [

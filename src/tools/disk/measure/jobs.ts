@@ -1,6 +1,7 @@
 /** Jobs as the three tools run them: fio, plain system calls, and the engine. */
 import type { Content } from "../verify/sectors.js";
 import type { Job, Operation } from "./results.js";
+import type { Tally } from "./tally.js";
 
 /** Threads. */
 export const MAX_CALLERS = 1024;
@@ -30,6 +31,10 @@ export interface Region {
 export interface Share {
   readonly regions: readonly Region[];
   readonly totalBytes: number;
+  /** In a job file: the position of its result in fio's report. */
+  readonly result?: number;
+  /** Only if that report is wanted. */
+  readonly tally?: Tally;
 }
 
 export interface PlainJob extends TimedJob {
@@ -48,6 +53,10 @@ export interface PlainJob extends TimedJob {
   readonly delaySeconds?: number;
   /** The streams of earlier sections that --section has left out. */
   readonly skippedStreams?: number;
+  /** fio's `groupid`, which `new_group` raises too. */
+  readonly reportGroup?: number;
+  /** Those of the whole job file. */
+  readonly globalOptions?: Options;
   readonly rampSeconds?: number;
   /** fsync instead of fdatasync. */
   readonly flushesMetadata?: boolean;

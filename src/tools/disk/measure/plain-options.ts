@@ -1,4 +1,5 @@
 /** Translates a job into the settings of the addon's plain I/O. What the job does not say has fio's default. */
+import { constants } from "node:fs";
 import type { PlainIoOptions, PlainPattern } from "../../../storage/native/disk-tools.js";
 import { parsePattern } from "../verify/pattern.js";
 import { bytesOf, type Direction, directionsOf, rateOf, secondsOf, sizesOf, valueFor } from "./fio-options.js";
@@ -10,6 +11,7 @@ const ADVICE: Readonly<Record<string, number>> = { 0: -1, random: 1, sequential:
 const MAX_MAPPED_BLOCKS = 2 ** 31;
 /** In a larger region, under 0.2 % of the random operations of fio follow their neighbour. */
 const SMALL_REGION_BLOCKS = 2 ** 16;
+const MOST_OPENED_AHEAD = 64;
 export const CHUNK_BYTES = 512;
 
 function directionOf({ options, bytes, rate, readShare }: PlainJob, direction: Direction): PlainPattern["reads"] {
@@ -91,6 +93,17 @@ export function contentOf(options: Options = {}): Pick<PlainIoOptions, "noiseByt
   };
 }
 
+/** Such a job can have more files than a process may open. */
+export function opensAsItGoes(job: PlainJob): boolean {
+  const { openfiles, file_service_type: service = "" } = job.options ?? {};
+  return (openfiles !== undefined || service.startsWith("sequential")) && regionsOf(job).length > MOST_OPENED_AHEAD;
+}
+
+export function openFlagsOf({ readShare, direct, openFlags = 0 }: PlainJob): number {
+  const access = readShare === 1 ? constants.O_RDONLY : constants.O_RDWR | constants.O_CREAT;
+  return access | (direct ? constants.O_DIRECT : 0) | openFlags;
+}
+
 export function plainOptionsOf(job: PlainJob, depth: number): Omit<PlainIoOptions, "streams" | "queue" | "seed"> {
   const { options = {}, seconds, rampSeconds = 0 } = job;
   const overtime = job.options === undefined && job.rate > 0 ? OVERTIME : 1;
@@ -103,6 +116,7 @@ export function plainOptionsOf(job: PlainJob, depth: number): Omit<PlainIoOption
     reapLeast: Number(options.iodepth_batch_complete_min) || 1,
     reapMost: Number(options.iodepth_batch_complete_max ?? 1),
     runNs: Number.isFinite(seconds) ? (seconds + rampSeconds) * overtime * 1e9 : 0,
+    openFlags: openFlagsOf(job),
     advice: ADVICE[options.fadvise_hint ?? ""] ?? ADVICE[job.order === "sequential" ? job.order : "random"] ?? -1,
     continuesReads: /^(read|io|all|1)$/.test(options.continue_on_error ?? ""),
     continuesWrites: /^(write|io|all|1)$/.test(options.continue_on_error ?? ""),

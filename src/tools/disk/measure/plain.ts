@@ -1,17 +1,17 @@
 /** Runs a job with plain system calls, in threads of the addon. */
-import { closeSync, constants, openSync } from "node:fs";
+import { closeSync, openSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { getSystemErrorMap } from "node:util";
 import { loadAddon } from "../../../storage/native/addon.js";
 import { type PlainIo, type PlainStream, QUEUES } from "../../../storage/native/disk-tools.js";
 import { CommandError, EXIT } from "../../common/exit.js";
 import { type Control, mainOperationOf, type PlainJob, queueOf, regionsOf } from "./jobs.js";
-import { plainOptionsOf } from "./plain-options.js";
+import { openFlagsOf, opensAsItGoes, plainOptionsOf } from "./plain-options.js";
+import { SAMPLE, StreamTallies } from "./plain-samples.js";
 import { Recorder } from "./recorder.js";
 import { OPERATIONS, type Timings } from "./results.js";
 
 const POLL_MS = 50;
-const SAMPLE_NUMBERS = 5;
 
 /** What a job has done on one disk. */
 export interface Outcome {
@@ -60,15 +60,15 @@ function start(job: PlainJob, streams: readonly PlainStream[], seed: number): { 
 }
 
 async function runOnce(job: PlainJob, control: Control, diskOf: DiskOf): Promise<Outcome[]> {
-  const access = job.readShare === 1 ? constants.O_RDONLY : constants.O_RDWR | constants.O_CREAT;
+  const opensLater = opensAsItGoes(job);
   const fds: number[] = [];
   try {
     const streams = job.shares.map((share) => ({
       ...share,
       regions: share.regions.map(({ path, offset, bytes }) => {
-        const fd = openSync(path, access | (job.direct ? constants.O_DIRECT : 0) | (job.openFlags ?? 0), 0o600);
-        fds.push(fd);
-        return { fd, offset, bytes, disk: diskOf(path) };
+        const fd = opensLater ? -1 : openSync(path, openFlagsOf(job), 0o600);
+        if (!opensLater) fds.push(fd);
+        return { fd, path, offset, bytes, disk: diskOf(path) };
       }),
     }));
     const disks = new Set(regionsOf(job).map(({ path }) => diskOf(path))).size;
@@ -86,22 +86,26 @@ async function collect(io: PlainIo, job: PlainJob, length: number, control: Cont
     failures: 0,
     errno: 0,
   }));
+  const tallies = new StreamTallies(job);
   for (const begun = performance.now(); ; ) {
     await setTimeout(POLL_MS);
     if (control.isStopped()) io.stop();
-    const { running, hasFailed, samples } = io.take();
-    for (let i = 0; i < samples.length; i += SAMPLE_NUMBERS) {
-      const at = (samples[i + 1] ?? 0) / 1e9 - rampSeconds;
-      const bytes = samples[i + 3] ?? 0;
-      const disk = disks[samples[i + 4] ?? 0];
+    const { running, hasFailed, samples, usages } = io.take();
+    for (let i = 0; i < samples.length; i += SAMPLE.length) {
+      const at = (samples[i + SAMPLE.endNs] ?? 0) / 1e9 - rampSeconds;
+      const bytes = samples[i + SAMPLE.bytes] ?? 0;
+      const disk = disks[samples[i + SAMPLE.disk] ?? 0];
+      tallies.add(samples, i, at);
       if (disk !== undefined && bytes < 0) [disk.errno, disk.failures] = [-bytes, disk.failures + 1];
-      else if (at >= 0) disk?.recorder.record(OPERATIONS[samples[i] ?? 0] ?? "read", at, samples[i + 2] ?? 0, bytes);
+      else if (at >= 0)
+        disk?.recorder.record(OPERATIONS[samples[i] ?? 0] ?? "read", at, samples[i + SAMPLE.latencyNs] ?? 0, bytes);
     }
     const done = disks.reduce((sum, { recorder }) => sum + recorder.count, 0);
     control.onProgress(
       Math.max((performance.now() - begun) / 1000 / (seconds + rampSeconds), done / shares.length / operations),
     );
     if (running) continue;
+    tallies.end(usages, hasFailed ? Math.max(...disks.map(({ errno }) => errno)) : 0);
     return disks.map(({ recorder, failures, errno }) => {
       const timings = recorder.finish((job.rate * recorder.count) / Math.max(1, done));
       if (!hasFailed || errno === 0) return { timings, failures };

@@ -6,7 +6,7 @@ const LEAST_INTERVAL_SECONDS = 0.1;
 /** Intervals in the expected time. If a measurement takes longer, they grow. */
 const INTERVALS = 100;
 
-function latencyOf(histogram: Histogram): Latency {
+export function latencyOf(histogram: Histogram, percentiles: readonly number[] = PERCENTILES): Latency {
   const { count, min, max, mean, stddev } = histogram;
   return {
     count,
@@ -14,7 +14,7 @@ function latencyOf(histogram: Histogram): Latency {
     max,
     mean,
     stddev,
-    percentiles: Object.fromEntries(PERCENTILES.map((one) => [one, histogram.percentile(one)])),
+    percentiles: Object.fromEntries(percentiles.map((one) => [one, histogram.percentile(one)])),
   };
 }
 

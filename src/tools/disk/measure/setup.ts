@@ -1,5 +1,4 @@
 /** Decides what a run measures, where, and with which tools. It refuses all that it can before anything is written. */
-import { existsSync, readFileSync, statSync } from "node:fs";
 import { groupedBy } from "../../../base/lists.js";
 import { formatSize } from "../../../config/index.js";
 import { LAYOUT } from "../../../storage/native/layout.js";
@@ -9,7 +8,7 @@ import { checkTarget, type Consent, isBlockDevice, spelledOut, usage } from "../
 import { withStreams } from "../verify/streams.js";
 import { FIO_MISSING, fioVersion } from "./fio.js";
 import { checkPlaces, fileSystemOf, freeBytesAt, MAX_SPACE_SHARE, tooLittleSpace } from "./guards.js";
-import { type FioOption, parseJobFile } from "./job-file.js";
+import { type FioOption, parseJobFile, readJobFile } from "./job-file.js";
 import { largestOf, notesOnJobs, withinLimits } from "./job-remarks.js";
 import { endOf, inFile, MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, queueOf, regionsOf } from "./jobs.js";
 import {
@@ -47,7 +46,6 @@ export interface Setup {
 
 const MIB = 2 ** 20;
 const MAX_SIMULATED_BYTES = 4096 * MIB;
-const MAX_JOB_FILE_BYTES = MIB;
 /** A smaller store reserves too much of its space to be filled to 80 %. */
 const LEAST_STEADY_BYTES = 64 * MIB;
 
@@ -87,15 +85,6 @@ function fromFlags(flags: SetupFlags, dirs = [spelledOut(".")]): Omit<Setup, "to
     (target): Target => ({ ...target, kind: isBlockDevice(target.path) ? "device" : "directory", bytes: size }),
   );
   return { targets, size, workload: { ...workload, plain } };
-}
-
-function readJobFile(file: string): string {
-  if (!existsSync(file)) usage(`there is no job file ${file}`);
-  const facts = statSync(file);
-  if (!(facts.isFile() || facts.isFIFO()) || facts.size > MAX_JOB_FILE_BYTES) {
-    usage(`${file} is no job file of at most ${formatSize(MAX_JOB_FILE_BYTES)}; name a disk with --dir`);
-  }
-  return readFileSync(file, "utf8");
 }
 
 function fromJobs(flags: SetupFlags, dirs?: readonly string[]): Omit<Setup, "tools" | "fio"> {

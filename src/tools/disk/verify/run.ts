@@ -1,4 +1,5 @@
 /** Runs a job of fio that verifies. Each stream writes and reads back, or only checks what an earlier run has written. */
+import { constants } from "node:os";
 import { setTimeout } from "node:timers/promises";
 import { Random } from "../../../base/random.js";
 import { placeOf } from "../crash/circumstances.js";
@@ -6,6 +7,7 @@ import { isOnTestedDisk } from "../crash/progress-log.js";
 import { type Control, mainOperationOf, type PlainJob, type Stream, type Verifying } from "../measure/jobs.js";
 import { Recorder } from "../measure/recorder.js";
 import type { Timings, Verification } from "../measure/results.js";
+import type { Tally } from "../measure/tally.js";
 import { Check, type Knowledge, withoutState } from "./check.js";
 import { JobIo, type Timed } from "./job-io.js";
 import { compose } from "./sectors.js";
@@ -15,6 +17,8 @@ import { geometryOf } from "./streams.js";
 import { hasCode } from "../target.js";
 
 const SAVE_EVERY_MS = 100;
+/** All streams share the threads of Node, so none has a usage of its own. */
+const NO_USAGE = { user: 0, system: 0, switches: 0, major: 0, minor: 0 };
 
 /** What the streams of a job share. */
 interface Parts {
@@ -40,16 +44,34 @@ export async function runVerifying(
   const elapsed = (): number => performance.now() / 1000 - begun;
   const expected =
     (job.operations ?? Infinity) * job.shares.length * (verifying.readsBack && !verifying.onlyChecks ? 2 : 1);
-  const timed: Timed = async (operation, bytes, call) => {
-    const [since, result, at] = [elapsed(), await call(), elapsed()];
-    if (at >= 0) recorder.record(operation, at, (at - since) * 1e9, bytes);
-    control.onProgress(Math.max(at / job.seconds, recorder.count / expected));
-    return result;
+  const timedFor = (tally: Tally | undefined): Timed => {
+    let inFlight = 0;
+    return async (operation, bytes, call) => {
+      const [depth, since] = [++inFlight, elapsed()];
+      const result = await call().finally(() => inFlight--);
+      const at = elapsed();
+      const latencyNs = (at - since) * 1e9;
+      control.onProgress(Math.max(at / job.seconds, recorder.count / expected));
+      if (at < 0) return result;
+      recorder.record(operation, at, latencyNs, bytes);
+      if (operation === "flush") tally?.addFlush(latencyNs);
+      else tally?.addTransfer(operation, { at, bytes, latencyNs, submitNs: 0, depth, submitted: 1, reaped: 1 });
+      return result;
+    };
   };
-  const parts = { job, verifying, control, timed, elapsed, run };
-  const streams = (job.kept ?? []).map(async (stream) => {
-    if (stream.lacksState) report(withoutState(job.name, stream));
-    else await new StreamRun(stream, parts).run(report);
+  const streams = (job.kept ?? []).map(async (stream, number) => {
+    const { tally } = job.shares[number] ?? {};
+    const judge = (verification: Verification): void => {
+      if (tally !== undefined && verification.result !== "passed") tally.error = constants.errno.EILSEQ;
+      report(verification);
+    };
+    if (stream.lacksState) {
+      judge(withoutState(job.name, stream));
+      return;
+    }
+    const own = new StreamRun(stream, { job, verifying, control, timed: timedFor(tally), elapsed, run });
+    await own.run(judge);
+    tally?.endStream(own.seconds, NO_USAGE);
   });
   await Promise.allSettled(streams);
   await Promise.all(streams);
@@ -88,6 +110,7 @@ class StreamRun {
   readonly #writes: number;
   /** Serials of writes that have ended before an earlier one. */
   readonly #early = new Set<number>();
+  #readBackSeconds = 0;
   #paced = 0;
   #isComplete = false;
   #cannotSave = false;
@@ -103,6 +126,15 @@ class StreamRun {
     this.#writes = Math.round(
       ((job.operations ?? Infinity) / Math.floor(job.regionBytes / job.bytes)) * this.#sequence.blocks,
     );
+  }
+
+  /** As in fio, reading a whole pass back is a phase of its own. */
+  get seconds(): Record<"all" | "read" | "write", number> {
+    const { job, verifying, elapsed } = this.#parts;
+    const all = Math.max(0, elapsed());
+    if (verifying.onlyChecks) return { all, read: all, write: 0 };
+    if (verifying.backlog < Infinity) return { all, read: all, write: all };
+    return { all, read: job.readShare > 0 ? all : this.#readBackSeconds, write: all - this.#readBackSeconds };
   }
 
   async run(report: (verification: Verification) => void): Promise<void> {
@@ -193,7 +225,9 @@ class StreamRun {
       const endsPass = state.completed % blocks === 0 || state.completed === this.#writes;
       if (flushesAtEnd && endsPass && !this.#isStopped()) await this.#flush(state, "all");
       if (!verifying.readsBack) continue;
+      const since = Math.max(0, this.#parts.elapsed());
       await this.#io.each(from, state.completed, this.#isStopped, this.#read);
+      this.#readBackSeconds += Math.max(0, this.#parts.elapsed() - since);
       // fio closes the file again after it has read a pass back.
       if (job.options?.fsync_on_close === "1" && endsPass && !this.#isStopped()) await this.#flush(state, "all");
     }

@@ -1,0 +1,160 @@
+/** The results of a run as fio lists them, for its JSON and its terse format. */
+import { constants } from "node:os";
+import { groupedBy } from "../../../base/lists.js";
+import type { Direction } from "../measure/fio-options.js";
+import { type Options, patternOf, type PlainJob } from "../measure/jobs.js";
+import { type Job, type Measurement, PERCENTILES, type Run, titleOf } from "../measure/results.js";
+import { type Figures, type SideFigures, Tally } from "../measure/tally.js";
+import { deviation, mean } from "./statistics.js";
+
+/** The version whose formats these are. Tools choose their parser by it. */
+export const FIO_VERSION = "fio-3.33";
+
+export interface FioResult extends Figures, Readonly<Pick<Tally, "error" | "failures" | "firstFailure">> {
+  readonly name: string;
+  readonly group: number;
+  readonly options: Options;
+  readonly globalOptions: Options;
+  readonly percentiles: readonly number[];
+}
+
+/** Gives the streams of a job file the tallies of their results. */
+export function withTallies(groups: readonly (readonly PlainJob[])[]): PlainJob[][] {
+  const tallies = new Map<string, Tally>();
+  const tallied = (job: PlainJob): PlainJob => ({
+    ...job,
+    shares: job.shares.map((share) => {
+      if (share.result === undefined) return share;
+      const key = `${share.result} ${job.dir}`;
+      const tally = tallies.get(key) ?? new Tally();
+      tallies.set(key, tally);
+      return { ...share, tally };
+    }),
+  });
+  return groups.map((jobs) => jobs.map(tallied));
+}
+
+function optionsOf(job: Job, given: object, name: string): Options {
+  const iodepth = job.callers / Number(job.options?.numjobs ?? 1);
+  const all = { rw: patternOf(job), bs: job.bytes, iodepth, numjobs: 1, ...given, name };
+  return Object.fromEntries(Object.entries(all).map(([option, value]) => [option, String(value)]));
+}
+
+function percentilesOf({ percentile_list: list = "" }: Options): readonly number[] {
+  const own = [...new Set(list.split(":").map(Number))].filter((one) => one > 0 && one <= 100);
+  return own.length > 0 ? own.sort((a, b) => a - b) : PERCENTILES;
+}
+
+/** A job that has failed or never begun keeps its position. */
+function talliedResults(run: Run, jobs: readonly PlainJob[]): FioResult[] {
+  const dirs = [...new Set(jobs.map(({ dir }) => dir))];
+  const isCutShort =
+    run.interrupted ||
+    run.disks.some(
+      ({ error, verifications = [] }) => error !== undefined || verifications.some(({ result }) => result === "failed"),
+    );
+  const streams = jobs
+    .flatMap((job) => job.shares.map(({ tally, result = 0 }) => ({ job, tally, result })))
+    .sort((a, b) => dirs.indexOf(a.job.dir) - dirs.indexOf(b.job.dir) || a.result - b.result);
+  return [...groupedBy(streams, ({ tally }) => tally)].flatMap(([tally, own]) => {
+    const job = own[0]?.job;
+    if (tally === undefined || job === undefined) return [];
+    const { options = {}, globalOptions = {}, reportGroup: group = 0, dir } = job;
+    const [name, percentiles] = [`${options.name}${dirs.length > 1 ? ` on ${dir}` : ""}`, percentilesOf(options)];
+    return {
+      ...{ name, group, percentiles, globalOptions, ...tally.figures(percentiles) },
+      options: optionsOf(job, { iodepth: 1, ...options }, name),
+      error: tally.error || (isCutShort && tally.endedStreams < own.length ? constants.errno.ECANCELED : 0),
+      failures: tally.failures,
+      firstFailure: tally.firstFailure,
+    };
+  });
+}
+
+/** The timeline does not separate reads from writes, so a mix has no samples. */
+function sideOf({ job, seconds, timeline, transferred, latency }: Measurement, direction: Direction): SideFigures {
+  const [lat, isMix] = [latency[direction], latency.read !== undefined && latency.write !== undefined];
+  const count = lat?.count ?? 0;
+  const bytes = transferred?.[direction] ?? count * job.bytes;
+  const samples = timeline.map(({ perSecond }) => ({ count: perSecond, bytes: (perSecond * bytes) / count }));
+  return {
+    bytes,
+    count,
+    seconds: count === 0 ? 0 : seconds,
+    clat: lat,
+    lat,
+    samples: count === 0 || isMix ? [] : samples,
+  };
+}
+
+function resultOf(one: Measurement, name: string, group: number, directory: string): FioResult {
+  const { job, latency, seconds, usage, buckets } = one;
+  const described = {
+    directory,
+    rwmixread: Math.round(job.readShare * 100),
+    size: job.regionBytes,
+    direct: Number(job.direct),
+    fdatasync: job.flushEvery,
+    ioengine: "psync",
+    runtime: Math.round(seconds),
+  };
+  return {
+    ...{ name, group, seconds, usage, buckets, error: 0, failures: 0, firstFailure: 0 },
+    ...{ options: optionsOf(job, job.options ?? described, name), globalOptions: {}, percentiles: PERCENTILES },
+    ...{ read: sideOf(one, "read"), write: sideOf(one, "write"), flush: latency.flush },
+    ...{ depths: [], submitted: [], reaped: [] },
+  };
+}
+
+/** Plain I/O comes first, under the bare names of its jobs. Each result without a tally is a group of its own. */
+export function fioResultsOf(run: Run, jobs: readonly PlainJob[]): FioResult[] {
+  const tallied = talliedResults(run, jobs);
+  const all = run.disks.flatMap((disk) => disk.measurements.map((one) => ({ one, disk })));
+  const others = all
+    .filter(({ one }) => one.tool !== "plain" || tallied.length === 0)
+    .sort((a, b) => Number(a.one.tool !== "plain") - Number(b.one.tool !== "plain"))
+    .map(({ one, disk }, at) => {
+      const name = one.tool === "plain" ? one.job.name : titleOf(one);
+      const isAmbiguous =
+        run.disks.length > 1 &&
+        (one.job.options === undefined ||
+          all.some((other) => other.disk !== disk && titleOf(other.one) === titleOf(one)));
+      return resultOf(one, isAmbiguous ? `${name} on ${disk.path}` : name, tallied.length + at, disk.path);
+    });
+  return [...tallied, ...others];
+}
+
+type Spread = Readonly<Record<"min" | "max" | "mean" | "deviation", number>>;
+
+function spreadOf(values: readonly number[]): Spread {
+  const sorted = values.map(Math.round).sort((a, b) => a - b);
+  return { min: sorted[0] ?? 0, max: sorted.at(-1) ?? 0, mean: mean(values), deviation: deviation(values) };
+}
+
+export interface Rates extends Readonly<Record<"runtimeMs" | "iops" | "bytesPerSecond" | "percentOfGroup", number>> {
+  /** Of the samples. */
+  readonly kib: Spread;
+  readonly operations: Spread;
+}
+
+/** `group` has the same direction of all results of its group. */
+export function ratesOf({ bytes, count, seconds, samples }: SideFigures, group: readonly SideFigures[]): Rates {
+  const kib = spreadOf(samples.map((one) => one.bytes / 1024));
+  const ofGroup = group.reduce((sum, one) => sum + one.bytes, 0) / Math.max(...group.map((one) => one.seconds));
+  return {
+    runtimeMs: Math.ceil(seconds * 1000),
+    iops: seconds > 0 ? count / seconds : 0,
+    bytesPerSecond: seconds > 0 ? Math.floor(bytes / seconds) : 0,
+    percentOfGroup: Math.min(100, (100 * 1024 * kib.mean) / ofGroup) || 0,
+    kib,
+    operations: spreadOf(samples.map((one) => one.count)),
+  };
+}
+
+export function sidesOfGroup(all: readonly FioResult[], { group }: FioResult, direction: Direction): SideFigures[] {
+  return all.flatMap((one) => (one.group === group ? one[direction] : []));
+}
+
+export function continuesOnError({ options }: FioResult): boolean {
+  return !/^(0|none)$/.test(options.continue_on_error ?? "0");
+}
