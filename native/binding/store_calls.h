@@ -74,8 +74,10 @@ class StoreCalls {
   Napi::Value MarkChosen(const Napi::CallbackInfo& info);
   // sumParts(buckets, bits, leastLoss, inNamespace) returns eight bytes for each part. See Store::SumParts.
   Napi::Value SumParts(const Napi::CallbackInfo& info);
-  // listNames(prefix, from, keys, slots) and tallyNames(database). See name_calls.cc.
+  // listNames(prefix, from, keys, slots), rangeNames(low, high, reverse, keys, slots) and tallyNames(database). See
+  // name_calls.cc.
   Napi::Value ListNames(const Napi::CallbackInfo& info);
+  Napi::Value RangeNames(const Napi::CallbackInfo& info);
   Napi::Value TallyNames(const Napi::CallbackInfo& info);
 
  private:

@@ -55,6 +55,7 @@ Napi::Function StoreObject::Define(Napi::Env env) {
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::BuildOrder>>("buildOrder"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SumParts>>("sumParts"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::ListNames>>("listNames"),
+                         InstanceMethod<&StoreObject::Forward<&StoreCalls::RangeNames>>("rangeNames"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::TallyNames>>("tallyNames"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&StoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),

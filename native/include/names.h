@@ -2,7 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -31,6 +33,23 @@ struct NamePage {
   KeyList keys;  // by rising rank
   std::vector<NameFacts> facts;
   uint32_t next = kRanks;  // the page has all wanted keys below this rank
+};
+
+// The names from `low` up to `high`, without `high` itself. Both begin with the prefix of one namespace.
+struct NameRangeQuery {
+  std::string_view low;
+  std::string_view high;
+  bool reverse = false;
+  size_t limit = 1;
+  std::span<const uint8_t> slots;  // as in NameQuery
+};
+
+struct NameRange {
+  KeyList keys;                    // in the order of the query
+  std::vector<NameFacts> facts;    // without ranks
+  std::vector<uint64_t> versions;  // 0: only a read can tell
+  // If the range has a rest: its `low`, or in reverse its `high`.
+  std::optional<std::string> rest;
 };
 
 struct SlotTally {

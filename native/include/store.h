@@ -425,6 +425,8 @@ class Store {
 
   // Fills an empty page. Until the index of names is complete, that takes a walk over all keys (D33).
   virtual void ListNames(const NameQuery& query, NamePage* out) const = 0;
+  // The same in the order of names. Returns false until the index is complete.
+  virtual bool RangeNames(const NameRangeQuery& query, NameRange* out) const = 0;
   // Counts the keys that begin with `database`, all at one moment. Returns false until the index is complete.
   virtual bool TallyNames(std::string_view database, NameTally* out) const = 0;
 

@@ -183,6 +183,7 @@ class KeyIndex {
   double names_progress() const { return static_cast<double>(named_shards_) / kShards; }
   // See the methods of Store.
   void ListNames(const NameQuery& query, NamePage* out) const;
+  bool RangeNames(const NameRangeQuery& query, NameRange* out) const;
   bool TallyNames(std::string_view database, NameTally* out) const;
 
   // See Store::CountLive.
@@ -218,6 +219,8 @@ class KeyIndex {
   void EvictInTurn(uint64_t charge, uint64_t most_values);
   bool SampleNames(size_t limit);
   void SplitNames();  // the caller holds no lock
+  template <typename Visit>
+  void VisitLeaf(const NameIndex::LeafCopy& leaf, Visit visit) const;
   void PrefetchNames(std::span<const uint32_t> hashes) const;
   static void LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed, LoadObserver* observer);
 

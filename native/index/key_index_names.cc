@@ -1,6 +1,8 @@
 // Lists of names (D33). The hash table has the order of ranks, so a walk of it serves a prefix that many keys have. For
-// any other prefix, the index of names says which entries to visit.
+// any other prefix, the index of names says which entries to visit. A range sorts the names of each leaf that it
+// reaches.
 #include <algorithm>
+#include <numeric>
 
 #include "index/key_index.h"
 
@@ -55,6 +57,26 @@ class NameCollector {
   const uint64_t first_;
 };
 
+// Sorts the names of one leaf into a page. Returns false if the page has no room for all, and then sets its rest.
+bool AppendSorted(const NameRange& found, const NameRangeQuery& query, NameRange* page) {
+  std::vector<size_t> order(found.keys.size());
+  std::iota(order.begin(), order.end(), 0);
+  const size_t needed = std::min(order.size(), query.limit - page->keys.size() + 1);
+  std::ranges::partial_sort(order, order.begin() + static_cast<ptrdiff_t>(needed), [&](size_t a, size_t b) {
+    return query.reverse ? found.keys[b] < found.keys[a] : found.keys[a] < found.keys[b];
+  });
+  for (const size_t i : order) {
+    if (page->keys.size() == query.limit || page->keys.bytes() >= kMostNameBytes) {
+      page->rest = std::string(found.keys[i]).append(query.reverse ? 1 : 0, '\0');
+      return false;
+    }
+    page->keys.Add(found.keys[i]);
+    page->facts.push_back(found.facts[i]);
+    page->versions.push_back(found.versions[i]);
+  }
+  return true;
+}
+
 }  // namespace
 
 void KeyIndex::PrefetchNames(std::span<const uint32_t> hashes) const {
@@ -62,19 +84,25 @@ void KeyIndex::PrefetchNames(std::span<const uint32_t> hashes) const {
   for (const uint32_t hash : hashes) Lock(uint64_t{hash} << 32)->PrefetchFrom(TagOfHash(uint64_t{hash} << 32));
 }
 
+// In the order of hashes. It finds each key that has been in the bounds of the leaf since the copy was made.
+template <typename Visit>
+void KeyIndex::VisitLeaf(const NameIndex::LeafCopy& leaf, Visit visit) const {
+  PrefetchNames(leaf.hashes);
+  for (const uint32_t hash : leaf.hashes) {
+    Walk(uint64_t{hash} << 32, uint64_t{hash} << 32 | UINT32_MAX, UINT64_MAX, [&](const KeyEntry& entry) {
+      const bool in_leaf = entry.key >= leaf.low && (!leaf.high || entry.key < *leaf.high);
+      if (in_leaf && PresenceOf(entry) != Presence::kAbsent) visit(entry);
+      return true;
+    });
+  }
+}
+
 void KeyIndex::SplitNames() {
   // Other writers wait here before their next record, so they cannot spoil each attempt.
   const std::lock_guard<std::mutex> lock(split_mutex_);
   KeyList keys;
-  for (NameIndex::Crowded leaf; names_.NextCrowded(&leaf); keys.Clear()) {
-    PrefetchNames(leaf.hashes);
-    for (const uint32_t hash : leaf.hashes) {
-      Walk(uint64_t{hash} << 32, uint64_t{hash} << 32 | UINT32_MAX, UINT64_MAX, [&](const KeyEntry& entry) {
-        const bool in_leaf = entry.key >= leaf.low && (!leaf.high || entry.key < *leaf.high);
-        if (in_leaf && PresenceOf(entry) != Presence::kAbsent) keys.Add(entry.key);
-        return true;
-      });
-    }
+  for (NameIndex::LeafCopy leaf; names_.NextCrowded(&leaf); keys.Clear()) {
+    VisitLeaf(leaf, [&](const KeyEntry& entry) { keys.Add(entry.key); });
     names_.Split(leaf, keys);
   }
 }
@@ -117,6 +145,34 @@ void KeyIndex::ListNames(const NameQuery& query, NamePage* out) const {
     collector.TakeRank(*this);
   }
   if (hashes.size() < count) out->next = kRanks;
+}
+
+bool KeyIndex::RangeNames(const NameRangeQuery& query, NameRange* out) const {
+  if (named_shards_ != kShards) return false;
+  const size_t skipped = NamespaceBytes(query.low) + 1;
+  std::string low(query.low);
+  std::string high(query.high);
+  std::string& next = query.reverse ? high : low;
+  for (size_t examined = 0; low < high;) {
+    if (examined >= kMostExamined) {
+      out->rest = next;
+      break;
+    }
+    NameIndex::LeafCopy leaf = names_.LeafAt(next, query.reverse);
+    leaf.low = std::max(leaf.low, low);
+    leaf.high = std::min(leaf.high.value_or(high), high);
+    NameRange found;
+    VisitLeaf(leaf, [&](const KeyEntry& entry) {
+      if (!query.slots.empty() && query.slots[SlotOfKey(entry.key.substr(skipped))] == 0) return;
+      found.keys.Add(entry.key);
+      found.facts.push_back(FactsOf(entry));
+      found.versions.push_back(VersionOf(entry));
+    });
+    if (!AppendSorted(found, query, out)) break;
+    examined += leaf.hashes.size() + 1;
+    next = query.reverse ? leaf.low : *leaf.high;
+  }
+  return true;
 }
 
 bool KeyIndex::TallyNames(std::string_view database, NameTally* out) const {

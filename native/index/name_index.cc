@@ -2,6 +2,7 @@
 #include "index/name_index.h"
 
 #include <algorithm>
+#include <cstring>
 #include <iterator>
 
 #include "base/assert.h"
@@ -14,6 +15,8 @@ namespace {
 
 constexpr uint8_t kIntentFlag = 16;
 constexpr unsigned kKindShift = 5;
+constexpr size_t kVersionByteAt = 38;
+constexpr size_t kOutlineCodeAt = 39;
 
 constexpr size_t kSpareHashes = 16;  // a leaf grows in such steps
 constexpr uint64_t kMostDoubtfulBytes = 256 << 10;
@@ -70,6 +73,15 @@ NameFacts FactsOf(const KeyEntry& entry) {
     facts.live_until = std::min(facts.live_until, DeadlineOf(header.data()) - 1);  // deadlines are rounded up
   }
   return facts;
+}
+
+uint64_t VersionOf(const KeyEntry& entry) {
+  if (PresenceOf(entry) != Presence::kLive) return 0;
+  const auto& header = entry.slot[entry.slots - 1].header;
+  if (header[kHeaderFormatOffset] != kDeadlineFormat || header[kOutlineCodeAt] == 0) return 0;
+  uint64_t rest = 0;
+  std::memcpy(&rest, &header[kVotesFromOffset], sizeof(rest));
+  return rest << 8 | header[kVersionByteAt];
 }
 
 void NameIndex::Divide(const KeyList& sample) {
@@ -170,21 +182,31 @@ void NameIndex::Erase(std::string_view key, uint32_t hash) {
   leaves_.erase(named);
 }
 
-bool NameIndex::NextCrowded(Crowded* out) {
+NameIndex::LeafCopy NameIndex::CopyOf(Leaves::const_iterator named) const {
+  LeafCopy copy{named->first, std::nullopt, named->second.version, named->second.hashes};
+  copy.hashes.erase(std::ranges::unique(copy.hashes).begin(), copy.hashes.end());
+  if (++named != leaves_.end()) copy.high = named->first;
+  return copy;
+}
+
+NameIndex::LeafCopy NameIndex::LeafAt(std::string_view name, bool below) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return CopyOf(std::prev(below ? leaves_.lower_bound(name) : leaves_.upper_bound(name)));
+}
+
+bool NameIndex::NextCrowded(LeafCopy* out) {
   const std::lock_guard<std::mutex> lock(mutex_);
   for (; !crowded_.empty(); crowded_.erase(crowded_.begin())) {
     auto named = leaves_.find(*crowded_.begin());
     if (named == leaves_.end() || named->second.hashes.size() <= kLeafKeys) continue;
-    *out = {named->first, std::nullopt, named->second.version, named->second.hashes};
-    out->hashes.erase(std::ranges::unique(out->hashes).begin(), out->hashes.end());
-    if (++named != leaves_.end()) out->high = named->first;
+    *out = CopyOf(named);
     return true;
   }
   has_crowded_.store(false, std::memory_order_relaxed);
   return false;
 }
 
-void NameIndex::Split(const Crowded& leaf, const KeyList& keys) {
+void NameIndex::Split(const LeafCopy& leaf, const KeyList& keys) {
   std::vector<std::string_view> names = ViewsOf(keys);
   const std::lock_guard<std::mutex> lock(mutex_);
   const auto lower = leaves_.find(leaf.low);

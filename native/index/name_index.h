@@ -27,6 +27,8 @@ enum class Presence : uint8_t { kAbsent, kDoubtful, kLive };
 Presence PresenceOf(const KeyEntry& entry);
 // Without the rank.
 NameFacts FactsOf(const KeyEntry& entry);
+// The version in the outline of the newest record (P36), or 0.
+uint64_t VersionOf(const KeyEntry& entry);
 
 inline uint32_t ShortHash(uint64_t hash) { return static_cast<uint32_t>(hash >> 32); }
 
@@ -40,7 +42,7 @@ class NameIndex {
  public:
   static constexpr size_t kLeafKeys = 192;  // a leaf with more is crowded
 
-  struct Crowded {
+  struct LeafCopy {
     std::string low;
     std::optional<std::string> high;
     uint64_t version = 0;
@@ -56,8 +58,11 @@ class NameIndex {
   // A split needs names, and so the locks of other shards. Therefore the owner splits leaves after a change: it takes a
   // crowded leaf, looks its keys up, and passes them to Split. That has no effect if the leaf has changed meanwhile.
   bool has_crowded() const { return has_crowded_.load(std::memory_order_relaxed); }
-  bool NextCrowded(Crowded* out);
-  void Split(const Crowded& leaf, const KeyList& keys);
+  bool NextCrowded(LeafCopy* out);
+  void Split(const LeafCopy& leaf, const KeyList& keys);
+
+  // The leaf of a name. With `below`, that of the names just below it, and the name must not be empty.
+  LeafCopy LeafAt(std::string_view name, bool below) const;
 
   bool HasMoreLeaves(std::string_view prefix, size_t leaves) const;
   // The lowest short hashes from `from` on, each once, in the leaves that can have keys with the prefix.
@@ -81,6 +86,7 @@ class NameIndex {
   using Chunk = std::array<SlotTally, kChunkSlots>;
   using Chunks = std::array<std::unique_ptr<Chunk>, kHashSlots / kChunkSlots>;
 
+  LeafCopy CopyOf(Leaves::const_iterator named) const;
   void Insert(std::string_view key, uint32_t hash);
   void Erase(std::string_view key, uint32_t hash);
   void Assign(Leaf* leaf, std::span<const uint32_t> hashes);

@@ -40,6 +40,7 @@ Napi::Function SimStoreObject::Define(Napi::Env env) {
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::BuildOrder>>("buildOrder"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SumParts>>("sumParts"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::ListNames>>("listNames"),
+                         InstanceMethod<&SimStoreObject::Forward<&StoreCalls::RangeNames>>("rangeNames"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::TallyNames>>("tallyNames"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::Range>>("range"),
                          InstanceMethod<&SimStoreObject::Forward<&StoreCalls::SetMerge>>("setMerge"),

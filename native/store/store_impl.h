@@ -69,6 +69,7 @@ class StoreImpl : public Store, private WriterObserver {
   Status Digests(uint32_t first, std::span<uint64_t> out) const override;
   void SumParts(uint32_t bucket, const PartQuery& query, std::vector<uint64_t>* out) const override;
   void ListNames(const NameQuery& query, NamePage* out) const override { index_.ListNames(query, out); }
+  bool RangeNames(const NameRangeQuery& query, NameRange* out) const override { return index_.RangeNames(query, out); }
   bool TallyNames(std::string_view database, NameTally* out) const override { return index_.TallyNames(database, out); }
   bool BuildOrder(size_t limit) override { return index_.BuildOrder(limit); }
   bool ListOrdered(const KeySpan& span, size_t limit, KeyList* out) const override {

@@ -161,10 +161,15 @@ export function hasOutline(header: Uint8Array): boolean {
 export function outlineOf(header: Uint8Array, position: number, size: number): Entry {
   const code = header[AT_OUTLINE] ?? 0;
   const tombstone = code === OUTLINE_TOMBSTONE;
-  const version = u53At(header, AT_VOTES_FROM) * 256 + (header[AT_VERSION] ?? 0);
+  const version = outlinedVersion(header);
   const expiryMs = tombstone ? 0 : u32At(header, AT_EXPIRY) * 1000 - (code - OUTLINE_VALUE) * EXPIRY_STEP_MS;
   const [leader, hash] = [header[AT_LEADER] ?? 0, u53At(header, AT_ENTRY_HASH)];
   return new Outline({ position, tombstone, version, expiryMs, leader, kind: kindOf(header), hash }, size);
+}
+
+/** 0: the header has no outline. */
+export function outlinedVersion(header: Uint8Array): number {
+  return hasOutline(header) ? u53At(header, AT_VOTES_FROM) * 256 + (header[AT_VERSION] ?? 0) : 0;
 }
 
 export function isChosen(header: Uint8Array): boolean {

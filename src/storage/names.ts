@@ -13,6 +13,14 @@ export interface StoredNames {
   readonly next: number;
 }
 
+/** The first keys of a range, in its order. The ranks among its facts mean nothing. */
+export interface StoredRange extends Omit<StoredNames, "next"> {
+  /** Of each key's newest record. 0: only a read can tell. */
+  readonly versions: ArrayLike<number>;
+  /** The `low` of the rest of the range, or in reverse its `high`. Null: there is no rest. */
+  readonly rest: string | null;
+}
+
 export interface StoredTally {
   /** The slots that have keys, rising. */
   readonly slots: ArrayLike<number>;
@@ -28,6 +36,8 @@ export interface NameAccess {
    * is 0 if its keys are not wanted.
    */
   listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames;
+  /** Up to `limit` keys from `low` to before `high`, in the order of names. Null until all names are indexed. */
+  rangeNames(low: string, high: string, reverse: boolean, limit: number, slots?: ArrayBuffer): StoredRange | null;
   /** `database`: what its keys begin with. Null until `loadCache` has indexed all names. */
   tallyNames(database: string): StoredTally | null;
 }

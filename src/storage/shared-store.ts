@@ -220,6 +220,7 @@ class NamespacedStore implements Store {
         return bulk.sumParts(this.#hasPrefix ? buckets.map(inStore) : buckets, bits, leastLoss, this.#hasPrefix);
       },
       listNames: (prefix, from, limit, slots) => bulk.listNames(this.#prefix + prefix, from, limit, slots),
+      rangeNames: (low, high, ...rest) => bulk.rangeNames(this.#prefix + low, this.#prefix + high, ...rest),
       tallyNames: (database) => bulk.tallyNames(this.#prefix + database),
       visitHandles: (handles, visit) => bulk.visitHandles(handles, this.#visitorOf(visit)),
       read: (records, done) => {

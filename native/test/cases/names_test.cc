@@ -39,6 +39,22 @@ Presences ListAll(const KeyIndex& index, const std::string& prefix, size_t limit
   return found;
 }
 
+Presences RangeAll(const KeyIndex& index, std::string low, bool reverse, size_t limit) {
+  Presences found;
+  for (std::string high = low + "\xff";;) {
+    NameRange page;
+    CHECK(index.RangeNames({low, high, reverse, limit, {}}, &page));
+    CHECK(page.rest ? page.keys.size() == limit : page.keys.size() <= limit);
+    for (size_t i = 0; i < page.keys.size(); ++i) {
+      const auto [at, is_new] =
+          found.emplace(page.keys[i], page.facts[i].live_until > 0 ? Presence::kLive : Presence::kDoubtful);
+      CHECK(is_new && at == (reverse ? found.begin() : std::prev(found.end())));
+    }
+    if (!page.rest) return found;
+    (reverse ? high : low) = *page.rest;
+  }
+}
+
 CASE("threads: names that are indexed during writes are listed and counted exactly (D33)") {
   const std::array<std::string, 3> databases = {"u", std::string("\xff\0u", 3), "\xff\x0f\x01"};
   KeyIndex index(0, kHashOffset);
@@ -64,6 +80,8 @@ CASE("threads: names that are indexed during writes are listed and counted exact
         expected.insert(*it);
     }
     CHECK(ListAll(index, prefix, limit) == expected);
+    if (index.names_progress() < 1) return expected;
+    for (const bool reverse : {false, true}) CHECK(RangeAll(index, prefix, reverse, limit) == expected);
     return expected;
   };
   write(0, 1, 10);

@@ -2,8 +2,8 @@
 import { slotOfName } from "../../base/hash-slot.js";
 import { hashKey } from "../../base/hash.js";
 import type { Key } from "../../base/key.js";
-import { CLASS_LIVE, expiryTimeOf, hasIntent, kindOf } from "../../codec/record.js";
-import type { NameAccess, StoredNames, StoredTally } from "../../storage/names.js";
+import { CLASS_LIVE, expiryTimeOf, hasIntent, kindOf, outlinedVersion } from "../../codec/record.js";
+import type { NameAccess, StoredNames, StoredRange, StoredTally } from "../../storage/names.js";
 import { keyInNamespace, NAMESPACE_BITS } from "../../storage/namespace.js";
 import { KINDS } from "../../values/content.js";
 import { partOfPage, RANKS } from "../../values/key-lists.js";
@@ -26,7 +26,7 @@ export class MemoryNames implements NameAccess {
   }
 
   listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames {
-    const present = this.#present(prefix);
+    const present = this.#present((key) => key.startsWith(prefix));
     const wanted = slots === undefined ? null : new Uint8Array(slots);
     const all = [...present.keys()].filter((key) => rankOf(key) >= from && wanted?.[slotOfName(key)] !== 0);
     all.sort((a, b) => rankOf(a) - rankOf(b));
@@ -34,10 +34,24 @@ export class MemoryNames implements NameAccess {
     return { keys, facts: keys.flatMap((key) => [rankOf(key), ...factsOf(present.get(key))]), next };
   }
 
+  rangeNames(low: string, high: string, reverse: boolean, limit: number, slots?: ArrayBuffer): StoredRange {
+    const present = this.#present((key) => low <= key && key < high);
+    const wanted = slots === undefined ? null : new Uint8Array(slots);
+    const all = [...present.keys()].filter((key) => wanted?.[slotOfName(key)] !== 0).sort();
+    if (reverse) all.reverse();
+    const [keys, next] = [all.slice(0, limit), all[limit]];
+    return {
+      keys,
+      facts: keys.flatMap((key) => [0, ...factsOf(present.get(key))]),
+      versions: keys.map((key) => versionOf(present.get(key))),
+      rest: next === undefined ? null : reverse ? `${next}\0` : next,
+    };
+  }
+
   tallyNames(database: string): StoredTally {
     const bySlot = new Map<number, readonly number[]>();
     const doubtful: Key[] = [];
-    for (const [key, presence] of this.#present(database)) {
+    for (const [key, presence] of this.#present((key) => key.startsWith(database))) {
       const [keys = 0, sum = 0] = bySlot.get(slotOfName(key)) ?? [];
       bySlot.set(slotOfName(key), [keys + 1, (sum + hashKey(key)) >>> 0, 0]);
       if (presence === "doubtful") doubtful.push(key);
@@ -46,10 +60,10 @@ export class MemoryNames implements NameAccess {
     return { slots, tallies: slots.flatMap((slot) => bySlot.get(slot) ?? []), doubtful };
   }
 
-  #present(prefix: string): Map<Key, Presence> {
+  #present(isWanted: (stored: Key) => boolean): Map<Key, Presence> {
     const present = new Map<Key, Presence>();
     for (const [key, records] of this.#keys()) {
-      const presence = key.startsWith(prefix) ? presenceOf(records) : null;
+      const presence = isWanted(key) ? presenceOf(records) : null;
       if (presence !== null) present.set(keyInNamespace(key), presence);
     }
     return present;
@@ -81,4 +95,9 @@ function factsOf(presence: Presence = "doubtful"): readonly [liveUntil: number, 
   const [kind = "string", other = kind] = presence.map(kindOf);
   const seconds = presence.map((header) => ((expiryTimeOf(header) ?? 1) || NEVER) - 1);
   return kind === other ? [Math.min(...seconds), KINDS.indexOf(kind)] : [0, 0];
+}
+
+function versionOf(presence: Presence = "doubtful"): number {
+  const newest = presence === "doubtful" ? undefined : presence.at(-1);
+  return newest === undefined ? 0 : outlinedVersion(newest);
 }

@@ -6,7 +6,7 @@ import type { Cursor, KeyVisitor } from "../store.js";
 import type { OpenHandle } from "./addon.js";
 import { NativeCursor, visitScanned } from "./native-cursor.js";
 import { RequestWriter, writeKey } from "./request-writer.js";
-import type { StoredNames, StoredTally } from "../names.js";
+import type { StoredNames, StoredRange, StoredTally } from "../names.js";
 
 const PLACES_PER_HANDLE = 2n ** 64n / BigInt(HANDLES);
 
@@ -79,6 +79,10 @@ export class NativeBulk implements BulkAccess {
 
   listNames(prefix: string, from: number, limit: number, slots?: ArrayBuffer): StoredNames {
     return this.#handle.listNames(prefix, from, limit, slots);
+  }
+
+  rangeNames(low: string, high: string, reverse: boolean, limit: number, slots?: ArrayBuffer): StoredRange | null {
+    return this.#handle.rangeNames(low, high, reverse, limit, slots);
   }
 
   tallyNames(database: string): StoredTally | null {

@@ -100,6 +100,7 @@ class DrivenHandle implements OpenHandle {
   readonly buildOrder: OpenHandle["buildOrder"];
   readonly sumParts: OpenHandle["sumParts"];
   readonly listNames: OpenHandle["listNames"];
+  readonly rangeNames: OpenHandle["rangeNames"];
   readonly tallyNames: OpenHandle["tallyNames"];
   readonly range: OpenHandle["range"];
   readonly countLive: OpenHandle["countLive"];
@@ -132,6 +133,7 @@ class DrivenHandle implements OpenHandle {
     this.buildOrder = below.buildOrder.bind(below);
     this.sumParts = below.sumParts.bind(below);
     this.listNames = below.listNames.bind(below);
+    this.rangeNames = below.rangeNames.bind(below);
     this.tallyNames = below.tallyNames.bind(below);
     this.range = below.range.bind(below);
     this.countLive = below.countLive.bind(below);
