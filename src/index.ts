@@ -5,7 +5,7 @@
  * @module plogdb
  */
 export { type OpenErrorCode, PlogError, type PlogErrorCode, type WriteDoubt } from "./base/plog-error.js";
-export { type Bytes, MAX_KEY_BYTES, openNode, PlogNode, type SetOptions, type Versioned } from "./api/node.js";
+export { type Bytes, MAX_KEY_BYTES, PlogNode, type SetOptions, type Versioned } from "./api/node.js";
 export { loadConfig } from "./api/config.js";
 export type { Logs } from "./api/logs/logs.js";
 export type * from "./api/logs/types.js";
@@ -27,10 +27,16 @@ export type { ExpiresAt, NodeExpiry } from "./api/node/arguments.js";
 export type { Listing } from "./kv/listing.js";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/node/transaction.js";
 export type { ShownKind as Kind } from "./values/content.js";
-export type { KeyState, Watch, WatchOptions } from "./api/node/watch.js";
+export type { KeyOperation, NodeBatchOperation } from "./api/node/batch.js";
+export type { Encoding } from "./api/node/encodings.js";
+export type { NodeEntry, NodeRange, NodeRangeOptions } from "./api/node/range.js";
+export type { NodeView, ViewOptions, ViewTransaction } from "./api/node/view.js";
+export type { KeyState, KeysWatch, Watch, WatchOptions } from "./api/node/watch.js";
 export type { NodeBackupOptions, NodeBackupResult } from "./api/node/backup.js";
 export type { MoveOptions } from "./api/node/members.js";
 export type { NodeAddress, NodeOptions } from "./api/options.js";
 export { ConfigError, type ConfigProblem, type ServerConfig } from "./config/index.js";
 export type { NodeStats, PeerView, PLogView } from "./node/index.js";
-export { OpenError, openServer, type RunningServer } from "./server/index.js";
+export type { NodeRestoreOptions } from "./api/node/restore.js";
+export { openNode, openServer, type RunningServer } from "./open.js";
+export { OpenError } from "./server/index.js";

@@ -6,6 +6,8 @@ import { OpenError } from "../services/common/open-error.js";
 import { LimitError, WrongKind } from "../values/errors.js";
 import { DamagedStructure } from "../values/structures/tree.js";
 import type { FailReason, ReadOutcome, WriteOutcome } from "../values/operation.js";
+import { RefusedWrite } from "../values/write-batch.js";
+import { BackupError } from "../backup/backup-error.js";
 
 type NotOk = Extract<WriteOutcome, { status: "not-applied" | "unknown" }>;
 
@@ -28,6 +30,7 @@ export function callError(failure: CallFailure, access: "read" | "write"): unkno
 /** Converts what a call of the executor has thrown. Other errors are returned unchanged. */
 export function thrownError(error: unknown, doubt: WriteDoubt | undefined): unknown {
   if (error instanceof WrongKind) return wrongTypeError(doubt);
+  if (error instanceof RefusedWrite) return failureError(error.reason) ?? error;
   if (error instanceof LimitError) return new PlogError("TOO_LARGE", error.message, doubt);
   if (error instanceof DamagedStructure) return new PlogError("CORRUPT", error.message, doubt);
   return error instanceof NeedsUpgrade ? new PlogError("LOADING", error.message, doubt) : error;
@@ -83,14 +86,31 @@ export function asPlogError(error: unknown): unknown {
   return error instanceof OpenError ? new PlogError(error.code, error.message, undefined, error) : error;
 }
 
-export function closedError(): PlogError {
-  return new PlogError("FAILED", "the node was closed");
+export function closedError(outcome?: WriteDoubt): PlogError {
+  return new PlogError("FAILED", "the node was closed", outcome);
 }
 
-const PROBLEM_CODES = ["NOQUORUM", "BUSY", "LOADING", "CORRUPT", "DISKFULL", "OOM", "ELSEWHERE", "FAILED"] as const;
+/** The refusals for a reason of the cluster. */
+export const PROBLEM_CODES = [
+  "NOQUORUM",
+  "BUSY",
+  "LOADING",
+  "CORRUPT",
+  "DISKFULL",
+  "OOM",
+  "ELSEWHERE",
+  "FAILED",
+] as const;
 
 /** `problem`: an error as the server replies it, with its code as the first word. */
 export function problemError(problem: string): PlogError {
   const code = PROBLEM_CODES.find((one) => problem.startsWith(`${one} `));
   return code === undefined ? new PlogError("FAILED", problem) : new PlogError(code, problem.slice(code.length + 1));
+}
+
+/** Converts the errors of a backup's files. Other errors are returned unchanged. */
+export function backupError(error: unknown): unknown {
+  if (error instanceof BackupError)
+    return new PlogError(error.code === "data" ? "DAMAGED" : "INVALID", error.message, undefined, error);
+  return error instanceof Error && "syscall" in error ? new PlogError("IO", error.message, undefined, error) : error;
 }

@@ -6,8 +6,8 @@
  */
 import { endLoan } from "../base/byte-pool.js";
 import { setMaxListeners } from "node:events";
-import { pino } from "pino";
-import type { Key } from "../base/key.js";
+import { resolve as resolvePath } from "node:path";
+import { type Key, userKey } from "../base/key.js";
 import { PlogError } from "../base/plog-error.js";
 import type { ReplicaService } from "../replica/service.js";
 import type { NodeStats, PLogView } from "../node/index.js";
@@ -26,19 +26,19 @@ import type { ShownKind as Kind } from "../values/content.js";
 import { runAdmitted } from "../services/common/run-admitted.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
 import type { Bytes } from "../kv/bytes.js";
-import { asPlogError, closedError, failureError, readError, writeError, wrongTypeError } from "./errors.js";
+import { closedError, failureError, readError, writeError } from "./errors.js";
 import { Logs } from "./logs/logs.js";
-import { warnOfSurplus, warnOfSurplusOptions } from "../kv/no-options.js";
-import { type ServingNode, openServing } from "./node/serving.js";
-import { type NodeOptions, settingsOf } from "./options.js";
+import { warnOfSurplusOptions } from "../kv/no-options.js";
+import type { ServingNode } from "./node/serving.js";
+import type { Address } from "../config/index.js";
 import {
+  checkArray,
   checkOptions,
   deltaOf,
   type ExpiresAt,
   type Expiry,
   expiryOf,
   flagOf,
-  invalid,
   isOptions,
   keyOf,
   limitOf,
@@ -47,52 +47,65 @@ import {
   type NodeExpiry,
   nodeNameOf,
   nodeNamesOf,
+  pathOf,
   prefixOf,
   type SetOptions,
   setOptionsOf,
   signalOf,
   valueOf,
+  versionOf,
 } from "./node/arguments.js";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
-import { type KeyList, keyList, type KeysOptions, type Pages, pagesOfCluster } from "./node/keys.js";
+import { type KeyList, keyList, type KeysOptions } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster } from "./node/status.js";
-import { ExecutorCalls } from "./node/calls.js";
+import { type CallsHost, ExecutorCalls } from "./node/calls.js";
 import { NodeHash } from "./node/structures/hash.js";
 import { NodeList } from "./node/structures/list.js";
 import { NodeSet } from "./node/structures/set.js";
 import { NodeSortedSet } from "./node/structures/sorted-set.js";
 import { transact } from "./node/transact.js";
 import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
-import { abortedBy, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
+import {
+  abortedBy,
+  type KeysWatch,
+  type Watch,
+  type WatchHost,
+  watchKey,
+  type WatchOptions,
+  watchPrefix,
+} from "./node/watch.js";
 import { NodeStream } from "./node/structures/stream.js";
 import { READY_POLL_MS, StartGate } from "./node/start-gate.js";
-import { sleep } from "../services/common/timers.js";
+import { sleep, waitUntil } from "../services/common/timers.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
 import { needsPages } from "../executor/paged-calls.js";
 import { writeOutcomeOf } from "../values/steps.js";
+import { type NodeBatchOperation, writeBatch } from "./node/batch.js";
+import type { Encoding } from "./node/encodings.js";
+import { ManyKeys } from "./node/many-keys.js";
+import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
+import { readPaged, type Versioned, versionedOf } from "./node/versioned.js";
+import { NodeView, type ViewOptions } from "./node/view.js";
+import type { WaitOptions } from "./node/structures/common.js";
+import { type NodeRestoreOptions, restore } from "./node/restore.js";
 
-export { type Bytes, MAX_KEY_BYTES, type SetOptions };
+export { type Bytes, MAX_KEY_BYTES, type SetOptions, type Versioned };
 
-export interface Versioned {
-  readonly value: Uint8Array;
-  /** Rises with every change of the key, including deletions; at least 1. */
-  readonly version: number;
-  /** Expiry time in ms since 1970; undefined = never. */
-  readonly expiresAtMs: number | undefined;
-}
-
+const SETTLED_POLL_MS = 100;
 const NO_TURN = { code: "BUSY", message: "the node has too many requests under way" } as const;
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
-/** A node of a cluster in this process. {@link openNode} opens one. */
+/** A node of a cluster in this process. `openNode` opens one. */
 export class PlogNode {
   /** A replicated log for each entity, and state machines on them. */
   readonly logs: Logs;
+  /** The address in use of the HTTP port, if the node has one. */
+  readonly http: Address | null;
   readonly #service: ReplicaService;
   readonly #replica: ServingNode;
   readonly #maxValueBytes: () => number;
@@ -100,6 +113,11 @@ export class PlogNode {
   #pending = 0;
   #onIdle: (() => void) | null = null;
   readonly #calls: ExecutorCalls;
+  /** Those of running transactions, which go on for a while after `close`. */
+  readonly #transactionCalls: ExecutorCalls;
+  #transactions = 0;
+  #endsTransactions = false;
+  readonly #many: ManyKeys;
   readonly #gate: StartGate;
   readonly #nowMs = (): number => this.now();
   /** Ends the calls that have no time limit. */
@@ -110,29 +128,32 @@ export class PlogNode {
   /** @internal */
   constructor(replica: ServingNode) {
     this.#replica = replica;
+    this.http = replica.http;
     this.#service = replica.service;
     const { reach, clock, feed } = replica;
     this.#maxValueBytes = replica.maxValueBytes;
     this.#gate = new StartGate(replica);
-    this.#calls = new ExecutorCalls({
-      closed: this.#closed.signal,
-      nowMs: this.#nowMs,
-      reach,
-      clock,
-      maxValueBytes: this.#maxValueBytes,
+    const hostUntil = (refuses: () => boolean): CallsHost => ({
+      ...{ closed: this.#closed.signal, nowMs: this.#nowMs, reach, clock, maxValueBytes: this.#maxValueBytes },
       admit: async (access, run) => {
-        this.#admit(access === "write" ? "not-applied" : undefined);
+        if (refuses()) throw closedError(access === "write" ? "not-applied" : undefined);
         return this.#count(run());
       },
       enqueue: (access, bytes, run) => this.#enqueue(access === "write" ? "not-applied" : undefined, bytes, run),
     });
+    this.#calls = new ExecutorCalls(hostUntil(() => this.#closing !== null));
+    this.#transactionCalls = new ExecutorCalls(
+      hostUntil(() => this.#endsTransactions),
+      this.#calls.turns,
+    );
+    this.#many = new ManyKeys(replica, this.#calls, this.#gate);
     this.logs = new Logs({
       submit: this.#calls.submit,
       clock,
       closed: this.#closed.signal,
       maxValueBytes: this.#maxValueBytes,
       changes: () => feed,
-      pages: (prefix) => this.#pages(prefix),
+      pages: (prefix) => this.#many.pages(prefix),
     });
     setMaxListeners(0, this.#closed.signal);
     void this.failed.then((failure) => {
@@ -150,15 +171,27 @@ export class PlogNode {
    * ```
    */
   get ready(): Promise<void> {
-    return this.#untilReady();
+    return this.#until(() => this.#replica.isReady(), READY_POLL_MS);
   }
 
-  async #untilReady(): Promise<void> {
+  /**
+   * Like `ready`, but the node has also caught up and loaded its cache. Await it before you restart the next node.
+   *
+   * @example
+   * ```js
+   * await node.settled;
+   * ```
+   */
+  get settled(): Promise<void> {
+    return this.#until(() => this.#replica.isReady() && this.#replica.isSettled(), SETTLED_POLL_MS);
+  }
+
+  async #until(holds: () => boolean, pollMs: number): Promise<void> {
     for (;;) {
       this.#closed.signal.throwIfAborted();
       if (this.#failure !== null) throw this.#failure;
-      if (this.#replica.isReady()) return;
-      await sleep(this.#replica.clock, READY_POLL_MS);
+      if (holds()) return;
+      await sleep(this.#replica.clock, pollMs);
     }
   }
 
@@ -202,6 +235,26 @@ export class PlogNode {
   }
 
   /**
+   * The values of several strings, as they were at one moment. Null stands for an absent key.
+   *
+   * @example
+   * ```js
+   * await node.set("a", "1");
+   * await node.getMany(["a", "b"]); // => [Uint8Array.of(49), null]
+   * ```
+   */
+  async getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]> {
+    checkArray("keys", keys);
+    const inner = Array.from(keys, keyOf);
+    const values = await this.#calls.run({
+      keys: inner,
+      access: "read",
+      run: (all) => inner.map((key) => all.string(key)),
+    });
+    return values.map((value) => value && new Uint8Array(value));
+  }
+
+  /**
    * Whether the key exists.
    *
    * @example
@@ -228,7 +281,8 @@ export class PlogNode {
   }
 
   /**
-   * Sets the value if the key still has this version; 0 = the key is absent. Returns the new version, or null.
+   * Sets the value if the key still has this version; 0 = the key is absent. Returns the new version, or null. Like
+   * `set`, it removes the expiry time, unless it gets one or `expiresAtMs: "keep"`.
    *
    * @example
    * ```js
@@ -239,8 +293,7 @@ export class PlogNode {
    */
   async compareAndSet(key: Bytes, value: Bytes, version: number, options?: NodeExpiry): Promise<number | null> {
     warnOfUnknownOptions<NodeExpiry>("compareAndSet", options ?? {}, EXPIRY_NAMES);
-    if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
-    return this.#set(key, value, { kind: "version", version }, expiryOf(options ?? {}));
+    return this.#set(key, value, { kind: "version", version: versionOf(version) }, expiryOf(options ?? {}));
   }
 
   async #set(key: Bytes, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {
@@ -438,7 +491,27 @@ export class PlogNode {
     if (timeoutMs !== undefined && (typeof timeoutMs !== "number" || !(timeoutMs >= 0)))
       throw new RangeError("`timeoutMs` is a number from 0");
     this.#admit("not-applied");
-    return transact(this.#calls, body, timeoutMs);
+    this.#transactions++;
+    return transact(this.#transactionCalls, body, timeoutMs).finally(() => this.#transactions--);
+  }
+
+  /**
+   * Applies all operations at one moment, in their order. False: a check did not hold, and nothing was written. Unlike
+   * transactions, batches that write the same keys do not conflict: they meet at one node, and share their commits.
+   *
+   * @example
+   * ```js
+   * const operations = [
+   *   { type: "check", key: "doc/7", version: 0 },
+   *   { type: "put", key: "doc/7", value: "{}" },
+   *   { type: "sortedSet.set", key: "newest", member: "7", score: node.now() },
+   * ];
+   * await node.batch(operations); // => true
+   * await node.batch(operations); // => false
+   * ```
+   */
+  async batch(operations: readonly NodeBatchOperation[]): Promise<boolean> {
+    return writeBatch(this.#calls, operations);
   }
 
   /**
@@ -446,7 +519,7 @@ export class PlogNode {
    * key is absent.
    *
    * To follow a key, repeat the call with the returned version. Changes between two calls are not reported one by one.
-   * Rejects with a PlogError, also when `signal` is aborted (code INVALID).
+   * An aborted `{ signal }` rejects it with the signal's reason. A signal without braces makes that the cause of INVALID.
    *
    * @example
    * ```js
@@ -455,9 +528,20 @@ export class PlogNode {
    * (await created).version; // => 1
    * ```
    */
-  async waitForChange(key: Bytes, version: number, signal?: AbortSignal): Promise<Versioned | null> {
-    if (!Number.isSafeInteger(version) || version < 0) throw invalid("a version is a whole number from 0");
-    return this.#waitForChange(keyOf(key), version, signalOf(signal));
+  async waitForChange(
+    key: Bytes,
+    version: number,
+    options?: AbortSignal | Pick<WaitOptions, "signal">,
+  ): Promise<Versioned | null> {
+    const [inner, seen] = [keyOf(key), versionOf(version)];
+    if (!options || !isOptions(options) || "aborted" in options)
+      return this.#waitForChange(inner, seen, signalOf(options));
+    // With a mere warning, a call with `timeoutMs` could wait for ever.
+    if (Object.keys(options).some((name) => name !== "signal")) throw new TypeError("the only option is `signal`");
+    const signal = signalOf(options.signal);
+    return this.#waitForChange(inner, seen, signal).catch((error: unknown) => {
+      throw signal?.aborted === true ? signal.reason : error;
+    });
   }
 
   async #waitForChange(inner: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
@@ -466,7 +550,8 @@ export class PlogNode {
     const { waits } = this.#replica.feed;
     if (waits === null) throw closedError();
     for (;;) {
-      if (signal?.aborted === true) throw invalid("the wait was aborted");
+      if (signal?.aborted === true)
+        throw new PlogError("INVALID", "the wait was aborted", "not-applied", signal.reason);
       if (waits.isFull) throw new PlogError("BUSY", "too many calls wait for changes");
       const outcome = await waits.changed(inner, version, signal);
       if (this.#closing !== null) throw closedError();
@@ -491,12 +576,50 @@ export class PlogNode {
   keys(options: KeysOptions = {}): KeyList {
     checkOptions("keys", options, { prefix: true, limit: true });
     const checkOpen = (): void => this.#closed.signal.throwIfAborted();
-    return keyList(this.#pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
+    return keyList(this.#many.pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
   }
 
-  #pages(prefix: string): Pages {
-    const pages = pagesOfCluster(prefix);
-    return (cursor) => this.#runLong("keys", undefined, (services) => pages(services, cursor));
+  /**
+   * The strings of the whole cluster in the byte order of their keys, with values and versions. It promises what `keys`
+   * promises, and each value comes from a strong read. With `values: false` it lists keys of all types.
+   *
+   * @example
+   * ```js
+   * for (const id of [1, 2, 3]) await node.set(`user:${id}`, "ann");
+   * const page = node.range({ prefix: "user:", limit: 2 });
+   * (await page.toArray()).map(({ key }) => String(key)); // => ["user:1", "user:2"]
+   * (await node.range({ prefix: "user:", cursor: page.cursor }).toArray()).length; // => 1
+   * ```
+   */
+  range<const Options extends NodeRangeOptions>(options?: Options): NodeRange<NodeEntry<Options>>;
+  range(options: NodeRangeOptions = {}): NodeRange<unknown> {
+    return rangeOf(this.#many, options, (key, found) => ({ key, value: undefined, ...found }));
+  }
+
+  /**
+   * The keys under a prefix, with text as their values.
+   *
+   * @example
+   * ```js
+   * const names = node.view({ prefix: "name/", encoding: "text" });
+   * await names.set("7", "ann");
+   * await names.get("7"); // => "ann"
+   * ```
+   */
+  view(options: ViewOptions<"text">): NodeView<string>;
+  /**
+   * The same with values of any type. "json" does not check that type, but an encoding of your own can.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.set("7", { name: "ann" });
+   * await users.get("7"); // => { name: "ann" }
+   * ```
+   */
+  view<Value = unknown>(options: ViewOptions<"json" | Encoding<Value>>): NodeView<Value>;
+  view<Value>(options: ViewOptions<"text" | "json" | Encoding<Value>>): NodeView<Value> {
+    return new NodeView(this, this.#many, options);
   }
 
   /**
@@ -515,8 +638,8 @@ export class PlogNode {
    * Yields the state of each string of the cluster that changes after this call. It can skip states, or yield one twice.
    * The states of a key never go back in time. Different keys have no order.
    *
-   * Changes can be missed while nodes or connections fail, and while keys move. The watch rejects with NOQUORUM if the
-   * node is cut off, and with BUSY if 100,000 changed keys wait to be read.
+   * After a fault it catches up by itself, also with deletions. If it cannot, it rejects, and you begin a new one: with
+   * NOQUORUM if the node is cut off, and with BUSY past its limits. With `initial` it begins with the present values.
    *
    * @example
    * ```js
@@ -528,15 +651,16 @@ export class PlogNode {
    * }
    * ```
    */
-  watch(options: WatchOptions): Watch;
+  watch(options: WatchOptions): KeysWatch;
   watch(target: Bytes | WatchOptions, keyOptions: Pick<WatchOptions, "signal"> = {}): Watch {
     checkOptions("watch", keyOptions, { signal: true });
     this.#closed.signal.throwIfAborted();
     // isOptions tells the two forms apart, and keyOf refuses all that is no key.
     if (!isOptions(target)) return watchKey(this.#watchHost(), keyOf(target as Bytes), signalOf(keyOptions.signal));
     const options = { ...keyOptions, ...(target as WatchOptions) };
-    checkOptions("watch", options, { prefix: true, signal: true });
-    return watchPrefix(this.#watchHost(), prefixOf(options.prefix), signalOf(options.signal));
+    checkOptions("watch", options, { prefix: true, initial: true, signal: true });
+    const [prefix, initial] = [userKey(prefixOf(options.prefix)), flagOf("initial", options.initial)];
+    return watchPrefix(this.#watchHost(), prefix, initial, signalOf(options.signal));
   }
 
   #watchHost(): WatchHost {
@@ -545,6 +669,8 @@ export class PlogNode {
       clock: this.#replica.clock,
       closed: this.#closed.signal,
       whyUninformed: () => this.#failure ?? (this.#gate.isOpen ? whyUninformed(this.#replica) : null),
+      partsOf: (prefix) => this.#many.watchParts(prefix),
+      complete: (found) => this.#many.complete(found),
       read: (key) => this.#read(key).then((outcome) => this.#versionedOf(key, outcome)),
       waitForChange: (key, version, signal) => this.#waitForChange(key, version, signal),
     };
@@ -564,7 +690,7 @@ export class PlogNode {
   }
 
   /**
-   * Writes all keys of the cluster into a new or empty directory, for `plogdb restore`. Clients continue meanwhile. The
+   * Writes all keys of the cluster into a new or empty directory, for `restore`. Clients continue meanwhile. The
    * backup contains every write that was acknowledged before the call. It is no snapshot: it may contain any of the
    * later ones, but of a transaction all or nothing.
    * It needs a majority of each group, and rejects with BUSY if keys move to other nodes.
@@ -580,6 +706,25 @@ export class PlogNode {
     checkOptions("backup", options, { since: true, rate: true, signal: true });
     return this.#runLong("backup", signalOf(options.signal), (services, signal) =>
       backUp(services, directory, options, signal),
+    );
+  }
+
+  /**
+   * Writes the keys of a backup into the cluster, which must be empty unless `replace` is true. Resolves with their number.
+   * A damaged backup is rejected with DAMAGED before anything changes. After any other error, repeat the call with `replace`.
+   *
+   * @example
+   * ```js
+   * await node.set("greeting", "hello");
+   * await node.backup("monday");
+   * await node.restore("monday", { replace: true }); // => 1
+   * ```
+   */
+  async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
+    checkOptions("restore", options, { replace: true, signal: true });
+    const [from, replace] = [resolvePath(pathOf("directory", directory)), flagOf("replace", options.replace)];
+    return this.#runLong("restore", signalOf(options.signal), (services, signal) =>
+      restore({ services, signal, maxValueBytes: this.#maxValueBytes() }, from, { replace }),
     );
   }
 
@@ -681,8 +826,9 @@ export class PlogNode {
   }
 
   /**
-   * Completes all earlier reads and writes, then stops the node. Watches end. Listings, backups and waits that are
-   * under way reject with FAILED. It may be called again.
+   * Completes all earlier reads and writes, also those that other nodes have passed on, then stops the node. Running
+   * transactions get `requestMs` to end. Watches end. Listings, backups and waits that are under way
+   * reject with FAILED. It may be called again.
    *
    * @example
    * ```js
@@ -693,11 +839,19 @@ export class PlogNode {
    */
   close(): Promise<void> {
     if (this.#closing === null) {
-      this.#closing = this.#idle().then(() => this.#replica.close());
+      this.#closing = this.#end();
       this.#closed.abort(closedError());
       this.#replica.feed.close();
     }
     return this.#closing;
+  }
+
+  async #end(): Promise<void> {
+    const { clock, requestMs } = this.#replica;
+    await waitUntil(clock, clock.tick() + requestMs, () => this.#transactions === 0);
+    this.#endsTransactions = true;
+    await this.#idle();
+    await this.#replica.close();
   }
 
   /**
@@ -740,21 +894,14 @@ export class PlogNode {
   }
 
   #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {
-    if (read.kind !== "paged") {
-      const copy = read.found ? versionedOf(read) : null;
-      endLoan(read);
-      return copy;
-    }
-    return this.#calls.onKey(key, "read", (keyspace) => {
-      const value = keyspace.kindOf(key) && keyspace.parts(key).read(0, Infinity);
-      return (
-        value &&
-        versionedOf({ kind: "string", value, version: keyspace.stampOf(key), expiryMs: keyspace.expiryOf(key) })
-      );
-    });
+    if (read.kind === "paged") return readPaged(this.#calls.onKey, key);
+    const copy = read.found ? versionedOf(read, read.version) : null;
+    endLoan(read);
+    return copy;
   }
 
   async #read(key: Key): Promise<ReadAnswer> {
+    this.#replica.hotKeys?.note(key);
     return this.#run(undefined, key.length, async () => {
       const outcome = await runAdmitted(this.#replica.admission, 0, () => readKey(this.#service, key));
       if (outcome === null || outcome.status === "refused")
@@ -770,6 +917,7 @@ export class PlogNode {
     bytes = typeof given === "function" ? 0 : valueBytes(given),
   ): Promise<WriteAnswer> {
     const inner = keyOf(key);
+    this.#replica.hotKeys?.note(inner);
     let outcome = await this.#run("not-applied", inner.length + bytes, async () => {
       const operation = typeof given === "function" ? given() : given;
       return answerOf(
@@ -786,13 +934,17 @@ export class PlogNode {
   }
 
   #admit(outcome: "not-applied" | undefined): void {
-    if (this.#closing !== null) throw new PlogError("FAILED", "the node was closed", outcome);
+    if (this.#closing !== null) throw closedError(outcome);
   }
 }
 
 warnOfSurplusOptions(PlogNode.prototype, {
   get: 1,
   getWithVersion: 1,
+  getMany: 1,
+  range: 1,
+  view: 1,
+  batch: 1,
   has: 1,
   set: 3,
   compareAndSet: 4,
@@ -813,6 +965,7 @@ warnOfSurplusOptions(PlogNode.prototype, {
   watch: 2,
   status: 0,
   backup: 2,
+  restore: 2,
   addNodes: 2,
   removeNodes: 2,
   replaceNode: 3,
@@ -831,38 +984,4 @@ function answerOf(outcome: WriteOutcome | null): WriteAnswer {
 function whyUninformed(node: ServingNode): PlogError | null {
   if (node.service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
   return node.holdsKeys() ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
-}
-
-/** Copies the value, because the entry's bytes may still be needed for messages to peers. */
-function versionedOf({
-  kind,
-  value,
-  version,
-  expiryMs,
-}: Pick<ReadAnswer, "kind" | "value" | "version" | "expiryMs">): Versioned {
-  if (kind !== "string") throw wrongTypeError(undefined);
-  return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
-}
-
-/**
- * Opens one replica of a cluster in this process. Rejects with a PlogError and leaves nothing open. It does not wait for the
- * other nodes. Calls do, for up to `requestMs`, and so does {@link PlogNode.ready}, without a limit.
- *
- * @example
- * ```js
- * import { openNode } from "plogdb";
- *
- * const node = await openNode({ cluster: "demo", node: "n1", data: "data/n1", nodes: { n1: "127.0.0.1:7101" } });
- * await node.set("greeting", "hello");
- * await node.close();
- * ```
- */
-export async function openNode(options: NodeOptions): Promise<PlogNode> {
-  warnOfSurplus("openNode", arguments.length, 1);
-  const settings = settingsOf(options);
-  try {
-    return new PlogNode(await openServing(settings, options.log ?? pino({ level: "silent" })));
-  } catch (error) {
-    throw asPlogError(error);
-  }
 }

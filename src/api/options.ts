@@ -90,7 +90,7 @@ export interface NodeOptions {
   /** Time limit of a request in ms; default 3000. A request that is not decided by then ends with an error. */
   readonly requestMs?: number;
   /**
-   * Limits of anti-entropy, which keeps the data of all nodes equal: keys fetched per second (default 20,000), bytes
+   * Limits of anti-entropy, which keeps the data of all nodes equal: keys fetched per second (default 320,000), bytes
    * fetched per second (default "64MiB"), and seconds between two verifications as long as they find no differences
    * (default 60).
    */
@@ -99,6 +99,17 @@ export interface NodeOptions {
     readonly bytesPerSecond?: number | string;
     readonly verifySeconds?: number;
   };
+  /**
+   * Address for the HTTP port of a server: metrics, probes, the console and the HTTP API. It gives access to all keys, so
+   * any but a loopback address needs `httpTls` with `clientCa`, or `protectedMode: false`. Default: none.
+   */
+  readonly http?: string | undefined;
+  /** PEM files for TLS at `http`. With `clientCa`, each client needs a certificate. */
+  readonly httpTls?: { readonly cert: string; readonly key: string; readonly clientCa?: string };
+  /** False: the network of `http` is trusted. */
+  readonly protectedMode?: boolean;
+  /** Address for /livez and /readyz alone, which needs no protection. Default: none. */
+  readonly probes?: string | undefined;
   /** A pino logger. By default nothing is logged. */
   readonly log?: Logger;
 }
@@ -126,6 +137,10 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   peerTls: { cert: true, key: true, ca: true },
   requestMs: true,
   repair: { keysPerSecond: true, bytesPerSecond: true, verifySeconds: true },
+  http: true,
+  httpTls: { cert: true, key: true, clientCa: true },
+  protectedMode: true,
+  probes: true,
   log: true,
 };
 

@@ -65,8 +65,10 @@ export class Executor {
   onWatched: (key: Key) => void = () => undefined;
   /** While it is null, calls cannot list keys. */
   lister: Lister | null = null;
-  /** While it is null, this node runs no calls of others. */
+  /** While it is null, this node runs no Redis commands of others. */
   unpack: Unpack | null = null;
+  /** True if a transaction of the library has reserved the key. Then `resume` is called when its turn has ended. */
+  awaitsTurn: ((key: Key, resume: () => void) => boolean) | null = null;
   readonly hosts: Hosts;
   /** Calls that have found nothing, and wait. */
   waiting = 0;
@@ -160,8 +162,20 @@ export class Executor {
       if (call.wait.timeoutMs > 0) this.#cancelAfter(job, call.wait.timeoutMs);
     }
     this.#deadlines.add(job);
-    this.#dispatch(job);
+    if (this.awaitsTurn !== null && call.access === "write" && (guest !== null || call.pack !== undefined))
+      this.#dispatchInTurn(job, 0);
+    else this.#dispatch(job);
     return job;
+  }
+
+  /** The claims of a transaction keep only other nodes away (C4), and not the calls that travel to this one. */
+  #dispatchInTurn(job: Job, from: number): void {
+    const { clock } = this.#parts;
+    let at = from;
+    const resume = (): void => clock.defer(() => this.#dispatchInTurn(job, at + 1));
+    for (let key = job.keys[at]; key !== undefined; key = job.keys[++at])
+      if (this.awaitsTurn?.(key, resume) === true) return;
+    if (!job.isOver) this.#dispatch(job);
   }
 
   /** The node has learned of a change. */

@@ -8,7 +8,7 @@ import { StoreError, statusError } from "../storage/errors.js";
 import type { Store } from "../storage/store.js";
 import { expiryOf, NEVER } from "./expiry.js";
 import { stateOf } from "./reads.js";
-import { sortedKeys } from "./sorted-keys.js";
+import { sortedKeys } from "../storage/sorted-keys.js";
 import type { CallBatch } from "./call-batch.js";
 import { getHeapStatistics } from "node:v8";
 import { Spill, SpilledValue } from "./spill.js";

@@ -48,7 +48,7 @@ export interface RangeQuery {
   readonly values: boolean;
 }
 
-const RANGE_NAMES: OptionNames<RangeOptions> = {
+export const RANGE_NAMES: OptionNames<RangeOptions> = {
   gt: true,
   gte: true,
   lt: true,
@@ -102,12 +102,12 @@ function spanOf({ gt, gte, lt, lte, prefix, reverse = false }: RangeOptions): Ke
 const higher = (a: string, b: string): string => (a > b ? a : b);
 const lower = (a: string | null, b: string): string => (a !== null && a < b ? a : b);
 
-export function queryOf(call: string, options: RangeOptions = {}): RangeQuery {
+export function queryOf(call: string, options: RangeOptions = {}, names = RANGE_NAMES): RangeQuery {
   const given: unknown = options; // callers in JavaScript pass anything
   if (typeof given !== "object" || given === null || Array.isArray(given) || ArrayBuffer.isView(given)) {
     throw new TypeError(`the \`options\` of ${call} are an object, such as { prefix }`);
   }
-  warnOfUnknownOptions(call, options, RANGE_NAMES);
+  warnOfUnknownOptions(call, options, names);
   const { limit = Number.POSITIVE_INFINITY, values = true } = options;
   return { span: spanOf(options), limit: limitOf(limit), values: flagOf("values", values) };
 }

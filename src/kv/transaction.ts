@@ -8,7 +8,7 @@ import type { KeySpan, Page } from "../storage/native/ordered-pages.js";
 import { type Commit, Commits } from "./commits.js";
 import { type ExpiryOptions, expiryOf, expiryOption, headerWithExpiry } from "./expiry.js";
 import { Reader, READER_ARGUMENTS, type StableView } from "./snapshot.js";
-import { coveredBy, overlay, sortedKeys } from "./sorted-keys.js";
+import { coveredBy, overlay, sortedKeys } from "../storage/sorted-keys.js";
 import { type Bytes, deletionOf, keyOf, putOf, valueOf, type Write } from "./values.js";
 import { MomentView, type PresentView, type View } from "./views.js";
 import { copyOf, costOf } from "./writer.js";

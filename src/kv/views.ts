@@ -5,7 +5,7 @@ import type { KeySpan, Page, PageFilter } from "../storage/native/ordered-pages.
 import { EXPIRING_CLASS, expiryOf } from "./expiry.js";
 import { type Earlier, stateAt } from "./history.js";
 import { readRecord, stateOf } from "./reads.js";
-import { entriesIn, overlay } from "./sorted-keys.js";
+import { entriesIn, overlay } from "../storage/sorted-keys.js";
 import { JOURNAL_CLASS, isJournalKey, MAX_KEY_BYTES } from "./values.js";
 import type { Writer } from "./writer.js";
 import { SpilledValue } from "./spill.js";

@@ -3,7 +3,7 @@ import { SLOTS } from "../base/hash-slot.js";
 import { databaseNamespace, type Key } from "../base/key.js";
 import type { SlotInterval } from "../map/cluster-map.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
-import { KINDS } from "../values/content.js";
+import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
@@ -18,6 +18,23 @@ export interface MemberPage extends RankedPage {
   readonly doubtful: readonly number[];
   /** The number of names that were compared with the pattern. */
   readonly examined: number;
+}
+
+/** The stored keys of one database from `low` to before `high`. */
+export interface NameSpan {
+  readonly low: string;
+  readonly high: string;
+  readonly reverse: boolean;
+}
+
+/** The version of a key that may also be absent, expired or of another type. */
+export const DOUBTFUL = -1;
+
+/** The first keys of a span that may exist. See StoredRange; a version can also be DOUBTFUL. */
+export interface MemberRange {
+  readonly keys: readonly Key[];
+  readonly versions: readonly number[];
+  readonly rest: string | null;
 }
 
 export interface MemberTally {
@@ -57,21 +74,41 @@ export class GroupNames {
 
   /** Examines about `limit` names. Throws a LimitError if the pattern takes too long for one of them. */
   list(filter: KeyFilter, slots: Slots, from: number, limit: number): MemberPage {
-    const { names, wallMs, hasMutePeer } = this.source;
+    const { names } = this.source;
     const wanted = new NameFilter(filter);
     const { keys, facts, next } = listAll(names, wanted.prefixes, from, limit, maskOf(slots));
     const page = { keys: [] as Key[], ranks: [] as number[], doubtful: [] as number[], examined: keys.length, next };
     for (const [at, key] of keys.entries()) {
       const rank = facts[3 * at] ?? 0;
       if (wanted.steps > MAX_MATCH_STEPS && rank !== facts[3 * at - 3]) return { ...page, examined: at, next: rank };
-      const isLive = !hasMutePeer && wallMs < (facts[3 * at + 1] ?? 0) * 1000;
-      const kind = KINDS[facts[3 * at + 2] ?? 0] ?? "string";
-      if ((isLive && !hasType(filter, kind)) || !wanted.matches(key)) continue;
-      if (!isLive) page.doubtful.push(page.keys.length);
+      const kind = this.#liveKind(facts, at);
+      if ((kind !== null && !hasType(filter, kind)) || !wanted.matches(key)) continue;
+      if (kind === null) page.doubtful.push(page.keys.length);
       page.keys.push(key);
       page.ranks.push(rank);
     }
     return page;
+  }
+
+  /** Of the filter, only `type` counts. Null as for `tally`. */
+  range(filter: KeyFilter, slots: Slots, { low, high, reverse }: NameSpan, limit: number): MemberRange | null {
+    const stored = this.source.names.rangeNames(low, high, reverse, limit, maskOf(slots));
+    if (stored === null) return null;
+    const range = { keys: [] as Key[], versions: [] as number[], rest: stored.rest };
+    for (const [at, key] of stored.keys.entries()) {
+      const kind = this.#liveKind(stored.facts, at);
+      if (kind !== null && !hasType(filter, kind)) continue;
+      range.keys.push(key);
+      range.versions.push(kind === null ? DOUBTFUL : (stored.versions[at] ?? 0));
+    }
+    return range;
+  }
+
+  /** Null: the key is doubtful. */
+  #liveKind(facts: StoredNames["facts"], at: number): Kind | null {
+    const { wallMs, hasMutePeer } = this.source;
+    const isLive = !hasMutePeer && wallMs < (facts[3 * at + 1] ?? 0) * 1000;
+    return isLive ? (KINDS[facts[3 * at + 2] ?? 0] ?? "string") : null;
   }
 
   /** Null for a short time after the start, until the store has indexed its names. */

@@ -16,7 +16,7 @@ import { warnOfUnknownOptions } from "../config/known-options.js";
 import type { ConfigSource } from "../services/common/lone-node.js";
 import { OpenError } from "../services/common/open-error.js";
 import { openRunningNode } from "../services/replica.js";
-import { type RunningServer, startServer } from "./server.js";
+import { startServer } from "./server.js";
 
 export type { ConfigSource } from "../services/common/lone-node.js";
 export { OpenError } from "../services/common/open-error.js";
@@ -24,29 +24,12 @@ export type { NodeFacts } from "../services/replica.js";
 export type { RunningServer } from "./server.js";
 export { checkConfig } from "./check-config.js";
 
-/**
- * Opens the replica of a configuration and serves it. Rejects with an OpenError; nothing is left open then.
- *
- * Without `log` nothing is logged, as with openNode. Damage to data is reported in the log, with `alarm: true`. So in
- * production, pass a pino logger or watch /metrics. The command `plogdb server` logs JSON lines to stderr in this way.
- *
- * `source` reads the configuration that the next start will use. Pass it if that configuration can change while the
- * server runs.
- *
- * @example
- * ```js
- * import { loadConfig, openServer } from "plogdb";
- *
- * const server = await openServer(loadConfig("n1.yaml", process.env, {}));
- * console.log(`Redis clients connect to port ${server.client.port}`);
- * await server.close();
- * ```
- */
+/** Opens the replica of a configuration and serves it. src/open.ts has the public form. */
 export function openServer(
   config: ServerConfig,
   log: Logger = pino({ level: "silent" }),
   source: ConfigSource | null = null,
-): Promise<RunningServer> {
+): ReturnType<typeof startServer> {
   warnOfUnknownOptions("openServer", config, CONFIG_NAMES);
   if ((config.workers ?? 1) > 1) {
     return Promise.reject(new OpenError("CONFIG", "workers: each needs a process of its own; use plogdb server"));

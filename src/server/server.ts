@@ -26,6 +26,7 @@ import { failureOf } from "./log-output.js";
 import { isReady, settledCheck } from "../services/monitoring/readiness.js";
 import { drillTakeovers } from "./warm-up/drill.js";
 import { WarmUp } from "./warm-up/warm-up.js";
+import type { HostedNode } from "../services/hosted-node.js";
 
 /** The parts of a replica that a server uses. */
 export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "close">;
@@ -86,7 +87,7 @@ export async function startServer(
   open: NodeOpener,
   limits: ServerLimits = limitsFrom(config),
   source: ConfigSource | null = null,
-): Promise<RunningServer & Pick<RespListener, "adopt">> {
+): Promise<RunningServer & Pick<RespListener, "adopt"> & { readonly hosted: HostedNode }> {
   const commands = new CommandTable(COMMANDS);
   const context = new ServerContext(config, limits, commands, source);
   const shutdownAsked = new Promise<string>((resolve) => {
@@ -118,7 +119,7 @@ export async function startServer(
     ]);
     throw error;
   }
-  const detach = await attachWithSettings(context, replica, log);
+  const { services, detach } = await attachWithSettings(context, replica, log);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
@@ -135,6 +136,7 @@ export async function startServer(
     facts: replica.facts,
     failed: replica.failed,
     shutdownAsked,
+    hosted: { ...hostedBy(context, services), failed: replica.failed, http: httpAddress, close },
     adopt: (socket) => resp.adopt(socket),
     reload: followSettings({ context, replica, resp, http, log }),
     close,
@@ -142,8 +144,12 @@ export async function startServer(
   };
 }
 
-/** Ends the recovery once the stored users are known. Returns the function that ends the node's services. */
-async function attachWithSettings(context: ServerContext, replica: OpenNode, log: Logger): Promise<() => void> {
+/** Ends the recovery once the stored users are known. `detach` ends the node's services. */
+async function attachWithSettings(
+  context: ServerContext,
+  replica: OpenNode,
+  log: Logger,
+): Promise<{ readonly services: Services; readonly detach: () => void }> {
   const { users, feed, sharedScripts, pause, restoreHold, tracking } = context;
   const services = connectNode(context, replica, log);
   const host = { ...services, service: replica.service, notes: replica.notes };
@@ -154,7 +160,7 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
     (context.config.warmUp ?? context.source?.startsScripts) === true ? new WarmUp(context, services) : null;
   const drill = warmUp === null ? null : drillTakeovers(services);
   context.sentinel.open(services);
-  return () => {
+  const detach = (): void => {
     warmUp?.close();
     drill?.cancel();
     services.executor.unpack = null;
@@ -172,6 +178,7 @@ async function attachWithSettings(context: ServerContext, replica: OpenNode, log
     ])
       part.close();
   };
+  return { services, detach };
 }
 
 /** Opens the services of a node for a server. Commands reach them once they are its `node`. */
@@ -194,7 +201,12 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
   return services;
 }
 
-function probesOf(context: ServerContext, log: Logger): ProbeListener {
+export function hostedBy(context: ServerContext, services: Services): Omit<HostedNode, "failed" | "http" | "close"> {
+  const { feed, config } = context;
+  return { services, feed, requestMs: config.timeouts.requestMs, maxValueBytes: () => context.limits.maxValueBytes };
+}
+
+export function probesOf(context: ServerContext, log: Logger): ProbeListener {
   const onRejected = (): number => context.counters.rejectedConnections++;
   const passes = (probe: Probe): boolean =>
     probe === "/livez" || (isReady(context.node) && (probe === "/readyz" || settledCheck(context.node).ok));

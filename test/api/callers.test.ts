@@ -50,7 +50,10 @@ describe("the context of a caller", () => {
         node?.logs.stateMachine({
           prefix: "log",
           appliedIndex: () => note() && applied,
-          apply: () => void (note(), applied++),
+          apply: () => {
+            note();
+            applied++;
+          },
         }),
       );
       const events = user.run(99, () => node?.logs.follow("log", { from: () => Math.min(1, note()) }));

@@ -171,17 +171,22 @@ it("lists, watches and backs up several groups, also without one node", SLOW, as
   const { first, last, all } = await openCluster(6, { storage: { ...STORAGE, ordered: true } });
   await expect.poll(() => sorted(first.keys()), PATIENT).toEqual([]);
   const watch = first.watch({ prefix: "a" });
+  await watch.ready;
   const others = await fill(first, "b", 300);
   const keys = await fill(last, "a", 100);
   const seen = new Set<string>();
   const reading = (async () => {
     while (seen.size < keys.length) seen.add(await next(watch));
   })();
-  // A stalled process can miss changes of other groups, so the keys change until each was reported.
-  await expect.poll(() => fill(last, "a", 100).then(() => seen.size), PATIENT).toBe(keys.length);
   await reading;
   expect(seen).toEqual(new Set(keys.map((key) => `${key}=${key}`)));
   await expect.poll(() => sorted(first.keys({ prefix: "a" })), PATIENT).toEqual(keys);
+  const page = first.range({ prefix: "a", reverse: true, limit: 30 });
+  const entries = [
+    ...(await page.toArray()),
+    ...(await last.range({ prefix: "a", reverse: true, cursor: page.cursor }).toArray()),
+  ];
+  expect(entries.map(({ value }) => text(value))).toEqual(keys.toReversed());
   expect((await first.status()).keys).toBeLessThan(400);
   // The cluster map is at three of the nodes. The others pass an order on.
   for (const node of all) await expect(node.removeNodes(["n9"])).rejects.toThrow("there is no node n9");

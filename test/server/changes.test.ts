@@ -2,7 +2,7 @@
 // are limited in number. Method: a real node with a memory store, several connections, RESP2 and RESP3, HTTP, and the
 // library.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openNode } from "../../src/api/node.js";
+import { openNode } from "../../src/index.js";
 import { freePort, until } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";

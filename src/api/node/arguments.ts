@@ -89,6 +89,11 @@ export function valueOf(value: Bytes, maxBytes: number): Uint8Array {
   throw new PlogError("TOO_LARGE", `a value has at most ${maxBytes} bytes, not ${bytes.length}`, "not-applied");
 }
 
+export function versionOf(version: number): number {
+  if (Number.isSafeInteger(version) && version >= 0) return version;
+  throw invalid("a version is a whole number from 0");
+}
+
 export function deltaOf(by: bigint | number): bigint {
   if (typeof by === "number" && !Number.isSafeInteger(by)) throw invalid("an increment is a whole number");
   return BigInt(by);
@@ -96,6 +101,10 @@ export function deltaOf(by: bigint | number): bigint {
 
 export function isOptions(given: unknown): boolean {
   return Object.prototype.toString.call(given) === "[object Object]";
+}
+
+export function checkArray(name: string, given: unknown): void {
+  if (!Array.isArray(given)) throw new TypeError(`\`${name}\` is an array`);
 }
 
 export function checkOptions<T>(call: string, options: T, known: OptionNames<T>): void {

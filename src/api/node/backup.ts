@@ -1,7 +1,6 @@
 /** The backup of `plogdb backup`, made by a node. It reads the members over its connections to them. */
 import { resolve } from "node:path";
 import { releasesWith, TRANSACTIONS_LEVEL } from "../../base/levels.js";
-import { BackupError } from "../../backup/backup-error.js";
 import { type BackupSource, ClusterBackup } from "../../backup/cluster/cluster-backup.js";
 import { reportCompletion } from "../../backup/cluster/completion.js";
 import { MemberLink, NotNow } from "../../backup/cluster/members.js";
@@ -14,6 +13,7 @@ import { type ClusterMap, placedGroups } from "../../map/index.js";
 import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
 import type { Services } from "../../services/services.js";
 import { pathOf } from "./arguments.js";
+import { backupError } from "../errors.js";
 
 export interface NodeBackupOptions {
   /** Directory of an earlier backup of this cluster. Only what has changed is read, and unchanged files are shared. */
@@ -77,9 +77,7 @@ function rateOf(rate: unknown): number {
 function converted(error: unknown): unknown {
   if (error instanceof NotServed) return new PlogError("NOQUORUM", error.problem);
   if (error instanceof Outpaced) return new PlogError("BUSY", error.message);
-  if (error instanceof BackupError)
-    return new PlogError(error.code === "data" ? "DAMAGED" : "INVALID", error.message, undefined, error);
-  return error instanceof Error && "syscall" in error ? new PlogError("IO", error.message, undefined, error) : error;
+  return backupError(error);
 }
 
 function sourceOf(services: Services, signal: AbortSignal): BackupSource {

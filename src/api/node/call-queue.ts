@@ -5,6 +5,8 @@
 import { getHeapStatistics } from "node:v8";
 import type { Clock } from "../../base/clock.js";
 import { PlogError, type WriteDoubt } from "../../base/plog-error.js";
+import type { Vitals } from "../../services/monitoring/vitals.js";
+import { PROBLEM_CODES } from "../errors.js";
 
 export interface QueueLimits {
   /** Calls that have begun and not ended. */
@@ -29,6 +31,8 @@ interface Waiting {
 export class CallQueue {
   /** Calls that were rejected with BUSY, by the queue or by the node. */
   refusedBusy = 0;
+  readonly #failures = { refused: 0, unknown: 0 };
+  #vitals: Vitals | null = null;
   readonly #clock: Clock;
   readonly #requestTicks: number;
   readonly #limits: QueueLimits;
@@ -44,9 +48,22 @@ export class CallQueue {
     this.#limits = limits;
   }
 
+  /** Adds the latencies and failures of the calls to what the node reports. */
+  reportTo(vitals: Vitals): void {
+    const { countClients, countFailures } = (this.#vitals = vitals);
+    vitals.countClients = () => {
+      const ofPorts = countClients();
+      return { ...ofPorts, refusedBusy: ofPorts.refusedBusy + this.refusedBusy };
+    };
+    vitals.countFailures = () => {
+      const { refused, unknown } = countFailures();
+      return { refused: refused + this.#failures.refused, unknown: unknown + this.#failures.unknown };
+    };
+  }
+
   /** `run` must not wait for a later call. If the node does not serve it, it rejects with a PlogError. */
   pass<T>(doubt: WriteDoubt | undefined, dataBytes: number, run: () => Promise<T>): Promise<T> {
-    if (this.#first === null && this.#running < this.#limits.running) return this.#run(run);
+    if (this.#first === null && this.#running < this.#limits.running) return this.#run(run, doubt);
     const bytes = CALL_BYTES + dataBytes;
     if (this.#waitingBytes + bytes > this.#limits.waitingBytes) {
       const text = `waiting calls take ${Math.round(this.#waitingBytes / 2 ** 20)} MiB; await some before you make more`;
@@ -61,7 +78,8 @@ export class CallQueue {
     });
   }
 
-  async #run<T>(run: () => Promise<T>): Promise<T> {
+  async #run<T>(run: () => Promise<T>, doubt: WriteDoubt | undefined): Promise<T> {
+    const sinceUs = this.#clock.microseconds();
     this.#running++;
     try {
       // A `run` that throws must end later too, or a queue of such calls would overflow the stack.
@@ -74,8 +92,9 @@ export class CallQueue {
       throw error;
     } finally {
       this.#running--;
+      this.#vitals?.[doubt === undefined ? "readLatency" : "writeLatency"].record(this.#clock.microseconds() - sinceUs);
       const next = this.#first;
-      if (next !== null) this.#remove(next).resolve(this.#run(next.run));
+      if (next !== null) this.#remove(next).resolve(this.#run(next.run, next.doubt));
     }
   }
 
@@ -96,6 +115,8 @@ export class CallQueue {
 
   #count({ code }: PlogError): void {
     if (code === "BUSY") this.refusedBusy++;
+    if (code === "UNKNOWN") this.#failures.unknown++;
+    else if (PROBLEM_CODES.some((one) => one === code)) this.#failures.refused++;
   }
 
   #remove(first: Waiting): Waiting {

@@ -30,9 +30,9 @@ export class ExecutorCalls {
   readonly host: CallsHost;
   readonly turns: KeyTurns;
 
-  constructor(host: CallsHost) {
+  constructor(host: CallsHost, turns = new KeyTurns(host.clock)) {
     this.host = host;
-    this.turns = new KeyTurns(host.clock);
+    this.turns = turns;
   }
 
   /** Like `Executor.submit`. */
@@ -86,8 +86,12 @@ export class ExecutorCalls {
     }
   }
 
-  run<Result>(call: Call<Result>): Promise<Result> {
-    return this.#admitted(call, () => this.#resultOf(call));
+  /** `prepare` is called when the call has its turn, and the node has started. */
+  run<Result>(call: Call<Result>, prepare?: () => void): Promise<Result> {
+    return this.#admitted(call, () => {
+      prepare?.();
+      return this.#resultOf(call);
+    });
   }
 
   #admitted<T>({ access, bytes = 0 }: Pick<Call, "access" | "bytes">, run: () => Promise<T>): Promise<T> {

@@ -7,7 +7,10 @@ import type { ServedNode } from "../../services/services.js";
 const MOST_NAMES = 110_000;
 
 /** The returned function is true once each group has answered a read. Until then, each call begins the missing reads. */
-export function otherGroupsAnswer({ layout, service }: ServedNode, nodeId: string): () => boolean {
+export function otherGroupsAnswer(
+  { layout, service }: Pick<ServedNode, "layout" | "service">,
+  nodeId: string,
+): () => boolean {
   const states = new Map<number, "asked" | "answered">();
   const keyIn = (group: number): Key => {
     let number = 0;

@@ -23,6 +23,9 @@ export class KeyTurns {
     return this.#followers.has(key);
   }
 
+  /** See `Executor.awaitsTurn`. */
+  readonly awaits = (key: Key, resume: () => void): boolean => this.#followers.get(key)?.push(resume) !== undefined;
+
   /** Calls `run` when the present turns on the key have ended. The calls keep their order. */
   after<T>(key: Key, run: () => Promise<T>): Promise<T> {
     const followers = this.#followers.get(key);

@@ -1,10 +1,7 @@
 /** Lists keys by prefix, from a majority of each group. Between two pages, a listing holds nothing in any node. */
 import { clientBytes, type Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { type KeyPage, patternOfPrefix, RANKS } from "../../values/key-lists.js";
+import { type KeyPage, RANKS } from "../../values/key-lists.js";
 import type { Bytes } from "../../kv/bytes.js";
-import type { Services } from "../../services/services.js";
-import { problemError } from "../errors.js";
 import { listingOf } from "../../kv/listing.js";
 
 export interface KeysOptions {
@@ -30,8 +27,6 @@ export interface KeyList extends AsyncIterableIterator<Uint8Array> {
 /** Reads the pages of one listing. The first cursor is 0. Rejects with a PlogError. */
 export type Pages = (cursor: number) => Promise<KeyPage>;
 
-const KEYS_PER_PAGE = 1000;
-
 export function nameOf(key: Key): Uint8Array {
   return Buffer.from(clientBytes(key), "latin1");
 }
@@ -52,16 +47,4 @@ async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): Asyn
     left -= keys.length;
     cursor = next;
   }
-}
-
-export function pagesOfCluster(prefix: string): (services: Services, cursor: number) => Promise<KeyPage> {
-  const filter = { database: 0, pattern: patternOfPrefix(prefix) };
-  return async ({ clusterKeys, layout, config }, cursor) => {
-    if (layout.ranges.length === 0 || !layout.nodeIds.includes(config.nodeId)) {
-      throw new PlogError("LOADING", "this node has not been added to its cluster yet");
-    }
-    const page = await clusterKeys.readPage(filter, cursor, KEYS_PER_PAGE);
-    if ("code" in page) throw problemError(`${page.code} ${page.message}`);
-    return page;
-  };
 }

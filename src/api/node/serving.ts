@@ -13,13 +13,16 @@ import { Vitals } from "../../services/monitoring/vitals.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
 import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
-import { isReady } from "../../services/monitoring/readiness.js";
+import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
 import { CallQueue } from "./call-queue.js";
 import { otherGroupsAnswer } from "./first-contact.js";
 import { emitWarnings } from "../../storage/places/place.js";
 import { nextTick } from "../../storage/real-timers.js";
 import { EmbeddedClock, pausingMicroseconds } from "../../node/embedded-clock.js";
 import { SystemClock } from "../../node/system-clock.js";
+import type { Address } from "../../config/index.js";
+import type { HostedNode } from "../../services/hosted-node.js";
+import type { HotKeys } from "../../services/monitoring/hot-keys.js";
 
 /** Most bytes of values in unfinished writes. Further writes wait. */
 const MAX_WRITING_BYTES = 256 << 20;
@@ -36,24 +39,34 @@ export interface ServingNode {
   /** Resolves if the replica stops because of an error. */
   readonly failed: Promise<OpenError>;
   readonly requestMs: number;
+  readonly http: Address | null;
+  /** For the console. */
+  readonly hotKeys?: HotKeys | undefined;
   /** The longest wait of a call for the first contact with the other nodes. */
   readonly startWaitMs: number;
   /** True if calls can succeed now. */
   isReady(): boolean;
+  /** True once it can do the work of another node. */
+  isSettled(): boolean;
   holdsKeys(): boolean;
   /** Runs the method `call` of PlogNode on the services of the node's present process. */
   withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T>;
   close(): Promise<void>;
 }
 
-/** Rejects with an OpenError, and leaves nothing open then. */
-export async function openServing(config: NodeSettings, log: Logger): Promise<ServingNode> {
+/** Opens a node with ports around it. Rejects with an OpenError, and leaves nothing open then. */
+export type OpenHosted = (config: NodeSettings, log: Logger, clock: Clock) => Promise<HostedNode>;
+
+/** Rejects like OpenHosted. */
+export async function openServing(config: NodeSettings, log: Logger, openHosted?: OpenHosted): Promise<ServingNode> {
   const certificates = certificatesOf({ tls: null, httpTls: null, peerTls: config.peerTls });
   const clock = new EmbeddedClock(new SystemClock(), config.timeouts.requestMs);
   try {
-    const node = await openRunningNode(config, log, { clock });
-    emitWarnings(node.placeWarnings ?? []);
-    const serving = serve(node, config, log, certificates, clock);
+    const serving =
+      openHosted === undefined
+        ? serve(await openRunningNode(config, log, { clock }), config, log, certificates, clock)
+        : serveHosted(await openHosted(config, log, clock));
+    emitWarnings(await serving.withServices("status", ({ vitals }) => Promise.resolve(vitals.placeWarnings)));
     return { ...serving, close: () => serving.close().finally(() => clock.close()) };
   } catch (error) {
     clock.close();
@@ -61,6 +74,7 @@ export async function openServing(config: NodeSettings, log: Logger): Promise<Se
   }
 }
 
+/** A node without ports. */
 export function serve(
   node: ServedNode & Pick<RunningNode, "failed" | "close" | "renewCertificates">,
   config: NodeSettings,
@@ -68,7 +82,7 @@ export function serve(
   certificates: readonly CertificateReport[] = [],
   clock: Clock = new SystemClock(),
 ): ServingNode {
-  const { service, failed, layout } = node;
+  const { service, failed } = node;
   const { requestMs } = config.timeouts;
   let { maxValueBytes } = config.storage;
   followLargestValue(node, maxValueBytes, log, (bytes) => {
@@ -77,8 +91,7 @@ export function serve(
   const vitals = new Vitals(realPlatform(clock));
   vitals.certificates = certificates;
   const admission = admissionOf(pausingMicroseconds(clock), requestMs);
-  const queue = new CallQueue(clock, requestMs);
-  vitals.countClients = () => ({ clients: 0, refusedBusy: queue.refusedBusy, flow: admission.report() });
+  vitals.countClients = () => ({ clients: 0, refusedBusy: 0, flow: admission.report() });
   const feed = new ChangeFeed();
   feed.attach(service, clock);
   const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });
@@ -89,19 +102,38 @@ export function serve(
       if (peerTls !== null) node.renewCertificates(peerTls);
     },
   });
-  const haveAnswered = otherGroupsAnswer(node, config.nodeId);
+  const close = async (): Promise<void> => {
+    await services.leave();
+    services.close();
+    await node.close();
+  };
+  return serveHosted(
+    { services, feed, failed, requestMs, maxValueBytes: () => maxValueBytes, http: null, close },
+    admission,
+  );
+}
+
+/** The calls of the library count in the node's metrics, beside those of its ports. */
+export function serveHosted(
+  hosted: HostedNode,
+  admission = admissionOf(pausingMicroseconds(hosted.services.clock), hosted.requestMs),
+): ServingNode {
+  const { services, feed, failed, requestMs, maxValueBytes, http } = hosted;
+  const { service, clock, layout, config, vitals } = services;
+  const queue = new CallQueue(clock, requestMs);
+  queue.reportTo(vitals);
+  feed.connect(services.changeStreams);
+  const haveAnswered = otherGroupsAnswer(services, config.nodeId);
   return {
-    ...{ service, clock, feed, admission, queue, failed, requestMs },
+    ...{ service, clock, feed, admission, queue, failed, requestMs, maxValueBytes, http },
+    hotKeys: http === null ? undefined : vitals.hotKeys,
     reach: (begin, done) => begin(services, done),
-    maxValueBytes: () => maxValueBytes,
     startWaitMs: requestMs,
     isReady: () => isReady(services) && service.now().refusal === null && haveAnswered(),
+    isSettled: () => settledCheck(services).ok,
     holdsKeys: () => layout.isMember(config.nodeId),
     withServices: (_call, run) => run(services),
-    close: () => {
-      services.close();
-      return node.close();
-    },
+    close: () => hosted.close(),
   };
 }
 

@@ -16,7 +16,7 @@ import { sleep } from "../../services/common/timers.js";
 import { VirtualClock } from "../../sim/virtual-time.js";
 import { CallQueue } from "./call-queue.js";
 import { admissionOf, type ServingNode } from "./serving.js";
-import { isReady } from "../../services/monitoring/readiness.js";
+import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
 
 export interface SimulatedSurroundings {
   readonly cluster: SimulatedNodes;
@@ -42,6 +42,7 @@ export class SimulatedNode implements ServingNode {
   /** A simulation begins when its nodes have met, and a killed node refuses at once. */
   readonly startWaitMs = 0;
   readonly requestMs: number;
+  readonly http = null;
   readonly #around: SimulatedSurroundings;
   readonly #host: Host;
   #services: Services | null = null;
@@ -82,6 +83,7 @@ export class SimulatedNode implements ServingNode {
     const settings = { config, source: null, requestMs, admission, feed: this.feed, vitals, log };
     this.service.onOpened();
     this.#services = openServices({ ...opened, service: opened.node }, settings);
+    this.feed.connect(this.#services.changeStreams);
   }
 
   onKilled(): void {
@@ -91,6 +93,10 @@ export class SimulatedNode implements ServingNode {
 
   isReady(): boolean {
     return isReady(this.#services) && this.service.now().refusal === null;
+  }
+
+  isSettled(): boolean {
+    return settledCheck(this.#services).ok;
   }
 
   holdsKeys(): boolean {

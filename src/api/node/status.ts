@@ -1,7 +1,7 @@
 /** The state of a node and its cluster, from the reports that `plogdb cluster status` and the console show. */
 import type { Problem } from "../../services/monitoring/cluster-report.js";
 import { problemsOfCluster } from "../../services/monitoring/problems.js";
-import { isReady } from "../../services/monitoring/readiness.js";
+import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
 import { replicaStatus } from "../../services/monitoring/replica-status.js";
 import { moveProgress } from "../../map/move-progress.js";
 import type { Services } from "../../services/services.js";
@@ -21,6 +21,8 @@ export interface NodeStatus {
   readonly zone: string;
   /** The node holds keys, serves, and reaches a majority in each of its groups. A server's /readyz says the same. */
   readonly ready: boolean;
+  /** It is ready, and has caught up since its start, so the next node may restart. /readyz?settled says the same. */
+  readonly settled: boolean;
   /** Number of keys that this node stores. */
   readonly keys: number;
   /** The nodes that hold keys. Empty until this node is added, because it cannot ask them before. */
@@ -47,6 +49,7 @@ export async function statusOfCluster(node: Services): Promise<NodeStatus> {
     node: config.nodeId,
     zone: config.nodes.find(({ id }) => id === config.nodeId)?.zone ?? config.nodeId,
     ready: isReady(node),
+    settled: isReady(node) && settledCheck(node).ok,
     keys: service.countKeys(),
     members: nodes.map(({ id, zone, report }) => {
       if (report === null) return { node: id, zone, role: "silent" };

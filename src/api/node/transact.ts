@@ -46,6 +46,7 @@ export async function transact<Result>(calls: ExecutorCalls, body: Body<Result>,
       );
     }
     await calls.ask(({ executor }, done) => {
+      executor.awaitsTurn = calls.turns.awaits;
       // Behind the writes that this node has begun already.
       if (keys.some((key) => executor.isBusy(key))) executor.submit({ keys, access: "write", run: () => null }, done);
       else done({});
@@ -64,6 +65,12 @@ export async function transact<Result>(calls: ExecutorCalls, body: Body<Result>,
     const [keys, queuedMs] = [[...contested], clock.tick()];
     ending = await calls.turns.during(keys, () => attemptWithClaims(keys, queuedMs));
   }
+}
+
+/** A confirmation that only reads names no outcome, but the caller of a transaction needs one. */
+function withOutcome(error: unknown): never {
+  const lacksOutcome = error instanceof PlogError && error.outcome === undefined;
+  throw lacksOutcome ? new PlogError(error.code, error.message, "not-applied") : error;
 }
 
 class Run implements RunState {
@@ -137,12 +144,8 @@ class Run implements RunState {
       return outdated.map(({ key }) => key);
     };
     const keys = stamps.map(({ key }) => key);
-    const lost = await this.calls.run({
-      keys,
-      access: changed.length > 0 ? "write" : "read",
-      hasClaims: this.#claimed.size > 0,
-      run,
-    });
+    const access = changed.length > 0 ? "write" : "read";
+    const lost = await this.calls.run({ keys, access, hasClaims: this.#claimed.size > 0, run }).catch(withOutcome);
     if (lost.length === 0 && changed.length > 0) for (const key of keys) this.#claimed.delete(key);
     // After a second loss it reserves all its keys, because it could otherwise lose once on each of them.
     return lost.length > 0 && this.#reserved.size > 0 ? keys : lost;

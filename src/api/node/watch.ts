@@ -1,23 +1,29 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
-import type { Clock } from "../../base/clock.js";
-import { type Key, userKey } from "../../base/key.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { ChangeFeed } from "../../services/notifications/change-feed.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { nameOf } from "./keys.js";
+import type { ListProblem } from "../../executor/lists/list-loads.js";
+import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.js";
+import type { KeyVersion } from "../../services/keys/ranges.js";
+import { problemError } from "../errors.js";
 
 export interface WatchOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
   readonly prefix?: Bytes | undefined;
+  /** Begins with the present values, so that the watch alone keeps a copy right. Default: false. */
+  readonly initial?: boolean | undefined;
   /** Ends the watch without an error. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /** A key, as a strong read has found it. */
-export interface KeyState {
-  readonly key: Uint8Array;
+export interface KeyState<Name = Uint8Array, Value = Uint8Array> {
+  readonly key: Name;
   /** Null: the key is absent. */
-  readonly value: Uint8Array | null;
+  readonly value: Value | null;
   /** 0: the key is absent. */
   readonly version: number;
   /** Expiry time in ms since 1970; undefined = never. */
@@ -25,7 +31,7 @@ export interface KeyState {
 }
 
 /** States of watched keys. Leaving the loop ends the watch. So do an error, and closing the node. */
-export interface Watch extends AsyncIterableIterator<KeyState> {
+export interface Watch<State = KeyState> extends AsyncIterableIterator<State> {
   /**
    * Ends the watch. A loop that waits for the next change ends without an error.
    *
@@ -39,6 +45,15 @@ export interface Watch extends AsyncIterableIterator<KeyState> {
   close(): void;
 }
 
+/** The watch of a prefix. */
+export interface KeysWatch<State = KeyState> extends Watch<State> {
+  /**
+   * Resolves when no later change can be missed. With `initial`, the loop has then handled all present values, so begin
+   * the loop first. Rejects if the watch ends before.
+   */
+  readonly ready: Promise<void>;
+}
+
 type Found = Omit<KeyState, "key"> | null;
 
 export interface WatchHost {
@@ -48,13 +63,12 @@ export interface WatchHost {
   readonly closed: AbortSignal;
   /** Why the node learns of no changes now, or null. */
   whyUninformed(): PlogError | null;
+  partsOf(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed">;
+  complete(found: KeyVersion): Promise<Found> | Found;
   read(key: Key): Promise<Found>;
   waitForChange(key: Key, version: number, signal: AbortSignal): Promise<Found>;
 }
 
-/** A watch of a prefix ends with BUSY when more changed keys, or more bytes of their names, wait for its caller. */
-const MAX_UNREAD_KEYS = 100_000;
-const MAX_UNREAD_BYTES = 16 << 20;
 const CHECK_MS = 500;
 const ABSENT = { value: null, version: 0, expiresAtMs: undefined } as const;
 
@@ -126,90 +140,72 @@ export function watchKey(host: WatchHost, key: Key, signal: AbortSignal | undefi
 }
 
 /** Ends watches that their callers have dropped. A caller that waits for a change keeps its watch alive. */
-const forgotten = new FinalizationRegistry<ChangedKeys>((changed) => changed.end());
+const forgotten = new FinalizationRegistry<AbortController>((ended) => ended.abort());
 
-export function watchPrefix(host: WatchHost, prefix: string, signal: AbortSignal | undefined): Watch {
+export function watchPrefix(
+  host: WatchHost,
+  prefix: Key,
+  initial: boolean,
+  signal: AbortSignal | undefined,
+): KeysWatch {
   const ended = abortedBy(host.closed, signal);
-  const changed = new ChangedKeys(host, userKey(prefix), ended);
-  const next = async (): Promise<KeyState> => {
-    for (;;) {
-      const key = await changed.take();
-      try {
-        return stateOf(key, await host.read(key));
-      } catch (error) {
-        if (!(error instanceof PlogError) || error.code !== "WRONG_TYPE") throw error;
-      }
-    }
-  };
-  forgotten.register(next, changed);
-  return watchOf(ended, next);
+  const states = new PrefixStates(host, prefix, { initial }, ended.signal);
+  const next = (): Promise<KeyState> => states.next();
+  forgotten.register(next, ended);
+  return Object.assign(watchOf(ended, next), { ready: states.ready });
 }
 
-/** The keys of a prefix that have changed and were not taken yet, each once, in the order of their first change. */
-class ChangedKeys {
-  readonly #ended: AbortController;
-  readonly #keys = new Set<Key>();
-  /** Also visits keys that are added later. A new iterator for each key would skip all taken ones again. */
-  readonly #unread = this.#keys.values();
-  #bytes = 0;
+/** A PrefixWatch with promises. It ends while its node learns of no changes. */
+class PrefixStates {
+  readonly ready: Promise<void>;
+  readonly #host: WatchHost;
+  readonly #watch: PrefixWatch;
+  /** The last one is the next. */
+  #states: KeyVersion[] = [];
   #failure: PlogError | null = null;
   #wake: (() => void) | null = null;
-  #release: (() => void) | null = null;
 
-  constructor(host: WatchHost, prefix: Key, ended: AbortController) {
-    this.#ended = ended;
-    this.#failure = ended.signal.aborted ? null : host.whyUninformed();
-    if (ended.signal.aborted || this.#failure !== null) return;
-    const unfollow = host.feed.follow((key) => {
-      if (key.startsWith(prefix)) this.#add(key);
-    });
+  constructor(host: WatchHost, prefix: Key, options: { readonly initial: boolean }, ended: AbortSignal) {
+    let onReady = (): void => undefined;
+    let onNever: (error: PlogError) => void = onReady;
+    this.ready = new Promise((...settle) => ([onReady, onNever] = settle));
+    this.ready.catch(() => undefined); // the loop reports it too
+    const onFailed = ({ code, message }: ListProblem): void => stop(problemError(`${code} ${message}`));
+    this.#host = host;
+    this.#watch = new PrefixWatch({ ...host.partsOf(prefix), onReady, onFailed }, prefix, options);
+    const unwatch = host.feed.watch(this.#watch);
+    let timer: TimerHandle | undefined;
+    const stop = (failure: PlogError): void => {
+      this.#failure ??= failure;
+      this.#states = [];
+      this.#watch.close();
+      unwatch();
+      timer?.cancel();
+      onNever(failure);
+      this.#wake?.();
+    };
     const check = (): void => {
-      const failure = host.whyUninformed();
+      const failure = ended.aborted ? new PlogError("FAILED", "the watch was closed") : host.whyUninformed();
       if (failure === null) timer = host.clock.after(CHECK_MS, check);
-      else this.#stop(failure);
+      else stop(failure);
     };
-    let timer = host.clock.after(CHECK_MS, check);
-    this.#release = () => {
-      unfollow();
-      timer.cancel();
-    };
-    ended.signal.addEventListener("abort", () => this.#stop(null));
+    ended.addEventListener("abort", check);
+    check();
   }
 
-  end(): void {
-    this.#ended.abort();
-  }
-
-  async take(): Promise<Key> {
+  async next(): Promise<KeyState> {
     for (;;) {
-      this.#ended.signal.throwIfAborted();
       if (this.#failure !== null) throw this.#failure;
-      const key = this.#keys.size === 0 ? undefined : this.#unread.next().value;
-      if (key !== undefined) {
-        this.#keys.delete(key);
-        this.#bytes -= key.length;
-        return key;
-      }
+      const found = this.#states.pop();
+      if (found !== undefined) return stateOf(found.key, await this.#host.complete(found));
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
+        this.#watch.take((states) => {
+          this.#states = states.toReversed();
+          resolve();
+        });
       });
       this.#wake = null;
     }
-  }
-
-  #add(key: Key): void {
-    if (this.#keys.has(key)) return;
-    this.#keys.add(key);
-    this.#bytes += key.length;
-    if (this.#keys.size <= MAX_UNREAD_KEYS && this.#bytes <= MAX_UNREAD_BYTES) this.#wake?.();
-    else this.#stop(new PlogError("BUSY", "the watch has ended, because keys changed faster than it was read"));
-  }
-
-  #stop(failure: PlogError | null): void {
-    this.#failure = failure;
-    this.#release?.();
-    this.#keys.clear();
-    this.#unread.next(); // lets go of the old keys
-    this.#wake?.();
   }
 }

@@ -8,6 +8,7 @@ import type { Job } from "../job.js";
 import { Guest, type GuestOwner } from "./guest.js";
 import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf } from "./parts.js";
 import type { Routes } from "./routes.js";
+import { isWriteBatch, runWriteBatch } from "../../values/write-batch.js";
 
 /** Further calls return to their origins. */
 const MAX_GUESTS = 16_384;
@@ -25,7 +26,7 @@ export interface GuestsParts {
   readonly routes: Routes;
   /** A batch holds the key, or calls wait for it. */
   readonly isBusy: (key: Key) => boolean;
-  /** Null: this node hosts no calls. */
+  /** Null: this node hosts only write batches. */
   readonly unpack: () => Unpack | null;
   readonly admit: (call: Call, guest: Guest, done: Job["done"]) => Job;
   readonly finish: (job: Job, failure: CallFailure) => void;
@@ -93,10 +94,11 @@ export class Guests implements GuestOwner {
   }
 
   #callOf({ body, keys, access }: MessageOf<"call">): Call | ReturnReason {
-    const unpack = this.#parts.unpack();
-    if (unpack === null || this.#stays.size >= MAX_GUESTS || this.#bytes > MAX_GUEST_BYTES) return "refused";
+    if (this.#stays.size >= MAX_GUESTS || this.#bytes > MAX_GUEST_BYTES) return "refused";
+    const [packed, header] = [fromText(body), { keys, access, bytes: body.length }];
+    if (isWriteBatch(packed)) return { ...header, run: (keyspace) => runWriteBatch(packed, keyspace) };
     try {
-      return unpack(fromText(body), { keys, access, bytes: body.length });
+      return this.#parts.unpack()?.(packed, header) ?? "refused";
     } catch {
       return "unfit";
     }

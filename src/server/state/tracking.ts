@@ -90,7 +90,7 @@ export class Tracking implements ChangeReceiver {
   close(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#streams?.stop();
+    this.#streams?.stop(this);
   }
 
   #onBeat(): void {

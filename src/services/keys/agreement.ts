@@ -2,7 +2,15 @@
 import { slotOfName } from "../../base/hash-slot.js";
 import type { Key } from "../../base/key.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
-import { hasSlot, type MemberPage, type MemberTally, type Slots } from "../../replica/group-names.js";
+import {
+  DOUBTFUL,
+  hasSlot,
+  type MemberPage,
+  type MemberRange,
+  type NameSpan,
+  type MemberTally,
+  type Slots,
+} from "../../replica/group-names.js";
 import { RANKS, type RankedPage } from "../../values/key-lists.js";
 import type { Estimate } from "./earlier-releases.js";
 
@@ -35,6 +43,29 @@ export function joinPages(groups: readonly (readonly MemberPage[])[], from: numb
   const all = [...found.values()].sort((a, b) => a.rank - b.rank);
   for (const { key, lacking } of all) if (lacking > 0) doubtful.add(key);
   return { keys: all.map(({ key }) => key), ranks: all.map(({ rank }) => rank), next, doubtful, examined };
+}
+
+/** The same in the order of names (L7). A key has a version only if all members name the same one. */
+export function joinRanges(groups: readonly (readonly MemberRange[])[], { reverse }: NameSpan): MemberRange {
+  const ends = groups.flat().flatMap(({ rest }) => rest ?? []);
+  const rest = ends.sort().at(reverse ? -1 : 0) ?? null;
+  const found = new Map<Key, { version: number; lacking: number }>();
+  for (const ranges of groups) {
+    for (const { keys, versions } of ranges) {
+      for (const [at, key] of keys.entries()) {
+        if (rest !== null && key < rest === reverse) break;
+        const version = versions[at] ?? DOUBTFUL;
+        const known = found.get(key) ?? { version, lacking: ranges.length };
+        known.lacking--;
+        if (known.version !== version) known.version = Math.min(0, known.version, version);
+        found.set(key, known);
+      }
+    }
+  }
+  const keys = [...found.keys()].sort();
+  if (reverse) keys.reverse();
+  const versions = keys.map((key) => found.get(key)).map((one) => (one?.lacking === 0 ? one.version : DOUBTFUL));
+  return { keys, versions, rest };
 }
 
 export interface JoinedTally {

@@ -7,9 +7,16 @@ import type { Key } from "../../base/key.js";
 import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
 import type { Lister, ListProblem } from "../../executor/lists/list-loads.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
-import { ALL_SLOTS, type MemberPage, type MemberTally, type Slots } from "../../replica/group-names.js";
+import {
+  ALL_SLOTS,
+  type MemberPage,
+  type MemberRange,
+  type NameSpan,
+  type MemberTally,
+  type Slots,
+} from "../../replica/group-names.js";
 import { type KeyFilter, partOfPage, type RankedPage, RANKS } from "../../values/key-lists.js";
-import { type JoinedPage, joinPages, joinTallies, partsOf } from "./agreement.js";
+import { type JoinedPage, joinPages, joinRanges, joinTallies, partsOf } from "./agreement.js";
 import { answerEarlierOrder, earlierOrderShape, type Estimate } from "./earlier-releases.js";
 import { findAbsent } from "./existing-keys.js";
 import { GroupPoll } from "./group-poll.js";
@@ -33,6 +40,8 @@ const RANDOM_AMONG = 16;
 
 const CLOSING: ListProblem = { code: "LOADING", message: "the node is closing" };
 const NO_MAP: ListProblem = { code: "LOADING", message: "this node does not know yet which nodes hold the keys" };
+
+type Wish = Omit<Question, "group" | "slots">;
 
 const requestShape = z.union([questionShape, earlierOrderShape]);
 
@@ -164,19 +173,43 @@ export class ClusterKeys implements Lister {
     return yield* waitFor<ReadonlySet<Key> | ListProblem>((done) => findAbsent(this.#host, keys, filter, done));
   }
 
-  /** Repeats the question, each time by the newest map, until all groups have answered or time is up. */
+  /** About the first `count` keys of a span that may exist. Of the filter, only `type` counts. ranges.ts reads them. */
+  *namesIn(span: NameSpan, filter: KeyFilter, count: number): Task<MemberRange | ListProblem> {
+    const isRange = (answer: Answer | Estimate): answer is MemberRange =>
+      "rest" in answer && (answer.rest === null || (span.low < answer.rest && answer.rest < span.high));
+    // The last rank costs a member of an earlier release nothing.
+    const wanted = (share: number): Wish => ({
+      filter,
+      span,
+      page: { from: RANKS - 1, limit: Math.min(count, share) },
+    });
+    const answers = yield* this.#askAll(wanted, isRange, count, ALL_SLOTS);
+    return "code" in answers ? answers : (this.#problem() ?? joinRanges(answers, span));
+  }
+
   *#askForNames(filter: KeyFilter, from: number, count: number, slots: Slots): Task<JoinedPage | ListProblem> {
-    const { clock, requestMs, service } = this.#host;
     const isPage = (answer: Answer | Estimate): answer is MemberPage => "ranks" in answer && answer.next > from;
+    const answers = yield* this.#askAll((limit) => ({ filter, page: { from, limit } }), isPage, count, slots);
+    return "code" in answers ? answers : joinPages(answers, from);
+  }
+
+  /** Asks each group for its share of `count` names. Repeats that by the newest map, until all have answered or time is up. */
+  *#askAll<Wanted extends Answer>(
+    wishFor: (share: number) => Wish,
+    isWanted: (answer: Answer | Estimate) => answer is Wanted,
+    count: number,
+    slots: Slots,
+  ): Task<readonly (readonly Wanted[])[] | ListProblem> {
+    const { clock, requestMs, service } = this.#host;
     const sinceTick = clock.tick();
     for (;;) {
       const problem = this.#problem();
       if (problem !== null) return problem;
       const parts = this.#byGroup(slots);
-      const page = { from, limit: Math.min(MOST_NAMES, Math.ceil(count / parts.length) + SPARE_NAMES) };
-      const questions = parts.map((part) => ({ ...part, filter, page }));
-      const answers = yield* this.#poll(questions, isPage, clock.tick() - sinceTick);
-      if (!("code" in answers)) return joinPages(answers, from);
+      const wish = wishFor(Math.min(MOST_NAMES, Math.ceil(count / parts.length) + SPARE_NAMES));
+      const questions = parts.map((part) => ({ ...part, ...wish }));
+      const answers = yield* this.#poll(questions, isWanted, clock.tick() - sinceTick);
+      if (!("code" in answers)) return answers;
       if (answers.code === "ERR" || clock.tick() >= sinceTick + requestMs || service.isCutOff) return answers;
       yield (resume) => clock.after(RETRY_MS, resume);
     }

@@ -7,6 +7,10 @@ import { type Answer, answerAsMember, answerShape, type KeysHost, type Question 
 
 /** Without a majority of answers after this time, all other members are asked too. */
 const HEDGE_MS = 30;
+const NO_RANGES: ListProblem = {
+  code: "LOADING",
+  message: "ranges of keys need plogdb 0.8.0 or later at a majority of each group",
+};
 
 export class GroupPoll<Wanted extends Answer | Estimate> {
   readonly #host: KeysHost;
@@ -84,6 +88,7 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
     this.#open--;
     if (answer !== null && "code" in answer) this.#problem = answer;
     else if (answer !== null && this.#isWanted(answer)) this.#answers.push(answer);
+    else if (answer !== null && "ranks" in answer && this.#question.span !== undefined) this.#problem = NO_RANGES;
     if (this.#problem.code === "ERR") this.#done(this.#problem);
     else this.#askUpTo(this.#needed);
   }

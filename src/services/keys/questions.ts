@@ -5,7 +5,7 @@ import { SLOTS } from "../../base/hash-slot.js";
 import { DATABASES } from "../../base/key.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { KnownMap } from "../../node/index.js";
-import type { MemberPage, MemberTally } from "../../replica/group-names.js";
+import type { MemberPage, MemberRange, MemberTally } from "../../replica/group-names.js";
 import type { KeyService } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
 import { RANKS } from "../../values/key-lists.js";
@@ -31,6 +31,8 @@ export interface KeysHost {
 
 export const countShape = z.int().nonnegative();
 const numbersShape = z.custom<readonly number[]>((all) => Array.isArray(all) && all.every(Number.isSafeInteger));
+/** It lies in no namespace of the store, which begin with a higher byte. */
+const boundShape = z.string().refine((bound) => bound.charCodeAt(0) < 0x80);
 
 export const questionShape = z.object({
   group: countShape,
@@ -43,12 +45,15 @@ export const questionShape = z.object({
   }),
   /** Null: the member counts the keys of the database. */
   page: z.object({ from: countShape.lt(RANKS), limit: z.int().positive().lte(MOST_NAMES) }).nullable(),
+  /** The page follows the order of names, and `from` has no meaning. Releases before 0.8.0 ignore this field. */
+  span: z.object({ low: boundShape, high: boundShape, reverse: z.boolean() }).optional(),
 });
 export type Question = z.infer<typeof questionShape>;
 
-export type Answer = MemberPage | MemberTally | ListProblem;
+export type Answer = MemberPage | MemberRange | MemberTally | ListProblem;
 
 export const answerShape: z.ZodType<Answer> = z.union([
+  z.object({ versions: numbersShape, keys: z.array(keyShape), rest: boundShape.nullable() }),
   z.object({
     ranks: numbersShape,
     keys: z.array(keyShape),
@@ -61,7 +66,7 @@ export const answerShape: z.ZodType<Answer> = z.union([
 ]);
 
 /** Answers as a member of the group. After any problem but ERR, another member or a later question may succeed. */
-export function answerAsMember({ service, nodeId }: KeysHost, { group, slots, filter, page }: Question): Answer {
+export function answerAsMember({ service, nodeId }: KeysHost, { group, slots, filter, page, span }: Question): Answer {
   const names = service.groupNames(group);
   if (names?.source.hasAllVotes !== true) {
     return { code: "LOADING", message: `the list could be incomplete, because ${nodeId} does not have all data yet` };
@@ -70,6 +75,10 @@ export function answerAsMember({ service, nodeId }: KeysHost, { group, slots, fi
     return { code: "NOQUORUM", message: `${nodeId} reaches no majority of the nodes that hold a part of the keys` };
   }
   if (!names.takesPartIn(slots)) return { code: "BUSY", message: "keys are moving to other nodes, try again later" };
+  if (span !== undefined) {
+    const range = names.range(filter, slots, span, page?.limit ?? 1);
+    return range ?? { code: "LOADING", message: `${nodeId} has not put its keys in order yet` };
+  }
   try {
     const answer =
       page === null ? names.tally(filter.database, slots) : names.list(filter, slots, page.from, page.limit);

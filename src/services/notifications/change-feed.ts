@@ -29,6 +29,7 @@ import {
   type SubscriptionKind,
 } from "./subscriptions.js";
 import { nextTick } from "../../storage/real-timers.js";
+import type { ChangeReceiver, ChangeStreams } from "./change-streams.js";
 
 type Receives = (client: Subscriber) => boolean;
 
@@ -58,6 +59,8 @@ export class ChangeFeed {
   /** Null until the node is open. */
   waits: KeyWaits | null = null;
   readonly #followers = new Set<(key: Key) => void>();
+  readonly #watches = new Set<ChangeReceiver>();
+  #streams: ChangeStreams | null = null;
 
   /** `classes`: the value of notify-keyspace-events. */
   enable(classes: string): void {
@@ -70,6 +73,22 @@ export class ChangeFeed {
     this.#followers.add(onKey);
     if (this.#followers.size === 1) this.onInterest();
     return () => this.#followers.delete(onKey);
+  }
+
+  /** Like `follow`, but a change that is not reported is followed by a gap. */
+  watch(receiver: ChangeReceiver): () => void {
+    this.#watches.add(receiver);
+    this.#streams?.follow(receiver, () => undefined);
+    return () => {
+      this.#watches.delete(receiver);
+      this.#streams?.stop(receiver);
+    };
+  }
+
+  /** `watch` needs this. A simulated node has new streams after each start, which begin with a gap. */
+  connect(streams: ChangeStreams): void {
+    this.#streams = streams;
+    for (const receiver of this.#watches) this.watch(receiver);
   }
 
   /** Some subscriber wants the changes of all keys, wherever they are held. */

@@ -152,7 +152,9 @@ export class ChangeSource {
     this.#followers.set(stream, follower);
     follower.isGap ||= number !== follower.number + 1;
     Object.assign(follower, { number, answer, polledTick: this.#host.clock.tick() });
-    if (follower.isGap || follower.changes.length > 0) this.#sendSoon();
+    // Changes are noted only from the first answer on.
+    if (follower === fresh) this.#send(follower);
+    else if (follower.isGap || follower.changes.length > 0) this.#sendSoon();
   }
 
   #onBeat(): void {

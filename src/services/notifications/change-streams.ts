@@ -1,5 +1,5 @@
 /**
- * Follows all changes of the cluster for the caches of clients. Each change is reported, or a gap is reported after it.
+ * Follows all changes of the cluster for watches and the caches of clients. Each change is reported, or a gap is reported after it.
  *
  * A replica that hears from all members of its group learns every change, so one such source is enough. Otherwise all members
  * are sources: a majority has accepted each change, so one of any majority learns of it, or has had an interruption. With
@@ -20,9 +20,9 @@ export interface ChangeReceiver {
   onChange(key: Key, version: number): void;
   onGap(): void;
   /** Some client has a cache. */
-  readonly hasClients: boolean;
+  readonly hasClients?: boolean;
   /** Invalidates what has been reported so far. */
-  beforeMessages(): void;
+  beforeMessages?(): void;
 }
 
 interface Host extends StreamsHost {
@@ -34,7 +34,7 @@ interface Host extends StreamsHost {
 export class ChangeStreams {
   readonly source: ChangeSource;
   readonly #host: Host;
-  #receiver: ChangeReceiver | null = null;
+  readonly #receivers = new Set<ChangeReceiver>();
   /** The open poll at each node. */
   readonly #polls = new Map<string, Poll>();
   /** Null: the node has not answered its last poll. */
@@ -49,27 +49,38 @@ export class ChangeStreams {
   constructor(host: Host) {
     this.#host = host;
     this.source = new ChangeSource(host);
-    this.source.onGap = () => this.#receiver?.onGap();
+    this.source.onGap = () => this.#onGap();
   }
 
   /** A replica of this node has learned of a change. */
   onChange(key: Key, version: number): void {
-    this.#receiver?.onChange(key, version);
+    this.#tell(key, version);
     this.source.onChange(key, version);
+  }
+
+  #tell(key: Key, version: number): void {
+    if (this.#receivers.size > 0) for (const receiver of this.#receivers) receiver.onChange(key, version);
+  }
+
+  #onGap(): void {
+    for (const receiver of this.#receivers) receiver.onGap();
+  }
+
+  #hasClients(): boolean {
+    return this.#receivers.size > 0 && [...this.#receivers].some(({ hasClients }) => hasClients === true);
   }
 
   /** Each stream begins with a gap. `onBegun` is called after these, or after a beat if some node is slow. */
   follow(receiver: ChangeReceiver, onBegun: () => void): void {
-    if (this.#receiver === null) {
-      this.#receiver = receiver;
-      this.#onBeat();
-    }
+    const isFirst = this.#receivers.size === 0;
+    this.#receivers.add(receiver);
+    if (isFirst) this.#onBeat();
     this.#starting.push(onBegun);
     this.#checkBegun();
   }
 
-  stop(): void {
-    this.#receiver = null;
+  stop(receiver: ChangeReceiver): void {
+    if (!this.#receivers.delete(receiver) || this.#receivers.size > 0) return;
     this.#timer?.cancel();
     this.#polls.clear();
     this.#standings.clear();
@@ -83,7 +94,7 @@ export class ChangeStreams {
    */
   afterChanges(run: () => void, which: "all" | "none"): void {
     if (this.#behind !== null) this.#behind.push(run);
-    else if (which === "all" && this.#receiver?.hasClients === true) this.#catchUp([run]);
+    else if (which === "all" && this.#hasClients()) this.#catchUp([run]);
     else run();
   }
 
@@ -93,8 +104,8 @@ export class ChangeStreams {
     const onDone = (): void => {
       if (--left > 0) return;
       // A first poll can be lost on its way to a healthy node, whose writes nothing reports until that poll has ended.
-      if ([...this.#polls.keys()].some((node) => !this.#standings.has(node))) this.#receiver?.onGap();
-      this.#receiver?.beforeMessages();
+      if ([...this.#polls.keys()].some((node) => !this.#standings.has(node))) this.#onGap();
+      for (const receiver of this.#receivers) receiver.beforeMessages?.();
       for (const run of waiting) run();
       const behind = this.#behind ?? [];
       this.#behind = null;
@@ -109,8 +120,8 @@ export class ChangeStreams {
         if (answer === null) this.#prompt.delete(node);
         // Otherwise the answer to a poll is still under way, or lost.
         const isWhole = poll?.stream === stream && (answer?.answered ?? poll.number) < poll.number;
-        if (!isWhole || answer?.isGap === true) this.#receiver?.onGap();
-        for (const [key, version] of answer?.changes ?? []) this.#receiver?.onChange(key, version);
+        if (!isWhole || answer?.isGap === true) this.#onGap();
+        for (const [key, version] of answer?.changes ?? []) this.#tell(key, version);
         onDone();
       });
     }
@@ -134,7 +145,7 @@ export class ChangeStreams {
         members.filter((node) => this.#standingOf(node)?.voting.includes(group)).length >= majorityOf(members.length)
       );
     });
-    if (!isCovered) this.#receiver?.onGap();
+    if (!isCovered) this.#onGap();
     for (const onBegun of this.#starting.splice(0)) onBegun();
   }
 
@@ -170,8 +181,8 @@ export class ChangeStreams {
       this.#standings.set(node, answer);
       if (answer?.answered === undefined) this.#prompt.delete(node);
       else this.#prompt.add(node);
-      if (isGap) this.#receiver?.onGap();
-      for (const [key, version] of answer?.changes ?? []) this.#receiver?.onChange(key, version);
+      if (isGap) this.#onGap();
+      for (const [key, version] of answer?.changes ?? []) this.#tell(key, version);
       if (answer === null) this.#polls.delete(node);
       else this.#poll(node, { ...poll, number: poll.number + 1 });
       this.#checkBegun();

@@ -14,7 +14,7 @@ import { REPLACEMENT_MUTANTS } from "./replacement-mutants.js";
 import { ROUTER_MUTANTS } from "./router-mutants.js";
 import { STRUCTURES, TASKS } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
-import { LISTS } from "./lists/profile.js";
+import { LISTS, RANGES } from "./lists/profile.js";
 import { overloadProfile } from "./overload/profile.js";
 import { sicknessProfile, VERDICTS } from "./sickness/profile.js";
 
@@ -90,6 +90,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   MIXED,
   CONNECTIONS,
   LISTS,
+  RANGES,
   FILLING,
   MEMORY,
   overloadProfile(),

@@ -13,7 +13,7 @@ export interface ScoredMember {
 
 const scoredOf = ([member, score]: Scored): ScoredMember => ({ member: bufferOf(member), score });
 
-function checkScore(score: unknown): void {
+export function checkScore(score: unknown): void {
   if (typeof score !== "number") throw new TypeError(`a score is a number, not ${typeof score}`);
   if (Number.isNaN(score)) throw new RangeError("a score cannot be NaN");
 }

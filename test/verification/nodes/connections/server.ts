@@ -170,6 +170,11 @@ export class SimulatedServer {
     return this.#context.config.limits.maxPending === FEW_PENDING;
   }
 
+  /** Null for a short time after the start. */
+  get services(): ServerContext["node"] {
+    return this.#context.node;
+  }
+
   get counters(): ServerContext["counters"] {
     return this.#context.counters;
   }

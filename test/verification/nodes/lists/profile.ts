@@ -1,4 +1,4 @@
-/** The profile "lists" of `npm run sim`, and mutants that each break one rule of docs/internals/lists.md. */
+/** The profiles "lists" and "ranges" of `npm run sim`, and mutants that each break one rule of docs/internals/lists.md. */
 import { RunLists } from "../../../../src/executor/lists/run-lists.js";
 import { GroupNames } from "../../../../src/replica/group-names.js";
 import { ClusterKeys } from "../../../../src/services/keys/cluster-keys.js";
@@ -7,6 +7,7 @@ import { oneOf } from "../../draw.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant, Profile } from "../profile.js";
 import { ListWorkload } from "./workload.js";
+import { PrefixWatch } from "../../../../src/services/keys/prefix-watch.js";
 
 const BUSY = {
   nodes: 3,
@@ -59,7 +60,57 @@ export const LISTS: Profile = {
       { nodes: 3, changes: ["grow"], thinkMs: 150, faultyMs: 500 },
       { nodes: 3, changes: ["replace"], thinkMs: 100, faultyMs: 500 },
     ] as const),
-  workload: (world) => new ListWorkload(world),
+  workload: (world) => new ListWorkload(world, "commands"),
   mustOccur: ["KEYS", "SCAN", "DBSIZE", "RANDOMKEY", "FLUSHDB", "script", "MULTI", "kill", "grow", "replace"],
   mutants: MUTANTS,
+};
+
+const CUT = {
+  nodes: 6,
+  groups: "separate",
+  changes: [],
+  thinkMs: 40,
+  faults: ["partition", "kill"],
+  faultyMs: 1500,
+  faultEveryMs: 200,
+} as const;
+
+const RANGE_MUTANTS: readonly NodesMutant[] = [
+  { name: "one-member-ranges", rule: "L7", plan: BUSY, apply: around(GroupPoll, "quorumOf", () => 1) },
+  {
+    name: "range-trusts-doubtful-keys",
+    rule: "L7",
+    plan: BUSY,
+    apply: around(ClusterKeys, "namesIn", function* (namesIn, all) {
+      const found = yield* namesIn(...all);
+      return "code" in found ? found : { ...found, versions: found.versions.map((one) => Math.max(0, one)) };
+    }),
+  },
+  { name: "watch-ignores-gaps", rule: "L8", plan: CUT, apply: around(PrefixWatch, "onGap", () => undefined) },
+  { name: "watch-keeps-deleted-keys", rule: "L8", plan: CUT, apply: around(PrefixWatch, "missingIn", () => []) },
+];
+
+export const RANGES: Profile = {
+  name: "ranges",
+  plan: (random) =>
+    oneOf(random, [
+      { nodes: 3, changes: [], thinkMs: 25, faultyMs: 700, faultEveryMs: 150 },
+      { nodes: 3, changes: [], thinkMs: 80, faultyMs: 3000, faultEveryMs: 200 },
+      { nodes: 6, groups: "separate", changes: [], thinkMs: 40, faultyMs: 1500, faultEveryMs: 200 },
+      { nodes: 6, changes: ["shrink"], thinkMs: 150, faultyMs: 500 },
+      { nodes: 3, changes: ["grow"], thinkMs: 150, faultyMs: 500 },
+      { nodes: 3, changes: ["replace"], thinkMs: 100, faultyMs: 500 },
+    ] as const),
+  workload: (world) => new ListWorkload(world, "library"),
+  mustOccur: [
+    "range of names",
+    "range of values",
+    "watched deletions",
+    "FLUSHDB",
+    "kill",
+    "partition",
+    "grow",
+    "shrink",
+  ],
+  mutants: RANGE_MUTANTS,
 };

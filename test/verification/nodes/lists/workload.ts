@@ -1,4 +1,5 @@
 /** Clients create and delete keys in two databases. Right after each write, a client lists them through another node. */
+import type { Services } from "../../../../src/services/services.js";
 import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
 import { RespFailure } from "../../../support/resp.mjs";
@@ -7,6 +8,8 @@ import { SimulatedServer, type Words } from "../connections/server.js";
 import type { Client, Workload, World } from "../profile.js";
 import { Disturbance } from "../transactions/disturbance.js";
 import { judgeListing, type Listing, type Write } from "./history.js";
+import { readWholeRange } from "./ranges.js";
+import { WatchedCopies } from "./watched-copies.js";
 
 const WATCH_US = 5000;
 /** Writes move on to new names, because an unknown outcome excuses much on its key. */
@@ -37,9 +40,12 @@ export class ListWorkload implements Workload {
     (number): Database => ({ number, keys: new Map(), listings: [], flushes: new Set() }),
   );
   readonly #disturbance: Disturbance;
+  readonly #copies: WatchedCopies | null;
   #writes = 0;
 
-  constructor(world: World) {
+  /** "library": ranges take the place of the commands that list, and each node watches the keys. */
+  constructor(world: World, lists: "commands" | "library") {
+    this.#copies = lists === "library" ? new WatchedCopies(world, this.#databases) : null;
     this.#world = world;
     this.#disturbance = new Disturbance(world);
     this.#watch();
@@ -51,7 +57,10 @@ export class ListWorkload implements Workload {
 
   /** A node answers the others only when it has a server. */
   #watch(): void {
-    for (const host of this.#running()) this.#serverOf(host);
+    for (const host of this.#running()) {
+      const { services } = this.#serverOf(host);
+      if (services !== null) this.#copies?.keepAt(host, services);
+    }
     this.#world.cluster.time.after(WATCH_US, () => this.#watch());
   }
 
@@ -122,20 +131,21 @@ export class ListWorkload implements Workload {
     const { random } = world;
     const first = Math.floor(this.#writes++ / WRITES_PER_NAME);
     const [a, b] = [`a:${first + random.below(2)}`, `b:${first + random.below(2)}`];
+    const value = `v${this.#writes}`;
     const isFlush = database.number === 1 && random.chance(0.08);
     const [type, keys, ...commands] = isFlush
       ? (["none", [...database.keys.keys()], ["FLUSHDB"]] as const)
       : oneOf<readonly [string, readonly string[], ...Words[]]>(random, [
-          ["string", [a], ["SET", a, "v"]],
-          ["string", [b], ["SET", b, "v", "EX", "1000000000"]],
-          ["string", [a, b], ["MSET", a, "v", b, "v"]],
-          ["string", [a, b], ["MSETNX", a, "v", b, "v"]],
+          ["string", [a], ["SET", a, value]],
+          ["string", [b], ["SET", b, value, "EX", "1000000000"]],
+          ["string", [a, b], ["MSET", a, value, b, value]],
+          ["string", [a, b], ["MSETNX", a, value, b, value]],
           ["hash", [b], ["MULTI"], ["DEL", b], ["HSET", b, "f", "v"], ["EXEC"]],
           ["none", [a], ["DEL", a]],
           ["none", [b], ["DEL", b]],
           ["none", [a, b], ["DEL", a, b]],
         ]);
-    const write: Write = { type, startUs: world.nowUs(), endUs: Infinity, isRefused: false };
+    const write: Write = { type, value, startUs: world.nowUs(), endUs: Infinity, isRefused: false };
     for (const key of keys) database.keys.set(key, [...(database.keys.get(key) ?? database.flushes), write]);
     if (isFlush) database.flushes.add(write);
     client.onLost(() => database.flushes.delete(write));
@@ -154,6 +164,13 @@ export class ListWorkload implements Workload {
   #list(nextHost: () => Host, database: Database, done: Done): void {
     const world = this.#world;
     const { random } = world;
+    if (this.#copies !== null) {
+      const nextNode = (): Services | null => this.#serverOf(nextHost()).services;
+      return readWholeRange(world, database.number, nextNode, (listing) => {
+        if (listing !== null) database.listings.push(listing);
+        done(listing !== null);
+      });
+    }
     const what = oneOf(random, ["KEYS", "SCAN", "SCAN", "DBSIZE", "DBSIZE", "RANDOMKEY", "script", "MULTI"] as const);
     const prefix =
       what === "KEYS" || what === "SCAN" || what === "script" ? oneOf(random, ["", "a:", "b:", "b:1"]) : "";
@@ -196,6 +213,10 @@ export class ListWorkload implements Workload {
       ask([["MULTI"], ["SET", "own", "v"], ["DBSIZE"], ["DEL", "own"], ["EXEC"]], (all) =>
         end(Number((all as unknown[])[1]) - 1),
       );
+  }
+
+  waitsFor(): string | null {
+    return this.#copies?.difference() ?? null;
   }
 
   check(): void {

@@ -1,0 +1,118 @@
+/** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
+import type { Key } from "../../base/key.js";
+import type { Bytes } from "../../kv/bytes.js";
+import { runWriteBatch, type WriteType } from "../../values/write-batch.js";
+import {
+  checkArray,
+  deltaOf,
+  type Expiry,
+  expiryOf,
+  invalid,
+  isOptions,
+  keyOf,
+  type NodeExpiry,
+  valueOf,
+  versionOf,
+} from "./arguments.js";
+import type { ExecutorCalls } from "./calls.js";
+import { type Fields, pairsOf, textOf } from "./structures/common.js";
+import { checkScore } from "./structures/sorted-set.js";
+
+/** An operation on a whole key. A `check` holds if the key has this version before the batch; 0 = the key is absent. */
+export type KeyOperation<Name = Bytes, Value = Bytes> = { readonly key: Name } & (
+  | { readonly type: "check"; readonly version: number }
+  | ({ readonly type: "put"; readonly value: Value } & NodeExpiry)
+  | { readonly type: "delete" }
+);
+
+/** One operation of {@link PlogNode.batch}. Those on structures do what the methods of their names do. */
+export type NodeBatchOperation =
+  | KeyOperation
+  | ({ readonly key: Bytes } & (
+      | { readonly type: "increment"; readonly by?: bigint | number | undefined }
+      | { readonly type: "hash.set"; readonly field: Bytes; readonly value: Bytes }
+      | { readonly type: "hash.delete"; readonly field: Bytes }
+      | { readonly type: "list.push"; readonly value: Bytes }
+      | { readonly type: "memberSet.add" | "memberSet.delete" | "sortedSet.delete"; readonly member: Bytes }
+      | { readonly type: "sortedSet.set"; readonly member: Bytes; readonly score: number }
+      | { readonly type: "stream.add"; readonly fields: Fields }
+    ));
+
+const FIELDS: Readonly<Record<NodeBatchOperation["type"], readonly string[]>> = {
+  check: ["version"],
+  put: ["value", "ttlMs", "expiresAtMs"],
+  delete: [],
+  increment: ["by"],
+  "hash.set": ["field", "value"],
+  "hash.delete": ["field"],
+  "list.push": ["value"],
+  "memberSet.add": ["member"],
+  "memberSet.delete": ["member"],
+  "sortedSet.set": ["member", "score"],
+  "sortedSet.delete": ["member"],
+  "stream.add": ["fields"],
+};
+
+export function writeBatch(calls: ExecutorCalls, operations: readonly NodeBatchOperation[]): Promise<boolean> {
+  checkArray("operations", operations);
+  const batch = { checks: [] as [Key, number][], writes: [] as [WriteType, Key, string[]][] };
+  const timed: [words: string[], expiry: Expiry][] = [];
+  const keys = new Set<Key>();
+  let bytes = 0;
+  for (const operation of operations) {
+    checkFields(operation);
+    const [key, words] = [keyOf(operation.key), wordsOf(operation, calls.host.maxValueBytes())];
+    keys.add(key);
+    bytes = words.reduce((sum, word) => sum + word.length, bytes + key.length + operation.type.length);
+    if (operation.type === "check") batch.checks.push([key, versionOf(operation.version)]);
+    else batch.writes.push([operation.type, key, words]);
+    if (operation.type === "put") timed.push([words, expiryOf(operation)]);
+  }
+  const addTimes = (): void => {
+    for (const [words, expiry] of timed) words.push(String(expiry(calls.host.nowMs)));
+  };
+  const header = { keys: [...keys], hasDistinctKeys: true, access: "write", bytes } as const;
+  return calls.run({ ...header, run: (keyspace) => runWriteBatch(batch, keyspace), pack: () => batch }, addTimes);
+}
+
+/** A condition such as `when` or `version` must not be dropped with a mere warning. */
+function checkFields(operation: NodeBatchOperation): void {
+  if (!isOptions(operation) || !Object.hasOwn(FIELDS, operation.type))
+    throw new TypeError(`the \`type\` of an operation is one of ${Object.keys(FIELDS).join(", ")}`);
+  const known = FIELDS[operation.type];
+  const other = Object.keys(operation).find((name) => name !== "type" && name !== "key" && !known.includes(name));
+  if (other !== undefined)
+    throw new TypeError(
+      `the operation ${operation.type} has no \`${other}\`, but only ${["key", ...known].join(", ")}`,
+    );
+}
+
+function wordsOf(operation: NodeBatchOperation, maxValueBytes: number): string[] {
+  switch (operation.type) {
+    case "check":
+    case "delete":
+      return [];
+    case "put":
+      return [textOf(valueOf(operation.value, maxValueBytes))];
+    case "increment":
+      return [String(deltaOf(operation.by ?? 1))];
+    case "hash.set":
+      return [textOf(operation.field), textOf(operation.value)];
+    case "hash.delete":
+      return [textOf(operation.field)];
+    case "list.push":
+      return [textOf(operation.value)];
+    case "memberSet.add":
+    case "memberSet.delete":
+    case "sortedSet.delete":
+      return [textOf(operation.member)];
+    case "sortedSet.set":
+      checkScore(operation.score);
+      return [textOf(operation.member), String(operation.score)];
+    case "stream.add": {
+      const words = pairsOf(operation.fields).flat();
+      if (words.length === 0) throw invalid("an entry has at least one field");
+      return words;
+    }
+  }
+}

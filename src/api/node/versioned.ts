@@ -1,0 +1,28 @@
+/** A string that was read, as callers get it. */
+import type { Key } from "../../base/key.js";
+import type { Content } from "../../values/content.js";
+import { NO_EXPIRY } from "../../values/operation.js";
+import { wrongTypeError } from "../errors.js";
+import type { RunOnKey } from "./structures/common.js";
+
+export interface Versioned<Value = Uint8Array> {
+  readonly value: Value;
+  /** Rises with every change of the key, including deletions; at least 1. */
+  readonly version: number;
+  /** Expiry time in ms since 1970; undefined = never. */
+  readonly expiresAtMs: number | undefined;
+}
+
+/** Copies the value, because the entry's bytes may still be needed for messages to peers. */
+export function versionedOf({ kind, value, expiryMs }: Content, version: number): Versioned {
+  if (kind !== "string") throw wrongTypeError(undefined);
+  return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
+}
+
+/** Reads a string that lies in pages. Null: the key is absent by now. */
+export function readPaged(run: RunOnKey, key: Key): Promise<Versioned | null> {
+  return run(key, "read", (keyspace) => {
+    const value = keyspace.kindOf(key) && keyspace.parts(key).read(0, Infinity);
+    return value && versionedOf({ kind: "string", value, expiryMs: keyspace.expiryOf(key) }, keyspace.stampOf(key));
+  });
+}

@@ -1,0 +1,92 @@
+/** The HTTP port and the probes of a server, around a node that a program has opened. It has no Redis port. */
+import type { Logger } from "pino";
+import { type Clock, every } from "../base/clock.js";
+import { parseConfig } from "../config/config.js";
+import { type Address, ConfigError, type ServerConfig } from "../config/index.js";
+import { limitsFrom } from "../redis/limits.js";
+import { CommandTable } from "../redis/plans/command-table.js";
+import { OpenError } from "../services/common/open-error.js";
+import { realPlatform } from "../services/common/platform.js";
+import type { HostedNode } from "../services/hosted-node.js";
+import { watchCertificates } from "../services/monitoring/certificate-watch.js";
+import { certificatesOf, type Files } from "../services/monitoring/certificates.js";
+import { type NodeSettings, openRunningNode, type RunningNode } from "../services/replica.js";
+import { COMMANDS } from "./commands/commands.js";
+import { HttpListener } from "./http/http.js";
+import { connectNode, hostedBy, probesOf } from "./server.js";
+import { ServerContext } from "./state/server-context.js";
+
+/** As in a configuration file. */
+type PortOptions = Readonly<Record<"http" | "httpTls" | "probes" | "protectedMode", unknown>>;
+
+const FADE_MS = 1000;
+/** What the schema needs besides the ports. The settings of the node replace it. */
+const [PEER, CLIENT] = ["127.0.0.1:1", "127.0.0.1:2"];
+const BARE = {
+  cluster: "c",
+  node: "n",
+  data: ["d"],
+  listen: CLIENT,
+  peer: PEER,
+  nodes: { n: { peer: PEER, client: CLIENT } },
+};
+
+/** The ports answer during recovery. Rejects with an OpenError, and leaves nothing open then. */
+export async function openWithPorts(
+  ports: PortOptions,
+  settings: NodeSettings,
+  log: Logger,
+  clock: Clock,
+): Promise<HostedNode> {
+  const config = configOf(ports, settings);
+  const context = new ServerContext(config, limitsFrom(config), new CommandTable(COMMANDS), null, realPlatform(clock));
+  const { users, pause, restoreHold, feed, sharedScripts, vitals } = context;
+  context.log = context.refusedClients.log = log;
+  vitals.certificates = certificatesOf(config);
+  const [http, probes] = [new HttpListener(context, log), probesOf(context, log)];
+  const closePorts = (): Promise<unknown> => Promise.all([http.close(), probes.close()]);
+  let address: Address | null;
+  let replica: RunningNode;
+  try {
+    address = config.http && (await http.listen(config.http));
+    await probes.listen();
+    replica = await openRunningNode(settings, log, { clock });
+  } catch (error) {
+    await closePorts();
+    throw error;
+  }
+  const services = connectNode(context, replica, log);
+  // Servers of the cluster can have stored users, whose rules hold at this port too.
+  await Promise.all([users, pause, restoreHold].map((part) => part.open({ ...services, notes: replica.notes })));
+  context.node = services;
+  const renew = ({ httpTls, peerTls }: Files): void => {
+    if (peerTls !== null) replica.renewCertificates(peerTls);
+    if (httpTls !== null) http.renewCertificates(httpTls);
+  };
+  watchCertificates({ config: () => config, renew, vitals, log, clock: services.background });
+  every(services.background, FADE_MS, () => vitals.hotKeys.fade(clock.tick()));
+  const close = async (): Promise<void> => {
+    feed.close();
+    await closePorts();
+    await services.leave();
+    for (const part of [users, pause, restoreHold, sharedScripts, services]) part.close();
+    await replica.close();
+  };
+  return { ...hostedBy(context, services), failed: replica.failed, http: address, close };
+}
+
+/** The schema of a server checks the ports, and gives all defaults. */
+function configOf(ports: PortOptions, settings: NodeSettings): ServerConfig {
+  try {
+    const replica = settings.nodes.findIndex(({ id }) => id === settings.nodeId);
+    return {
+      ...parseConfig(JSON.stringify({ ...BARE, ...ports }), "openNode", {}, {}),
+      ...settings,
+      replica,
+      listen: settings.peer,
+    };
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    throw new OpenError("CONFIG", error.problems.map(({ key, message }) => `${key}: ${message}`).join("; "));
+  }
+}

@@ -1,0 +1,80 @@
+/** Pages of keys in the order of names, with their versions or values (L7). No node keeps anything between two pages. */
+import { clientBytes, databaseOf, type Key, rawKey } from "../../base/key.js";
+import { type Task, waitFor } from "../../base/task.js";
+import type { ListProblem } from "../../executor/lists/list-loads.js";
+import type { Commits, Loaded } from "../../executor/transactions/commits.js";
+import { DOUBTFUL, type NameSpan } from "../../replica/group-names.js";
+import { endOfPrefix } from "../../storage/native/ordered-pages.js";
+import type { Content } from "../../values/content.js";
+import { hasType } from "../../values/key-lists.js";
+import type { ClusterKeys } from "./cluster-keys.js";
+
+/** No further values are read for a page that has so many bytes. */
+const PAGE_BYTES = 4 << 20;
+
+export interface RangeHost {
+  readonly clusterKeys: ClusterKeys;
+  readonly commits: Pick<Commits, "load">;
+}
+
+export interface PageQuery {
+  readonly span: NameSpan;
+  readonly limit: number;
+  /** "names" lists keys of all types, and the others only strings. */
+  readonly wants: "names" | "versions" | "values";
+}
+
+export interface KeyVersion {
+  readonly key: Key;
+  readonly version: number;
+  readonly content: Content | null;
+}
+
+export interface RangePage {
+  /** They can be fewer than the limit, or none, although there is a rest. Only what the query wants is certain. */
+  readonly entries: readonly KeyVersion[];
+  readonly rest: NameSpan | null;
+}
+
+export function spanOfPrefix(prefix: Key): NameSpan {
+  return { low: prefix, high: endOfPrefix(prefix) ?? "", reverse: false }; // the byte of a database is not the highest
+}
+
+/** The part of a span behind a bound, as StoredRange names it. */
+export function restOf(span: NameSpan, bound: string): NameSpan {
+  return span.reverse ? { ...span, high: bound } : { ...span, low: bound };
+}
+
+/** The span must not be empty. */
+export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery): Task<RangePage | ListProblem> {
+  const { span, limit, wants } = query;
+  const filter = { database: databaseOf(rawKey(span.low)), type: wants === "names" ? undefined : "string" };
+  const names = yield* clusterKeys.namesIn(span, filter, limit);
+  if ("code" in names) return names;
+  const leastKnown = { names: 0, versions: 1, values: Infinity }[wants];
+  const versionAt = (at: number): number => names.versions[at] ?? DOUBTFUL;
+  const unread = names.keys.filter((_, at) => at < limit && versionAt(at) < leastKnown);
+  const [entries, loaded]: [KeyVersion[], Loaded[]] = [[], []];
+  const endBefore = (key: Key): RangePage => ({ entries, rest: restOf(span, span.reverse ? `${key}\0` : key) });
+  let [taken, bytes] = [0, 0];
+  for (const [at, key] of names.keys.entries()) {
+    const needsRead = key === unread[taken];
+    if (at === limit || (needsRead && taken === loaded.length && bytes >= PAGE_BYTES)) return endBefore(key);
+    if (needsRead && taken === loaded.length)
+      loaded.push(...(yield* waitFor<readonly Loaded[]>((done) => commits.load(unread.slice(taken), "strong", done))));
+    const state = needsRead ? loaded[taken++] : undefined;
+    if (state?.status === "ok") {
+      const { stamp, content } = state;
+      bytes += content?.value.length ?? 0;
+      if (hasType(filter, content?.kind ?? null)) entries.push({ key, version: stamp, content });
+    } else if (state === undefined || (state.code === "CORRUPT" && wants !== "values"))
+      entries.push({ key, version: Math.max(0, versionAt(at)), content: null });
+    else if (state.code === "CORRUPT" && entries.length > 0) return endBefore(key);
+    else return problemAt(key, state);
+  }
+  return { entries, rest: names.rest === null ? null : restOf(span, names.rest) };
+}
+
+export function problemAt(key: Key, { code, message }: ListProblem): ListProblem {
+  return { code, message: `the key ${JSON.stringify(clientBytes(key).slice(0, 100))} cannot be read: ${message}` };
+}

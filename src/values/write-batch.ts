@@ -1,0 +1,84 @@
+/**
+ * A write batch of the library: checks of versions, and writes that depend on no result. It is JSON data, so any node can run
+ * it (H1). The form is part of the wire format. Bytes are text with one character per byte.
+ */
+import type { Key } from "../base/key.js";
+import type { Keyspace } from "./keyspace.js";
+import type { FailReason, Step } from "./operation.js";
+import { Hash } from "./structures/hash.js";
+import { List } from "./structures/list.js";
+import { MemberSet } from "./structures/set.js";
+import { SortedSet } from "./structures/sorted-set.js";
+import { MAX_ID } from "./structures/stream-id.js";
+import { Stream } from "./structures/stream.js";
+import { PAGE_MISS } from "./structures/tree.js";
+import { toBytes } from "./structures/byte-string.js";
+
+export class RefusedWrite extends Error {
+  readonly reason: FailReason;
+
+  constructor(reason: FailReason) {
+    super(reason);
+    this.reason = reason;
+  }
+}
+
+function apply(keyspace: Keyspace, key: Key, step: Step): void {
+  const answer = keyspace.apply(key, step);
+  if (answer.kind === "write" && answer.refusal !== null) throw new RefusedWrite(answer.refusal);
+}
+
+const SET = { kind: "set", condition: { kind: "none" }, returnOld: false } as const;
+
+const WRITES = {
+  put: (keyspace, key, [value = "", expiryMs]) =>
+    apply(keyspace, key, { ...SET, value: toBytes(value), expiryMs: Number(expiryMs) }),
+  delete: (keyspace, key) => keyspace.delete(key),
+  increment: (keyspace, key, [delta = ""]) => apply(keyspace, key, { kind: "add", delta }),
+  "hash.set": (keyspace, key, [field = "", value = ""]) => new Hash(keyspace.tree(key, "hash")).set(field, value),
+  "hash.delete": (keyspace, key, [field = ""]) => new Hash(keyspace.tree(key, "hash")).delete(field),
+  "list.push": (keyspace, key, [value = ""]) => new List(keyspace.tree(key, "list")).push("right", value),
+  "memberSet.add": (keyspace, key, [member = ""]) => new MemberSet(keyspace.tree(key, "set")).add(member),
+  "memberSet.delete": (keyspace, key, [member = ""]) => new MemberSet(keyspace.tree(key, "set")).delete(member),
+  "sortedSet.set": (keyspace, key, [member = "", score]) =>
+    new SortedSet(keyspace.tree(key, "zset")).set(member, Number(score)),
+  "sortedSet.delete": (keyspace, key, [member = ""]) => new SortedSet(keyspace.tree(key, "zset")).delete(member),
+  "stream.add": (keyspace, key, fields) => {
+    const stream = new Stream(keyspace.tree(key, "stream"));
+    const id = stream.nextId(keyspace.nowMs);
+    if (id > MAX_ID) throw new RefusedWrite("overflow");
+    stream.add(id, fields);
+  },
+} satisfies Record<string, (keyspace: Keyspace, key: Key, words: readonly string[]) => unknown>;
+
+export type WriteType = keyof typeof WRITES;
+
+export interface WriteBatch {
+  /** Version 0: the key is absent. */
+  readonly checks: readonly (readonly [key: Key, version: number])[];
+  /** Numbers are words too, because JSON has no infinite ones. */
+  readonly writes: readonly (readonly [type: WriteType, key: Key, words: readonly string[]])[];
+}
+
+/** Tells it from the calls of servers. A wrong form throws in the run. */
+export function isWriteBatch(packed: unknown): packed is WriteBatch {
+  return typeof packed === "object" && packed !== null && "writes" in packed;
+}
+
+/** False: a check does not hold. It shows no new version, because that would end its group commit (C10). */
+export function runWriteBatch({ checks, writes }: WriteBatch, keyspace: Keyspace): boolean {
+  for (const [key, version] of checks) {
+    const holds = keyspace.kindOf(key) === null ? version === 0 : keyspace.isUnchanged(key, version);
+    if (!holds) return false;
+  }
+  for (const [type, key, words] of writes) {
+    try {
+      WRITES[type](keyspace, key, words);
+    } catch (error) {
+      // The run is void. The other writes still run, so that the next run has their pages too (C8).
+      if (error !== PAGE_MISS) throw error;
+    }
+    keyspace.endCommand();
+  }
+  return true;
+}

@@ -1,0 +1,85 @@
+// The watch of a prefix, on virtual time. The profile "ranges" of `npm run sim` adds several groups, moves and flushes.
+import { expect, it } from "vitest";
+import { type KeyState, type PlogNode, type Simulation, simulate, type Watch } from "../../src/api/simulation.js";
+import { userKey } from "../../src/base/key.js";
+import { PrefixWatch } from "../../src/services/keys/prefix-watch.js";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { fill } from "./real-nodes.js";
+
+function linesOf(watch: Watch<KeyState<string, string>>): string[] {
+  const lines: string[] = [];
+  void (async () => {
+    for await (const { key, value } of watch) lines.push(`${key}=${value}`);
+  })().catch((error: unknown) => lines.push(String(error)));
+  return lines;
+}
+
+function partsOf({ nodes }: Simulation) {
+  return { writer: nodes[0] as PlogNode, view: (nodes[1] as PlogNode).view({ prefix: "k", encoding: "text" }) };
+}
+
+it.each([false, true])("yields what it has missed while its node was down (initial: %s)", async (initial) => {
+  await simulate({ faults: [] }, async (sim) => {
+    const { writer, view } = partsOf(sim);
+    await fill(writer, "k", 4);
+    await sim.sleep(100); // the other nodes learn of writes a little later
+    const watch = view.watch({ initial });
+    const lines = linesOf(watch);
+    await watch.ready;
+    expect(lines.splice(0)).toEqual(initial ? ["0=k0", "1=k1", "2=k2", "3=k3"] : []);
+    sim.kill(1);
+    await Promise.all([writer.delete("k0"), writer.set("k1", "new"), writer.set("k9", "new"), writer.delete("k2")]);
+    await writer.hash("k2").set("f", "v");
+    sim.start(1);
+    await sim.sleep(2000);
+    // A restarted replica learns its last entries again, and reports them. The watch drops only what it has yielded.
+    const news = lines.filter((line) => initial || line !== "3=k3");
+    expect([...new Set(news)].sort()).toEqual(["0=null", "1=new", "2=null", "9=new"]);
+  });
+});
+
+it("overlaps its reads between distant sites", async () => {
+  await simulate({ faults: [], networkUs: [5000, 5000] }, async (sim) => {
+    const { writer, view } = partsOf(sim);
+    const lines = linesOf(view.watch());
+    await fill(writer, "k", 400);
+    await sim.sleep(100);
+    expect(new Set(lines).size).toBe(400);
+  });
+});
+
+it.each([false, true])("says that it must begin anew if it could not keep the versions (initial: %s)", (initial) => {
+  const time = new VirtualTime();
+  const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
+  const content = { kind: "string", value: Uint8Array.of(1), expiryMs: 0 } as const;
+  const entries = ["a", "b"].map((name) => ({ key: userKey(name), version: 1, content }));
+  const [memory, failures] = [{ freeBytes: 100 }, [] as string[]];
+  const watch = new PrefixWatch(
+    {
+      ...{ clock, memory, onBegun: () => undefined, onReady: () => undefined },
+      list: (_query, done) => clock.defer(() => done({ entries, rest: null })),
+      read: (keys, done) =>
+        clock.defer(() => done(keys.map(() => ({ status: "ok", isStrong: true, content, stamp: 1, position: 1 })))),
+      onFailed: ({ message }) => failures.push(message),
+    },
+    userKey(""),
+    { initial },
+  );
+  watch.take(() => undefined);
+  time.runUntil(1e6);
+  expect([failures, memory]).toEqual([[], { freeBytes: 100 }]);
+  watch.onGap();
+  time.runUntil(2e6);
+  expect(failures.join()).toContain("begin a new watch");
+});
+
+it("rejects an aborted wait for a change with the reason, or with INVALID for a bare signal", async () => {
+  await simulate({ faults: [] }, async (sim) => {
+    const [{ writer }, abort, reason] = [partsOf(sim), new AbortController(), new Error("enough")];
+    const waits = Promise.allSettled(
+      [abort.signal, { signal: abort.signal }].map((one) => writer.waitForChange("k", 0, one)),
+    );
+    abort.abort(reason);
+    expect(await waits).toMatchObject([{ reason: { code: "INVALID", cause: reason } }, { reason }]);
+  });
+});
