@@ -10,7 +10,7 @@ x-node: &node
   healthcheck:
     test: [CMD, curl, --fail, --silent, "http://127.0.0.1:7301/readyz?settled"]
     interval: 2s
-    start_period: 2m
+    start_period: 1h # ends with the first success; docs/operate/disks.md#large-disks has the time of a start
 
 services:
   n1:

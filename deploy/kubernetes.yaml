@@ -118,7 +118,8 @@ spec:
             - { name: peer, containerPort: 7101 }
             - { name: http, containerPort: 7201 }
             - { name: probes, containerPort: 7301 }
-          # /livez answers during recovery too. A node without a majority is not ready, and a restart would not help it.
+          # /livez answers during recovery too, which can take many minutes on an HDD (docs/operate/disks.md#large-disks).
+          # A node without a majority is not ready, and a restart would not help it.
           livenessProbe:
             httpGet: { path: /livez, port: probes }
             periodSeconds: 5

@@ -51,7 +51,7 @@ if(CMAKE_CROSSCOMPILING)  # an emulator has memory of its own
 endif()
 add_executable(crash EXCLUDE_FROM_ALL test/search/crash_main.cc)
 target_link_libraries(crash PRIVATE plogdb_tested)
-add_executable(fuzz EXCLUDE_FROM_ALL test/search/fuzz_main.cc)
+add_executable(fuzz EXCLUDE_FROM_ALL test/fuzz/fuzz_main.cc)
 target_link_libraries(fuzz PRIVATE plogdb_tested)
 
 add_executable(deleted_names bench/deleted_names.cc)

@@ -13,7 +13,7 @@ import { build, stop } from "./build.mjs";
 export const PEERS = Object.keys(SYSTEMS).filter((name) => name !== "plogdb");
 const WARM_SECONDS = 2;
 
-function runModel(mode, options, more) {
+export function runModel(mode, options, more) {
   const shared = ["--share", options.share, "--write-cache", options.writeCache];
   const { status, stdout } = spawnSync(build("hdd"), [mode, ...[...shared, ...more].map(String)], {
     encoding: "utf8",

@@ -57,8 +57,7 @@ void Merger::UpdateCredit(uint64_t now_us) {
   const uint64_t callers = writer.caller_bytes;
   if (callers > callers_bytes_) {
     const double wrote = static_cast<double>(callers - callers_bytes_);
-    const double missing = static_cast<double>(volume_.extents->Deficit()) / volume_.extents->wanted_free();
-    const double gain = wrote / std::max(1.0 / 16, 1 - live_) * (1 + missing);
+    const double gain = wrote / std::max(1.0 / 16, 1 - live_) * (1 + volume_.extents->Lag());
     credit_ += gain;
     credit_per_run_ = gain / static_cast<double>(std::max<uint64_t>(1, writer.runs - runs_));
     last_caller_us_ = now_us;
@@ -155,7 +154,7 @@ void Merger::TakeFromIndex(const KeyEntry& entry) {
 }
 
 bool Merger::ShouldWalk() const {
-  return seeks_ && volume_.geometry.extents() <= kMaxWalkedExtents && reads_before_walk_ == 0;
+  return seeks_ && volume_.extents->active_extents() <= kMaxWalkedExtents && reads_before_walk_ == 0;
 }
 
 void Merger::WalkIndex() {

@@ -26,7 +26,7 @@ bool Scrubber::BeginPass(uint64_t now_us) {
 }
 
 bool Scrubber::NextExtent() {
-  while (next_extent_ < volume_.geometry.extents()) {
+  while (next_extent_ < volume_.extents->active_extents()) {
     const uint32_t extent = next_extent_++;
     if (!volume_.extents->BeginScrub(extent)) continue;
     extent_ = extent;

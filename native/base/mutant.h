@@ -32,6 +32,10 @@ enum class Mutant : uint8_t {
   kEchoedReferenceIgnored,  // D27
   kObsoleteValueLoaded,     // D29
   kSupersededFreedEarly,    // D36: its space is reused before the record above was rewritten
+  kWrittenBeyondReach,      // D38
+  kReachNotFlushed,         // D38
+  kGuardIgnored,            // D38: a stale reach is trusted
+  kDamagedReachIgnored,     // D38: the remaining copies of the superblock are trusted
 };
 
 #ifdef PLOGDB_MUTANTS

@@ -16,6 +16,8 @@ struct HddOptions {
   uint64_t volume_bytes = uint64_t{512} << 20;  // engine
   uint64_t cache_bytes = 0;                     // engine: for values
   double full = 0.7;                            // engine: share of current records in the usable space
+  uint64_t data_bytes = uint64_t{1} << 30;      // start: keys and values
+  uint64_t rewrites = 20;                       // start
   uint64_t callers = 64;
   uint64_t value_bytes = 120;
   uint64_t seconds = 60;  // virtual seconds per measurement
@@ -29,5 +31,6 @@ void ReportDiskWork(const DiskModelStats& before, const DiskModelStats& after, u
                     JsonLine* line);
 
 int RunEngine(const HddOptions& options);
+int RunStart(HddOptions options);
 
 }  // namespace plogdb::bench

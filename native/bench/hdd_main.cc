@@ -1,5 +1,6 @@
 // The HDD benchmark runs the engine, or replays the recorded I/O of another database, on the same model of a mechanical
-// disk. It prints JSON lines. Usage: hdd engine|replay [--name value]... The driver bench/hdd.mjs explains the results.
+// disk. It prints JSON lines. Usage: hdd engine|start|replay [--name value]... The driver bench/hdd.mjs explains the
+// results.
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -42,6 +43,10 @@ bool Take(const char* name, const char* text, HddOptions* options) {
     options->volume_bytes = whole << 20;
   else if (std::strcmp(name, "--cache-mib") == 0)
     options->cache_bytes = whole << 20;
+  else if (std::strcmp(name, "--data-mib") == 0)
+    options->data_bytes = whole << 20;
+  else if (std::strcmp(name, "--rewrites") == 0)
+    options->rewrites = whole;
   else if (std::strcmp(name, "--full") == 0)
     options->full = number;
   else if (std::strcmp(name, "--callers") == 0)
@@ -80,8 +85,9 @@ int Main(int count, char** arguments) {
   bool good = count >= 2 && count % 2 == 0;
   for (int i = 2; good && i < count; i += 2) good = Take(arguments[i], arguments[i + 1], &options);
   if (good && std::strcmp(arguments[1], "engine") == 0) return RunEngine(options);
+  if (good && std::strcmp(arguments[1], "start") == 0) return RunStart(options);
   if (good && std::strcmp(arguments[1], "replay") == 0) return RunReplay(options);
-  std::fprintf(stderr, "usage: hdd engine|replay [--name value]...\n");
+  std::fprintf(stderr, "usage: hdd engine|start|replay [--name value]...\n");
   return 2;
 }
 

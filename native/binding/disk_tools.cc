@@ -194,6 +194,55 @@ Napi::Value InspectFile(Napi::Env env, int fd) {
   return result;
 }
 
+Napi::Value RefusalOf(Napi::Env env, const Status& status) {
+  return status.ok() ? env.Null() : Napi::String::New(env, status.message());
+}
+
+Napi::Object DescribeVolume(Napi::Env env, const ListedVolume& volume, const Status& status) {
+  Napi::Object result = Napi::Object::New(env);
+  result.Set("path", volume.path);
+  result.Set("refusal", RefusalOf(env, status));
+  result.Set("wantedBytes", static_cast<double>(volume.wanted_bytes));
+  if (!status.ok() || volume.is_blank()) return result;
+  const Superblock& super = volume.identity.super;
+  const Geometry geometry = GeometryOf(super);
+  Napi::Array copies = Napi::Array::New(env);
+  for (const uint64_t place : PlacesOfCopies(geometry, volume.device_bytes)) {
+    copies.Set(copies.Length(), static_cast<double>(place));
+  }
+  Napi::Object format = Napi::Object::New(env);
+  format.Set("nodeId", NodeIdOf(super));
+  format.Set("storeId", Napi::Buffer<uint8_t>::Copy(env, super.store_id.data(), super.store_id.size()));
+  format.Set("reachBytes", static_cast<double>(ExtentsWithin(geometry, super.reach) * super.extent_bytes));
+  format.Set("superblocks", copies);
+  result.Set("format", format);
+  return result;
+}
+
+Napi::Value InspectVolumes(const Napi::CallbackInfo& info) {
+  const Napi::Env env = info.Env();
+  constexpr const char* kUsage = "inspectVolumes takes paths, the size of each volume, and a node id";
+  uint64_t bytes = 0;
+  if (!info[0].IsArray() || !Arguments(info).SafeInteger(1, &bytes) || !info[2].IsString()) return Refuse(env, kUsage);
+  const auto paths = info[0].As<Napi::Array>();
+  std::vector<ListedVolume> listed;
+  Napi::Array volumes = Napi::Array::New(env);
+  Status all;
+  for (uint32_t i = 0; i < paths.Length(); ++i) {
+    const Napi::Value path = paths.Get(i);
+    if (!path.IsString()) return Refuse(env, kUsage);
+    listed.push_back({path.As<Napi::String>().Utf8Value(), VolumeBytesFor(bytes)});
+    const Status status = InspectVolume(&listed.back());
+    volumes.Set(i, DescribeVolume(env, listed.back(), status));
+    if (all.ok()) all = status;
+  }
+  if (all.ok()) all = CheckVolumeList(listed, info[2].As<Napi::String>().Utf8Value());
+  Napi::Object result = Napi::Object::New(env);
+  result.Set("refusal", RefusalOf(env, all));
+  result.Set("volumes", volumes);
+  return result;
+}
+
 Napi::Value EraseFile(Napi::Env env, int fd) {
   const off_t size = lseek(fd, 0, SEEK_END);
   return Napi::Boolean::New(env, size >= 0 && EraseContent(fd, "", static_cast<uint64_t>(size)).ok());
@@ -208,6 +257,7 @@ void ExportDiskTools(Napi::Env env, Napi::Object exports) {
   exports.Set("tryLock", Napi::Function::New(env, WithDescriptor<TryLock>));
   exports.Set("copiesOnWrite", Napi::Function::New(env, WithDescriptor<FileCopiesOnWrite>));
   exports.Set("inspectContent", Napi::Function::New(env, WithDescriptor<InspectFile>));
+  exports.Set("inspectVolumes", Napi::Function::New(env, InspectVolumes));
   exports.Set("eraseContent", Napi::Function::New(env, WithDescriptor<EraseFile>));
 }
 

@@ -19,7 +19,6 @@ namespace plogdb {
 namespace {
 
 constexpr uint64_t kInspectedEndBytes = uint64_t{8} << 20;
-constexpr uint64_t kContentSampleBytes = uint64_t{256} << 10;
 constexpr uint64_t kContentSamples = 1024;
 
 struct Signature {
@@ -81,13 +80,6 @@ const Signature* FindSignature(std::span<const uint8_t> head) {
   return nullptr;
 }
 
-uint64_t SampleAfter(uint64_t at, uint64_t size) {
-  const uint64_t next = at + kContentSampleBytes;
-  if (next < kInspectedEndBytes || next + kInspectedEndBytes >= size) return next;
-  const uint64_t far = std::min(at + size / kContentSamples, size - kInspectedEndBytes);
-  return std::max(next, far / kContentSampleBytes * kContentSampleBytes);
-}
-
 // Returns the offset of the first sample from `at` on that is unreadable, or has a block for which `counts` is true.
 template <typename Counts>
 std::optional<uint64_t> FindSample(int fd, uint64_t size, uint64_t at, Counts counts) {
@@ -106,6 +98,13 @@ std::optional<uint64_t> FindSample(int fd, uint64_t size, uint64_t at, Counts co
 }
 
 }  // namespace
+
+uint64_t SampleAfter(uint64_t at, uint64_t size) {
+  const uint64_t next = at + kContentSampleBytes;
+  if (next < kInspectedEndBytes || next + kInspectedEndBytes >= size) return next;
+  const uint64_t far = std::min(at + size / kContentSamples, size - kInspectedEndBytes);
+  return std::max(next, far / kContentSampleBytes * kContentSampleBytes);
+}
 
 Content InspectContent(int fd, uint64_t size) {
   AlignedBuffer buffer(kContentSampleBytes);

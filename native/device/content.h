@@ -20,6 +20,10 @@ struct Content {
   std::string description;  // completes "PATH contains "
 };
 
+inline constexpr uint64_t kContentSampleBytes = uint64_t{256} << 10;
+// The offset of the next sample that InspectContent reads. The first one is 0.
+uint64_t SampleAfter(uint64_t at, uint64_t size);
+
 // Reads both ends, where all known formats keep their labels, and samples between them. Up to 256 MiB, it reads all.
 Content InspectContent(int fd, uint64_t size);
 

@@ -23,6 +23,9 @@
 namespace plogdb {
 namespace {
 
+// With Durability::kDevice, a larger preallocated file is filled with zeros in steps, as if it grew (D25).
+constexpr uint64_t kFilledAtOnceBytes = uint64_t{4} << 30;
+
 class FileDescriptor {
  public:
   explicit FileDescriptor(int fd) : fd_(fd) {}
@@ -130,10 +133,10 @@ class DirectDevice : public BlockDevice {
     }
     if (!is_file_) return Status::Ok();
     is_written_ = true;
-    return PrepareReservedSpace(fd_.get(), path_, bytes_);
+    return FillReserved();
   }
 
-  bool grows() const override { return grows_; }
+  bool grows() const override { return grows_ || fills_in_steps(); }
   bool shares_blocks() const override { return shares_; }
 
   Status Allocate(uint64_t offset, uint64_t bytes) override {
@@ -147,10 +150,12 @@ class DirectDevice : public BlockDevice {
   }
 
   SpaceState StateOf(uint64_t offset, uint64_t bytes) override {
-    return is_file_ ? SpaceStateOf(fd_.get(), offset, offset + bytes) : SpaceState::kWritten;
+    const SpaceState state = is_file_ ? SpaceStateOf(fd_.get(), offset, offset + bytes) : SpaceState::kWritten;
+    return is_written_ && state == SpaceState::kReserved ? SpaceState::kMissing : state;
   }
 
   uint64_t SpareBytes() const override {
+    if (fills_in_steps()) return UINT64_MAX;  // the file has all of its space
     struct statvfs file_system {};
     if (!is_file_ || fstatvfs(fd_.get(), &file_system) != 0 || file_system.f_blocks == 0) return UINT64_MAX;
     const uint64_t spare = uint64_t{file_system.f_bavail} * file_system.f_frsize;
@@ -164,12 +169,10 @@ class DirectDevice : public BlockDevice {
     Status status = preallocate_ ? Preallocate(fd_.get(), path_, bytes, false) : Status::Ok();
     if (!status.ok()) return status;
     if (ftruncate(fd_.get(), static_cast<off_t>(bytes)) != 0) return SystemError("cannot enlarge " + path_, errno);
-    if (preallocate_ && is_written_) status = PrepareReservedSpace(fd_.get(), path_, bytes);
-    if (!status.ok()) return status;
     if (fsync(fd_.get()) != 0) return SystemError("cannot flush " + path_, errno);
     bytes_ = bytes;
     grows_ = shares_ || !preallocate_;
-    return Status::Ok();
+    return is_written_ ? FillReserved() : Status::Ok();
   }
 
   uint64_t bytes() const override { return bytes_; }
@@ -177,6 +180,9 @@ class DirectDevice : public BlockDevice {
   bool wants_zero_fill() const override { return is_file_ && !is_written_ && !writes_zeros_; }
 
  private:
+  bool fills_in_steps() const { return is_written_ && !grows_ && bytes_ > kFilledAtOnceBytes; }
+  Status FillReserved() { return PrepareReservedSpace(fd_.get(), path_, fills_in_steps() ? kBlockBytes : bytes_); }
+
   // On ext2 and ext3, a block is allocated only when it is written, so this function fills the holes with zeros. If the
   // file system does not report its holes, nothing is allocated. A full disk then shows only when a run is written.
   Status AllocateByWriting(uint64_t offset, uint64_t bytes) {
@@ -193,7 +199,7 @@ class DirectDevice : public BlockDevice {
   const bool preallocate_;
   const bool shares_;  // some blocks also belonged to a copy when the file was opened; they count as missing
   bool grows_;
-  bool is_written_ = false;    // every allocated block has been written, if only with zeros
+  bool is_written_ = false;    // a block counts as allocated when it has been written, if only with zeros
   bool writes_zeros_ = false;  // allocation writes zeros, because the file system cannot reserve space
 };
 
@@ -274,6 +280,26 @@ Status OpenForReading(const std::string& path, std::unique_ptr<BlockDevice>* out
   *out = std::make_unique<DirectDevice>(std::move(fd), path, static_cast<uint64_t>(size), mode, S_ISREG(facts.st_mode),
                                         false);
   return Status::Ok();
+}
+
+Status InspectVolume(ListedVolume* volume) {
+  const std::string& path = volume->path;
+  volume->device_bytes = volume->wanted_bytes;
+  // The page cache of a device can be older than what a store has written.
+  FileDescriptor fd(open(path.c_str(), O_RDONLY | O_CLOEXEC | O_DIRECT));
+  if (fd.get() < 0 && errno == EINVAL) fd = FileDescriptor(open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  if (fd.get() < 0) return errno == ENOENT ? Status::Ok() : SystemError("cannot open " + path, errno);
+  struct stat facts {};
+  const off_t end = lseek(fd.get(), 0, SEEK_END);
+  if (end < 0 || fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);
+  const auto size = static_cast<uint64_t>(end);
+  const Content content = InspectContent(fd.get(), size);
+  Status status = RefuseOtherData(content, fd.get(), path, size, volume->wanted_bytes);
+  const bool is_new = S_ISREG(facts.st_mode) && size < volume->wanted_bytes && content.kind == Content::kEmpty;
+  if (!status.ok() || is_new) return status;
+  volume->device_bytes = size;
+  DirectDevice device(std::move(fd), path, size, IoMode::kDirect, false, false);
+  return ReadVolumeIdentity(&device, path, volume->wanted_bytes, &volume->identity);
 }
 
 Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::unique_ptr<BlockDevice>* out,

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "format/volume_list.h"
 #include "include/block_device.h"
 
 namespace plogdb {
@@ -13,6 +14,10 @@ Status LockFile(int fd, const std::string& path);
 
 // Opens and locks an existing file or block device. Every write to it fails.
 Status OpenForReading(const std::string& path, std::unique_ptr<BlockDevice>* out);
+
+// Completes `volume` with what an opening would find at its path, or returns the opening's refusal. It writes nothing
+// and takes no lock. A missing file is blank.
+Status InspectVolume(ListedVolume* volume);
 
 // Thread-safe.
 class DirectDeviceFactory : public DeviceFactory {

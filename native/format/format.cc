@@ -24,6 +24,8 @@ Geometry MakeGeometry(uint64_t volume_bytes) {
   return geometry;
 }
 
+uint64_t VolumeBytesFor(uint64_t bytes) { return MakeGeometry(std::min(bytes, kLargestVolumeBytes)).volume_bytes; }
+
 uint32_t BlocksForStream(uint64_t stream_bytes) {
   return static_cast<uint32_t>((stream_bytes + kPayloadBytes - 1) / kPayloadBytes);
 }

@@ -31,6 +31,8 @@ inline constexpr uint64_t kMinExtentBytes = uint64_t{1} << 20;
 inline constexpr uint64_t kLeastExtents = 8;  // per volume
 inline constexpr uint64_t kMaxExtentBytes = uint64_t{64} << 20;
 inline constexpr uint64_t kMostExtents = 262'144;  // per volume
+// Blocks have numbers of 32 bits. A volume uses no more of a larger disk.
+inline constexpr uint64_t kLargestVolumeBytes = (kMostExtents - 1) * kMaxExtentBytes;
 // Simulators and tests use small extents, which are cheap and soon reused. They may change this value only while no
 // store is open. The product never changes it.
 inline uint64_t g_min_extent_bytes = kMinExtentBytes;
@@ -144,6 +146,8 @@ inline constexpr size_t kMaxRecordHeadBytes = sizeof(RecordHead) + 8 + kCallerHe
 
 size_t TrimmedHeaderBytes(std::span<const uint8_t, kCallerHeaderBytes> header);
 
+inline constexpr uint32_t kWholeVolume = 0;  // as a reach
+
 struct Superblock {
   uint64_t magic;
   uint32_t crc;  // CRC32C of bytes 12 to 4095
@@ -155,18 +159,20 @@ struct Superblock {
   uint32_t block_bytes;
   uint16_t volume;
   uint16_t volume_count;
-  uint64_t generation;
+  uint64_t variant;  // 1, or 2 in the copy that earlier releases must replace (D38)
   uint32_t node_id_bytes;
   uint32_t extents_before;  // number of extents before the latest growth; 0 = the volume never grew
   std::array<char, 64> node_id;
+  uint32_t reach;  // see reach.h
+  uint32_t reserved;
 };
-static_assert(sizeof(Superblock) == 136 && offsetof(Superblock, crc) == 8);
+static_assert(sizeof(Superblock) == 144 && offsetof(Superblock, crc) == 8);
 static_assert(offsetof(Superblock, version) == 12 && offsetof(Superblock, copy) == 14);
 static_assert(offsetof(Superblock, store_id) == 16 && offsetof(Superblock, volume_bytes) == 32);
 static_assert(offsetof(Superblock, extent_bytes) == 40 && offsetof(Superblock, block_bytes) == 48);
 static_assert(offsetof(Superblock, volume) == 52 && offsetof(Superblock, volume_count) == 54);
-static_assert(offsetof(Superblock, generation) == 56 && offsetof(Superblock, node_id_bytes) == 64);
-static_assert(offsetof(Superblock, node_id) == 72);
+static_assert(offsetof(Superblock, variant) == 56 && offsetof(Superblock, node_id_bytes) == 64);
+static_assert(offsetof(Superblock, node_id) == 72 && offsetof(Superblock, reach) == 136);
 
 // Computes addresses in a volume. Block 0 of every extent is its head. Four heads contain copies of the superblock, and
 // the others are zero. A grown volume can have a fifth copy in one of them (D26).
@@ -188,6 +194,13 @@ struct Geometry {
 // An extent has 1/64 of the volume, but at least 1 MiB and at most 64 MiB, rounded down to whole blocks. The volume is
 // rounded down to whole extents (D1).
 Geometry MakeGeometry(uint64_t volume_bytes);
+// The size that a new volume gets if it may take `bytes`.
+uint64_t VolumeBytesFor(uint64_t bytes);
+
+inline Geometry GeometryOf(const Superblock& super) { return {super.volume_bytes, super.extent_bytes}; }
+inline uint32_t ExtentsWithin(const Geometry& geometry, uint32_t reach) {
+  return reach == kWholeVolume || reach > geometry.extents() ? geometry.extents() : reach;
+}
 
 // The identity of a volume, which each of its blocks repeats, and its layout.
 struct VolumePlace {

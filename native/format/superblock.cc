@@ -9,6 +9,8 @@
 #include <optional>
 
 #include "base/align.h"
+#include "base/mutant.h"
+#include "format/reach.h"
 
 namespace plogdb {
 namespace {
@@ -17,6 +19,11 @@ namespace {
 // It stops after kConfirmations extents that have one.
 constexpr uint32_t kBlocksSearched = 8;
 constexpr uint32_t kConfirmations = 8;
+// On a device without a superblock, LooksUsed reads so many extents, and then samples at growing distances.
+constexpr uint32_t kExtentsSearched = 64;
+// Releases up to 0.7.0 know no reach, and write beyond it. But they take this copy for damaged, because its variant
+// differs. So they replace it with one that states no reach, before they write anything else (D38).
+constexpr uint16_t kVariantCopy = 2;
 
 struct Copies {
   std::array<std::optional<Superblock>, kSuperCopies> copy;
@@ -27,6 +34,8 @@ struct Copies {
 bool Agree(Superblock a, Superblock b) {
   a.copy = b.copy = 0;
   a.crc = b.crc = 0;
+  a.variant = b.variant = 0;
+  a.reach = b.reach = 0;
   return std::memcmp(&a, &b, sizeof(a)) == 0;
 }
 
@@ -93,9 +102,12 @@ const Superblock* Vote(const Copies& copies) {
 }
 
 // Unreadable blocks count as data. So formatting never overwrites them, and a formatted volume still opens.
-bool LooksUsed(BlockDevice* device, const Geometry& geometry) {
+// A volume uses its extents from the first one on.
+bool LooksUsed(BlockDevice* device, const Geometry& geometry, const VolumeIdentity& identity) {
+  const bool is_formatted = identity.content == VolumeContent::kFormatted;
+  const uint32_t searched = is_formatted ? ExtentsWithin(geometry, identity.super.reach) : kExtentsSearched;
   AlignedBuffer block(kBlockBytes);
-  for (uint32_t extent = 0; extent < geometry.extents(); ++extent) {
+  for (uint32_t extent = 0; extent < geometry.extents(); extent += extent < searched ? 1 : 1 + extent / 8) {
     const uint64_t offset = uint64_t{geometry.first_data_block(extent)} * kBlockBytes;
     if (!device->Read(offset, block.first(kBlockBytes)).ok()) return true;
     uint32_t magic;
@@ -103,6 +115,17 @@ bool LooksUsed(BlockDevice* device, const Geometry& geometry) {
     if (magic == kBlockMagic) return true;
   }
   return false;
+}
+
+// A copy that is not intact may have stated any reach.
+uint32_t HighestReach(const Copies& copies, const VolumeIdentity& identity) {
+  uint32_t highest = 0;
+  for (size_t i = 0; i < kSuperCopies; ++i) {
+    if (!identity.intact[i] && MutantOn(Mutant::kDamagedReachIgnored)) continue;
+    if (!identity.intact[i] || copies.copy[i]->reach == kWholeVolume) return kWholeVolume;
+    highest = std::max(highest, copies.copy[i]->reach);
+  }
+  return highest;
 }
 
 // Reads the copies at the places that `geometry` implies, and returns them. Fills `*out` if they identify a volume.
@@ -119,6 +142,11 @@ Copies TryGeometry(BlockDevice* device, const Geometry& geometry, VolumeIdentity
   for (size_t i = 0; i < kSuperCopies; ++i) {
     out->intact[i] = copies.in_place[i] && Agree(*copies.copy[i], *super);
   }
+  out->super.reach = HighestReach(copies, *out);
+  for (size_t i = 0; i < kSuperCopies; ++i) {
+    // Copies with a lower reach are repaired. Without any reach, recovery finds a new one for all copies.
+    if (out->super.reach != kWholeVolume) out->intact[i] = out->intact[i] && copies.copy[i]->reach == out->super.reach;
+  }
   return copies;
 }
 
@@ -128,6 +156,7 @@ Status WriteCopyAt(BlockDevice* device, uint64_t place, Superblock super, uint16
   super.version = kFormatVersion;
   super.block_bytes = kBlockBytes;
   super.copy = copy;
+  super.variant = copy == kVariantCopy && super.reach != kWholeVolume ? 2 : 1;
   EncodeSuperblock(super, block.first(kBlockBytes));
   return device->Write(place, block.first(kBlockBytes));
 }
@@ -179,6 +208,14 @@ uint64_t PlaceOfCopy(const Geometry& geometry, size_t copy) {
   return uint64_t{extent} * geometry.extent_bytes;
 }
 
+std::vector<uint64_t> PlacesOfCopies(const Geometry& geometry, uint64_t device_bytes) {
+  std::vector<uint64_t> places;
+  for (size_t i = 0; i < kSuperCopies; ++i) places.push_back(PlaceOfCopy(geometry, i));
+  places.push_back(geometry.super_offset(1));
+  places.push_back(PlaceOfExtraCopy(device_bytes));
+  return places;
+}
+
 Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t configured_bytes,
                           VolumeIdentity* out) {
   // The first copy gives the size of the volume. Without it, the sizes in the options and of the device are tried.
@@ -189,14 +226,14 @@ Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t
     return super ? Geometry{super->volume_bytes, super->extent_bytes} : Geometry{};
   };
   const std::array<Geometry, 4> geometries = {geometry_of(first), geometry_of(extra), MakeGeometry(configured_bytes),
-                                              MakeGeometry(device->bytes())};
+                                              MakeGeometry(std::min(device->bytes(), kLargestVolumeBytes))};
   AlignedBuffer block(kBlockBytes);
   bool any_copy = false;
   for (const Geometry& geometry : geometries) {
     if (geometry.volume_bytes < MinExtentBytes() * 4 || geometry.volume_bytes > device->bytes()) continue;
     const Copies copies = TryGeometry(device, geometry, out);
     for (const auto& copy : copies.copy) any_copy |= copy.has_value();
-    out->has_data = LooksUsed(device, geometry);
+    out->has_data = LooksUsed(device, geometry, *out);
     if (out->content == VolumeContent::kFormatted) return Status::Ok();
     // Formatting never overwrites other data in block 0, except the torn copy of an interrupted creation.
     uint64_t magic = 0;
@@ -233,6 +270,18 @@ Status WriteSuperblock(BlockDevice* device, const Superblock& super) {
   return Status::Ok();
 }
 
+Status RewriteSuperblock(BlockDevice* device, const Superblock& super) {
+  Status written;
+  for (uint16_t i = 0; i < kSuperCopies; ++i) {
+    Status status = WriteCopy(device, super, i);
+    if (i == 0 || status.ok()) written = status;
+    // A power loss can destroy the blocks that are being written. The other two copies then identify the volume.
+    status = i % 2 == 1 && !MutantOn(Mutant::kReachNotFlushed) ? device->Flush() : Status::Ok();
+    if (!status.ok()) return status;
+  }
+  return written;
+}
+
 Status RepairSuperblock(BlockDevice* device, const VolumeIdentity& identity) {
   if (std::all_of(identity.intact.begin(), identity.intact.end(), [](bool intact) { return intact; })) {
     return Status::Ok();
@@ -250,7 +299,7 @@ Status RepairSuperblock(BlockDevice* device, const VolumeIdentity& identity) {
 
 Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super) {
   const uint64_t extent_bytes = super->extent_bytes;
-  uint64_t extents = std::min(bytes / extent_bytes, kMostExtents);
+  uint64_t extents = std::min(std::min(bytes, kLargestVolumeBytes) / extent_bytes, kMostExtents);
   const uint64_t before = device->bytes();
   if (extents * extent_bytes <= super->volume_bytes) return Status::Ok();
   // On a full file system, the store opens with its present size rather than not at all.
@@ -264,6 +313,7 @@ Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super) {
   Superblock larger = *super;
   larger.volume_bytes = extents * extent_bytes;
   larger.extents_before = static_cast<uint32_t>(super->volume_bytes / extent_bytes);
+  if (larger.reach == kWholeVolume) larger.reach = ReachFor(GeometryOf(larger), UsedExtents(larger.extents_before - 1));
   // The write of copy 0 commits the new size. Until that write is durable, enough copies with the earlier size are
   // left.
   for (uint16_t copy = 1; copy < kSuperCopies && status.ok(); ++copy) status = WriteCopy(device, larger, copy);

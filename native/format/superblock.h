@@ -4,6 +4,7 @@
 #include <array>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "format/format.h"
 #include "include/block_device.h"
@@ -14,11 +15,14 @@ namespace plogdb {
 // extent, so that no regular pattern of damaged extents hits all copies. Earlier versions kept copy 1 at super_offset.
 uint64_t PlaceOfCopy(const Geometry& geometry, size_t copy);
 
+// All offsets at which an opening looks for a copy.
+std::vector<uint64_t> PlacesOfCopies(const Geometry& geometry, uint64_t device_bytes);
+
 enum class VolumeContent : uint8_t { kBlank, kFormatted };
 
 struct VolumeIdentity {
   VolumeContent content = VolumeContent::kBlank;
-  Superblock super{};
+  Superblock super{};  // with the highest reach of all copies, or none if one of them is damaged (D38)
   std::array<bool, kSuperCopies> intact{};  // the copies that are in their place and agree with `super`
   bool has_data = false;                    // at least one extent has data
 };
@@ -32,6 +36,9 @@ Status NotAVolume(const std::string& path, const std::string& content);
 
 // Flushes the first two copies before it writes the others, so that an interrupted creation differs from damage.
 Status WriteSuperblock(BlockDevice* device, const Superblock& super);
+
+// Writes all copies with another reach. One of them is enough, because an opening takes the highest reach (D38).
+Status RewriteSuperblock(BlockDevice* device, const Superblock& super);
 
 // Writes the copies that are not intact. A place that cannot be written stays damaged, which is no error.
 Status RepairSuperblock(BlockDevice* device, const VolumeIdentity& identity);

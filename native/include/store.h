@@ -157,6 +157,7 @@ struct OpenReport {
   uint64_t recovery_us = 0;
   uint64_t dropped_runs = 0;        // unfinished writes (D17)
   uint64_t summarized_extents = 0;  // read from their summary instead of a scan
+  bool had_stale_reach = false;     // extents beyond the stated reach were in use, so all were read (D38)
 };
 
 enum class OpKind : uint8_t { kPut = 0, kUpdateHeader = 1, kDrop = 2 };

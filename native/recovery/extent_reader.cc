@@ -17,8 +17,15 @@ namespace {
 
 constexpr uint64_t kProbeBytes = 64 << 10;  // an extent that begins with this many zero bytes was never written
 constexpr uint64_t kScanChunkBytes = uint64_t{1} << 20;
-constexpr int kMostTailReads = 4;            // until two reads agree
-constexpr uint32_t kMaxSealedSummaries = 4;  // missing summaries that one opening rebuilds
+constexpr int kMostTailReads = 4;                   // until two reads agree
+constexpr uint32_t kMaxSealedSummaries = 4;         // missing summaries that one opening rebuilds
+constexpr size_t kBoundaryBytes = 3 * kBlockBytes;  // a trailer, the next extent's head, and its first block
+
+void TakeFirstBlock(const ExtentPlace& place, std::span<const uint8_t> block, ExtentEnds* ends) {
+  ends->first = ReadBlockHeader(block, place.volume, place.first_block());
+  if (ends->first && ends->first->index == 0 && ends->first->payload_bytes >= sizeof(RunHead))
+    std::memcpy(&ends->watermark, &block[sizeof(BlockHeader) + offsetof(RunHead, watermark)], sizeof(ends->watermark));
+}
 
 }  // namespace
 
@@ -152,26 +159,28 @@ void ExtentReader::ReadSingly(uint32_t volume, uint32_t from, std::span<uint8_t>
   context_->unreadable.store(true, std::memory_order_relaxed);
 }
 
-ExtentEnds ExtentReader::ReadEnds(uint32_t volume, uint32_t extent) {
+void ExtentReader::ReadFirst(uint32_t volume, uint32_t extent, ExtentEnds* ends) {
   const ExtentPlace place = PlaceOf(volume, extent);
-  ExtentEnds ends;
   buffer_.Reserve(kBlockBytes);
   const auto block = buffer_.first(kBlockBytes);
-  if (ReadBlocks(volume, place.first_block(), block)) {
-    ends.first = ReadBlockHeader(block, place.volume, place.first_block());
-    if (ends.first && ends.first->index == 0 && ends.first->payload_bytes >= sizeof(RunHead))
-      std::memcpy(&ends.watermark, &block[sizeof(BlockHeader) + offsetof(RunHead, watermark)], sizeof(ends.watermark));
-  }
-  if (ReadBlocks(volume, place.end_block() - 1, block)) ends.summary = ReadSummaryTrailer(place, block);
-  return ends;
+  if (ReadBlocks(volume, place.first_block(), block)) TakeFirstBlock(place, block, ends);
+}
+
+void ExtentReader::ReadLast(uint32_t volume, uint32_t extent, ExtentEnds* ends, ExtentEnds* next) {
+  const ExtentPlace place = PlaceOf(volume, extent);
+  buffer_.Reserve(kBoundaryBytes);
+  const auto blocks = buffer_.first(kBoundaryBytes);
+  const auto last = blocks.first(kBlockBytes);
+  const bool has_both = next != nullptr && ReadBlocks(volume, place.end_block() - 1, blocks);
+  if (has_both || ReadBlocks(volume, place.end_block() - 1, last)) ends->summary = ReadSummaryTrailer(place, last);
+  if (has_both) TakeFirstBlock(PlaceOf(volume, extent + 1), blocks.last(kBlockBytes), next);
+  if (!has_both && next != nullptr) ReadFirst(volume, extent + 1, next);
 }
 
 ExtentFinding ExtentReader::Read(uint32_t volume, uint32_t extent, const ExtentEnds& ends, bool whole) {
   if (ends.summary && !context_->force_scan) {
-    const bool begins = ends.first && ends.first->block_id == ends.first->generation && ends.first->index == 0;
-    const bool fits = begins && ends.first->generation == ends.summary->generation;
     ExtentFinding found;
-    const bool accepted = fits || MutantOn(Mutant::kSummaryNotChecked);
+    const bool accepted = ends.has_own_summary() || MutantOn(Mutant::kSummaryNotChecked);
     if (accepted && ApplySummary(PlaceOf(volume, extent), *ends.summary, &found)) return found;
   }
   // A summary proves that the extent was written, even if its first blocks are zeros.
@@ -239,8 +248,8 @@ bool ExtentReader::TailChanged(const ExtentPlace& place, const ExtentScan& scan,
 ExtentFinding ExtentReader::Scan(uint32_t volume, uint32_t extent, bool whole, uint64_t least_generation) {
   const ExtentPlace place = PlaceOf(volume, extent);
   std::span<uint8_t> bytes = ReadExtent(volume, extent, whole);
-  // If ReadEnds found a valid first block, this read must find it too. Otherwise the extent would look empty or like an
-  // older generation, so the read is repeated.
+  // If ReadFirst found a valid first block, this read must find it too. Otherwise the extent would look empty or like
+  // an older generation, so the read is repeated.
   const auto begins = [&] {
     const auto first = ReadBlockHeader(bytes.first(kBlockBytes), place.volume, place.first_block());
     return first && first->generation >= least_generation;

@@ -145,6 +145,11 @@ struct ExtentEnds {
   std::optional<BlockHeader> first;
   uint64_t watermark = 0;              // of the run that begins in the first block
   std::optional<SummaryView> summary;  // if the trailer is valid; of any generation
+
+  bool has_own_summary() const {
+    const bool begins = first && first->block_id == first->generation && first->index == 0;
+    return begins && summary && first->generation == summary->generation;
+  }
 };
 
 struct ReadContext {
@@ -163,12 +168,15 @@ class ExtentReader {
  public:
   ExtentReader(ReadContext* context, RecordSink* sink) : context_(context), sink_(sink) {}
 
-  ExtentEnds ReadEnds(uint32_t volume, uint32_t extent);
+  // Each sets only the fields of its block. With `next`, ReadLast also does ReadFirst for the following extent.
+  void ReadFirst(uint32_t volume, uint32_t extent, ExtentEnds* ends);
+  void ReadLast(uint32_t volume, uint32_t extent, ExtentEnds* ends, ExtentEnds* next);
+  void FreeBuffer() { buffer_.Free(); }
 
   // Uses the summary if possible, otherwise scans the extent.
   ExtentFinding Read(uint32_t volume, uint32_t extent, const ExtentEnds& ends, bool whole);
   // Reads up to the first chunk of zeros, or to the end if `whole`. `least_generation` is the generation of the first
-  // block if ReadEnds found one, otherwise 0.
+  // block if ReadFirst found one, otherwise 0.
   ExtentFinding Scan(uint32_t volume, uint32_t extent, bool whole, uint64_t least_generation = 0);
 
   // Finds lost runs after the last complete one. The references of other runs in `tail` show that they were durable.

@@ -4,10 +4,13 @@
 
 #include <algorithm>
 #include <functional>
+#include <mutex>
+#include <numeric>
 #include <utility>
 
 #include "base/assert.h"
 #include "base/in_parallel.h"
+#include "format/reach.h"
 
 namespace plogdb {
 namespace {
@@ -39,7 +42,9 @@ uint64_t FoundWatermark(uint64_t known, uint64_t follow, std::vector<uint64_t> l
 Recovery::Recovery(std::vector<VolumeParts> volumes, KeyIndex* index, const RecoveryOptions& options)
     : volumes_(std::move(volumes)),
       index_(index),
-      threads_(options.threads),
+      scans_at_once_(options.threads),
+      threads_(options.threads > 1 ? std::max(options.threads, static_cast<uint32_t>(volumes_.size()))
+                                   : options.threads),
       generations_(volumes_),
       sink_(index, &volumes_, &generations_),
       reader_(&context_, &sink_),
@@ -49,9 +54,13 @@ Recovery::Recovery(std::vector<VolumeParts> volumes, KeyIndex* index, const Reco
   context_.generations = &generations_;
   context_.force_scan = options.force_scan;
   context_.reads_at_once = threads_ == 1 ? 1 : kReadsAtOnce;
-  for (size_t i = 0; i < volumes_.size(); ++i) facts_[i].extents.resize(volumes_[i].geometry.extents());
+  for (size_t i = 0; i < volumes_.size(); ++i) {
+    facts_[i].extents.resize(ExtentsWithin(volumes_[i].geometry, volumes_[i].super->reach));
+    facts_[i].used_extents = UsedExtents(0);
+  }
 }
 
+// Sweeps over all volumes at once, by rising address. One read has the end of an extent and the beginning of the next.
 std::vector<Recovery::ExtentTask> Recovery::ListExtents() {
   std::vector<ExtentTask> tasks;
   for (uint32_t volume = 0; volume < facts_.size(); ++volume) {
@@ -59,10 +68,16 @@ std::vector<Recovery::ExtentTask> Recovery::ListExtents() {
       tasks.push_back({volume, extent, {}, false});
     }
   }
+  std::vector<size_t> order(tasks.size());
+  std::iota(order.begin(), order.end(), 0);
+  std::ranges::stable_sort(order, {}, [&](size_t i) { return tasks[i].extent; });
   std::vector<std::unique_ptr<ExtentReader>> readers;
   for (uint32_t i = 0; i < threads_; ++i) readers.push_back(std::make_unique<ExtentReader>(&context_, &sink_));
-  InParallel(threads_, tasks.size(), [&](uint32_t thread, size_t i) {
-    tasks[i].ends = readers[thread]->ReadEnds(tasks[i].volume, tasks[i].extent);
+  InParallel(threads_, order.size(), [&](uint32_t thread, size_t i) {
+    ExtentTask& task = tasks[order[i]];
+    const bool is_last = task.extent + 1 == facts_[task.volume].extents.size();
+    if (task.extent == 0) readers[thread]->ReadFirst(task.volume, 0, &task.ends);
+    readers[thread]->ReadLast(task.volume, task.extent, &task.ends, is_last ? nullptr : &tasks[order[i] + 1].ends);
   });
   return tasks;
 }
@@ -88,8 +103,8 @@ std::vector<size_t> Recovery::NewestFirst(std::vector<ExtentTask>* tasks, size_t
     if (!(*tasks)[i].whole) order.push_back(i);
   }
   std::ranges::stable_sort(order.begin() + first_ones, order.end(), std::greater{}, [tasks](size_t i) {
-    const auto& first = (*tasks)[i].ends.first;
-    return first ? first->generation : 0;
+    const ExtentTask& task = (*tasks)[i];
+    return std::pair(task.ends.first ? task.ends.first->generation : 0, kNoExtent - task.extent);
   });
   return order;
 }
@@ -121,14 +136,26 @@ std::vector<Recovery::ExtentTask> Recovery::ReadAll() {
     sinks[i]->LeaveOutTombstones(GuessSweptLsns(tasks));
     readers.push_back(std::make_unique<ExtentReader>(&context_, sinks[i].get()));
   }
+  // A scan takes the memory of an extent. With a thread for each of many volumes, only some may scan at a time.
+  std::vector<std::mutex> turns(scans_at_once_);
   InParallel(threads_, order.size(), [&](uint32_t thread, size_t i) {
     const ExtentTask& task = tasks[order[i]];
+    std::unique_lock turn(turns[task.volume % turns.size()], std::defer_lock);
+    if (threads_ > scans_at_once_ && task.ends.first && !task.ends.has_own_summary()) turn.lock();
     found[order[i]] = readers[thread]->Read(task.volume, task.extent, task.ends, task.whole);
+    if (turn.owns_lock()) readers[thread]->FreeBuffer();
   });
   InParallel(threads_, sinks.size(), [&](uint32_t, size_t i) { sinks[i]->Flush(); });
   for (const auto& sink : sinks) sink_.Add(*sink);
-  for (size_t i = 0; i < tasks.size(); ++i) Take(tasks[i].volume, tasks[i].extent, std::move(found[i]));
+  for (size_t i = 0; i < tasks.size(); ++i) {
+    if (tasks[i].ends.first || tasks[i].ends.summary) NoteUsed(tasks[i].volume, UsedExtents(tasks[i].extent));
+    Take(tasks[i].volume, tasks[i].extent, std::move(found[i]));
+  }
   return tasks;
+}
+
+void Recovery::NoteUsed(uint32_t volume, uint32_t extents) {
+  facts_[volume].used_extents = std::max(facts_[volume].used_extents, extents);
 }
 
 void Recovery::NoteReferenced(ReferencedRun referenced) {
@@ -140,7 +167,8 @@ void Recovery::NoteReferenced(ReferencedRun referenced) {
     return;
   const uint32_t extent = geometry.extent_of(reference.block);
   if (reference.blocks > geometry.data_blocks() || reference.end() > geometry.end_block(extent)) return;
-  referenced_.push_back(std::move(referenced));
+  NoteUsed(referenced.volume, UsedExtents(extent));
+  if (extent < facts_[referenced.volume].extents.size()) referenced_.push_back(std::move(referenced));
 }
 
 void Recovery::Take(uint32_t volume, uint32_t extent, ExtentFinding finding) {
@@ -153,7 +181,10 @@ void Recovery::Take(uint32_t volume, uint32_t extent, ExtentFinding finding) {
   result_.watermark = std::max({result_.watermark, facts.max_lsn, history.watermark});
   lsns_follow_ = std::max(lsns_follow_, history.lsns_follow);
   known_watermark_ = std::max(known_watermark_, history.watermark);
+  // Other bytes are no sign of use: they may be from an earlier use of the disk.
+  if (facts.generation != 0 || facts.unreadable.to > 0) NoteUsed(volume, UsedExtents(extent));
   for (const NextExtent& next : history.next_extents) {
+    if (next.extent < volumes_[volume].geometry.extents()) NoteUsed(volume, next.extent + 1);
     if (next.extent >= facts_[volume].extents.size()) continue;
     uint64_t* at = &facts_[volume].extents[next.extent].dead_before;
     *at = std::max(*at, next.id);
@@ -490,6 +521,7 @@ void Recovery::Run(RecoveryResult* result) {
     FindStart(volume, &result_.start[volume], &result_.newest_runs[volume]);
     RestoreExtents(volume, result_.start[volume]);
     PassSummaries(volume, &result_.start[volume]);
+    result_.used_extents.push_back(facts_[volume].used_extents);
     jump += 2 * volumes_[volume].geometry.extent_blocks();
     max_id_ = std::max(max_id_, result_.newest_runs[volume].first_id + result_.newest_runs[volume].blocks);
   }

@@ -1,6 +1,6 @@
-// Rebuilds the state in memory from the volumes (D17). Recovery reads all extents in parallel, finds the current
-// records (D5), and tells damaged acknowledged runs from unfinished ones. Then it decides where writing continues. It
-// changes nothing on the disk.
+// Rebuilds the state in memory from the volumes (D17). Recovery reads all extents within the reach (D38), finds the
+// current records (D5), and tells damaged acknowledged runs from unfinished ones. Then it decides where writing
+// continues. It changes nothing on the disk.
 #pragma once
 
 #include <cstdint>
@@ -20,6 +20,7 @@ namespace plogdb {
 struct RecoveryResult {
   std::vector<WriterStart> start;         // per volume
   std::vector<RunReference> newest_runs;  // newest durable run per volume
+  std::vector<uint32_t> used_extents;     // per volume: up to the last one with a sign of use (D38)
   uint64_t next_id = 1;
   uint64_t next_lsn = 1;
   uint64_t watermark = 0;       // highest durable LSN found
@@ -30,7 +31,7 @@ struct RecoveryResult {
 };
 
 struct RecoveryOptions {
-  uint32_t threads = 1;  // for reading extents
+  uint32_t threads = 1;  // for reading extents; with more than one, at least one for each volume
   bool force_scan = false;
 };
 
@@ -64,6 +65,7 @@ class Recovery {
   };
   struct VolumeFacts {
     std::vector<ExtentFacts> extents;
+    uint32_t used_extents = 0;
     ReferencedRun newest_known;  // the newest durable run, found or known from a reference only
   };
 
@@ -89,6 +91,7 @@ class Recovery {
   uint32_t NewestExtent(uint32_t volume) const;
   bool MayBeOpened(uint32_t volume, uint32_t extent, uint32_t newest) const;
   std::vector<uint32_t> WantedWhole(uint32_t volume) const;
+  void NoteUsed(uint32_t volume, uint32_t extents);
   void NoteReferenced(ReferencedRun referenced);
   static void LoseGeneration(uint32_t first_block, uint64_t most, ExtentFacts* facts);
   void FollowReferenced();
@@ -113,6 +116,7 @@ class Recovery {
 
   const std::vector<VolumeParts> volumes_;
   KeyIndex* const index_;
+  const uint32_t scans_at_once_;
   const uint32_t threads_;
   GenerationTable generations_;
   ReadContext context_;

@@ -17,6 +17,9 @@ constexpr uint64_t kMaxStepBlocks = (uint64_t{4} << 20) / kBlockBytes;
 // Beyond that, merge frees dead space instead of letting the file grow. The factor keeps the cost of copying low.
 constexpr uint64_t kUsedPerLive = 3;
 constexpr uint64_t kUsedBesides = 2;
+// A device or preallocated file follows the same rule once it uses so much, because an opening reads what was used
+// (D39).
+constexpr uint64_t kFreelyUsedBytes = uint64_t{4} << 30;
 
 }  // namespace
 
@@ -26,11 +29,13 @@ void ExtentMap::CountFree(const Extent& extent, int change) {
 }
 
 uint32_t ExtentMap::FindFree(bool complete) const {
+  if (complete && free_ == incomplete_) return kNoExtent;
   uint32_t best = kNoExtent;
   const auto rank = [this](uint32_t at) { return extents_[at].generation == 0 ? UINT64_MAX : extents_[at].generation; };
   for (uint32_t extent = 0; extent < extents_.size(); ++extent) {
     if (extents_[extent].state != ExtentState::kFree || IsComplete(extents_[extent]) != complete) continue;
     if (best == kNoExtent || rank(extent) < rank(best)) best = extent;
+    if (extent >= active_) break;  // the others have the same rank
   }
   return best;
 }
@@ -48,6 +53,7 @@ uint32_t ExtentMap::ChooseNext(uint32_t present) {
   }
   extents_[best].state = ExtentState::kNext;
   next_ = best;
+  Activate(best);
   return best;
 }
 
@@ -93,11 +99,11 @@ bool ExtentMap::IsOpenExtentStuck() const {
 }
 
 uint32_t ExtentMap::MissingForReuse() const {
-  if (!grows_) return 0;
   const uint64_t data_bytes = uint64_t{geometry_.data_blocks()} * kPayloadBytes;
   const uint64_t live = (live_bytes_ + data_bytes - 1) / data_bytes;
   const uint64_t used = extents_.size() - free_;
-  const uint64_t enough = kUsedPerLive * live + kUsedBesides;
+  const uint64_t enough =
+      std::max(kUsedPerLive * live + kUsedBesides, grows_ ? 0 : kFreelyUsedBytes / geometry_.extent_bytes);
   return used > enough ? static_cast<uint32_t>(std::min<uint64_t>(used - enough, wanted_free_)) : 0;
 }
 
@@ -107,6 +113,7 @@ void ExtentMap::SetAllocated(uint32_t extent, uint32_t blocks) {
   PLOGDB_ASSERT(blocks >= it.allocated_blocks && blocks <= geometry_.extent_blocks(), "D25");
   const bool unused = it.state == ExtentState::kFree || it.state == ExtentState::kNext;
   if (unused && !IsComplete(it) && blocks == geometry_.extent_blocks()) --incomplete_;
+  allocated_blocks_ += blocks - it.allocated_blocks;
   it.allocated_blocks = blocks;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "format/reach.h"
 
 namespace plogdb {
 namespace {
@@ -46,6 +47,8 @@ ExtentMap::ExtentMap(const Geometry& geometry, const TombstoneTotal* tombstones,
       margin_bytes_(is_replica ? std::min(geometry.extent_bytes, geometry.volume_bytes / 32) : 0),
       wanted_free_(WantedFree(geometry) + (is_replica && geometry.extents() >= 2 * kLeastExtents ? 1 : 0)),
       extents_(geometry.extents()),
+      active_(std::min(geometry.extents(), g_reach_rule.small_extents)),
+      allocated_blocks_(grows ? 0 : geometry.volume_bytes / kBlockBytes),
       free_(geometry.extents()),
       incomplete_(grows ? geometry.extents() : 0),
       futile_limit_(2 * uint64_t{geometry.extents()}) {
@@ -58,6 +61,7 @@ void ExtentMap::Restore(uint32_t extent, ExtentState state, bool kept) {
   PLOGDB_ASSERT(it.state == ExtentState::kFree, "an extent is restored once");
   it.state = state;
   it.kept = kept;
+  if (state != ExtentState::kFree) Activate(extent);
   if (state == ExtentState::kOpen || state == ExtentState::kSealed) CountFree(it, -1);
   if (state == ExtentState::kOpen) open_ = extent;
   if (state == ExtentState::kNext) next_ = extent;
@@ -67,6 +71,7 @@ void ExtentMap::Restore(uint32_t extent, ExtentState state, bool kept) {
 void ExtentMap::SetGeneration(uint32_t extent, uint64_t generation, uint64_t watermark) {
   const std::lock_guard<std::mutex> lock(mutex_);
   ++generations_;
+  Activate(extent);
   extents_[extent].generation = generation;
   extents_[extent].watermark = watermark;
   extents_[extent].unreadable = false;
@@ -75,6 +80,7 @@ void ExtentMap::SetGeneration(uint32_t extent, uint64_t generation, uint64_t wat
 void ExtentMap::SetUnreadable(uint32_t extent) {
   const std::lock_guard<std::mutex> lock(mutex_);
   extents_[extent].unreadable = true;
+  Activate(extent);
 }
 
 bool ExtentMap::IsOpen(uint32_t extent) const {
@@ -323,7 +329,7 @@ uint32_t ExtentMap::LiveRecords(uint32_t extent) const {
 std::vector<uint32_t> ExtentMap::LiveByAge() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<uint32_t> live;
-  for (uint32_t extent = 0; extent < extents_.size(); ++extent) {
+  for (uint32_t extent = 0; extent < active_; ++extent) {
     if (extents_[extent].live_records > 0) live.push_back(extent);
   }
   std::ranges::sort(live, {}, [this](uint32_t extent) { return std::pair(extents_[extent].generation, extent); });
@@ -350,13 +356,18 @@ void ExtentMap::EndScrub(uint32_t extent) {
 uint64_t ExtentMap::OldestWatermark() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   uint64_t oldest = UINT64_MAX;
-  for (const Extent& extent : extents_) {
+  for (const Extent& extent : Active()) {
     if (extent.unreadable) return 0;
     // The watermark of a first generation is unknown until its first run is durable.
     if (extent.generation == 0 && extent.state == ExtentState::kOpen) return 0;
     if (extent.generation != 0) oldest = std::min(oldest, extent.watermark);
   }
   return oldest;
+}
+
+uint32_t ExtentMap::active_extents() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return active_;
 }
 
 uint64_t ExtentMap::generations() const {
@@ -378,8 +389,8 @@ void ExtentMap::AddStats(StoreStats* stats) const {
   stats->free_extents += FreeLocked();
   stats->total_extents += reachable;
   stats->extents_freed += freed_;
-  for (const Extent& extent : extents_) {
-    stats->bytes_allocated += uint64_t{extent.allocated_blocks} * kBlockBytes;
+  stats->bytes_allocated += allocated_blocks_ * kBlockBytes;
+  for (const Extent& extent : Active()) {
     if (extent.kept) ++stats->kept_extents;
     if (extent.state != ExtentState::kSealed || extent.kept) continue;
     stats->dead_bytes += data_bytes - std::min(data_bytes, Footprint(extent.live_records, extent.live_bytes));

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <unordered_map>
 #include <vector>
 
@@ -144,6 +145,10 @@ class ExtentMap {
   // Number of extents that merge should free; 0 = none.
   uint32_t Deficit() const;
   uint32_t wanted_free() const { return wanted_free_; }
+  // How far merge is behind, from 0 to 1.
+  double Lag() const;
+  // The extents that merge and scrub work on: all of a small volume, else those up to the highest that was ever in use.
+  uint32_t active_extents() const;
   // Free space that the file system must have, so that a new volume that grows accepts writes.
   static uint64_t BytesToStart(const Geometry& geometry) {
     return uint64_t{WantedFree(geometry) + 1} * geometry.extent_bytes;
@@ -218,6 +223,8 @@ class ExtentMap {
   };
 
   static uint32_t WantedFree(const Geometry& geometry);
+  std::span<const Extent> Active() const { return std::span(extents_).first(active_); }
+  void Activate(uint32_t extent) { active_ = std::max(active_, extent + 1); }
   void CountFree(const Extent& extent, int change);
   bool IsComplete(const Extent& extent) const { return extent.allocated_blocks == geometry_.extent_blocks(); }
   uint32_t FreeLocked() const;
@@ -271,6 +278,8 @@ class ExtentMap {
   const uint32_t wanted_free_;
   mutable std::mutex mutex_;  // guards all below
   std::vector<Extent> extents_;
+  uint32_t active_;  // all extents from this one on are free, and were never written
+  uint64_t allocated_blocks_;
   uint32_t free_ = 0;        // in state kFree or kNext
   uint32_t incomplete_ = 0;  // extents in free_ that are not fully allocated
   uint32_t open_ = kNoExtent;
@@ -301,6 +310,7 @@ class ExtentMap {
 struct VolumeParts : VolumePlace {
   BlockDevice* device = nullptr;
   ExtentMap* extents = nullptr;
+  Superblock* super = nullptr;  // after the opening, only for the thread that drives the writer
 
   bool Has(uint64_t key_hash) const { return VolumeOfKey(key_hash, count) == number; }
 };

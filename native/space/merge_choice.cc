@@ -20,6 +20,8 @@ constexpr uint32_t kMinFreeForSuperseded = kReservedForMerge + 1;  // free exten
 // A merge that is on schedule ends when 1/16 of the open extent is still free. That leaves time for a second pass.
 constexpr uint32_t kSpareShare = 16;
 
+constexpr uint32_t kFullLagExtents = 8;
+
 // Tombstones need memory. If they exceed both this many bytes on the disk and 1/8 of the live data, merge removes them
 // even if there is enough space.
 constexpr uint64_t kMostTombstoneBytes = uint64_t{16} << 20;
@@ -27,7 +29,7 @@ constexpr uint64_t kMostTombstoneShare = 8;
 // An extent is sealed early only after 1/64 of it was used, so that seals stay rare.
 constexpr uint32_t kLeastUsedShare = 64;
 // The index is searched for tombstones only if they are at least 1/64 of the live records, and at most 16 times while
-// the whole volume is reused once.
+// the active extents are reused once.
 constexpr uint64_t kLeastTombstoneShare = 64;
 constexpr uint64_t kSweepsPerRound = 16;
 
@@ -84,7 +86,7 @@ bool ExtentMap::HasTooManyTombstones() const {
 // is unreadable, because its generation is unknown.
 uint32_t ExtentMap::OldestExtent() const {
   uint32_t oldest = kNoExtent;
-  for (uint32_t extent = 0; extent < extents_.size(); ++extent) {
+  for (uint32_t extent = 0; extent < active_; ++extent) {
     const Extent& it = extents_[extent];
     if (it.unreadable) return kNoExtent;
     if (it.generation == 0 || it.state == ExtentState::kOpen || it.state == ExtentState::kNext) continue;
@@ -104,7 +106,7 @@ ExtentMap::Renewal ExtentMap::FindRenewal() const {
   if (!fits || tombstones == 0) return {};
   uint32_t used = 0;
   uint32_t oldest = kNoExtent;
-  for (uint32_t extent = 0; extent < extents_.size(); ++extent) {
+  for (uint32_t extent = 0; extent < active_; ++extent) {
     const Extent& it = extents_[extent];
     if (it.unreadable) return {};
     if (it.state != ExtentState::kSealed) continue;
@@ -153,8 +155,7 @@ bool ExtentMap::CanReclaimLocked() const {
   if (writable_ == 0 || Futile()) return false;
   if (FindRenewal().extent != kNoExtent) return true;
   // A dead extent with a reader will be free soon.
-  return victim_ != kNoExtent || SealWantedLocked() ||
-         std::any_of(extents_.begin(), extents_.end(), [this](const Extent& it) {
+  return victim_ != kNoExtent || SealWantedLocked() || std::ranges::any_of(Active(), [this](const Extent& it) {
            const bool read = it.state == ExtentState::kSealed && it.live_records == 0 && !it.kept;
            const bool supersedes = FreeLocked() > kMinFreeForSuperseded && it.state == ExtentState::kSealed &&
                                    SupersededShare(it) > kMinSuperseded;
@@ -168,11 +169,10 @@ bool ExtentMap::CanReclaimLocked() const {
 bool ExtentMap::EarlySealWanted() const {
   if (IsShortLocked() || MissingForReuse() > 0 || !HasTooManyTombstones()) return false;
   const uint32_t oldest = OldestExtent();
-  const bool open =
-      std::any_of(extents_.begin(), extents_.end(), [](const Extent& it) { return it.state == ExtentState::kOpen; });
+  const bool open = std::ranges::any_of(Active(), [](const Extent& it) { return it.state == ExtentState::kOpen; });
   // Without memory, no caller fills or opens an extent. The open one may be the only one.
   const bool is_urgent = AreTombstonesUrgent();
-  if (oldest == kNoExtent) return is_urgent && std::ranges::none_of(extents_, &Extent::unreadable);
+  if (oldest == kNoExtent) return is_urgent && std::ranges::none_of(Active(), &Extent::unreadable);
   const bool is_used = open && free_blocks_ < geometry_.data_blocks() - geometry_.data_blocks() / kLeastUsedShare;
   return extents_[oldest].state != ExtentState::kSealed && (is_used || is_urgent);
 }
@@ -181,7 +181,7 @@ bool ExtentMap::EarlySealWanted() const {
 bool ExtentMap::SealWantedLocked() const {
   if (IsOpenExtentStuck()) return true;
   if (FreeLocked() <= kMinFreeForSuperseded || !IsLowOnSpaceLocked()) return false;
-  return std::any_of(extents_.begin(), extents_.end(), [this](const Extent& it) {
+  return std::ranges::any_of(Active(), [this](const Extent& it) {
     return it.state == ExtentState::kOpen && SupersededShare(it) > kMinSuperseded;
   });
 }
@@ -194,7 +194,7 @@ bool ExtentMap::SealWanted() const {
 // Returns the number of bytes that merge could free.
 uint64_t ExtentMap::DeadBytesLocked() const {
   uint64_t dead = FindRenewal().extent == kNoExtent ? 0 : TombstoneBytes();
-  for (const Extent& extent : extents_) {
+  for (const Extent& extent : Active()) {
     if (!extent.kept) dead += extent.superseded_bytes;
     if (extent.state != ExtentState::kSealed || extent.kept) continue;
     dead += static_cast<uint64_t>(Gain(extent) * static_cast<double>(geometry_.extent_bytes));
@@ -213,6 +213,14 @@ uint32_t ExtentMap::Deficit() const {
   return std::max({least, free < wanted_free_ ? wanted_free_ - free : 0, MissingForReuse()});
 }
 
+double ExtentMap::Lag() const {
+  const double deficit = Deficit();
+  const std::lock_guard<std::mutex> lock(mutex_);
+  // A large volume wants many free extents, but merge must not fall behind by as many (D39).
+  const double spread = static_cast<double>(MissingForReuse()) / kFullLagExtents;
+  return std::min(1.0, std::max(deficit / wanted_free_, spread));
+}
+
 // Rewriting the decided records of this extent frees space in other extents. Returns how much, as a share of one
 // extent.
 double ExtentMap::SupersededShare(const Extent& extent) const {
@@ -226,12 +234,12 @@ Victim ExtentMap::PickVictim() {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (writable_ == 0 || Futile()) return {};
   uint64_t newest = 1;
-  for (const Extent& extent : extents_) newest = std::max(newest, extent.generation);
+  for (const Extent& extent : Active()) newest = std::max(newest, extent.generation);
   Victim best;
   const Renewal renewal = FindRenewal();
   double best_score = -1;
   double most_gain = 0;
-  for (uint32_t extent = 0; extent < extents_.size(); ++extent) {
+  for (uint32_t extent = 0; extent < active_; ++extent) {
     const Extent& it = extents_[extent];
     const double gain = Gain(it) + (extent == renewal.extent ? renewal.gain : 0);
     if (!IsMovable(it) || gain <= kMinGain || IsRead(it)) continue;
@@ -248,7 +256,7 @@ Victim ExtentMap::PickVictim() {
   // need slightly more than one free extent.
   double most = best.extent == kNoExtent ? kMinSuperseded : std::max(kMinSuperseded, 4 * most_gain);
   const bool may_pay = FreeLocked() > kMinFreeForSuperseded && (best.extent == kNoExtent || IsLowOnSpaceLocked());
-  for (uint32_t extent = 0; may_pay && extent < extents_.size(); ++extent) {
+  for (uint32_t extent = 0; may_pay && extent < active_; ++extent) {
     const Extent& it = extents_[extent];
     const double share = SupersededShare(it);
     if (it.state != ExtentState::kSealed || IsRead(it) || share <= most) continue;
@@ -312,7 +320,7 @@ bool ExtentMap::SweepPays(uint64_t generations) const {
   if (tombstones_ == nullptr) return false;
   const std::lock_guard<std::mutex> lock(mutex_);
   const bool is_urgent = FreeLocked() <= kReservedForDeletions || AreTombstonesUrgent();
-  const uint64_t least = is_urgent ? 1 : std::max<uint64_t>(1, extents_.size() / kSweepsPerRound);
+  const uint64_t least = is_urgent ? 1 : std::max<uint64_t>(1, active_ / kSweepsPerRound);
   return generations_ >= generations + least && HasTombstoneForEach(kLeastTombstoneShare);
 }
 

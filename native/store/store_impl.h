@@ -31,6 +31,7 @@ class StoreImpl : public Store, private WriterObserver {
   explicit StoreImpl(const StoreOptions& options);
   ~StoreImpl() override { Close(); }
 
+  // Fails and sets `had_stale_reach` in the report if it finds one. If that is set already, it reads all extents (D38).
   Status OpenVolumes(OpenReport* report);
 
   Status SubmitBatch(std::span<const BatchOp> ops, uint64_t token) override;
@@ -92,6 +93,7 @@ class StoreImpl : public Store, private WriterObserver {
     std::string path;
     std::unique_ptr<BlockDevice> device;
     VolumeIdentity identity;
+    bool had_reach = false;  // before this opening
     Geometry geometry;
     std::unique_ptr<ExtentMap> extents;
     WakeEvent wake_event;  // of the thread below
@@ -115,10 +117,10 @@ class StoreImpl : public Store, private WriterObserver {
 
   Status OpenDevices();
   Status Identify(OpenReport* report);
-  Status CheckIdentity(size_t volume, const Superblock& first) const;
   Status Format();
   Status CheckOptions() const;
   Status Recover(OpenReport* report);
+  Status SettleReach(const RecoveryResult& recovered, OpenReport* report);
   void Report(const RecoveryResult& recovered, OpenReport* report) const;
 
   StatusCode SplitBatch(std::span<const BatchOp> ops, Split* split) const;

@@ -6,7 +6,10 @@
 #include <utility>
 
 #include "base/align.h"
+#include "base/mutant.h"
 #include "base/seeded_random.h"
+#include "format/reach.h"
+#include "format/volume_list.h"
 #include "store/store_impl.h"
 
 namespace plogdb {
@@ -56,14 +59,17 @@ Status Rewrite(const VolumeParts& volume, const RunReference& reference) {
   return Status::Ok();  // damaged: recovery has reported it
 }
 
-std::string NodeIdOf(const Superblock& super) { return {super.node_id.data(), super.node_id_bytes}; }
-
 }  // namespace
 
 Status Store::Open(const StoreOptions& options, std::unique_ptr<Store>* out, OpenReport* report) {
   auto store = std::make_unique<StoreImpl>(options);
   *report = OpenReport{};
   Status status = store->OpenVolumes(report);
+  if (report->had_stale_reach) {
+    store.reset();  // its index was built from a part of the extents
+    store = std::make_unique<StoreImpl>(options);
+    status = store->OpenVolumes(report);
+  }
   if (status.ok()) *out = std::move(store);
   return status;
 }
@@ -95,7 +101,6 @@ Status StoreImpl::CheckOptions() const {
   for (const VolumeOptions& volume : options_.volumes) {
     if (volume.path.empty()) return refuse("a volume has no path");
     if (volume.bytes < kLeastExtents * MinExtentBytes()) return refuse(volume.path + ": a volume needs at least 8 MiB");
-    if (volume.bytes / kBlockBytes >= kNoExtent) return refuse(volume.path + ": a volume holds at most 16 TiB");
   }
   return Status::Ok();
 }
@@ -106,7 +111,7 @@ Status StoreImpl::OpenDevices() {
     auto volume = std::make_unique<Volume>();
     volume->path = wanted.path;
     bool created = false;
-    const uint64_t bytes = MakeGeometry(wanted.bytes).volume_bytes;
+    const uint64_t bytes = VolumeBytesFor(wanted.bytes);
     Status status = factory->Open(wanted.path, bytes, &volume->device, &created);
     if (!status.ok()) return status;
     if (options_.durability == Durability::kDevice) status = volume->device->PrepareForUnflushedWrites();
@@ -118,40 +123,15 @@ Status StoreImpl::OpenDevices() {
   return Status::Ok();
 }
 
-Status StoreImpl::CheckIdentity(size_t volume, const Superblock& first) const {
-  const Superblock& super = volumes_[volume]->identity.super;
-  const auto refuse = [&](const std::string& why) {
-    return Status(StatusCode::kForeign, volumes_[volume]->path + " " + why);
-  };
-  if (NodeIdOf(super) != options_.node_id) {
-    return refuse("belongs to node \"" + NodeIdOf(super) + "\", not to \"" + options_.node_id + "\"");
-  }
-  if (super.store_id != first.store_id) return refuse("belongs to another store than " + volumes_[0]->path);
-  if (super.volume_count != volumes_.size()) {
-    return refuse("is one of " + std::to_string(super.volume_count) + " volumes, but " +
-                  std::to_string(volumes_.size()) + " were given");
-  }
-  if (super.volume != volume) {
-    return refuse("is volume " + std::to_string(super.volume) + " of its store, not " + std::to_string(volume) +
-                  " (swapped or copied)");
-  }
-  if (super.volume_bytes > volumes_[volume]->device->bytes()) return refuse("is shorter than when it was formatted");
-  return Status::Ok();
-}
-
 Status StoreImpl::Format() {
   Superblock super{};
   super.store_id = MakeStoreId(options_.seed);
   super.volume_count = static_cast<uint16_t>(volumes_.size());
-  super.generation = 1;
   super.node_id_bytes = static_cast<uint32_t>(options_.node_id.size());
   std::copy(options_.node_id.begin(), options_.node_id.end(), super.node_id.begin());
   for (size_t i = 0; i < volumes_.size(); ++i) {
     Volume& volume = *volumes_[i];
-    const uint64_t bytes = MakeGeometry(options_.volumes[i].bytes).volume_bytes;
-    if (bytes > volume.device->bytes()) {
-      return Status(StatusCode::kInvalidArgument, volume.path + " is smaller than the requested size");
-    }
+    const uint64_t bytes = VolumeBytesFor(options_.volumes[i].bytes);
     const Geometry geometry = MakeGeometry(bytes);
     // A large volume on a small disk may start with less than merge wants to keep free.
     const uint64_t least =
@@ -164,6 +144,7 @@ Status StoreImpl::Format() {
     super.volume = static_cast<uint16_t>(i);
     super.volume_bytes = bytes;
     super.extent_bytes = geometry.extent_bytes;
+    super.reach = ReachFor(geometry, UsedExtents(0));
     volume.identity.super = super;
     Status status = WriteSuperblock(volume.device.get(), super);
     if (!status.ok()) return status;
@@ -173,36 +154,55 @@ Status StoreImpl::Format() {
 
 // Formats the store if no volume has data; some may be formatted already if an earlier attempt was interrupted.
 Status StoreImpl::Identify(OpenReport* report) {
-  const Volume* formatted = nullptr;
-  const Volume* blank = nullptr;
-  bool has_data = false;
-  for (const auto& volume : volumes_) {
-    (volume->identity.content == VolumeContent::kBlank ? blank : formatted) = volume.get();
-    has_data |= volume->identity.has_data;
+  std::vector<ListedVolume> listed;
+  for (size_t i = 0; i < volumes_.size(); ++i) {
+    const Volume& volume = *volumes_[i];
+    listed.push_back({volume.path, VolumeBytesFor(options_.volumes[i].bytes), volume.device->bytes(), volume.identity});
   }
-  if (blank != nullptr && has_data) {
-    return Status(StatusCode::kForeign, blank->path + " is empty, but " + formatted->path +
-                                            " of the same store holds data: a disk was replaced or a path is wrong");
-  }
-  if (blank != nullptr) {
-    report->fresh = true;
-    Status status = Format();
-    if (!status.ok()) return status;
-  }
+  const bool is_new = std::ranges::any_of(listed, &ListedVolume::is_blank);
+  Status status = CheckVolumeList(listed, options_.node_id);
+  if (status.ok() && is_new) status = Format();
+  if (!status.ok()) return status;
+  report->fresh |= is_new;
   for (size_t i = 0; i < volumes_.size(); ++i) {
     Volume& volume = *volumes_[i];
-    Status status = CheckIdentity(i, volumes_[0]->identity.super);
-    if (!status.ok()) return status;
-    if (blank == nullptr) status = RepairSuperblock(volume.device.get(), volume.identity);
     Superblock& super = volume.identity.super;
+    if (!is_new) status = RepairSuperblock(volume.device.get(), volume.identity);
+    if (status.ok() && report->had_stale_reach) {
+      status = StateReach(volume.device.get(), GeometryOf(super).extents(), &super);
+    }
+    volume.had_reach = super.reach != kWholeVolume;
     if (status.ok()) status = EraseEarlierCopies(volume.device.get(), super);
     if (status.ok() && options_.volumes[i].grows) {
       status = GrowVolume(volume.device.get(), options_.volumes[i].bytes, &super);
     }
     if (!status.ok()) return status;
-    volume.geometry = {super.volume_bytes, super.extent_bytes};
+    volume.geometry = GeometryOf(super);
   }
   report->storage_id = volumes_[0]->identity.super.store_id;
+  return Status::Ok();
+}
+
+// Compares the reach of each volume with what recovery has found, and states one where there was none (D38).
+Status StoreImpl::SettleReach(const RecoveryResult& recovered, OpenReport* report) {
+  for (size_t i = 0; i < volumes_.size(); ++i) {
+    const Volume& volume = *volumes_[i];
+    if (Reaches(volume.identity.super, recovered.used_extents[i]) || !volume.had_reach) continue;
+    if (MutantOn(Mutant::kGuardIgnored)) continue;
+    report->had_stale_reach = true;
+    return Status(StatusCode::kCorrupt, volume.path + " has data beyond the reach that its superblock states");
+  }
+  for (size_t i = 0; i < volumes_.size(); ++i) {
+    Volume& volume = *volumes_[i];
+    // A later write of the copies must need no space (D25).
+    const bool unshares = volume.had_reach && volume.device->shares_blocks();
+    for (size_t copy = 0; copy < kSuperCopies && unshares; ++copy) {
+      (void)volume.device->Allocate(PlaceOfCopy(volume.geometry, copy), kBlockBytes);
+    }
+    if (volume.had_reach || volume.device->SpareBytes() < kMinExtentBytes) continue;
+    Status status = StateReach(volume.device.get(), recovered.used_extents[i], &volume.identity.super);
+    if (!status.ok()) return status;
+  }
   return Status::Ok();
 }
 
@@ -214,12 +214,14 @@ Status StoreImpl::Recover(OpenReport* report) {
                                                  volume.device->grows(), options_.is_replica());
     parts.push_back({{volume.identity.super.store_id, i, volumes_.size(), volume.geometry},
                      volume.device.get(),
-                     volume.extents.get()});
+                     volume.extents.get(),
+                     &volume.identity.super});
   }
   RecoveryResult recovered;
   // More threads than cores, because some wait for the disk.
   const uint32_t threads = options_.stepped ? 1 : std::min(4u, 2 * std::max(1u, std::thread::hardware_concurrency()));
   Recovery(parts, &index_, {.threads = threads}).Run(&recovered);
+  if (Status status = SettleReach(recovered, report); !status.ok()) return status;
   sequencer_ =
       std::make_unique<Sequencer>(recovered.next_id, recovered.next_lsn, recovered.watermark, recovered.newest_runs);
   shared_.sequencer = sequencer_.get();

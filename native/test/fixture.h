@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "device/disk_model.h"
 #include "format/format.h"
+#include "format/reach.h"
 #include "include/store.h"
 #include "sim/recorder_device.h"
 #include "sim/sim_device.h"
@@ -105,6 +106,17 @@ class ExtentSize {
   ~ExtentSize() { g_min_extent_bytes = kMinExtentBytes; }
   ExtentSize(const ExtentSize&) = delete;
   ExtentSize& operator=(const ExtentSize&) = delete;
+};
+
+// While this object exists, even the smallest volumes state a reach, and extend it at every second extent (D38).
+class ShortReach {
+ public:
+  explicit ShortReach(bool applies = true) {
+    if (applies) g_reach_rule = {.small_extents = 0, .guard_extents = 1, .least_step = 1, .most_step = 1};
+  }
+  ~ShortReach() { g_reach_rule = {}; }
+  ShortReach(const ShortReach&) = delete;
+  ShortReach& operator=(const ShortReach&) = delete;
 };
 
 // The statistics of a part of the engine.

@@ -18,9 +18,11 @@ constexpr uint64_t kLookUs = 1'000'000;
 SpacePreparer::SpacePreparer(const VolumeParts& volume, const WritePosition& start, std::vector<bool> untouched)
     : volume_(volume), untouched_(std::move(untouched)), open_filled_bytes_(volume.geometry.extent_bytes) {
   const Geometry& geometry = volume.geometry;
+  untouched_.resize(geometry.extents(), true);
   if (!volume.device->grows()) return;
   for (uint32_t extent = 0; extent < geometry.extents(); ++extent) {
     const SpaceState state = volume.device->StateOf(extent * geometry.extent_bytes, geometry.extent_bytes);
+    if (state == SpaceState::kMissing && extent >= ExtentsWithin(geometry, volume.super->reach)) break;
     if (state != SpaceState::kMissing) volume.extents->SetAllocated(extent, geometry.extent_blocks());
     if (extent != start.extent) continue;
     const uint32_t used = start.next_block - extent * geometry.extent_blocks();

@@ -22,7 +22,7 @@ struct WritePosition {
 // Not thread-safe.
 class SpacePreparer {
  public:
-  // `untouched`: by extent, true if nothing was ever written there.
+  // `untouched`: by extent within the reach, true if nothing was ever written there.
   SpacePreparer(const VolumeParts& volume, const WritePosition& start, std::vector<bool> untouched);
 
   // Allocates the next step if too little is allocated ahead of the writer. Sets `*changed` if batches that wait for

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "format/reach.h"
 
 namespace plogdb {
 namespace {
@@ -127,6 +128,11 @@ bool VolumeWriter::ComposeAhead(uint64_t least_bytes) {
 
 Status VolumeWriter::OpenNextExtent() {
   if (!next_extent_usable()) return Status(StatusCode::kFailed, "no free extent, although space was reserved");
+  const uint32_t used = UsedExtents(at_.next_extent);
+  if (!Reaches(*volume_.super, used) && !MutantOn(Mutant::kWrittenBeyondReach)) {
+    Status status = StateReach(volume_.device, used, volume_.super);
+    if (!status.ok()) return status;
+  }
   volume_.extents->Open(at_.next_extent);
   at_.extent = at_.next_extent;
   at_.next_block = volume_.geometry.first_data_block(at_.extent);

@@ -2,7 +2,7 @@
 // that file while the store runs. The copy is the content of a disk with a protected cache after a power failure at
 // that moment.
 import { execFileSync, spawnSync } from "node:child_process";
-import { mkdirSync, rmSync, truncateSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
 import { type KvStore, openStore, type StoreOptions } from "../../src/api/storage.js";
@@ -59,6 +59,22 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
     for (const key of keys) if ((await copy.get(key)) === null) missing.push(key);
     await copy.close();
     expect(missing).toEqual([]);
+  });
+
+  it("fills a large preallocated file in steps, and keeps its writes without flushes", { tags: "slow" }, async () => {
+    const disk = makeDisk("ext4", 6 * 2 ** 30);
+    const store = await open(mount(disk, "first", "-o", "loop"), {
+      size: "5GiB",
+      preallocate: true,
+      durability: "device",
+    });
+    for (let i = 0; i < 70; i++) await store.put(`key-${i}`, Buffer.alloc(1 << 20, 1));
+    execFileSync("cp", ["--sparse=always", disk, `${disk}-copy`]);
+    await store.close();
+    expect(statSync(disk).blocks * 512).toBeLessThan(2 ** 30);
+    const copy = await open(mount(`${disk}-copy`, "second", "-o", "loop"));
+    await copy.close();
+    expect(copy.facts).toMatchObject({ recoveredKeys: 70, corruptKeys: 0, unknownLosses: 0 });
   });
 
   it("opens a store that was written with flushes", async () => {

@@ -34,6 +34,7 @@ CASE("echoes: scattered damage is reported key by key (D27)") {
   ScatterCounts counts[4];
   const uint64_t stores = settings().all ? 600 : std::max<uint64_t>(3, settings().workloads / 4);
   for (uint64_t seed = settings().seed; seed < settings().seed + stores; ++seed) {
+    const ShortReach short_reach(seed % 5 < 2);
     const ScatteredStore store(seed);
     for (uint64_t i = 0; i < 8; ++i) {
       const std::string where = "--seed " + std::to_string(seed) + ", " + names[i % 4];

@@ -29,12 +29,28 @@ uint64_t FailEvery(const Script& script, FaultKind kind, bool lasting) {
   }
 }
 
+// Fills more than two extents, so that a short reach is extended (D38).
+Script SpreadingScenario() {
+  Script script;
+  script.extent_bytes = kSmallExtent;
+  script.keys = MakeKeys(18);
+  for (const std::string& key : script.keys) {
+    script.actions.push_back({ActionKind::kSubmit, 0, {{OpKind::kPut, key, 1, 1, 1, MakeValue(1, 14'000)}}});
+    script.actions.push_back({ActionKind::kStepAll, 0, {}});
+  }
+  return script;
+}
+
 void FailAll(FaultKind kind, bool lasting) {
   const ExtentSize small(kSmallExtent);
   uint64_t failed = 0;
   const uint64_t scenarios = settings().all ? 40 : 2;
   for (uint64_t number = 0; number < scenarios; ++number) {
     failed += FailEvery(MakeScenario(number, settings().seed), kind, lasting);
+  }
+  if (kind == FaultKind::kWrite || kind == FaultKind::kFlush) {
+    const ShortReach short_reach;
+    failed += FailEvery(SpreadingScenario(), kind, lasting);
   }
   std::printf("     %" PRIu64 " failures\n", failed);
   CHECK(failed > 0);

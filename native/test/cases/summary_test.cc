@@ -81,12 +81,14 @@ Recovered Recover(Fixture* fixture, const std::vector<std::string>& keys, const 
   std::vector<std::unique_ptr<BlockDevice>> devices(fixture->options.volumes.size());
   std::vector<std::unique_ptr<ExtentMap>> maps;
   std::vector<VolumeParts> volumes;
+  Superblock whole{};
   for (uint32_t i = 0; i < devices.size(); ++i) {
     bool created = false;
     const std::string& path = fixture->options.volumes[i].path;
     if (!fixture->factory->Open(path, geometry.volume_bytes, &devices[i], &created).ok()) return {"cannot open", 0};
     maps.push_back(std::make_unique<ExtentMap>(geometry));
-    volumes.push_back({{fixture->report.storage_id, i, devices.size(), geometry}, devices[i].get(), maps.back().get()});
+    volumes.push_back(
+        {{fixture->report.storage_id, i, devices.size(), geometry}, devices[i].get(), maps.back().get(), &whole});
   }
   KeyIndex index(0);
   RecoveryResult result;

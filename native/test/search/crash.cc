@@ -167,6 +167,7 @@ bool Explorer::OpenAndMatch(Fixture* fixture, const Progress& progress, const ch
   if (!status.ok()) return fail(status.message());
   if (fixture->report.recovered_watermark < progress.watermark) return fail("the watermark is below a reported one");
   if (fixture->report.unknown_losses > 0) return fail("a loss where nothing was lost");
+  if (fixture->report.had_stale_reach) return fail("a run was written before the reach covered it");
   if (fixture->report.corrupt_keys > 0) return fail("a corrupt key, although nothing was damaged");
   std::string why = StoreProbe::Check(*fixture->store);
   if (!why.empty()) return fail(why);
@@ -264,6 +265,7 @@ CrashOutcome ExploreFilling(bool composes_ahead, uint64_t seed, const CrashOptio
 }
 
 CrashOutcome ExploreWorkload(uint64_t workload, const CrashOptions& options) {
+  const ShortReach short_reach(workload % 3 == 0);
   if (workload < kSequences) {
     const Script script = MakeSequence(workload, options.seed);
     const ExtentSize extents(script.extent_bytes);

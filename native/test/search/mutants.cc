@@ -11,6 +11,7 @@
 #include "test/search/crash.h"
 #include "test/search/failure.h"
 #include "test/search/scattered.h"
+#include "test/search/stale_reach.h"
 
 namespace plogdb::test {
 namespace {
@@ -86,6 +87,16 @@ bool CaughtByBoundaries(uint64_t number, uint64_t seed) {
   return !ScatteredStore(12 * (seed + number) + 1).Judge(Scatter::kBoundaries, seed + number, &counts).empty();
 }
 
+bool CaughtWithShortReach(uint64_t number, uint64_t seed) {
+  const ShortReach short_reach;
+  return !ExploreLoad(Load::kReuse, false, seed + number, {.images_per_epoch = 12}).violations.empty();
+}
+
+bool CaughtByStaleCopies(uint64_t number, uint64_t seed) {
+  ReachCounts counts;
+  return !SpreadStore(2 * seed).Judge(seed + number, &counts).empty();
+}
+
 bool CaughtBehindDeletion(uint64_t, uint64_t) { return !JudgePutBehindDeletion(); }
 
 constexpr MutantCheck kChecks[] = {
@@ -110,6 +121,10 @@ constexpr MutantCheck kChecks[] = {
     {Mutant::kFlushRetried, "flush_retried", CaughtByFailures<FaultKind::kFlush, false>, 60},
     {Mutant::kCorruptReadAsAbsent, "corrupt_read_as_absent", CaughtByFailures<FaultKind::kRead, true>, 200},
     {Mutant::kWatermarkStuck, "watermark_stuck", CaughtByOldVolumes, 4},
+    {Mutant::kWrittenBeyondReach, "written_beyond_reach", CaughtWithShortReach, 10},
+    {Mutant::kReachNotFlushed, "reach_not_flushed", CaughtWithShortReach, 40},
+    {Mutant::kGuardIgnored, "guard_ignored", CaughtByStaleCopies, 100},
+    {Mutant::kDamagedReachIgnored, "damaged_reach_ignored", CaughtByStaleCopies, 200},
     {Mutant::kFreedWhileRead, "freed_while_read", CaughtByPins, 1},
 };
 

@@ -1,5 +1,5 @@
 // Most changes are followed by a correct checksum, because otherwise only the checks of checksums would be tested.
-#include "test/search/fuzz_targets.h"
+#include "test/fuzz/fuzz_targets.h"
 
 #include <cstdio>
 #include <cstdlib>
@@ -17,7 +17,7 @@
 #include "format/run_parser.h"
 #include "format/superblock.h"
 #include "recovery/extent_scan.h"
-#include "test/search/mutator.h"
+#include "test/fuzz/mutator.h"
 #include "test/search/session.h"
 #include "test/search/store_probe.h"
 

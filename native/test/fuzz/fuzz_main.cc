@@ -14,7 +14,7 @@
 #include <string>
 
 #include "format/format.h"
-#include "test/search/fuzz_targets.h"
+#include "test/fuzz/fuzz_targets.h"
 
 namespace plogdb::test {
 namespace {

@@ -1,5 +1,5 @@
 // All mutations depend on the seed only.
-#include "test/search/mutator.h"
+#include "test/fuzz/mutator.h"
 
 #include <algorithm>
 #include <cstring>
