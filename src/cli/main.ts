@@ -53,7 +53,7 @@ function addServer(program: Command): void {
     .requiredOption("--config <file>", "configuration file (YAML)")
     .option("--stop-with-stdin", "stop when stdin ends, so that the node ends with its parent process")
     .addOption(new Option("--as-worker <id>", "run one worker of the machine").hideHelp())
-    .option("--check", "only check the configuration and its certificates")
+    .option("--check", "only check the configuration, its certificates and its disks")
     .option("--json", "print errors as JSON lines");
   for (const one of SETTINGS) server.option(one.flag, `${one.description} (${one.variable})`);
   server.action(async (flags: ServerFlags) => {
@@ -134,14 +134,14 @@ function addClusterAdmin(program: Command, cluster: Command): void {
     .command("replace <node> [new-node]")
     .description(
       "let a new node take the place of another one while clients continue; without a new node: start the node on an empty " +
-        "disk in place of its old one, in this process",
+        "disk in place of its old one, in this process. Its old data are deleted if the new ones need their space",
     )
     .requiredOption("--config <file>", "configuration file of any node; without a new node, that of <node>")
     .option("--wait", "with a new node: return when it votes for every key");
   withLogin(replace).action(async (node: string, by: string | undefined, flags: MoveFlags) => {
     if (by === undefined) requireLinux();
     const output = makeOutput(flags);
-    if (by === undefined) finish(await (await adminCommands()).clusterReplace(flags, node, output));
+    if (by === undefined) finish(await (await import("./admin/replace-disks.js")).replaceDisks(flags, node, output));
     else finish(await (await import("./admin/replace-machine.js")).replaceMachine(flags, node, by, output));
   });
   asking(program.command("verify"), "compare the data of all nodes")

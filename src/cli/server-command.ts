@@ -14,17 +14,20 @@ import { openRunningNode } from "../services/replica.js";
 import { startServer } from "../server/server.js";
 import { wordsOf } from "../config/settings.js";
 import { workerConfigs } from "../config/workers.js";
+import { checkDisks } from "../tools/replace/check-disks.js";
 import { checkDirectories } from "./workers/directories.js";
 import { runMachine } from "./workers/machine.js";
 import { loadAddon } from "../storage/native/addon.js";
 import { EXIT, type ExitCode } from "../tools/common/exit.js";
 import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-signal.js";
 
-/** `plogdb server --check`: checks the configuration and its certificates, and opens nothing. */
+/** `plogdb server --check`: checks the configuration, its certificates and its disks, and changes nothing. */
 export function checkServer(config: string, flags: FlagValues): ExitCode {
   const loaded = loadConfig(config, process.env, flags);
   checkConfig(loaded);
-  for (const warning of loaded.warnings ?? []) process.stderr.write(`plogdb: warning: ${warning}\n`);
+  checkDirectories(loaded);
+  for (const warning of [...(loaded.warnings ?? []), ...checkDisks(loaded)])
+    process.stderr.write(`plogdb: warning: ${warning}\n`);
   process.stdout.write(`${config} is valid\n`);
   return EXIT.ok;
 }

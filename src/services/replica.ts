@@ -31,6 +31,7 @@ import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./common/open-error.js";
 import { peerTlsOf } from "./common/tls.js";
 import { type PlaceWarning, placeWarningsOf } from "../storage/places/place.js";
+import { unusedSpaceOf } from "./common/unused-space.js";
 import { sleep } from "../storage/real-timers.js";
 import { processorMs, realMemory } from "./common/platform.js";
 
@@ -124,6 +125,8 @@ export async function openRunningNode(
   const { node: service, map, layout, relay } = opened;
   const placeWarnings = overrides.openStore === undefined ? placeWarningsOf(opened.store.facts) : [];
   for (const { text } of placeWarnings) log.warn(text);
+  if (overrides.openStore === undefined)
+    for (const text of unusedSpaceOf(opened.store.facts.volumes, settings.storage.sizeBytes)) log.warn(text);
   await awaitClusterTime(service);
   return {
     service,

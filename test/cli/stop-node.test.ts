@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { type AddressInfo, createServer, Socket } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../src/api/storage.js";
-import { type Ask, stopNode } from "../../src/cli/admin/stop-node.js";
+import { type Ask, stopNode } from "../../src/tools/replace/stop-node.js";
 import { Connection } from "../../src/tools/common/connection.js";
 import { askNode } from "../../src/tools/common/node-client.js";
 import { startTestServer, userEntry } from "../server/harness.js";

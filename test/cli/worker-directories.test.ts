@@ -6,7 +6,7 @@ import { beginStart, checkDirectories, completeStart } from "../../src/cli/worke
 import { workerDirectory } from "../../src/config/workers.js";
 import { VOLUME_FILE } from "../../src/storage/native/open-native.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { setAside } from "../../src/cli/admin/cluster-admin.js";
+import { setAside } from "../../src/tools/replace/old-data.js";
 
 it("repeats an interrupted first start, but refuses an empty folder later", () => {
   const path = temporaryDirectory();

@@ -14,8 +14,8 @@ export class LoopDevice {
   readonly file: string;
   readonly #directory: string;
 
-  constructor(bytes: number) {
-    this.#directory = mkdtempSync(join(tmpdir(), "plogdb-loop-"));
+  constructor(bytes: number, parent = tmpdir()) {
+    this.#directory = mkdtempSync(join(parent, "plogdb-loop-"));
     this.file = join(this.#directory, "device.img");
     const fd = openSync(this.file, "w");
     ftruncateSync(fd, bytes);

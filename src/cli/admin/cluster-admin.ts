@@ -1,27 +1,19 @@
 /**
- * `plogdb verify`, and these subcommands of `plogdb cluster`: `status`, `drain`, `learner`, `accept-loss` and
- * `replace`. They find the nodes of a running cluster in the configuration of any one node.
+ * `plogdb verify`, and these subcommands of `plogdb cluster`: `status`, `drain`, `learner` and `accept-loss`.
+ * They find the nodes of a running cluster in the configuration of any one node.
  */
-import { existsSync, lstatSync, readdirSync, renameSync, statSync } from "node:fs";
-import { join } from "node:path";
-import { formatAddress, hasClientPort, formatSize, loadConfig, type NodeEntry } from "../../config/index.js";
+import { formatAddress, hasClientPort, formatSize, type NodeEntry } from "../../config/index.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
 import { type JudgedStatus, problemsOfCluster, versionOf } from "../../services/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import { type Access, type Answer, askNode } from "../../tools/common/node-client.js";
 import { type Output, table } from "../../tools/common/output.js";
-import { runServer } from "../server-command.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
 import { reportMoves, reportRepairs } from "./progress-lines.js";
-import { type Ask, stopNode } from "./stop-node.js";
 import { machineOf } from "../../base/workers.js";
-import { countInDirectory, workerConfigs } from "../../config/workers.js";
 import { groupedBy } from "../../base/lists.js";
 import { listed } from "../../base/listed.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { VOLUME_FILE } from "../../storage/native/open-native.js";
-import { mountOf, realPlaceOf } from "../../storage/places/mounts.js";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */
@@ -42,7 +34,7 @@ function showsLife({ kind, text }: Answer): boolean {
   return kind === "error" || /certificate|ssl routines|\balert\b/i.test(text);
 }
 
-function nodeIn(nodes: readonly NodeEntry[], id: string): NodeEntry {
+export function nodeIn(nodes: readonly NodeEntry[], id: string): NodeEntry {
   const node = nodes.find((one) => one.id === id);
   if (node !== undefined) return node;
   const names = nodes.map((one) => one.id).join(", ");
@@ -281,64 +273,4 @@ export async function verifyNow(options: AdminOptions, output: Output): Promise<
     output.line(`${id}: ${counts.join(", ")}`);
   }
   return clean ? EXIT.ok : EXIT.failed;
-}
-
-/**
- * Renames the node's old data and starts the node on an empty disk, in this process. All other nodes must vote: the new
- * disk gets all its data from them, and a key that one of them has also lost would be lost permanently (P33).
- */
-export async function clusterReplace(options: AdminOptions, id: string, output: Output): Promise<ExitCode> {
-  const { config } = options;
-  const access = accessOf(options);
-  const own = loadConfig(config, process.env, {});
-  if (own.nodeId !== id) {
-    throw new CommandError(EXIT.usage, `${config} is the configuration of ${own.nodeId}; name that of ${id}`);
-  }
-  const nodes = await clusterNodes(options, access);
-  for (const other of nodes.filter((node) => machineOf(node.id) !== id)) {
-    const one = await statusOfMember(other, nodes, access);
-    const problem = one.reached ? (one.status.mode === "voter" ? "" : `is a ${one.status.mode}`) : one.why;
-    if (problem !== "")
-      throw new CommandError(EXIT.failed, `${other.id} ${problem}: replace ${id} when all others vote`);
-  }
-  const ask: Ask = (address, command) => askNode(address, [command], ASK_MS, access);
-  const local = workerConfigs(own).map(({ nodeId, listen, data }) => ({
-    id: nodeId,
-    client: nodeIn(nodes, nodeId).client,
-    listen,
-    data,
-  }));
-  // The end of one worker stops all. So the first call waits for all their stores, and the others only confirm it.
-  const data = local.flatMap((node) => node.data);
-  for (const node of local) await stopNode({ ...node, data }, ask, output);
-  for (const path of own.data) setAside(path, output);
-  output.event("replaced", { node: id });
-  output.line(
-    `${id} starts on an empty disk. It serves at once, and votes for each key when all other nodes have reported theirs`,
-  );
-  return await runServer({ config, stopWithStdin: false, flags: {} });
-}
-
-export function setAside(path: string, output: Output): void {
-  if (!existsSync(path)) return;
-  if (!statSync(path).isDirectory()) {
-    throw new CommandError(
-      EXIT.data,
-      `${path} is not a directory: erase the device (blkdiscard -z), then start the node`,
-    );
-  }
-  // A link or mount point must stay, or the new data would land on the disk above it.
-  const real = realPlaceOf(path);
-  const stays = lstatSync(path).isSymbolicLink() || mountOf(real).point === real;
-  const stem = stays ? join(path, "replaced") : `${path}.replaced`;
-  let number = 1;
-  while (existsSync(`${stem}-${number}`)) number++;
-  const aside = `${stem}-${number}`;
-  if (stays) {
-    makeDirectory(aside);
-    for (const name of readdirSync(path).filter((one) => one === VOLUME_FILE || countInDirectory(one) !== null))
-      renameSync(join(path, name), join(aside, name));
-  } else renameSync(path, aside);
-  output.event("set-aside", { from: path, to: aside });
-  output.line(`the old data are in ${aside}; delete them when the node votes`);
 }

@@ -87,6 +87,29 @@ export interface Content {
   readonly description: string;
 }
 
+export interface FoundVolume {
+  readonly path: string;
+  /** Why no store would use it. */
+  readonly refusal: string | null;
+  /** The size that it gets if it is formatted now. */
+  readonly wantedBytes: number;
+  /** Absent: it is empty, missing or refused. */
+  readonly format?: {
+    readonly nodeId: string;
+    readonly storeId: Uint8Array;
+    /** All records lie before this offset (D38). */
+    readonly reachBytes: number;
+    /** The offsets at which a copy can be. */
+    readonly superblocks: readonly number[];
+  };
+}
+
+export interface VolumeList {
+  /** Why an opening would refuse the list. */
+  readonly refusal: string | null;
+  readonly volumes: readonly FoundVolume[];
+}
+
 export interface DiskTools {
   /** Starts the threads. The files must stay open while they run. */
   readonly PlainIo: new (
@@ -101,6 +124,8 @@ export interface DiskTools {
   /** True if every write to the file takes new space. */
   copiesOnWrite(fd: number): boolean;
   inspectContent(fd: number): Content;
+  /** Judges files or devices as an opening does, without a lock or a write. `bytes`: the size of each volume. */
+  inspectVolumes(paths: readonly string[], bytes: number, nodeId: string): VolumeList;
   /** Overwrites all that `inspectContent` would find with zeros. False: a write has failed. */
   eraseContent(fd: number): boolean;
 }

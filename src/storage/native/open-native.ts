@@ -22,6 +22,7 @@ import {
   type StoreSink,
 } from "../store.js";
 import { diskAt, HOST_MANAGED, zonesOf } from "../places/disks.js";
+import { existingAbove, realPlaceOf } from "../places/mounts.js";
 import { checkNewPlace, contentOf, mistakeAt } from "../places/place.js";
 import { setImmediate } from "../real-timers.js";
 
@@ -105,7 +106,10 @@ export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, on
   }
 }
 
-function toAddonOptions(options: NativeStoreOptions): AddonOptions {
+export type ListOptions = Pick<NativeStoreOptions, "volumes" | "sizeBytes" | "nodeId">;
+
+/** Returns the size of each volume. Throws a StoreOpenError. */
+export function checkList(options: ListOptions): number {
   const paths = options.volumes;
   const refuse = (code: StoreOpenCode, text: string): never => {
     throw new StoreOpenError(code, paths[0] ?? "", text);
@@ -123,13 +127,16 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
     const least = (LAYOUT.minVolumeBytes * paths.length) >> 20;
     refuse("bad-size", `${paths.join(", ")}: the size of the store must be at least ${least} MiB for its volumes`);
   }
+  return bytes;
+}
+
+function toAddonOptions(options: NativeStoreOptions): AddonOptions {
+  const bytes = checkList(options);
   const medium = options[MEDIUM];
-  const volumes = paths.map((path) =>
-    medium === undefined ? { path: volumePath(path), bytes, grows: options.keepsSize !== true } : { path, bytes },
-  );
-  if (new Set(volumes.map((volume) => volume.path)).size < volumes.length) {
-    refuse("bad-options", `${paths.join(", ")}: one path is named twice`);
-  }
+  const volumes =
+    medium === undefined
+      ? volumePaths(options.volumes, "open").map((path) => ({ path, bytes, grows: options.keepsSize !== true }))
+      : options.volumes.map((path) => ({ path, bytes }));
   return {
     volumes,
     medium,
@@ -147,11 +154,24 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
   };
 }
 
-/** The file or block device that a path in the options stands for. */
-function volumePath(given: string): string {
+type Purpose = "open" | "inspect";
+
+/** The files or block devices that the paths in the options stand for. Only an opening creates directories. */
+export function volumePaths(given: readonly string[], purpose: Purpose): string[] {
+  const paths = given.map((path) => volumePath(path, purpose));
+  if (new Set(paths.map(realPlaceOf)).size === paths.length) return paths;
+  throw new StoreOpenError("bad-options", given[0] ?? "", `${given.join(", ")}: one path is named twice`);
+}
+
+function volumePath(given: string, purpose: Purpose): string {
   const path = resolve(given);
   try {
     let facts = statSync(path, { throwIfNoEntry: false });
+    if (facts === undefined && purpose === "inspect") {
+      checkNewPlace(path);
+      if (statSync(existingAbove(path)).isDirectory()) return join(path, VOLUME_FILE);
+      throw new StoreOpenError("bad-path", path, `${path}: a part of it is not a directory`);
+    }
     if (facts === undefined) {
       makeDirectory(path);
       facts = statSync(path);

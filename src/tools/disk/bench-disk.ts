@@ -91,8 +91,7 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
     writeFileSync(file, textOf(run));
     output.line(`saved in ${file}`);
   }
-  for (const { kind, path, bytes } of targets)
-    if (kind === "device") output.line(`erasing the ${byteSize(bytes)} of test data on ${path}`);
+  for (const { kind, path } of targets) if (kind === "device") output.line(`erasing the test data on ${path}`);
   if (disks.some(({ hasFault }) => hasFault)) return EXIT.data;
   const isInDoubt = run.disks.some(({ verifications = [] }) => verifications.some(({ result }) => result !== "passed"));
   if (run.interrupted || (isInDoubt && code === EXIT.ok)) return EXIT.failed;

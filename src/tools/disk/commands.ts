@@ -34,7 +34,7 @@ function whole(min: number, max = 999_999_999): (text: string) => number {
   };
 }
 
-function size(min: number, max = 2 ** 44): (text: string) => number {
+function size(min: number, max = 2 ** 50): (text: string) => number {
   return (text) => {
     const parsed = parseSize(text);
     if (!parsed.ok) throw new InvalidArgumentError(`${parsed.problem}.`);

@@ -1,21 +1,11 @@
 /** `plogdb erase`: prepares a device with other data for a new volume, such as a cloud's disk with random contents. */
-import { closeSync, constants, readSync, statSync, writeSync } from "node:fs";
+import { closeSync, constants, readSync, statSync } from "node:fs";
 import { loadAddon } from "../../storage/native/addon.js";
 import { contentOf } from "../../storage/places/place.js";
 import { CommandError, EXIT, type ExitCode } from "../common/exit.js";
 import { type Output, visible } from "../common/output.js";
 import { type Consent, openTarget, usage } from "./target.js";
-
-/** The extents of a volume with at least SMALL_BYTES. Smaller volumes have extents of any size (D1). */
-const EXTENT_BYTES = 64 << 20;
-const SMALL_BYTES = 64 * EXTENT_BYTES;
-/** A store takes an extent for unused if it begins and ends with zeros. */
-const EDGE_BYTES = 128 << 10;
-const ZEROS = Buffer.alloc(1 << 20);
-
-function writeZeros(fd: number, from: number, until: number): void {
-  for (let at = from; at < until; ) at += writeSync(fd, ZEROS, 0, Math.min(ZEROS.length, until - at), at);
-}
+import { eraseExtents } from "./zeros.js";
 
 /** `fstat` does not report the size of a block device. */
 function sizeOf(fd: number): number {
@@ -37,11 +27,7 @@ export function erase(path: string, { destroy }: Consent, output: Output): ExitC
   try {
     if (!loadAddon().tryLock(fd))
       throw new CommandError(EXIT.data, `${path} is in use by a store; nothing was written`);
-    const size = sizeOf(fd);
-    writeZeros(fd, 0, Math.min(size, SMALL_BYTES));
-    for (let edge = SMALL_BYTES; edge <= size; edge += EXTENT_BYTES)
-      writeZeros(fd, edge - EDGE_BYTES, Math.min(size, edge + EDGE_BYTES));
-    if (!loadAddon().eraseContent(fd)) throw new CommandError(EXIT.io, `${path} cannot be erased: a write has failed`);
+    eraseExtents(fd, path, sizeOf(fd));
   } finally {
     closeSync(fd);
   }

@@ -4,19 +4,16 @@ import {
   closeSync,
   constants,
   existsSync,
-  fsyncSync,
   mkdtempSync,
   openSync,
   readSync,
   rmSync,
   statSync,
-  writeSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { formatSize } from "../../config/index.js";
 import { makeDirectory } from "../../storage/make-directory.js";
 import { CommandError, EXIT } from "../common/exit.js";
-import { loadAddon } from "../../storage/native/addon.js";
 import { diskAt, HOST_MANAGED, zonesOf } from "../../storage/places/disks.js";
 import { mountOf, realPlaceOf } from "../../storage/places/mounts.js";
 import { contentOf, doubtOf, mistakeAt } from "../../storage/places/place.js";
@@ -27,7 +24,6 @@ export interface Consent {
 }
 
 const HEAD_BYTES = 4096;
-const FILL_BYTES = 1 << 20;
 
 export function hasCode(error: unknown, ...codes: readonly string[]): boolean {
   return error instanceof Error && "code" in error && codes.includes(String(error.code));
@@ -127,24 +123,4 @@ export function checkResultFile(flag: string, path: string, ours: RegExp, { dest
   readSync(fd, head);
   closeSync(fd);
   if (!ours.test(head.toString())) usage(`${flag} ${path} holds other data; name another file`);
-}
-
-/** Erases the labels and samples by which a store would find other data on a device. */
-export function eraseContent(device: string): void {
-  const fd = openSync(device, "r+");
-  const isErased = loadAddon().eraseContent(fd);
-  closeSync(fd);
-  if (!isErased) throw new CommandError(EXIT.io, `${device} cannot be erased: a write has failed`);
-}
-
-/** Zeros the used part of a device at the end of the process. A node would refuse a device with the test's data. */
-export function wipeAtExit(device: string, bytes: number): void {
-  process.once("exit", () => {
-    const fd = openSync(device, "r+");
-    const zeros = Buffer.alloc(FILL_BYTES);
-    for (let at = 0; at < bytes; ) at += writeSync(fd, zeros, 0, Math.min(FILL_BYTES, bytes - at), at);
-    fsyncSync(fd);
-    closeSync(fd);
-    eraseContent(device);
-  });
 }

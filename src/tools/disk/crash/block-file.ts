@@ -90,9 +90,13 @@ export function inspectBlocks({ dir }: Place): Survey | string {
   }
 }
 
-export function openBlockWriter({ dir, size, durability, destroy }: WriterOptions): Writer {
+export function checkBlocksSize(size: number): void {
   if (size > MAX_SLOTS * BLOCK_BYTES)
-    usage(`--size: the blocks can have at most ${formatSize(MAX_SLOTS * BLOCK_BYTES)}`);
+    usage(`--size: the blocks can have at most ${formatSize(MAX_SLOTS * BLOCK_BYTES)}; for more, add --data records`);
+}
+
+export function openBlockWriter({ dir, size, durability, destroy }: WriterOptions): Writer {
+  checkBlocksSize(size);
   const path = pathOf(dir);
   const file = new BlockFile(path, constants.O_RDWR | constants.O_CREAT);
   if (durability === "device" && !file.direct) usage(`--durability device needs direct I/O, which ${dir} refuses`);

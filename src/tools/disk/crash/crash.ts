@@ -11,15 +11,9 @@ import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
 import { Progress } from "../progress.js";
-import {
-  checkResultFile,
-  checkTarget,
-  eraseContent,
-  isBlockDevice,
-  temporaryIn,
-  usage,
-  wipeAtExit,
-} from "../target.js";
+import { checkResultFile, checkTarget, isBlockDevice, temporaryIn, usage } from "../target.js";
+import { clearForVolume, wipeAtExit } from "../zeros.js";
+import { checkBlocksSize } from "./block-file.js";
 import { BLOCK_BYTES, GROUP } from "./blocks.js";
 import { type Crasher, killer, powerCutter } from "./crashers.js";
 import { JUNIT_START, junitOf, type TestCase } from "./junit.js";
@@ -131,10 +125,12 @@ class CrashTest {
         usage(`--size: the simulated disk is in memory, and takes at most ${formatSize(MAX_POWER_BYTES)}`);
       return powerCutter({ bytes: 2 * size + FILE_SYSTEM_BYTES, seed, fs: this.#fs, mountOptions, defect });
     }
+    const hasBlocks = this.#options.data !== "records";
+    if (hasBlocks) checkBlocksSize(size);
     checkTarget(dir, size, this.#options);
     if (!isBlockDevice(dir)) return killer(temporaryIn(dir));
-    wipeAtExit(dir, size);
-    eraseContent(dir);
+    wipeAtExit(dir, size, () => (hasBlocks ? size : 0));
+    clearForVolume(dir, size);
     return killer(dir);
   }
 

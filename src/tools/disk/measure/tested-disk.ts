@@ -3,10 +3,11 @@ import { closeSync, constants, existsSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
 import { type KvStore, openStore } from "../../../kv/storage.js";
 import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
-import { eraseContent, openDirect, temporaryIn, wipeAtExit } from "../target.js";
+import { openDirect, temporaryIn } from "../target.js";
+import { clearForVolume, SMALL_BYTES, wipeAtExit } from "../zeros.js";
 import { EngineLoad } from "./engine.js";
 import { factsOf, SIMULATED_FACTS } from "./facts.js";
-import { type Control, MAX_BUFFER_BYTES } from "./jobs.js";
+import { type Control, endOf, MAX_BUFFER_BYTES } from "./jobs.js";
 import { fill, layOut } from "./layout.js";
 import type { JobFile, Target } from "./places.js";
 import type { DiskResult, Job, Measurement } from "./results.js";
@@ -26,6 +27,8 @@ export class TestedDisk {
   /** The files that are laid out. */
   readonly #ready = new Set<JobFile>();
   #isUsed = false;
+  /** How far the jobs without the engine can have written. */
+  #plainBytes = 0;
   #engine: { readonly store: KvStore; readonly load: EngineLoad } | null = null;
 
   constructor({ path, kind, bytes: size, files }: Target) {
@@ -68,6 +71,7 @@ export class TestedDisk {
     for (const file of this.files.values()) {
       if (file.uses[0]?.group !== group || this.#ready.has(file) || control.isStopped()) continue;
       this.#beginUse();
+      this.#plainBytes = Math.max(this.#plainBytes, endOf(file.uses));
       await layOut(this.pathOf(file.path), file, control);
       this.#ready.add(file);
     }
@@ -93,8 +97,8 @@ export class TestedDisk {
       this.#removeFiles(() => true);
       // A store can only be created on an empty device.
       if (this.#kind === "device") {
-        await fill(this.#place, this.#size, "zeros", control);
-        eraseContent(this.#place);
+        await fill(this.#place, this.#size <= SMALL_BYTES ? this.#size : this.#plainBytes, "zeros", control);
+        clearForVolume(this.#place, this.#size);
       }
       const options = {
         path: this.#place,
@@ -118,7 +122,7 @@ export class TestedDisk {
 
   /** A run that is stopped leaves the devices alone whose turn has not come. */
   #beginUse(): void {
-    if (this.#kind === "device" && !this.#isUsed) wipeAtExit(this.#place, this.#size);
+    if (this.#kind === "device" && !this.#isUsed) wipeAtExit(this.#place, this.#size, () => this.#plainBytes);
     this.#isUsed = true;
   }
 

@@ -2,9 +2,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Address, formatAddress } from "../../config/index.js";
 import { isLocked } from "../../storage/locks.js";
-import { CommandError, EXIT } from "../../tools/common/exit.js";
-import type { Answer } from "../../tools/common/node-client.js";
-import type { Output } from "../../tools/common/output.js";
+import { CommandError, EXIT } from "../common/exit.js";
+import type { Answer } from "../common/node-client.js";
+import type { Output } from "../common/output.js";
 
 const STOP_MS = 30_000;
 const POLL_MS = 100;

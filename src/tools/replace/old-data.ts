@@ -1,0 +1,134 @@
+/** The data that `plogdb cluster replace` finds on the disks of its machine. This file knows nothing of other nodes. */
+import {
+  closeSync,
+  constants,
+  existsSync,
+  fsyncSync,
+  ftruncateSync,
+  lstatSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statfsSync,
+  statSync,
+} from "node:fs";
+import { join } from "node:path";
+import { groupedBy } from "../../base/lists.js";
+import { formatSize, type ServerConfig } from "../../config/index.js";
+import { countInDirectory, workerConfigs } from "../../config/workers.js";
+import { makeDirectory } from "../../storage/make-directory.js";
+import { loadAddon } from "../../storage/native/addon.js";
+import type { FoundVolume } from "../../storage/native/disk-tools.js";
+import { VOLUME_FILE } from "../../storage/native/open-native.js";
+import { deviceBytesOf } from "../../storage/places/disks.js";
+import { existingAbove, mountOf, realPlaceOf } from "../../storage/places/mounts.js";
+import { CommandError, EXIT } from "../common/exit.js";
+import type { Output } from "../common/output.js";
+import { isBlockDevice, openTarget } from "../disk/target.js";
+import { clearForVolume } from "../disk/zeros.js";
+import { volumesOf } from "./check-disks.js";
+
+/** A file that grows must have space for ten free extents (D12). */
+const RESERVE_BYTES = 640 << 20;
+/** A repair writes each key twice. */
+const REPAIR_FACTOR = 2;
+
+function refuse(why: string): never {
+  throw new CommandError(EXIT.data, `${why}. The old data are unchanged`);
+}
+
+function allocatedBytes({ path }: FoundVolume): number {
+  return (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
+}
+
+/** Whether all file systems have space for new volumes beside the old ones. Throws if they do not even fit in their place. */
+function fitsTwice(files: readonly FoundVolume[], { preallocate }: ServerConfig["storage"]): boolean {
+  const grownBytes = REPAIR_FACTOR * Math.max(...files.map(allocatedBytes)) + RESERVE_BYTES;
+  const mostBytes = preallocate === true ? Infinity : grownBytes;
+  let fits = true;
+  for (const [, some] of groupedBy(files, ({ path }) => statSync(existingAbove(path)).dev)) {
+    const path = some[0]?.path ?? "";
+    const { bavail, bfree, blocks, bsize } = statfsSync(existingAbove(path));
+    const needed = some.reduce((sum, one) => sum + Math.min(one.wantedBytes, mostBytes), 0);
+    const atMost = some.reduce((sum, one) => sum + allocatedBytes(one), bfree * bsize);
+    if (blocks === 0 || needed <= bavail * bsize) continue; // some file systems report no sizes
+    if (preallocate === true && needed > atMost)
+      refuse(`the file system of ${path} has ${formatSize(atMost)} for ${formatSize(needed)}; lower storage.size`);
+    if (some.some((one) => allocatedBytes(one) > 0)) fits = false;
+  }
+  return fits;
+}
+
+function checkOwner(volumes: readonly FoundVolume[], nodeId: string): void {
+  const first = volumes.find(({ format }) => format !== undefined);
+  const fix = "check the path, or remove these data yourself";
+  for (const { path, refusal, format } of volumes) {
+    if (refusal !== null) refuse(refusal);
+    if (format === undefined) continue;
+    if (format.nodeId !== nodeId) refuse(`${path} belongs to node "${format.nodeId}"; ${fix}`);
+    if (format.storeId.join() !== first?.format?.storeId.join())
+      refuse(`${path} belongs to another store than ${String(first?.path)}; ${fix}`);
+  }
+}
+
+/**
+ * The volumes that must be deleted before a new store fits: all that exist, or none. Throws if one of them is not provably
+ * this machine's own, or if the new store would be refused anyway.
+ */
+export function volumesInTheWay(config: ServerConfig): readonly FoundVolume[] {
+  const stores = workerConfigs(config).map((node) => ({ nodeId: node.nodeId, volumes: volumesOf(node).volumes }));
+  const all = stores.flatMap(({ volumes }) => volumes);
+  for (const { path, wantedBytes } of all) {
+    if (isBlockDevice(path) && (deviceBytesOf(path) ?? Infinity) < wantedBytes)
+      refuse(`${path} is smaller than its share of storage.size, ${formatSize(wantedBytes)}`);
+  }
+  // Only a directory can be set aside.
+  const isFixed = all.some(
+    ({ path, refusal, format }) => config.data.includes(path) && (refusal ?? format) !== undefined,
+  );
+  const files = all.filter(({ path }) => !isBlockDevice(path));
+  if (fitsTwice(files, config.storage) && !isFixed) return [];
+  for (const { volumes, nodeId } of stores) checkOwner(volumes, nodeId);
+  return all.filter(({ path }) => existsSync(path));
+}
+
+/** Deletes nothing unless it can lock all volumes. A file that `data` names itself stays, with a length of 0. */
+export function deleteVolumes(volumes: readonly FoundVolume[], data: readonly string[], output: Output): void {
+  const opened = new Map<FoundVolume, number>();
+  try {
+    for (const volume of volumes) {
+      const fd = openTarget(volume.path, constants.O_RDWR);
+      opened.set(volume, fd);
+      if (!loadAddon().tryLock(fd)) refuse(`${volume.path} is in use by a store`);
+    }
+    for (const [{ path, wantedBytes, format }, fd] of opened) {
+      if (!isBlockDevice(path)) ftruncateSync(fd, 0);
+      else if (format !== undefined) clearForVolume(path, wantedBytes);
+      fsyncSync(fd);
+      if (!data.includes(path) && lstatSync(path).isFile()) rmSync(path);
+      if (format === undefined) continue;
+      output.event("deleted", { path });
+      output.line(`the old data in ${path} are deleted`);
+    }
+  } finally {
+    for (const fd of opened.values()) closeSync(fd);
+  }
+}
+
+export function setAside(path: string, output: Output): void {
+  if (!existsSync(path) || !statSync(path).isDirectory()) return;
+  // A link or mount point must stay, or the new data would land on the disk above it.
+  const real = realPlaceOf(path);
+  const stays = lstatSync(path).isSymbolicLink() || mountOf(real).point === real;
+  const stem = stays ? join(path, "replaced") : `${path}.replaced`;
+  let number = 1;
+  while (existsSync(`${stem}-${number}`)) number++;
+  const aside = `${stem}-${number}`;
+  if (stays) {
+    makeDirectory(aside);
+    for (const name of readdirSync(path).filter((one) => one === VOLUME_FILE || countInDirectory(one) !== null))
+      renameSync(join(path, name), join(aside, name));
+  } else renameSync(path, aside);
+  output.event("set-aside", { from: path, to: aside });
+  output.line(`the old data are in ${aside}; delete them when the node votes`);
+}

@@ -1,0 +1,92 @@
+// Goal: a node gets other disks without space for a second store, and its old data go only if the others hold every key.
+// Method: real processes. Volumes that `data` names themselves cannot be set aside: loop devices, or else files.
+import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished } from "vitest";
+import { openStore } from "../../../src/api/storage.js";
+import { whyStillNeeded } from "../../../src/tools/replace/other-copies.js";
+import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
+import { Cluster, type ClusterNode, runCommand, startCommand } from "../../support/cluster.mjs";
+import { PATIENT } from "../../support/patience.mjs";
+import { until } from "../../support/processes.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+
+const KEYS = Array.from({ length: 30 }, (_, i) => `key${i}`);
+
+function newDisk(): string {
+  if (loopDevicesWork()) {
+    const device = new LoopDevice(64 << 20);
+    onTestFinished(() => device.remove());
+    return device.path;
+  }
+  const file = join(temporaryDirectory(), "disk");
+  writeFileSync(file, "");
+  return file;
+}
+
+function useDisks({ plan }: ClusterNode, ...disks: string[]): void {
+  const text = readFileSync(plan.configFile, "utf8");
+  writeFileSync(plan.configFile, text.replace(/^data:.*/m, `data: ${JSON.stringify(disks)}`));
+}
+
+async function planned(nodes: number): Promise<Cluster> {
+  const cluster = await Cluster.plan({ nodes, storage: "{ size: 64MiB }", extra: PATIENT });
+  onTestFinished(() => cluster.destroy());
+  return cluster;
+}
+
+async function expectEnd({ plan }: ClusterNode, words: string, exitCode: number, text: string): Promise<void> {
+  const run = await runCommand([...words.split(" "), "--config", plan.configFile], plan.dataDir);
+  expect([run.exitCode, run.stdout + run.stderr]).toEqual([exitCode, expect.stringContaining(text)]);
+}
+
+describe("the disks of a node", { tags: "slow" }, () => {
+  it("are replaced and added in place, but not while another node is missing", async () => {
+    const [kept, lost, spare, added] = [newDisk(), newDisk(), newDisk(), newDisk()];
+    const cluster = await planned(3);
+    const [n1, n2, n3] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+    useDisks(n3, kept, lost);
+    await cluster.startAll();
+    for (const key of KEYS) await n3.insist(["SET", key, key]);
+    await expectEnd(n3, "server --check", 0, "is valid");
+    const [first, second] = [await n1.report(["REPLICA", "STATUS"]), await n2.report(["REPLICA", "STATUS"])];
+    const doubtWith = (change: object) =>
+      whyStillNeeded("n3", [{ members: ["n1", "n2", "n3"] }], [first, { ...second, ...change }]);
+    expect(doubtWith({ corruptKeys: 1 })).toBe("n2 has damaged keys");
+    expect(doubtWith({ catchUp: { lacksKeys: true } })).toContain("n2 lacks keys");
+    expect(doubtWith({ loss: { restoring: true } })).toBe("n2 has not restored all its keys");
+
+    await Promise.all([n2.kill(), n3.kill()]);
+    useDisks(n3, kept, spare, added);
+    await expectEnd(n3, "cluster replace n3", 1, "replace n3 when all others vote");
+    await expectEnd(n3, "server --check", 3, `${spare} is empty, but ${kept} of the same store holds data`);
+
+    await n2.start();
+    n3.process = startCommand(["cluster", "replace", "n3", "--config", n3.plan.configFile], cluster.dir);
+    await n3.serving();
+    expect(n3.process.stdout).toContain(`the old data in ${kept} are deleted`);
+    await until("n3 votes with all keys", async () => {
+      const { mode, loss, keys } = await n3.report(["REPLICA", "STATUS"]);
+      return mode === "voter" && !loss.restoring && keys >= KEYS.length;
+    });
+    await n1.kill();
+    for (const key of KEYS) expect(await n3.insist(["STRLEN", key])).toBe(key.length);
+  });
+
+  it("keep the only copy of the keys, and the data of another store", async () => {
+    const [own, other] = [newDisk(), newDisk()];
+    await (await openStore({ path: other, size: "32MiB", name: "other" })).close();
+    const n1 = (await planned(1)).node(0);
+    const missing = join(n1.plan.dataDir, "missing");
+    useDisks(n1, missing);
+    await expectEnd(n1, "server --check", 0, "is valid");
+    expect(existsSync(missing)).toBe(false);
+    useDisks(n1, own);
+    await n1.start();
+    await expectEnd(n1, "cluster replace n1", 1, "n1 has the only copy of some keys. The old data are unchanged");
+    useDisks(n1, own, other);
+    await expectEnd(n1, "cluster replace n1", 3, `${other} belongs to node "other"`);
+    await expectEnd(n1, "server --check", 3, "is one of 1 volumes, but 2 were given");
+    expect(await n1.ask(["INCR", "key"])).toBe(1);
+  });
+});
