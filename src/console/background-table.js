@@ -19,7 +19,7 @@ export const BACKGROUND_COLUMNS = [
   { title: "Flow", help: "A crowded node runs pipelines command by command. A shedding one refuses commands" },
   {
     title: "Input waits",
-    help: "for the node’s event loop. Above 1.5 ms, the work of its groups yields",
+    help: "the mean time until the node reads a request. Above 1.5 ms, it and its peers slow their background work down",
     number: true,
   },
   {

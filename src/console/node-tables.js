@@ -91,8 +91,12 @@ function stateOf({ reachable, report, drained }, sickness) {
 /** @type {readonly Column[]} */
 export const MEMORY_COLUMNS = [
   { title: "Node" },
-  { title: "Keys take", help: "of the memory that keys may have. At 100 %, writes are refused" },
-  { title: "More keys", help: "about how many keys like the present ones still fit", number: true },
+  { title: "Key memory", help: "the used share of the memory for keys. At 100 %, writes that add data are refused" },
+  {
+    title: "Room for keys",
+    help: "an estimate of how many more keys fit, with names as long as the present ones",
+    number: true,
+  },
   { title: "Index", number: true },
   { title: "Cache", number: true },
   { title: "Other", help: "JavaScript, scripts, and the buffers of clients and disks", number: true },
@@ -110,11 +114,9 @@ export function memoryRows({ nodes }) {
     const share = Math.min(1, keys.neededBytes / keys.limitBytes);
     /** @type {Cell} */
     const use = { text: `${Math.floor(100 * share)} %`, bar: [{ share, tone: "live" }] };
+    const room = count(Number(keys.fit.toPrecision(2)));
     /** @type {Cell} */
-    const fit =
-      keys.level === "plenty"
-        ? count(keys.fit)
-        : { text: count(keys.fit), tone: keys.level === "full" ? "bad" : "warn" };
+    const fit = keys.level === "plenty" ? room : { text: room, tone: keys.level === "full" ? "bad" : "warn" };
     return { id, cells: [id, use, fit, ...sizes] };
   });
 }

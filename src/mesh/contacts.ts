@@ -329,8 +329,10 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   }
 
   onConnected(nodeId: string): void {
-    this.#parts.onPeer(`connected to ${nodeId}, to exchange cluster maps`);
-    const { self, hasData, limits, storageId } = this.#parts;
+    const { self, hasData, limits, map, storageId } = this.#parts;
+    // Otherwise the replica of their group logs its own connection.
+    if (!map.groups.some(({ replicas }) => replicas.includes(nodeId) && replicas.includes(self.id)))
+      this.#parts.onPeer(`connected to ${nodeId}, which shares no keys with this node`);
     this.#send(nodeId, {
       type: "introduction",
       ...self,

@@ -42,7 +42,7 @@ export class PeerInput implements TransportSink {
   }
 
   onConnected(peer: ReplicaId, hello: Hello): void {
-    this.#host.onPeer(`connected to ${hello.nodeId}, incarnation ${String(hello.incarnation)}`);
+    this.#host.onPeer(`connected to ${hello.nodeId}`);
     this.#host.sessions.onConnected(peer, hello);
   }
 

@@ -14,13 +14,21 @@ import { byteSize, duration, escapeMarkup, figure, percent } from "../units.js";
 import { type Chart, chartsOf, mergeChartsOf } from "./charts.js";
 import { equalsOf, titleOfEquals } from "./equals.js";
 import { findingsOf, headlineOf, mergeSeries } from "./findings.js";
-import { byJob, describe, diskRows, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows, operationName } from "./tables.js";
+import {
+  byJob,
+  describe,
+  diskRows,
+  FIGURES_HEAD,
+  figureRows,
+  legendOf,
+  MERGE_HEAD,
+  mergeRows,
+  operationName,
+} from "./tables.js";
 
 export const PAGE_START = /<meta name="generator" content="plogdb bench disk">/;
 export const SAVED_IN_PAGE = /<script type="application\/json" id="run">([^<]*)</;
-const TOOLS_HELP =
-  "plain: system calls of this program. engine: plogdb's store without a cache; a put includes its flush. " +
-  "Drag across a chart to zoom, double-click to go back, and click a label to hide its line.";
+const CHARTS_HELP = "Drag across a chart to zoom, double-click to go back, and click a label to hide its line.";
 
 function text(tag: string, content: string, className?: string): string {
   return `<${tag}${className === undefined ? "" : ` class="${className}"`}>${escapeMarkup(content)}</${tag}>`;
@@ -116,10 +124,13 @@ ${text("title", `Disk report: ${run.disks.map(({ path }) => path).join(", ")}`)}
 <main>
 <section id="verdict" class="${findings[0]?.level ?? "note"}">${text("h2", headlineOf(findings))}
 <ul>${findings.map((one) => `<li class="${one.level}">${text("b", one.level)}${text("span", one.text)}</li>`).join("\n")}</ul></section>
+${legendOf(run)
+  .map((line) => text("p", line, "about"))
+  .join("\n")}
 ${run.disks.length > 1 ? sideBySide(run) : ""}
 ${run.disks.map(diskPart).join("\n")}
 </main>
-${text("footer", TOOLS_HELP, "about")}
+${text("footer", CHARTS_HELP, "about")}
 <script type="application/json" id="run">${json({ plogdb: run })}</script>
 <script>/* ${asset("uplot/LICENSE")} */
 ${asset("uplot/dist/uPlot.iife.min.js")}</script>

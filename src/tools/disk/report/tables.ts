@@ -1,5 +1,14 @@
 /** The tables that the terminal and the page share. */
-import { type DiskResult, type Job, meanBytesOf, type Measurement, OPERATIONS } from "../measure/results.js";
+import {
+  type DiskResult,
+  type Job,
+  meanBytesOf,
+  type Measurement,
+  OPERATIONS,
+  type Run,
+  type Tool,
+  TOOLS,
+} from "../measure/results.js";
 import { STANDARD } from "../measure/workloads.js";
 import { byteSize, duration, figure, percent } from "../units.js";
 import type { Entry } from "./equals.js";
@@ -9,6 +18,23 @@ const SHOWN = [50, 99, 99.9, 99.99];
 const LATENCY_HEAD = [...SHOWN.map((one) => `p${one}`), "max"];
 export const FIGURES_HEAD = ["", "ops/s", "throughput", "latency of", ...LATENCY_HEAD];
 export const MERGE_HEAD = ["merge limit", "merge read", "waits for space", "ops/s", ...LATENCY_HEAD];
+
+const ABOUT_TOOLS: Readonly<Record<Tool, string>> = {
+  fio: "the installed fio, with blocks of the shown size.",
+  plain: "the disk without a database. This program reads and writes blocks of the shown size.",
+  engine: "plogdb's store without a cache, with values of the shown size. A put includes its flush.",
+};
+
+/** A line for each tool that the tables name. */
+export function legendOf({ disks }: Run): string[] {
+  const used = new Set(disks.flatMap(({ measurements }) => measurements.map(({ tool }) => tool)));
+  return TOOLS.flatMap((tool) => (used.has(tool) ? `${tool}: ${ABOUT_TOOLS[tool]}` : []));
+}
+
+/** A size that was chosen, such as 2,000 B, is not rounded. */
+function exactSize(bytes: number): string {
+  return bytes % 1024 === 0 ? byteSize(bytes) : `${figure(bytes)} B`;
+}
 
 /** The measurements of each job. */
 export function byJob(measurements: readonly Measurement[]): Map<string, Measurement[]> {
@@ -31,7 +57,7 @@ export function operationName({ tool, main }: Measurement, operation = main): st
 /** One row for each kind of operation. */
 export function figureRows(one: Measurement): string[][] {
   const head = [
-    `${one.tool}, ${byteSize(one.job.bytes)}`,
+    `${one.tool}, ${exactSize(one.job.bytes)}`,
     figure(one.perSecond),
     `${byteSize(one.perSecond * meanBytesOf(one))}/s`,
   ];
@@ -62,5 +88,5 @@ export function describe({ bytes, callers, readShare, order, rate, regionBytes, 
   const flushes =
     readShare === 1 || flushEvery === 1 ? "" : flushEvery === 0 ? ", no flush" : `, a flush after ${flushEvery} writes`;
   const choice = order === "sequential" ? order : order === 0 ? "random" : `Zipf ${order}`;
-  return `${byteSize(bytes)}, ${pace}, ${percent(readShare)} reads, ${choice} within ${byteSize(regionBytes)}${flushes}${direct ? "" : ", buffered"}`;
+  return `${exactSize(bytes)}, ${pace}, ${percent(readShare)} reads, ${choice} within ${byteSize(regionBytes)}${flushes}${direct ? "" : ", buffered"}`;
 }

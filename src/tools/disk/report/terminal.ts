@@ -4,7 +4,7 @@ import type { Measurement, Run } from "../measure/results.js";
 import { equalsOf, titleOfEquals } from "./equals.js";
 import { findingsOf, headlineOf } from "./findings.js";
 import { meanOf, type Metric, partsOf } from "./statistics.js";
-import { byJob, diskRows, FIGURES_HEAD, figureRows, MERGE_HEAD, mergeRows } from "./tables.js";
+import { byJob, diskRows, FIGURES_HEAD, figureRows, legendOf, MERGE_HEAD, mergeRows } from "./tables.js";
 
 const BARS = "▁▂▃▄▅▆▇█";
 const SPARK_COLUMNS = 10;
@@ -63,6 +63,7 @@ export function printRun(run: Run, output: Output): void {
       output,
     );
   }
+  for (const line of ["", ...legendOf(run)]) output.line(output.dim(line));
   const findings = findingsOf(run);
   output.line("");
   output.line(output.bold(`Verdict: ${headlineOf(findings)}`));
