@@ -67,7 +67,7 @@ describe("usage", () => {
 });
 
 describe("cluster up", () => {
-  it("serves, exits with 0 after SIGTERM, and has its data after the next start", async () => {
+  it("serves, exits with 0 after SIGTERM, and has its data after the next start", { tags: "essential" }, async () => {
     const base = await freeBasePort();
     const first = up(3, base);
     await first.event("up");

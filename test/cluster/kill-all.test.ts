@@ -12,7 +12,7 @@ const ROUNDS = LONG ? 20 : 2;
 const WRITERS = 6;
 const WRITES = LONG ? 500 : 100;
 
-describe("three real nodes killed at once", { tags: "slow" }, () => {
+describe("three real nodes killed at once", { tags: "essential" }, () => {
   it(`keep every acknowledged write, ${String(ROUNDS)} times`, async () => {
     console.log(`seed ${String(SEED)}`);
     await withCluster({ extra: NO_COLLECTIONS }, async (cluster) => {

@@ -12,7 +12,7 @@ const WRITES = LONG ? 2000 : 200;
 const WAIT_BOUND_MS = 5_000;
 
 describe("three real nodes", () => {
-  it("read a value through any node immediately after a write through any other", async () => {
+  it("read a value through any node immediately after a write through any other", { tags: "essential" }, async () => {
     await withCluster({}, async (cluster) => {
       const clients = await Promise.all(cluster.nodes.map((node) => node.connect()));
       let serial = 0;

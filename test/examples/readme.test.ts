@@ -19,7 +19,7 @@ const wordsFor = (program: string): string[] => ["--input-type=module", "--eval"
 const run = (program: string): string =>
   execFileSync(process.execPath, wordsFor(program), { cwd: root, encoding: "utf8", stdio: "pipe" });
 
-it("the README's program prints what it has written, and grows to three nodes", { tags: "slow" }, async () => {
+it("the README's program prints what it has written, and grows to three nodes", { tags: "essential" }, async () => {
   const [ports, folder] = [await freePorts(4), temporaryDirectory()];
   const first = programOf("README.md", "", join(folder, "n1")).replace("7501", String(ports[0]));
   expect(run(first)).toBe("hello\n");

@@ -5,6 +5,7 @@ import { mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "no
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
+import { patternWithout, updated } from "../../scripts/costly-tests.mjs";
 import { recordSource, requireCurrentDist, sourceHash } from "../../scripts/dist.mjs";
 import { helpOf } from "../../bench/lib/options.mjs";
 import { TINY } from "../../scripts/nightly/benchmarks.mjs";
@@ -73,6 +74,28 @@ it("the debug build names missing tools, with the exit code for which the nightl
   const run = spawnSync(process.execPath, ["scripts/build.mjs", "--debug"], { cwd: ROOT, encoding: "utf8", env });
   expect(run.stderr).toContain("--debug needs cmake");
   expect(run.status).toBe(3);
+});
+
+it("the list of costly tests follows the measurements, and hides no other test", () => {
+  const file = "test/scripts/scripts.test.ts";
+  const test = (fullName: string, own: number, more = {}) => ({
+    fullName,
+    status: "passed",
+    tags: [],
+    meta: { cost: { own, processes: 0 } },
+    ...more,
+  });
+  const assertionResults = [
+    test("costly (a.b)", 1),
+    test("cheap now", 0.1),
+    test("pinned", 9, { tags: ["essential"] }),
+    test("not run", 0, { status: "skipped" }),
+  ];
+  const before = { [file]: ["cheap now", "not run", "removed"], "test/gone": ["any"] };
+  const costly = updated(before, { testResults: [{ name: ROOT + file, assertionResults }] });
+  expect(costly).toEqual({ [file]: ["costly (a.b)", "not run"] });
+  const names = ["costly (a.b)", "not run", "costly (a-b)", "not run yet", "is not run"];
+  expect(names.filter((name) => patternWithout(costly).test(name))).toEqual(names.slice(2));
 });
 
 describe("a stale dist/", () => {

@@ -205,7 +205,9 @@ describe("an engine on a simulated disk", () => {
 });
 
 describe("a power failure", () => {
-  it("loses no acknowledged write, whenever it interrupts an opening, a write, a checkpoint or a close", () => {
+  it("loses no acknowledged write, whenever it interrupts an opening, a write, a checkpoint or a close", {
+    tags: "essential",
+  }, () => {
     const struck = new Set<string>();
     for (let seed = 1; seed <= SEEDS; seed++) {
       const random = new Random(seed);

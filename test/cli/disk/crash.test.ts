@@ -109,7 +109,7 @@ describe("the verdict", () => {
 });
 
 describe("bench disk crash", () => {
-  it("kills writers of both kinds, writes JUnit XML, and leaves nothing behind", async () => {
+  it("kills writers of both kinds, writes JUnit XML, and leaves nothing behind", { tags: "essential" }, async () => {
     const [dir, junit] = [join(temporaryDirectory(), "<a&b>"), join(temporaryDirectory(), "junit.xml")];
     const ended = await runCommand([...CRASH, "--mode", "kill", "--rounds", "4", "--dir", dir, "--junit", junit]);
     expect(ended, ended.text).toMatchObject({ code: 0 });
