@@ -154,7 +154,7 @@ void Merger::TakeFromIndex(const KeyEntry& entry) {
 }
 
 bool Merger::ShouldWalk() const {
-  return seeks_ && volume_.extents->active_extents() <= kMaxWalkedExtents && reads_before_walk_ == 0;
+  return seeks_ && volume_.geometry.extents() <= kMaxWalkedExtents && reads_before_walk_ == 0;
 }
 
 void Merger::WalkIndex() {

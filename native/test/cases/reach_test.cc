@@ -69,7 +69,8 @@ CASE("reach: merge keeps the used part of a large device in proportion to the li
       CHECK((map.Deficit() > 0) == (share == 10 && used > 64));
       map.Seal(extent);
     }
-    CHECK(map.Lag() == (share == 10 ? 1 : 0) && map.active_extents() == 80);
+    (void)map.ChooseNext();
+    CHECK(map.Lag() == (share == 10 ? 1 : 0) && map.active_extents() == 81);
   }
 }
 
