@@ -226,7 +226,7 @@ bool ExtentMap::ReserveSpare(const SpaceNeed& need) {
     ahead.Add(need);
     if (!Fits(ahead)) return false;
   }
-  if (margin_bytes_ > 0 && HeadroomLocked() < margin_bytes_ + need.blocks * kBlockBytes) return false;
+  if (margin_bytes_ > 0 && HeadroomLocked() < margin_bytes_ + ReserveBytes() + need.blocks * kBlockBytes) return false;
   if (!FitsAllocated(need)) return false;
   reserved_.Add(need);
   return true;
@@ -296,8 +296,19 @@ uint64_t ExtentMap::Headroom() const {
   return HeadroomLocked();
 }
 
+// A replica keeps this above its margin, for writes that free space (D12). Once they have turned 1/32 of the used space
+// into obsolete records, some extent is worth a merge, however evenly these records are spread.
+uint64_t ExtentMap::ReserveBytes() const {
+  if (margin_bytes_ == 0 || extents_.size() < 2 * kLeastExtents) return 0;
+  return std::max<uint64_t>(margin_bytes_, (extents_.size() - free_) * geometry_.extent_bytes / 32);
+}
+
+uint32_t ExtentMap::WantedFreeLocked() const {
+  return wanted_free_ + static_cast<uint32_t>(ReserveBytes() / geometry_.extent_bytes);
+}
+
 bool ExtentMap::IsLowOnSpaceLocked() const {
-  return margin_bytes_ > 0 ? HeadroomLocked() < margin_bytes_ : !Fits(LowSpaceNeed());
+  return margin_bytes_ > 0 ? HeadroomLocked() < margin_bytes_ + ReserveBytes() : !Fits(LowSpaceNeed());
 }
 
 bool ExtentMap::IsLowOnSpace() const {
@@ -318,7 +329,7 @@ SpaceLevel ExtentMap::Level() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (IsOutOfSpaceLocked()) return SpaceLevel::kFull;
   if (!FitsManyAhead() || IsLowOnSpaceLocked()) return SpaceLevel::kHard;
-  return FreeLocked() < wanted_free_ ? SpaceLevel::kSoft : SpaceLevel::kPlenty;
+  return FreeLocked() < WantedFreeLocked() ? SpaceLevel::kSoft : SpaceLevel::kPlenty;
 }
 
 uint32_t ExtentMap::LiveRecords(uint32_t extent) const {

@@ -253,6 +253,9 @@ class ExtentMap {
   bool FitsManyAhead() const;
   uint64_t HeadroomWith(uint64_t open_blocks) const;
   uint64_t HeadroomLocked() const;
+  uint64_t ReserveBytes() const;
+  uint32_t WantedFreeLocked() const;
+  bool HoldsReserve(const Extent& open) const;
   bool IsLowOnSpaceLocked() const;
   bool IsOutOfSpaceLocked() const;
   uint64_t DeadBytesLocked() const;
@@ -262,7 +265,7 @@ class ExtentMap {
   bool IsMovable(const Extent& extent) const;
   static bool IsRead(const Extent& extent) { return extent.reads > (extent.scrubbed ? 1u : 0u); }
   double SupersededShare(const Extent& extent) const;
-  bool IsShortLocked() const { return FreeLocked() < wanted_free_ || !FitsManyAhead() || IsLowOnSpaceLocked(); }
+  bool IsShortLocked() const { return FreeLocked() < WantedFreeLocked() || !FitsManyAhead() || IsLowOnSpaceLocked(); }
   Victim BeginVictim(uint32_t extent);
   bool CanMergeWait() const;
   bool EarlySealWanted() const;

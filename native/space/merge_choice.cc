@@ -177,12 +177,20 @@ bool ExtentMap::EarlySealWanted() const {
   return extents_[oldest].state != ExtentState::kSealed && (is_used || is_urgent);
 }
 
+// True if the reserve is running out, and only obsolete records in the open extent can restore it.
+bool ExtentMap::HoldsReserve(const Extent& open) const {
+  if (ReserveBytes() == 0 || victim_ != kNoExtent || HeadroomLocked() > margin_bytes_ + margin_bytes_ / 4) return false;
+  const double unwritten = static_cast<double>(free_blocks_) / geometry_.extent_blocks();
+  if (Gain(open) - unwritten <= 2 * kMinGain) return false;
+  return std::ranges::none_of(Active(), [this](const Extent& it) { return IsMovable(it) && Gain(it) > kMinGain; });
+}
+
 // Sealing wastes the rest of the open extent, so it happens only if callers have to wait.
 bool ExtentMap::SealWantedLocked() const {
   if (IsOpenExtentStuck()) return true;
   if (FreeLocked() <= kMinFreeForSuperseded || !IsLowOnSpaceLocked()) return false;
   return std::ranges::any_of(Active(), [this](const Extent& it) {
-    return it.state == ExtentState::kOpen && SupersededShare(it) > kMinSuperseded;
+    return it.state == ExtentState::kOpen && (SupersededShare(it) > kMinSuperseded || HoldsReserve(it));
   });
 }
 
@@ -210,7 +218,7 @@ uint32_t ExtentMap::Deficit() const {
   const bool worth = tight ? DeadBytesLocked() >= geometry_.extent_bytes : HasTooManyTombstones();
   const uint32_t least = worth ? 1 : 0;
   const uint32_t free = FreeLocked();
-  return std::max({least, free < wanted_free_ ? wanted_free_ - free : 0, MissingForReuse()});
+  return std::max({least, std::max(free, WantedFreeLocked()) - free, MissingForReuse()});
 }
 
 double ExtentMap::Lag() const {
@@ -291,7 +299,8 @@ bool ExtentMap::IsShortOfExtents() const {
 // used.
 bool ExtentMap::CanMergeWait() const {
   const uint32_t free = FreeLocked();
-  if (free + 1 != wanted_free_ || MissingForReuse() > 0 || HeadroomWith(0) < margin_bytes_) return false;
+  if (free + 1 != WantedFreeLocked() || MissingForReuse() > 0) return false;
+  if (HeadroomWith(0) < margin_bytes_ + ReserveBytes()) return false;
   return FitsInto(LowSpaceNeed(), 0, free - kReservedExtents) && FitsInto(ManyAheadNeed(), 0, free - kReservedExtents);
 }
 

@@ -55,6 +55,8 @@ export const LOAD_VERSION = 14;
 export const MEMORY_VERSION = 15;
 /** The first protocol version that streams pages of entries (P37). */
 export const STREAM_VERSION = 16;
+/** The first protocol version in which peers report their reserves, and a Forward names its purpose (D12). */
+export const RESERVE_VERSION = 16;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [

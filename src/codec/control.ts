@@ -8,6 +8,7 @@ import type { Key } from "../base/key.js";
 import { readDataKey, readOwnBytes } from "./fields.js";
 import { choice, flag, list, messages, readMessage, record, text, varint } from "./format.js";
 import type { LoadReport } from "../base/load-signal.js";
+import type { UsedReserve } from "../values/purpose.js";
 
 /** Sent at a steady rate. The reply returns `sentTick`, so that one clock measures the round trip. */
 export interface HeartbeatMessage {
@@ -69,6 +70,11 @@ export interface StandingMessage {
 export interface WindowMessage {
   readonly type: "window";
   readonly bytes: number;
+}
+
+/** It is advice, like the window. Protocol version 16. */
+export interface ReserveMessage extends UsedReserve {
+  readonly type: "reserve";
 }
 
 /** All nodes of the cluster support this level (P35). Only for peers that support protocol version 11. */
@@ -145,6 +151,7 @@ export type ControlMessage =
   | TimedReplyMessage
   | StandingMessage
   | WindowMessage
+  | ReserveMessage
   | LevelMessage
   | BindingMessage
   | MapQueryMessage
@@ -184,6 +191,7 @@ const FORMAT = messages<ControlMessage>({
   "positions-reply": record({ query: varint, doubted: list(varint) }),
   window: record({ bytes: varint }),
   "load-heartbeat": record({ sentTick: varint, hasClients: flag, waitUs: varint }),
+  reserve: record({ disk: varint, memory: varint }),
 });
 
 export const encodeControl = FORMAT.write;

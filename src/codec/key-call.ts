@@ -7,9 +7,10 @@ import type { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
 import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.js";
 import { readChoice, readFlag, readOwnBytes, readDataKey, writeChoice, writeFlag } from "./fields.js";
-import { readOperation, readOutcome, writeOperation, writeOutcome } from "./operation.js";
+import { readOperation, readOutcome, writeOutcome, writeWithoutPurpose } from "./operation.js";
 import { KINDS } from "../values/content.js";
 import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields.js";
+import { isPurpose } from "../values/purpose.js";
 
 /**
  * The outcome repeats the `number` of its operation. Older releases know only "read" and "read-outcome", which lack the
@@ -42,7 +43,13 @@ const TYPES = [
   "read-past",
 ] as const satisfies readonly KeyCall["type"][];
 
+/**
+ * The sender does not know the release of the receiver. So the purpose of a write travels before it, as "supports" with a
+ * number that is below all levels. Older releases ignore that.
+ */
 export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
+  if (call.type === "write" && call.operation.purpose)
+    encodeKeyCall(out, { type: "supports", number: call.operation.purpose });
   writeChoice(out, TYPES, call.type);
   out.varint(call.number);
   switch (call.type) {
@@ -53,7 +60,7 @@ export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
       return;
     case "write":
       out.latin1(call.key);
-      writeOperation(out, call.operation);
+      writeWithoutPurpose(out, call.operation);
       return;
     case "read-outcome":
       writeRead(out, call.outcome);
@@ -81,7 +88,10 @@ export function decodeKeyCalls(reader: ByteReader): readonly KeyCall[] {
   const calls: KeyCall[] = [];
   while (reader.remaining > 0 && !reader.failed) {
     const type = readChoice(reader, TYPES);
-    calls.push(decodeFields(reader, type, reader.varint()));
+    const [call, last] = [decodeFields(reader, type, reader.varint()), calls.at(-1)];
+    if (call.type === "write" && last?.type === "supports" && last.number > 0 && isPurpose(last.number))
+      calls[calls.length - 1] = { ...call, operation: { ...call.operation, purpose: last.number } };
+    else calls.push(call);
   }
   return reader.failed ? [] : calls;
 }

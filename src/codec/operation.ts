@@ -29,6 +29,7 @@ import {
   writeText,
 } from "./fields.js";
 import { readTransactional, writeTransactional } from "./transactional.js";
+import { isPurpose } from "../values/purpose.js";
 
 const KINDS = [
   "set",
@@ -58,7 +59,8 @@ const KINDS = [
   "chain",
   "revoke",
   "resolve-early",
-] as const satisfies readonly (AnyOperation | Step)["kind"][];
+  "purpose", // with its number before an operation, from protocol version 16 on
+] as const satisfies readonly ((AnyOperation | Step)["kind"] | "purpose")[];
 const CONDITIONS = [
   "none",
   "absent",
@@ -94,6 +96,15 @@ const LARGEST = "9223372036854775807";
 const SMALLEST = "9223372036854775808";
 
 export function writeOperation(out: ByteWriter, operation: AnyOperation): void {
+  if (operation.purpose) {
+    writeChoice(out, KINDS, "purpose");
+    out.varint(operation.purpose);
+  }
+  writeAny(out, operation);
+}
+
+/** The form that all releases read. */
+export function writeWithoutPurpose(out: ByteWriter, operation: AnyOperation): void {
   writeAny(out, operation);
 }
 
@@ -191,7 +202,16 @@ function readSteps(reader: ByteReader): AnyOperation {
 }
 
 export function readOperation(reader: ByteReader): AnyOperation {
-  const kind = readChoice(reader, KINDS);
+  const opening = readChoice(reader, KINDS);
+  if (opening !== "purpose") return readOfKind(reader, opening);
+  const purpose = reader.varint();
+  const operation = readOfKind(reader, readChoice(reader, KINDS));
+  if (isPurpose(purpose) && purpose > 0) return { ...operation, purpose };
+  reader.failed = true;
+  return operation;
+}
+
+function readOfKind(reader: ByteReader, kind: (typeof KINDS)[number]): AnyOperation {
   if (kind === "steps") return readSteps(reader);
   const operation = readAny(reader, kind);
   if (operation.kind !== "read") return operation;
@@ -234,8 +254,9 @@ function readAny(reader: ByteReader, kind: (typeof KINDS)[number]): AnyOperation
       const returnOld = readFlag(reader);
       return { kind, condition: readCondition(reader), returnOld };
     }
+    case "purpose":
     case "steps":
-      reader.failed = true; // steps cannot contain steps
+      reader.failed = true; // neither can be nested
       return { kind: "read" };
     case "delete":
     case "persist":

@@ -11,10 +11,11 @@ import { Offers } from "./hosts/guest.js";
 import type { Job } from "./job.js";
 import { Latch } from "./latch.js";
 import type { Loads, PageStore, Refusal } from "./loads.js";
-import { changesOf, type RunResult } from "./run.js";
+import { changesOf, purposeOfRun, type RunResult } from "./run.js";
 import type { Branch, CommitOutcome, Commits, Terms } from "./transactions/commits.js";
 import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import { FRESH_MS, PAGE_BYTES_BESIDE } from "./tuning.js";
+import type { PageRefusal } from "./pages/pages.js";
 
 export interface CommitParts {
   readonly commits: Commits;
@@ -55,13 +56,14 @@ export class AttemptCommit {
       return;
     }
     steps.begin(STALLED, run.pages.length, bytesOfPages(run));
-    this.#parts.pages.write(run.pages, (refusal) => {
+    const onWritten = (refusal: PageRefusal | null): void => {
       if (refusal !== null) this.#end([], { status: "not-applied", code: refusal.code, message: refusal.message });
       else {
         steps.onAnswer("majority");
         this.#commit([]);
       }
-    });
+    };
+    this.#parts.pages.write(run.pages, onWritten, purposeOfRun(run));
   }
 
   /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
@@ -81,6 +83,7 @@ export class AttemptCommit {
     const offers = this.offersOf(run);
     const terms: Terms = {
       receipt: offers,
+      purpose: purposeOfRun(run),
       awaitsWrites: unwritten.length > 0,
       onAnswer: () => steps.onAnswer("majority"),
       whenReady: (then) => written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then)),
@@ -97,10 +100,11 @@ export class AttemptCommit {
     const tick = clock.tick();
     commits.commit(branches, ageOf(jobs, tick), Math.max(tick, steps.expectedEndTick) + requestTicks, onOutcome, terms);
     if (unwritten.length === 0) return;
-    pages.write(unwritten, (problem) => {
+    const onWritten = (problem: PageRefusal | null): void => {
       refusal = problem && { status: "not-applied", code: problem.code, message: problem.message };
       written.open();
-    });
+    };
+    pages.write(unwritten, onWritten, terms.purpose);
   }
 
   /** The calls of other nodes that change something need a confirmation (H3, H6). One that has ended prevents the decision. */

@@ -23,6 +23,7 @@ import { type CommitOutcome, WITHDRAWN } from "./transactions/commits.js";
 import * as tuning from "./tuning.js";
 import type { RunInput } from "./workspace.js";
 import { isOutOfSpace } from "../values/operation.js";
+import { PURPOSE } from "../values/purpose.js";
 
 const DAMAGED: Refusal = {
   status: "not-applied",
@@ -327,7 +328,8 @@ export class Attempt implements Errand {
     else if (outcome.status === "too-large")
       this.#failAlone({ status: "thrown", error: new LimitError(outcome.message) });
     else if (outcome.status === "unknown") this.#endInDoubt(run, outcome);
-    else if (run.usedKeys.length > 1 || isOutOfSpace(outcome.code)) this.#failAlone(outcome);
+    else if (run.usedKeys.length > 1) this.#failAlone(outcome);
+    else if (isOutOfSpace(outcome.code)) this.#refuseProducers(run, outcome);
     else this.#end((at) => (run.calls[at]?.isChange === true ? outcome : null));
   }
 
@@ -341,6 +343,12 @@ export class Attempt implements Errand {
       if (calls[at]?.isChange === true) return unknown;
       return at < last && this.#jobs[at]?.call.wait === undefined ? LATE : null;
     });
+  }
+
+  /** The other calls may get space from the reserve, unless new producers join them (D12). */
+  #refuseProducers({ calls }: RunResult, failure: CallFailure): void {
+    for (const job of this.#jobs) job.isAlone = true;
+    this.#end((at) => (this.#jobs.length === 1 || calls[at]?.purpose === PURPOSE.adds ? failure : null));
   }
 
   #lose(run: RunResult, keys: readonly Key[]): void {

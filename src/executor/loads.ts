@@ -16,6 +16,7 @@ import type { Commits, Loaded, LoadKind } from "./transactions/commits.js";
 import { STILL_LOCKED } from "./transactions/resolver.js";
 import { LOAD_PORTION } from "./tuning.js";
 import { isOutOfSpace } from "../values/operation.js";
+import type { Purpose } from "../values/purpose.js";
 
 export type Refusal = Extract<CallFailure, { status: "not-applied" }>;
 export type How = LoadKind | { readonly ageMs: number; readonly claimMs: number };
@@ -32,7 +33,7 @@ export interface PageStore {
     done: (all: readonly (Uint8Array | null | PageRefusal)[]) => void,
     maxBytes: number,
   ): void;
-  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void): void;
+  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void, purpose?: Purpose): void;
   /** The pages that a commit has replaced. */
   free(garbage: readonly Garbage[]): void;
   /** The pages of an attempt that certainly failed. */

@@ -26,6 +26,7 @@ import {
 } from "./workspace.js";
 import type { MissedList } from "./lists/list-loads.js";
 import type { TaskReport } from "./tasks/run-tasks.js";
+import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.js";
 
 export interface RunParts extends WorkspaceParts {
   readonly names: PageNames;
@@ -97,8 +98,8 @@ export function runCalls(
       isThrown = error !== PAGE_MISS;
       if (isThrown) value = error;
     }
-    const { keys, isChange } = workspace.endCall();
-    calls.push({ keys, isChange, value, isThrown });
+    const { keys, isChange, purpose } = workspace.endCall();
+    calls.push({ keys, isChange, purpose, value, isThrown });
   }
   const missedLists = workspace.missedLists();
   let writes: Writes | null = null;
@@ -142,7 +143,7 @@ function withFirstKeys(run: RunResult): RunResult {
 
 /** The result of a single call that was stopped from outside. It may have used any of `keys`. */
 export function stoppedRun(keys: readonly Key[], error: unknown): RunResult {
-  const calls = [{ keys, isChange: false, value: error, isThrown: true }];
+  const calls = [{ keys, isChange: false, purpose: PURPOSE.adds, value: error, isThrown: true }];
   const misses = { missedKeys: [], guesses: [], missedPages: new Map<Key, Key>(), isVoid: false, usesStamps: true };
   return { ...noWrites(), ...misses, calls, usedKeys: keys, looks: null, tasks: null, spoilers: [], events: [] };
 }
@@ -153,6 +154,11 @@ export function changesOf({ calls, changes }: RunResult, index: number, stampOf:
   // The calls of a run share its stamps. One that several have made must not count as the work of one client (NOLOOP).
   const isShared = keys.length > 0 && calls.some((call, at) => at !== index && call.isChange);
   return keys.map((key) => ({ key, stamp: isShared ? 0 : stampOf(key), exists: changes.get(key)?.next !== null }));
+}
+
+/** The calls of a run commit together, so the lowest purpose counts. */
+export function purposeOfRun({ calls }: RunResult): Purpose {
+  return calls.reduce<Purpose>((lowest, { purpose }) => lowerPurpose(lowest, purpose), PURPOSE.removes);
 }
 
 function isSpoiler(call: CallResult | undefined): boolean {

@@ -29,6 +29,7 @@ import { RunTasks, type TaskInput } from "./tasks/run-tasks.js";
 import type { Task } from "../values/tasks/task.js";
 import { COPY_TREE } from "../values/tasks/copies.js";
 import { rootWithLength } from "../values/structures/paged-string.js";
+import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.js";
 
 const MAX_KEY_BYTES = 16 * 1024;
 const MAX_WHOLE_MIB = 64;
@@ -72,6 +73,8 @@ export interface Looks {
 export interface Footprint {
   readonly keys: readonly Key[];
   readonly isChange: boolean;
+  /** The lowest one for which it has stored something. */
+  readonly purpose: Purpose;
 }
 
 export class Workspace implements Keyspace {
@@ -96,6 +99,8 @@ export class Workspace implements Keyspace {
   #call = 0;
   #command = 0;
   #part = 0;
+  #commandPurpose: Purpose = PURPOSE.adds;
+  #callPurpose: Purpose = PURPOSE.removes;
   #isLooking = false;
   #hasLooked = false;
   #used: Draft[] = [];
@@ -132,7 +137,9 @@ export class Workspace implements Keyspace {
     const keys = this.#used.map(({ key }) => key);
     this.beginPart("any");
     this.#call++;
-    this.#command++;
+    this.endCommand();
+    const purpose = this.#callPurpose;
+    this.#callPurpose = PURPOSE.removes;
     this.#used = [];
     this.#pagesRead = null;
     this.#random = null;
@@ -140,12 +147,21 @@ export class Workspace implements Keyspace {
     this.#nameBytes = 0;
     this.#readBytes = 0;
     this.#writtenBytes = 0;
-    return { keys, isChange };
+    return { keys, isChange, purpose };
   }
 
   endCommand(): void {
     this.#command++;
+    this.#commandPurpose = PURPOSE.adds;
   }
+
+  statePurpose(purpose: Purpose): void {
+    this.#commandPurpose = purpose;
+  }
+
+  readonly #onAdded = (): void => {
+    this.#callPurpose = lowerPurpose(this.#callPurpose, this.#commandPurpose);
+  };
 
   beginPart(kind: "look" | "any"): void {
     this.#part++;
@@ -232,8 +248,13 @@ export class Workspace implements Keyspace {
     // An order must rest on no guess, and its pages name the stamp of their owner (C15).
     if (this.isVoid || this.missedKeys.length > 0) this.#miss();
     const origin = draft?.base === undefined ? null : { owner: draft.key, base: draft.base.stamp };
+    if (target !== undefined) this.#onAdded();
     const { result, written } =
-      this.tasks.take({ name, input, sources, origin }, [...new Set(keys.concat(draft?.key ?? []))]) ?? this.#miss();
+      this.tasks.take(
+        { name, input, sources, origin },
+        [...new Set(keys.concat(draft?.key ?? []))],
+        this.#callPurpose,
+      ) ?? this.#miss();
     if (written !== null && target !== undefined) {
       draft?.adopt(target.kind, written, this.#pagesOf(target.key));
       this.usesStamps = true;
@@ -258,6 +279,8 @@ export class Workspace implements Keyspace {
     const exists = kind !== null;
     const live = { exists, kind: kind ?? "string", value, version: versionOf(draft), expiryMs };
     if (step.kind === "read") return { kind: "read", live };
+    const stated = this.#commandPurpose;
+    if (renews(step) || step.kind === "persist") this.statePurpose(PURPOSE.tolerated);
     const mayNeedPages =
       kind === "paged" || ((step.kind === "append" || step.kind === "set-range" || renews(step)) && isString(draft));
     const evaluation = mayNeedPages ? this.parts(key).evaluate(step, live) : evaluate(step, live, this.nowMs);
@@ -268,6 +291,7 @@ export class Workspace implements Keyspace {
       else draft.setExpiry(next.expiryMs);
       if (isFirst && step.kind === "set") draft.isOverwritten = step.condition.kind === "none" && isBlind(step);
     }
+    this.statePurpose(stated);
     const refusal = evaluation.applied ? null : evaluation.reason;
     return { kind: "write", refusal, result: evaluation.result, version: versionOf(draft) };
   }
@@ -356,7 +380,7 @@ export class Workspace implements Keyspace {
   }
 
   #pagesOf(owner: Key): PageSource {
-    return { get: (name) => this.#page(name, owner), spend: this.spend };
+    return { get: (name) => this.#page(name, owner), spend: this.spend, onAdded: this.#onAdded };
   }
 
   /** A page belongs to one key, so the elements are copied (C16). */
@@ -377,6 +401,7 @@ export class Workspace implements Keyspace {
   }
 
   #putString(draft: Draft, value: Uint8Array, expiryMs: number): void {
+    this.#onAdded();
     const isRewritten = draft.revision > draft.revisionBefore && draft.kind === "string";
     this.#countWritten(value.length - (isRewritten ? draft.value.length : 0));
     draft.replace({ kind: "string", value, expiryMs });

@@ -6,6 +6,7 @@
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "./ballot.js";
 import type { HandoffLog } from "./handoffs.js";
+import type { UsedReserve } from "../values/purpose.js";
 
 export interface Context {
   readonly self: ReplicaId;
@@ -64,6 +65,16 @@ export interface Context {
   /** How many bytes a proposer may have under way: for this replica's store, and for enough peers to form a majority. */
   ownWindowBytes: number;
   peersWindowBytes: number;
+  /** The object stays the same until a number changes. */
+  usedReserve: UsedReserve;
+  /** What the peers that answer and vote have reported. */
+  votingPeers: readonly { readonly usedReserve: UsedReserve; readonly windowBytes: number }[];
+  /** The peers with space are no majority. So while this replica is full, only work for the reserve reaches it. */
+  isNeeded: boolean;
+  /** What it may then still spend on new keys in closed hash ranges (D37). */
+  spareKeyBytes: number;
+  /** Every majority has a full peer that may lack keys. `doubtsMajority` is true then. */
+  needsLackingPeer: boolean;
   /** At least the size of the entries in this replica's rounds. The host counts it. */
   proposedBytes: number;
   /** When a write last waited for free space. */

@@ -20,7 +20,7 @@ import {
 import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
 import { mayUseFastBallot } from "./leader.js";
 import { hasSpaceToAccept, hasSpaceToPromise } from "./learner.js";
-import { addsData, type WriteOutcome } from "../values/operation.js";
+import { purposeOf, type WriteOutcome } from "../values/operation.js";
 import { endOverdue, finish, refusal, testWaiting } from "./outcome.js";
 import { leaderOf } from "./plog.js";
 import {
@@ -38,6 +38,7 @@ import { abandonRound, limitPause } from "./round.js";
 import { awaitSpace, mustAwaitSpace, refuseIfFull } from "./space.js";
 import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
 import { isOutline, mustRead } from "./outline.js";
+import { PURPOSE } from "../values/purpose.js";
 
 /** Number of retry timeouts that this replica waits while another proposer is active at the position (P12). */
 const OTHER_PROPOSER_RETRY_TIMEOUTS = 3;
@@ -223,7 +224,8 @@ function startTwoPhases(context: Context, instance: KeyInstance, effects: Effect
 /** This replica has no space for the value that they remove. Its peers can decide without it (D12). */
 function forwardDeletions(context: Context, instance: KeyInstance, effects: Effects): void {
   // Without memory, only operations that enlarge nothing have come so far (D37).
-  const needsSpace = !context.lacksMemory && instance.operations.some(({ operation }) => addsData(operation));
+  const needsSpace =
+    !context.lacksMemory && instance.operations.some(({ operation }) => purposeOf(operation) === PURPOSE.adds);
   if (context.doubtsMajority || needsSpace) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const to = [leader, ...context.peerOrder].find((one) => one !== context.self && !isSuspected(context, one));
@@ -250,7 +252,8 @@ function propose(context: Context, instance: KeyInstance, start: Start, effects:
   }
   const { entry, folded } = fold;
   if (entry !== null) {
-    if (start === startFastRound && !hasSpaceToAccept(context, instance, entry))
+    // Without the vote of this replica, the leader would be left with an entry that nobody can decide.
+    if ((start === startFastRound || context.isNeeded) && !hasSpaceToAccept(context, instance, entry))
       startTwoPhases(context, instance, effects);
     else start(context, instance, entry, folded, effects);
   } else confirmFailures(context, instance, folded, effects);

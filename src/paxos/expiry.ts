@@ -23,7 +23,7 @@ const LATER = refusal("BUSY", "other writes to the key are under way, or the sto
 export function answerNothingDue(context: Context, instance: KeyInstance, effects: Effects): WriteOutcome | null {
   const { operations, forwarded, plog } = instance;
   if (instance.quarantined) return null; // `drive` refuses every operation of such a key
-  if (operations.length > 0 || forwarded.length > 0) return LATER;
+  if (operations.length > 0 || forwarded.length > 0 || context.needsLackingPeer) return LATER;
   if (isExpired(plog.chosen, context.wallMs)) return null;
   const newest = plog.acceptedEntry ?? plog.chosen;
   if (newest.expiryMs === NO_EXPIRY) return NOTHING_DUE;

@@ -16,6 +16,7 @@ import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
 import { fillOutline, isOutline, mustRead, sizeOf } from "./outline.js";
 
 const MAX_RESERVED_BYTES = 512;
+const INDEX_BYTES_PER_KEY = 150;
 /** The engine takes values of this size until little more than the space for deletions is left (D12). */
 export const MAX_SMALL_BYTES = 1024;
 
@@ -29,8 +30,9 @@ function baseHashOf(plog: PLog): number {
  * cluster's own keys are allowed too: the collection of dead keys frees space, but has to write such values first. A
  * value can also be too large for this store alone, if another node's store was created with a larger size.
  */
-function fitsStore(context: Context, { key, plog, writes, newInRange }: KeyInstance, entry: Entry | null): boolean {
-  if (writes === 0 && newInRange >= context.openRanges) return false; // any record of a new key takes memory (D37)
+function fitsStore(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
+  const { key, plog, writes, newInRange } = instance;
+  if (writes === 0 && newInRange >= context.openRanges && !takeSpareMemory(context, instance)) return false;
   if (entry !== null && sizeOf(entry) > context.maxEntryBytes) return false;
   if (!context.diskFull || context.hasReserve) return true;
   if (entry === null || isSmallOfCluster(key, sizeOf(entry))) return true;
@@ -38,6 +40,14 @@ function fitsStore(context: Context, { key, plog, writes, newInRange }: KeyInsta
   // Small entries may end a transaction, so that its keys can be deleted (T16).
   const mayEnd = entry.tombstone || isPinning(plog.chosen.transactions) || entry.transactions.barrier !== null;
   return mayEnd && sizeOf(entry) <= MAX_SMALL_BYTES;
+}
+
+/** Any record of a new key takes memory. If no majority decides without this replica, it has some to spare (D37). */
+function takeSpareMemory(context: Context, instance: KeyInstance): boolean {
+  if (!context.isNeeded || context.spareKeyBytes <= 0) return false;
+  context.spareKeyBytes -= instance.key.length + INDEX_BYTES_PER_KEY;
+  instance.newInRange = -1;
+  return true;
 }
 
 function hasSpaceFor(context: Context, instance: KeyInstance, entry: Entry | null): boolean {

@@ -2,8 +2,9 @@
  * Whether a write may be proposed, waits for space, or is refused (D12 in engine.md). A value that no majority can store
  * stays undecided, and can hide its key from reads. So new writes stop while the stores still have a margin, and a window
  * keeps the values under way within that margin. A lack of memory is a lack of space too (D37).
+ * Writes with a purpose go on while the reserves of a majority have space for it.
  */
-import { addsData, mayEnlarge, valueBytes, type WriteOutcome } from "../values/operation.js";
+import { addsData, mayEnlarge, purposeOf, valueBytes, type WriteOutcome } from "../values/operation.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
@@ -11,12 +12,17 @@ import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { isSmallOfCluster, MAX_SMALL_BYTES } from "./learner.js";
 import { finish, lacksDiskSpace, OUT_OF_SPACE, refusal } from "./outcome.js";
 import { isOutline, sizeOf } from "./outline.js";
+import { PURPOSE, type UsedReserve } from "../values/purpose.js";
+import { majorityOf } from "./quorum.js";
 
 /**
  * The share of its remaining time for which a write waits until merge has freed space. It must exceed one half:
  * only then does `Pipeline.#refuseIfSlow` see that the refused write has waited.
  */
 export const SHARE_FOR_MERGE = 2 / 3;
+
+/** The share after which a write is refused, if a peer that lacks keys has given no promise for it. */
+const SHARE_FOR_PROMISE = 1 / 3;
 
 const NO_SPACE = refusal(
   "DISKFULL",
@@ -35,6 +41,7 @@ export const NO_MEMORY = {
     "the write was not applied and never will be; delete keys or add memory",
 } as const satisfies WriteOutcome;
 const NO_MEMORY_AT_PEERS = refusal("OOM", NO_MEMORY.message.replace("this node", "other nodes that hold the key"));
+const NO_RESERVE = refusal("OOM", NO_MEMORY.message.replace("of this node", "and its reserve"));
 const NO_TURN = refusal(
   "BUSY",
   "the disks are busy with earlier writes; the write was not applied and never will be; repeat it",
@@ -62,9 +69,14 @@ export function refuseIfFull(context: Context, instance: KeyInstance, effects: E
     instance.operations = instance.operations.filter(({ done }) => !done);
   };
   const needsMemory = (pending: PendingOperation): boolean =>
-    needsSpace(pending) && mayEnlarge(pending.operation, heldBytes(instance.plog.chosen));
-  if (ownSpace(context) === "full") refuse(NO_SPACE, needsSpace);
-  else if (context.groupSpace === "full") refuse(NO_SPACE_AT_PEERS, needsSpace);
+    isProducer(pending) && mayEnlarge(pending.operation, heldBytes(instance.plog.chosen));
+  if (context.needsLackingPeer) {
+    const isUnbegun = (pending: PendingOperation): boolean =>
+      isNew(pending) && hasWaited(context, pending, SHARE_FOR_PROMISE);
+    refuse(context.groupSpace === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS, isUnbegun);
+  }
+  if (ownSpace(context) === "full") refuse(NO_SPACE, isProducer);
+  else if (context.groupSpace === "full") refuse(NO_SPACE_AT_PEERS, isProducer);
   else if (context.lacksMemory) refuse(NO_MEMORY, needsMemory);
   else if (context.groupSpace === "no-memory") refuse(NO_MEMORY_AT_PEERS, needsMemory);
 }
@@ -77,11 +89,32 @@ function heldBytes(entry: Entry): number | null {
 
 export function mustAwaitSpace(context: Context, instance: KeyInstance): boolean {
   const isOpen = isWindowOpen(context);
-  if ((isOpen && !lacksDiskSpace(context)) || isReserved(instance)) return false;
-  if (instance.operations.some(needsSpace)) return true;
+  if ((isOpen && !context.diskFull && context.groupSpace === "enough") || isReserved(instance)) return false;
+  if (instance.operations.some((pending) => lackOf(context, instance, pending) !== null)) return true;
   // A store that takes no value at all leaves the entry to the peers.
   const isLeftToPeers = context.diskFull && !context.hasReserve && context.proposedBytes < context.peersWindowBytes;
   return !isOpen && !isLeftToPeers && isLargeCleanup(instance);
+}
+
+/** What the write has to wait for. */
+function lackOf(
+  context: Context,
+  instance: KeyInstance,
+  pending: PendingOperation,
+): keyof UsedReserve | "window" | null {
+  if (!needsSpace(pending)) return null;
+  const { operation } = pending;
+  const purpose = purposeOf(operation);
+  if (purpose === PURPOSE.adds) return lacksDiskSpace(context) || !isWindowOpen(context) ? "window" : null;
+  // Values lie on the disk, so only a new key needs memory.
+  const isNewKey = instance.plog.chosen.tombstone && operation.purpose !== undefined;
+  const majority = Math.min(majorityOf(context.replicas), context.votingPeers.length + 1);
+  const all = [{ usedReserve: context.usedReserve, windowBytes: context.ownWindowBytes }, ...context.votingPeers];
+  const withMemory = all.filter(({ usedReserve }) => !isNewKey || purpose > usedReserve.memory);
+  if (withMemory.length < majority) return "memory";
+  const withBoth = withMemory.filter(({ usedReserve }) => purpose > usedReserve.disk);
+  if (withBoth.length < majority) return "disk";
+  return withBoth.filter(({ windowBytes }) => context.proposedBytes < windowBytes).length < majority ? "window" : null;
 }
 
 /** True if the operations only clean up after transactions, and write a large value again for that. */
@@ -102,24 +135,46 @@ export function awaitSpace(context: Context, instance: KeyInstance, effects: Eff
   const { tick } = context;
   // A store that is nearly full has a narrow window, also in the moments in which it has space.
   const lacksSpace = lacksDiskSpace(context) || windowBytesOf(context) < context.maxEntryBytes;
-  if (lacksDiskSpace(context)) context.awaitedSpaceTick = tick;
-  for (const pending of instance.operations.filter(needsSpace)) {
-    pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * SHARE_FOR_MERGE);
+  const isFull = ownSpace(context) === "full" || context.groupSpace === "full";
+  for (const pending of instance.operations) {
+    const lack = lackOf(context, instance, pending);
+    if (lack === "memory" || lacksDiskSpace(context)) context.awaitedSpaceTick = tick;
+    if (lack === null) continue;
+    const { operation } = pending;
     pending.hasLackedSpace ||= lacksSpace;
-    // A claim only brings fairness, and a deletion may be waiting for its outcome (T8).
-    const isDue = tick >= pending.spaceUntilTick || (pending.operation.kind === "claim" && lacksSpace);
-    if (isDue) finish(context, instance, pending, pending.hasLackedSpace ? OUT_OF_SPACE : NO_TURN, effects);
+    // Removals may be waiting behind these. A claim only brings fairness (T8).
+    const yields =
+      operation.kind === "claim"
+        ? lacksSpace
+        : purposeOf(operation) === PURPOSE.tolerated && (lack === "memory" || (lack === "disk" && isFull));
+    if (!yields && !hasWaited(context, pending, SHARE_FOR_MERGE)) continue;
+    const late = pending.hasLackedSpace ? OUT_OF_SPACE : NO_TURN;
+    finish(context, instance, pending, lack === "memory" ? NO_RESERVE : late, effects);
   }
   instance.operations = instance.operations.filter(({ done }) => !done);
   if (!mustAwaitSpace(context, instance)) instance.retryTick = tick + 1;
+}
+
+/** True after this share of the time that the write had left when it began to wait. */
+function hasWaited({ tick }: Context, pending: PendingOperation, share: number): boolean {
+  pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * share);
+  return tick >= pending.spaceUntilTick;
 }
 
 /**
  * True for a write that needs free space and was never proposed (D12 in engine.md). A write that was proposed waits
  * until its position is decided.
  */
-function needsSpace({ operation, lastProposed, forwardedTo }: PendingOperation): boolean {
-  return addsData(operation) && lastProposed === 0 && forwardedTo === -1;
+function needsSpace(pending: PendingOperation): boolean {
+  return addsData(pending.operation) && isNew(pending);
+}
+
+function isNew({ lastProposed, forwardedTo }: PendingOperation): boolean {
+  return lastProposed === 0 && forwardedTo === -1;
+}
+
+function isProducer(pending: PendingOperation): boolean {
+  return needsSpace(pending) && purposeOf(pending.operation) === PURPOSE.adds;
 }
 
 /**

@@ -34,6 +34,7 @@ import {
 import { CUT_OFF_TICKS } from "./peers/majority.js";
 import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
 import { Replica } from "./replica.js";
+import { UNUSED_RESERVE } from "../values/purpose.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
 const RECOVER_TICKS = 1000;
@@ -334,6 +335,11 @@ function newContext(
     ownWindowBytes: Infinity,
     peersWindowBytes: Infinity,
     proposedBytes: 0,
+    usedReserve: UNUSED_RESERVE,
+    votingPeers: [],
+    isNeeded: false,
+    spareKeyBytes: 0,
+    needsLackingPeer: false,
     entriesNotStored: 0,
     notStoredTick: -Infinity,
     groupSpace: "enough",

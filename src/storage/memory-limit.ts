@@ -30,6 +30,13 @@ export interface MemoryState {
   readonly keyLimitBytes: number;
   /** The share of all hash ranges in which the node still stores keys that are new to it. */
   readonly openShare: number;
+  /** The reserve begins here: at the fewest `keyBytes` since the node became full. */
+  readonly fullKeyBytes: number;
+  /** What is left of the reserve, and how many of its three parts are used up. */
+  readonly reserveBytes: number;
+  readonly usedReserve: number;
+  /** For the writes that are under way when a peer fails, if the keys of peers have taken the reserve. */
+  readonly leastSpareBytes: number;
 }
 
 export const UNLIMITED_MEMORY: MemoryState = {
@@ -38,6 +45,10 @@ export const UNLIMITED_MEMORY: MemoryState = {
   engineLimitBytes: Infinity,
   keyLimitBytes: Infinity,
   openShare: 1,
+  fullKeyBytes: Infinity,
+  reserveBytes: Infinity,
+  usedReserve: 0,
+  leastSpareBytes: 0,
 };
 
 const MIB = 2 ** 20;
@@ -51,6 +62,9 @@ const LEAST_SHARES = { keys: 1 / 8, cache: 1 / 64 } as const;
 export const SHORT_KEY_BYTES = 164;
 /** Shares of `keyLimitBytes`. */
 const LEVELS = { low: 0.8, short: 0.95 } as const;
+
+/** Shares of the margin. Above the end of its last part, the reserve takes the writes that are under way. */
+const RESERVE = { share: 1 / 4, ends: [2 / 32, 5 / 32, 7 / 32], leastSpare: 1 / 64 } as const;
 
 function partOf(limitBytes: number, { share, mostBytes }: typeof MARGIN | typeof PROCESS): number {
   return Math.min(limitBytes * share, mostBytes);
@@ -83,12 +97,19 @@ export function judgeMemory(before: MemoryState, use: MemoryUse, engine: EngineM
   const reached = Math.min(keyBytes, before.keyLimitBytes);
   const possible = Math.min(usualKeyLimitBytes(limitBytes), forNewKeys > 0 ? keyBytes + forNewKeys : reached);
   const keyLimitBytes = Math.floor(Math.max(possible, limitBytes * LEAST_SHARES.keys));
+  const fullKeyBytes = keyBytes < keyLimitBytes ? Infinity : Math.min(before.fullKeyBytes, keyBytes);
+  const taken = Math.max(0, keyBytes - Math.max(fullKeyBytes, keyLimitBytes));
+  const openShare = openShareAt((keyBytes - keyLimitBytes) / margin);
   return {
     level: levelAt(keyBytes / keyLimitBytes),
     limitBytes,
     engineLimitBytes: Math.floor(indexBytes + Math.max(leastCache, forCache)),
     keyLimitBytes,
-    openShare: openShareAt((keyBytes - keyLimitBytes) / margin),
+    openShare,
+    fullKeyBytes,
+    reserveBytes: Math.max(0, RESERVE.share * margin - taken),
+    usedReserve: RESERVE.ends.filter((end) => taken >= end * margin).length,
+    leastSpareBytes: keyBytes - keyLimitBytes < (3 / 4) * margin ? RESERVE.leastSpare * margin : 0,
   };
 }
 

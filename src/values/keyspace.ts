@@ -10,6 +10,7 @@ import type { Tree } from "./structures/tree.js";
 import type { KeyLists } from "./key-lists.js";
 import type { Task } from "./tasks/task.js";
 import type { ByteRanges } from "./structures/paged-string.js";
+import type { Purpose } from "./purpose.js";
 
 /** A string that is read and changed in parts. It is valid until its key changes in another way. */
 export interface StringParts extends ByteRanges {
@@ -75,6 +76,8 @@ export interface Keyspace {
   notify(key: Key, eventClass: string, event: string): void;
   /** Separates the commands of a call: a structure that is empty by now loses its expiry and its `meta`. */
   endCommand(): void;
+  /** Why the present command stores what it stores from now on. A call that only deletes needs no such statement (D12). */
+  statePurpose?(purpose: Purpose): void;
   /**
    * Begins a part of the call that must follow the earlier ones, but need not be atomic with them. "look": it only reads, and
    * nothing but its own reply depends on that. So its key may need no intent (T17).

@@ -5,6 +5,7 @@
 import { STAGING_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
 import type { Content, Kind } from "./content.js";
 import type { Next, Roster, Transaction, TransactionFields, Writer } from "./transaction-fields.js";
+import { lowerPurpose, PURPOSE, type Purpose } from "./purpose.js";
 
 export type Condition =
   | { readonly kind: "none" }
@@ -42,7 +43,12 @@ export interface Expiring {
   readonly ttlMs?: number | undefined;
 }
 
-export type AnyOperation = Operation | TransactionalOperation;
+export type AnyOperation = (Operation | TransactionalOperation) & Purposed;
+
+export interface Purposed {
+  /** Stated by a writer that knows more than the operation shows. It decides only whether a full node takes the write. */
+  readonly purpose?: Purpose | undefined;
+}
 
 export type Operation =
   /** Result: null, or with returnOld the old value (null if absent). */
@@ -196,8 +202,9 @@ export function isPlainWrite(operation: AnyOperation): boolean {
 }
 
 /** False if the operation deletes a key or ends a transaction. A store that is low on space does not refuse these. */
-export function addsData(operation: AnyOperation): boolean {
+export function addsData(operation: AnyOperation | Step): boolean {
   switch (operation.kind) {
+    case "read":
     case "delete":
     case "remove":
     case "expire-due":
@@ -207,6 +214,8 @@ export function addsData(operation: AnyOperation): boolean {
     case "resolve-early":
     case "drop-records":
       return false;
+    case "steps":
+      return operation.steps.some(addsData);
     case "chain":
       return addsData(operation.change);
     case "replace":
@@ -216,13 +225,18 @@ export function addsData(operation: AnyOperation): boolean {
   }
 }
 
-/**
- * For an operation that adds data, on a value of `heldBytes`, or on an absent key. As in Redis, a node without memory
- * still sets expiry times, and removes elements from small structures (D37).
- */
+export function purposeOf(operation: (AnyOperation | Step) & Purposed): Purpose {
+  if (operation.purpose !== undefined) return operation.purpose;
+  if (operation.kind === "steps") return operation.steps.map(purposeOf).reduce(lowerPurpose, PURPOSE.removes);
+  if (!addsData(operation)) return PURPOSE.removes;
+  return operation.kind === "persist" || (!isTransactional(operation) && renews(operation))
+    ? PURPOSE.tolerated
+    : PURPOSE.adds;
+}
+
+/** For an operation that adds data, on a value of `heldBytes`, or on an absent key (D37). */
 export function mayEnlarge(operation: AnyOperation, heldBytes: number | null): boolean {
   if (operation.kind === "chain") return mayEnlarge(operation.change, heldBytes);
-  if (operation.kind === "expire" || operation.kind === "expire-if" || operation.kind === "touch") return false;
   return operation.kind !== "replace" || heldBytes === null || valueBytes(operation) > heldBytes;
 }
 

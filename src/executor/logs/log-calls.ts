@@ -3,6 +3,7 @@ import type { Key } from "../../base/key.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { type Append, type Appended, Log, type LogHead } from "../../values/structures/log.js";
 import type { Call, CallFailure, CallOutcome } from "../call.js";
+import { PURPOSE } from "../../values/purpose.js";
 
 export type Done<Result> = (outcome: CallOutcome<Result>) => void;
 export type Submit = <Result>(call: Call<Result>, done: Done<Result>) => void;
@@ -77,7 +78,10 @@ export class LogCalls {
   checkpoint(key: Key, snapshot: Snapshot, keep: number, done: Done<Checkpointed>): void {
     const send = (upload: Upload): void => {
       const end = Math.min(upload.offset + this.#partBytes, snapshot.bytes.length);
-      const run = (keyspace: Keyspace) => storePart(logOf(keyspace, key), keyspace, upload, end);
+      const run = (keyspace: Keyspace) => {
+        keyspace.statePurpose?.(PURPOSE.consumes);
+        return storePart(logOf(keyspace, key), keyspace, upload, end);
+      };
       this.#submit(
         { keys: [key], access: "write", bytes: end - upload.offset, run },
         unlessFailed(done, (result) => {

@@ -5,6 +5,8 @@ import { unlessDamaged } from "../../values/structures/byte-string.js";
 import { childAt, childIndexOf, decodeRoot, type Page, type TreeNode } from "../../values/structures/page.js";
 import type { PageStore } from "./page-store.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
+import { PURPOSE } from "../../values/purpose.js";
+import { type CommitOutcome, NO_TERMS } from "../transactions/commits.js";
 
 /** Further attempts are noted in a later pass. */
 const MAX_OPEN_ATTEMPTS = 10_000;
@@ -103,9 +105,11 @@ export class Orphans {
     const { commits, clock, requestTicks } = this.#parts;
     this.readOwner(key, (state) => {
       if (state?.stamp !== base) return;
-      commits.commit([{ key, base: state, next: state.content }], 0, clock.tick() + requestTicks, ({ status }) => {
+      const count = ({ status }: CommitOutcome): void => {
         if (status === "ok") this.#pages.counters.fences++;
-      });
+      };
+      const terms = { ...NO_TERMS, purpose: PURPOSE.removes };
+      commits.commit([{ key, base: state, next: state.content }], 0, clock.tick() + requestTicks, count, terms);
     });
   }
 }

@@ -1,12 +1,19 @@
 /** Reads, writes and deletes pages as the hidden keys that they are (C15). No callback runs during its call. */
 import type { Key } from "../../base/key.js";
-import { NO_EXPIRY, type Operation, type RefuseCode, type WriteOutcome } from "../../values/operation.js";
+import {
+  NO_EXPIRY,
+  type Operation,
+  type Purposed,
+  type RefuseCode,
+  type WriteOutcome,
+} from "../../values/operation.js";
 import { unlessDamaged } from "../../values/structures/byte-string.js";
 import { decodePage, type NewPage, type Page, PageCache } from "../../values/structures/tree.js";
 import type { Loaded } from "../transactions/commits.js";
 import { PageCounters } from "../../replica/common/page-figures.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
 import { NO_MEMORY } from "../../paxos/space.js";
+import type { Purpose } from "../../values/purpose.js";
 
 export interface PageRefusal {
   readonly code: RefuseCode;
@@ -93,7 +100,7 @@ export class PageStore {
   }
 
   /** Reports null when all pages are chosen. After a failure it begins no more writes, and waits for the others. */
-  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void): void {
+  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void, purpose?: Purpose): void {
     let [begun, ended, bytesInFlight] = [0, 0, 0];
     let refusal: PageRefusal | null = null;
     const fill = (): void => {
@@ -102,7 +109,7 @@ export class PageStore {
         if (page === undefined) return;
         begun++;
         bytesInFlight += page.bytes.length;
-        this.#writeOne(page, this.#parts.clock.tick() + this.#parts.requestTicks / 2, (problem) => {
+        this.#writeOne(page, purpose, this.#parts.clock.tick() + this.#parts.requestTicks / 2, (problem) => {
           ended++;
           bytesInFlight -= page.bytes.length;
           refusal ??= problem;
@@ -116,11 +123,16 @@ export class PageStore {
   }
 
   /** A name has only one value, so a write may be repeated. It is, once, if its outcome is unknown before `retryTick`. */
-  #writeOne(page: NewPage, retryTick: number, done: (refusal: PageRefusal | null) => void): void {
+  #writeOne(
+    page: NewPage,
+    purpose: Purpose | undefined,
+    retryTick: number,
+    done: (refusal: PageRefusal | null) => void,
+  ): void {
     const { name, bytes: value } = page;
     this.#apply(
       name,
-      { kind: "set", value, expiryMs: NO_EXPIRY, condition: { kind: "none" }, returnOld: false },
+      { kind: "set", value, expiryMs: NO_EXPIRY, condition: { kind: "none" }, returnOld: false, purpose },
       (outcome) => {
         if (outcome.status === "ok") {
           this.counters.written++;
@@ -128,7 +140,7 @@ export class PageStore {
           this.cache.set(name, decodePage(value));
           done(null);
         } else if (outcome.status === "not-applied") done({ code: outcome.code, message: outcome.message });
-        else if (this.#parts.clock.tick() < retryTick) this.#writeOne(page, 0, done);
+        else if (this.#parts.clock.tick() < retryTick) this.#writeOne(page, purpose, 0, done);
         else if (this.#parts.store.memory.level === "full") done(NO_MEMORY);
         else done(lacksSpace(this.#parts.store) ? NO_SPACE : NOT_STORED);
       },
@@ -143,7 +155,7 @@ export class PageStore {
     });
   }
 
-  #apply(name: Key, operation: Operation, done: (outcome: WriteOutcome) => void): void {
+  #apply(name: Key, operation: Operation & Purposed, done: (outcome: WriteOutcome) => void): void {
     this.#parts.keys.write(name, operation, { onWrite: (_, outcome) => done(outcome), onRead: () => undefined }, 0);
   }
 }

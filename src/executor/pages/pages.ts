@@ -17,6 +17,7 @@ import { type LoadedPage, type PageRefusal, PageStore } from "./page-store.js";
 import type { PageFigures } from "../../replica/common/page-figures.js";
 import type { PagesParts } from "./parts.js";
 import { Sweep } from "./sweep.js";
+import type { Purpose } from "../../values/purpose.js";
 
 export type { LoadedPage, PageRefusal } from "./page-store.js";
 
@@ -56,8 +57,8 @@ export class Pages implements PageFigures {
   }
 
   /** Null: all pages are chosen, so their root may be proposed (C16). After a refusal, the caller discards them. */
-  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void): void {
-    this.#store.write(pages, done);
+  write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void, purpose?: Purpose): void {
+    this.#store.write(pages, done, purpose);
   }
 
   /** Frees the pages that a commit has certainly replaced (C19). */

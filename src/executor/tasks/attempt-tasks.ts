@@ -71,10 +71,16 @@ export class AttemptTasks {
     } else if (unfit !== undefined && ++this.#repeats > MAX_REPEATS) owner.onLost(missed.keys);
     else {
       this.#discardFrom(used);
-      const runner: TaskRunner = new TaskRunner(this.#parts.pages, this.#parts.clock, missed.order, (outcome) => {
-        this.#held.push({ runner, nowMs });
-        this.#onOutcome(outcome, missed.keys);
-      });
+      const runner: TaskRunner = new TaskRunner(
+        this.#parts.pages,
+        this.#parts.clock,
+        missed.order,
+        (outcome) => {
+          this.#held.push({ runner, nowMs });
+          this.#onOutcome(outcome, missed.keys);
+        },
+        missed.purpose,
+      );
     }
   }
 

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import type { Key } from "../../base/key.js";
 import type { DoneTask, TaskOrder } from "../../values/tasks/task.js";
+import type { Purpose } from "../../values/purpose.js";
 
 /** Each task repeats the run. Further jobs run in place, within the limits of a call. */
 const MAX_TASKS = 256;
@@ -23,7 +24,7 @@ export interface TaskReport {
   /** The run has used the first so many of the done tasks. */
   used: number;
   /** The task after these, with its sources and its target. */
-  missed: { readonly order: TaskOrder; readonly keys: readonly Key[] } | null;
+  missed: { readonly order: TaskOrder; readonly keys: readonly Key[]; readonly purpose: Purpose } | null;
   /** A job ran here that could have been a task. */
   hasShortJobs: boolean;
   isOverworked: boolean;
@@ -59,7 +60,7 @@ export class RunTasks {
   }
 
   /** A result is used once, so no two trees share its pages (C16). Null: it is missing. */
-  take(order: TaskOrder, keys: readonly Key[]): DoneTask | null {
+  take(order: TaskOrder, keys: readonly Key[], purpose: Purpose): DoneTask | null {
     const report = this.#report();
     const done = this.#input?.done[report.used];
     // Equal images name the same pages, which never change.
@@ -67,7 +68,7 @@ export class RunTasks {
       report.used++;
       return done;
     }
-    report.missed = { order, keys };
+    report.missed = { order, keys, purpose };
     return null;
   }
 

@@ -16,6 +16,7 @@ import { type DoneTask, stepsOfTask, type TaskOrder } from "../../values/tasks/t
 import type { Steps, WorkHost } from "../../values/tasks/work.js";
 import type { CallFailure } from "../call.js";
 import type { PageStore } from "../loads.js";
+import type { Purpose } from "../../values/purpose.js";
 
 /** A task reads most pages once, so they stay out of the node's cache. */
 const CACHE_BYTES = 8 << 20;
@@ -30,6 +31,7 @@ export class TaskRunner implements WorkHost {
   readonly #store: PageStore;
   readonly #clock: Pick<Clock, "defer">;
   readonly #order: TaskOrder;
+  readonly #purpose: Purpose | undefined;
   readonly #done: (outcome: TaskOutcome) => void;
   readonly #steps: Steps<DoneTask>;
   #cache = new PageCache(CACHE_BYTES);
@@ -38,7 +40,14 @@ export class TaskRunner implements WorkHost {
   readonly #missed = new Set<Key>();
   #unwritten: NewPage[] = [];
 
-  constructor(store: PageStore, clock: Pick<Clock, "defer">, order: TaskOrder, done: (outcome: TaskOutcome) => void) {
+  constructor(
+    store: PageStore,
+    clock: Pick<Clock, "defer">,
+    order: TaskOrder,
+    done: (outcome: TaskOutcome) => void,
+    purpose?: Purpose,
+  ) {
+    this.#purpose = purpose;
     this.limits = store.limits;
     this.#store = store;
     this.#clock = clock;
@@ -85,10 +94,14 @@ export class TaskRunner implements WorkHost {
     const outcome = this.#compute(loaded);
     if (outcome !== null) this.#done(outcome);
     else if (this.#unwritten.length > 0) {
-      this.#store.write(this.#unwritten.splice(0), (refusal) => {
-        if (refusal === null) this.#clock.defer(() => this.#step());
-        else this.#done({ status: "not-applied", code: refusal.code, message: refusal.message });
-      });
+      this.#store.write(
+        this.#unwritten.splice(0),
+        (refusal) => {
+          if (refusal === null) this.#clock.defer(() => this.#step());
+          else this.#done({ status: "not-applied", code: refusal.code, message: refusal.message });
+        },
+        this.#purpose,
+      );
     } else if (this.#missed.size > 0) this.#load([...this.#missed]);
     else this.#clock.defer(() => this.#step());
   }

@@ -5,12 +5,12 @@
 import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Content, KeyState } from "../../values/content.js";
-import type { RefuseCode } from "../../values/operation.js";
+import type { Purposed, RefuseCode } from "../../values/operation.js";
 import type { Receipt } from "../../values/transaction-fields.js";
 import type { CommitOptions } from "../tuning.js";
 
 /** What the decision of a commit waits for, besides its own steps. */
-export interface Terms {
+export interface Terms extends Purposed {
   /** Calls `then` when `mayDecide` can be asked, perhaps at once. */
   whenReady(then: () => void): void;
   /** Asked just before the first write that can commit. If it returns false, the attempt has lost on no key. */

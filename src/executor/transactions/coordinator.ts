@@ -6,7 +6,7 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
-import type { ChangeOperation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
+import type { ChangeOperation, Purposed, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import {
   HOLDING,
   packKeys,
@@ -120,12 +120,23 @@ function hasLeftRoster({ held, rebased }: Attempt): boolean {
   return rebased !== null && held.some(({ key, base }) => (rebased.get(key)?.base.stamp ?? 0) > base.stamp);
 }
 
-function intentOf({ transaction, writer, checks, held, primary, named }: Attempt, branch: Branch): ChangeOperation {
+function intentOf(attempt: Attempt, branch: Branch): ChangeOperation & Purposed {
+  const { transaction, writer, checks, held, primary, named } = attempt;
+  const { purpose } = attempt.terms;
   const { key, base, next } = branch;
   const { stamp, position } = base;
-  if (checks !== STAGING) return { kind: "place", stamp, writer, transaction, next };
+  if (checks !== STAGING) return { kind: "place", stamp, writer, transaction, next, purpose };
   const bases = key === primary.key ? held.filter((other) => other !== primary).map((other) => other.base) : null;
-  return { kind: "stage", stamp, position, writer, transaction, next, roster: bases && rosterOf(named, bases) };
+  return {
+    kind: "stage",
+    stamp,
+    position,
+    writer,
+    transaction,
+    next,
+    purpose,
+    roster: bases && rosterOf(named, bases),
+  };
 }
 
 export class Coordinator {
@@ -432,6 +443,7 @@ export class Coordinator {
   /** All intents are chosen. The transaction is committed when this write is (T3). */
   decide(attempt: Attempt): void {
     const { named, primary, transaction, writer } = attempt;
+    const { purpose } = attempt.terms;
     const finished = this.#finished.take(primary.key);
     const lost = { status: "lost", keys: [primary.key] } as const;
     const follow = (verdict: Verdict): void => this.#follow(attempt, verdict, lost);
@@ -449,7 +461,7 @@ export class Coordinator {
     };
     this.#host.write(
       primary.key,
-      { kind: "commit", writer, transaction, finished, keys: packKeys(named), next: primary.next },
+      { kind: "commit", writer, transaction, finished, keys: packKeys(named), next: primary.next, purpose },
       onOutcome,
     );
   }

@@ -5,8 +5,9 @@
 import { slotOfName } from "../../base/hash-slot.js";
 import { isPageKey, type Key, pageKey } from "../../base/key.js";
 import type { Content } from "../../values/content.js";
-import { NO_EXPIRY, type Operation } from "../../values/operation.js";
+import { type AnyOperation, NO_EXPIRY } from "../../values/operation.js";
 import { packKeys, type Transaction } from "../../values/transaction-fields.js";
+import { PURPOSE } from "../../values/purpose.js";
 
 /** They stand where the name of a page has 12 random bytes. */
 const [LIST, WITNESS] = ["list of keys", "witness of: "];
@@ -15,12 +16,13 @@ const MARK_AT = 3;
 export const LENGTH_BYTES = 3;
 
 /** A value that has expired already leaves a tombstone with the next stamp. */
-export const RAISE_STAMP: Operation = {
+export const RAISE_STAMP: AnyOperation = {
   kind: "set",
   value: new Uint8Array(0),
   expiryMs: 1,
   condition: { kind: "none" },
   returnOld: false,
+  purpose: PURPOSE.removes,
 };
 
 export interface KeyList {

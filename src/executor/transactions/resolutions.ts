@@ -8,7 +8,7 @@
  */
 import type { TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
-import type { ChangeOperation, WriteOutcome } from "../../values/operation.js";
+import type { ChangeOperation, Purposed, WriteOutcome } from "../../values/operation.js";
 import { RESOLUTION_WAIT_TICKS } from "../tuning.js";
 import type { FinishedRecords } from "./finished-records.js";
 import { isDecided, type TransactionHost } from "./host.js";
@@ -95,15 +95,16 @@ export class Resolutions {
   }
 
   /** Begins a change of the key, in one operation with what this node has left to do there. */
-  change(key: Key, change: ChangeOperation, done: (outcome: WriteOutcome) => void): void {
+  change(key: Key, change: ChangeOperation & Purposed, done: (outcome: WriteOutcome) => void): void {
     const ending = this.#take(this.#waiting, key) ?? this.#take(this.#held, key);
     const finished = this.#host.hasStagingLevel() ? this.#finished.take(key) : [];
     if (ending === undefined && finished.length === 0) {
       this.#host.write(key, change, done);
       return;
     }
+    const { purpose } = change;
     const isEarly = ending !== undefined && this.noteEarly(key, ending);
-    this.#host.write(key, { kind: "chain", id: ending?.id ?? "", isEarly, finished, change }, (outcome) => {
+    this.#host.write(key, { kind: "chain", id: ending?.id ?? "", isEarly, finished, change, purpose }, (outcome) => {
       const hasResolved = this.hasResolved(outcome);
       if (!hasResolved) for (const id of finished) this.#finished.add(key, id);
       if (ending === undefined) done(outcome);

@@ -15,6 +15,7 @@ import {
   type Loaded,
   type LoadKind,
   NO_TERMS,
+  type Terms,
   WITHDRAWN,
 } from "./commits.js";
 import { Coordinator, type Request, stateAfter } from "./coordinator.js";
@@ -195,7 +196,7 @@ export class Transactions implements Commits {
       this.#begin({ branches, primary, writer, deadlineTick, done, terms }, clock.tick());
     else {
       terms.whenReady(() => {
-        if (terms.mayDecide()) this.#replace(primary, writer, done);
+        if (terms.mayDecide()) this.#replace(primary, writer, terms, done);
         else clock.defer(() => done(WITHDRAWN));
       });
     }
@@ -208,7 +209,7 @@ export class Transactions implements Commits {
     else this.#coordinator.begin(request);
   }
 
-  #replace(change: Change, writer: Writer, done: OnCommit): void {
+  #replace(change: Change, writer: Writer, { purpose }: Terms, done: OnCommit): void {
     const { key, base, next } = change;
     const { isEnabled } = this;
     const onOutcome = (outcome: WriteOutcome): void => {
@@ -219,7 +220,8 @@ export class Transactions implements Commits {
         done({ status: "ok", states: [isEnabled ? state : { ...state, stamp: next === null ? 0 : outcome.version }] });
       }
     };
-    if (isEnabled) this.resolutions.change(key, { kind: "replace", stamp: base.stamp, writer, next }, onOutcome);
+    if (isEnabled)
+      this.resolutions.change(key, { kind: "replace", stamp: base.stamp, writer, next, purpose }, onOutcome);
     else this.#host.write(key, releasedForm(change), onOutcome);
     this.resolutions.flush();
   }

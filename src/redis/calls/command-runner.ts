@@ -17,6 +17,8 @@ import { stringTooLarge } from "../plans/replies.js";
 import { LIST_CALLS } from "../commands/key-lists.js";
 import { applyStep } from "../../executor/paged-calls.js";
 import { readEach } from "../../values/structures/elements.js";
+import { PURPOSE, type Purpose } from "../../values/purpose.js";
+import { purposeOfCommand } from "./purposes.js";
 
 export interface RunOptions {
   readonly resp3: boolean;
@@ -48,22 +50,38 @@ export class CommandRunner {
     return spec.handler?.(args, client, { limits: this.#limits(), now: () => now }) ?? wrongArity(spec.name);
   }
 
-  /** Plans a part of a program again, in another thread or at another node. */
-  planWords(part: DatabaseOwner & { readonly words: readonly string[] }, now: Now): DataPlan {
+  /** Plans a part of a program again and runs it, in another thread or at another node. */
+  runWords(
+    part: DatabaseOwner & { readonly words: readonly string[] },
+    now: Now,
+    keyspace: Keyspace,
+    options: RunOptions,
+  ): CommandReply | Blocked {
     const args = new TextArguments(part.words);
     const command = dataCommandTable().resolve(args);
     assert(command !== null, "only data commands become parts of programs");
-    return this.plan(command, args, part, now);
+    return this.run(this.plan(command, args, part, now), keyspace, options, purposeOfCommand(command));
   }
 
   /** Throws what ends a whole call: a missing page, a limit, or another failure. */
-  run(plan: DataPlan, keyspace: Keyspace, options: RunOptions & { readonly note?: undefined }): CommandReply;
-  run(plan: DataPlan, keyspace: Keyspace, options: RunOptions): CommandReply | Blocked;
-  run(plan: DataPlan, keyspace: Keyspace, { resp3, note }: RunOptions): CommandReply | Blocked {
+  run(
+    plan: DataPlan,
+    keyspace: Keyspace,
+    options: RunOptions & { readonly note?: undefined },
+    purpose?: Purpose,
+  ): CommandReply;
+  run(plan: DataPlan, keyspace: Keyspace, options: RunOptions, purpose?: Purpose): CommandReply | Blocked;
+  run(
+    plan: DataPlan,
+    keyspace: Keyspace,
+    { resp3, note }: RunOptions,
+    purpose: Purpose = PURPOSE.adds,
+  ): CommandReply | Blocked {
     const out = this.#out;
     out.resp3 = resp3;
     out.maxBytes = this.#limits().maxOutputBytes;
     keyspace.endCommand();
+    keyspace.statePurpose?.(purpose);
     if (plan.kind === "error" && plan.isFailure === true) throw new CallStopped(plan.text);
     try {
       if (plan.kind === "error") out.error(plan.text);

@@ -13,6 +13,7 @@ import { type ReplyData, writeData } from "../plans/reply-data.js";
 import { dumpOfLibraries, librariesOfDump, libraryNameOf, type Refused } from "../rdb/libraries.js";
 import type { ReplyWriter } from "../resp/reply-writer.js";
 import { shaOf } from "./script-cache.js";
+import { PURPOSE } from "../../values/purpose.js";
 
 const OK = (out: ReplyWriter): void => out.simple("OK");
 
@@ -37,6 +38,7 @@ export class FunctionCommands {
 
   /** Writes the reply, or returns an error and changes nothing. The server has checked the subcommand and its arity. */
   run([subcommand = "", ...words]: readonly string[], out: ReplyWriter): Refused | null {
+    this.#keyspace.statePurpose?.(/^(delete|flush)$/i.test(subcommand) ? PURPOSE.removes : PURPOSE.adds);
     const outcome = this.#outcomeOf(subcommand, words);
     if ("error" in outcome) return outcome;
     writeData(out, outcome.reply, "latin1");

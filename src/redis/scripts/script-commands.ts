@@ -19,6 +19,7 @@ import { MISSING_COMMANDS } from "../commands/missing-commands.js";
 import type { Key } from "../../base/key.js";
 import { Rights } from "../access/rights.js";
 import type { CommandRule } from "../plans/command-rule.js";
+import { ScriptPurposes } from "../calls/purposes.js";
 
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
@@ -71,6 +72,7 @@ export class ScriptEnvironment {
 
 export class ScriptCommands {
   readonly trace: TraceRecorder;
+  readonly purposes = new ScriptPurposes();
   /** Why the script must end. If it catches the error of that command, its next command throws this. */
   stop: { readonly error: unknown } | null = null;
   readonly #environment: ScriptEnvironment;
@@ -201,7 +203,7 @@ export class ScriptCommands {
       if (key.length - 1 > limits.maxKeyBytes)
         throw new LimitError(`key is too long (the limit is ${limits.maxKeyBytes} bytes)`);
     }
-    return runner.run(plan, this.#keyspace, options);
+    return runner.run(plan, this.#keyspace, options, this.purposes.of(command));
   }
 }
 

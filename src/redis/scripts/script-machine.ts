@@ -35,11 +35,13 @@ export class ScriptMachine {
       error: malformed,
       isReadOnly,
       mayWrite,
+      allowsOom,
       text,
     } = readShebang(call.function === undefined ? call.text : NO_TEXT);
     if (mayWrite && call.writeRefusal === READ_ONLY) return { error: NOT_READ_ONLY };
     const writeRefusal = call.writeRefusal ?? (isReadOnly ? READ_ONLY : null);
     const commands = new ScriptCommands(this.#environment, keyspace, call, writeRefusal);
+    commands.purposes.mayAdd = allowsOom;
     const sandbox = this.#idle ?? this.#newSandbox();
     this.#idle = null;
     this.#redis.begin(call, commands);
@@ -90,6 +92,7 @@ export class ScriptMachine {
       return this.#replyOf(sandbox.run(keys, args, keyspace), sha, sandbox, call, commands);
     const found = pushFunction(sandbox, call.function, call, keyspace);
     if ("error" in found) return found;
+    commands.purposes.mayAdd = found.flags.includes("allow-oom");
     if (found.flags.includes("no-writes")) commands.refuseWrites(READ_ONLY);
     else if (call.writeRefusal === READ_ONLY) return { error: NOT_READ_ONLY };
     return this.#replyOf(sandbox.runFunction(keys, args, keyspace), found.name, sandbox, call, commands);

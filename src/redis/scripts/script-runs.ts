@@ -131,7 +131,7 @@ export class ScriptRuns {
       if (environment.budget !== null)
         environment.spendOn("words" in part ? environment.commands.resolve(new TextArguments(part.words)) : null);
       if ("script" in part) return this.#machine.run(part.script, keyspace, traces);
-      return runner.run(runner.planWords(part, now), keyspace, call);
+      return runner.runWords(part, now, keyspace, call);
     });
   }
 }

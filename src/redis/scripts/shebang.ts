@@ -15,12 +15,14 @@ export interface Shebang {
   readonly isReadOnly: boolean;
   /** The script has a shebang without the flag no-writes. */
   readonly mayWrite: boolean;
+  /** It has the flag allow-oom. Null without a shebang. */
+  readonly allowsOom: boolean | null;
   /** The script with its shebang replaced by an empty line, so that errors name the right line. */
   readonly text: Uint8Array;
 }
 
 export function readShebang(text: Uint8Array): Shebang {
-  const none = { error: null, isReadOnly: false, mayWrite: false, text };
+  const none = { error: null, isReadOnly: false, mayWrite: false, allowsOom: null, text };
   if (text[0] !== 0x23 || text[1] !== 0x21) return none;
   const end = text.indexOf(0x0a);
   if (end < 0) return { ...none, error: "ERR Invalid script shebang" };
@@ -32,5 +34,11 @@ export function readShebang(text: Uint8Array): Shebang {
   const unknown = flags.find((flag) => !FLAGS.has(flag));
   if (unknown !== undefined) return { ...none, error: `ERR Unexpected flag in script shebang: ${unknown}` };
   const isReadOnly = flags.includes("no-writes");
-  return { error: null, isReadOnly, mayWrite: !isReadOnly, text: text.subarray(end) };
+  return {
+    error: null,
+    isReadOnly,
+    mayWrite: !isReadOnly,
+    allowsOom: flags.includes("allow-oom"),
+    text: text.subarray(end),
+  };
 }

@@ -16,6 +16,19 @@ export function keptBytesOf({ volumes }: StoreFacts): number {
   return Math.min(...volumes.map(({ bytes, extentBytes }) => Math.min(extentBytes, bytes / 32))) / 2;
 }
 
+/** The engine's reserve lies above the margin. It has at most this size. */
+export function mostReserveBytesOf({ volumes }: StoreFacts): number {
+  return Math.min(...volumes.map(({ bytes }) => bytes / 32));
+}
+
+/** The headroom at which each part of the reserve ends, in halves of the margin. Producers leave at least three. */
+const RESERVE_ENDS = [2.5, 1.75, 1] as const;
+
+/** See UsedReserve. */
+export function usedDiskReserve(headroomBytes: number, keptBytes: number): number {
+  return RESERVE_ENDS.filter((end) => headroomBytes <= end * keptBytes).length;
+}
+
 /** Rounded down to a power of two, so that peers need few reports. */
 export function windowFor(freeBytes: number, proposers: number): number {
   const share = freeBytes / proposers;

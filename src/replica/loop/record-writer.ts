@@ -18,7 +18,7 @@ import type { LoadedKey, Store } from "../../storage/store.js";
 import type { FlightRecord } from "../fast/output.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
-import { keptBytesOf, windowFor } from "./proposal-window.js";
+import { keptBytesOf, mostReserveBytesOf, usedDiskReserve, windowFor } from "./proposal-window.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 
 /** A larger batch is submitted at once, so that free space is checked again before more is proposed (D12). */
@@ -40,6 +40,7 @@ export class RecordWriter {
   readonly #loaded: LoadedKey[] = [];
   readonly maxBatchBytes: number;
   readonly #keptBytes: number;
+  readonly #mostReserveBytes: number;
   /** After a shortage of this length, writes no longer wait for merge. They would only keep reads and deletions out. */
   readonly #mergeTicks: number;
   #lowSinceTick = 0;
@@ -75,6 +76,7 @@ export class RecordWriter {
     const extents = store.facts.volumes.map(({ extentBytes }) => extentBytes * MAX_BATCH_SHARE);
     this.maxBatchBytes = Math.min(MAX_BATCH_BYTES, ...extents);
     this.#keptBytes = keptBytesOf(store.facts);
+    this.#mostReserveBytes = mostReserveBytesOf(store.facts);
   }
 
   /**
@@ -213,16 +215,29 @@ export class RecordWriter {
     const isFull = this.#store.isOutOfSpace();
     const headroomBytes = (this.#headroomBytes = this.#store.headroomBytes());
     const lacksDisk = isFull || headroomBytes === 0 || this.#store.isLowOnSpace();
-    const { level, openShare } = (this.#memory = this.#store.memory);
+    if (this.#store.memory !== this.#memory) this.#onMeasured(this.#store.memory);
+    const { level, openShare, usedReserve: memory } = (this.#memory = this.#store.memory);
+    const disk = lacksDisk ? usedDiskReserve(headroomBytes, this.#keptBytes) : 0;
+    if (disk !== context.usedReserve.disk || memory !== context.usedReserve.memory)
+      context.usedReserve = { disk, memory };
     if (!context.diskFull || context.lacksMemory || isFull) this.#lowSinceTick = context.tick;
     context.lacksMemory = level === "full" && !lacksDisk;
     context.openRanges = Math.ceil(openShare * HASH_RANGES);
     context.diskFull = lacksDisk || context.lacksMemory;
     context.hasReserve = context.diskFull && headroomBytes > 0;
     context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
-    context.ownWindowBytes = windowFor(headroomBytes - this.#keptBytes, context.replicas * (this.#store.sharers ?? 1));
+    const free = headroomBytes - this.#keptBytes;
+    const aboveReserve = Math.max(free - this.#mostReserveBytes, Math.min(free, this.#keptBytes));
+    context.ownWindowBytes = windowFor(lacksDisk ? free : aboveReserve, context.replicas * (this.#store.sharers ?? 1));
     // The end of a transaction gives merge something to free, so one entry at a time goes on.
     if (isFull) context.ownWindowBytes ||= 1;
+  }
+
+  /** The least spare memory is given once for each time that the replica is needed (D37). */
+  #onMeasured({ reserveBytes, leastSpareBytes }: Store["memory"]): void {
+    const context = this.#context;
+    const least = leastSpareBytes / (this.#store.sharers ?? 1);
+    context.spareKeyBytes = Math.max(reserveBytes, context.isNeeded ? Math.min(least, context.spareKeyBytes) : least);
   }
 }
 

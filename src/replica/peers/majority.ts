@@ -37,6 +37,11 @@ export function canStandIn({ votes, space }: StandingMessage): boolean {
   return votes === "all" && space === "enough";
 }
 
+/** True if the peer may be unable to store even the deletion of a key. */
+function mayLackKeys({ standing }: Peer): boolean {
+  return standing.isBehind && standing.space !== "enough";
+}
+
 export class Majority {
   readonly #host: MajorityHost;
   readonly #startTick: number;
@@ -112,12 +117,19 @@ export class Majority {
     for (const peer of peers) if (answers(peer)) count(peer.standing.votes, peer.standing.space);
     this.#isPossible = possible >= needed;
     if (this.#isPossible) this.#impossibleTicks = 0;
-    context.doubtsMajority = certain < needed && peers.length > 0;
+    const voters = (context.votingPeers = peers.filter((peer) => answers(peer) && peer.standing.votes !== "none"));
+    context.needsLackingPeer = this.#isPossible && possible - voters.filter(mayLackKeys).length < needed;
+    context.doubtsMajority = (certain < needed && peers.length > 0) || context.needsLackingPeer;
     context.mayBeBehind = this.#own.isBehind && context.incarnation > 1 && peers.length > 0;
     if (withSpace >= needed || !this.#isPossible) context.groupSpace = "enough";
     else if (notFull >= needed) context.groupSpace = "low";
     else context.groupSpace = withDisk >= needed ? "no-memory" : "full";
-    const voters = peers.filter((peer) => answers(peer) && peer.standing.votes !== "none");
-    context.peersWindowBytes = voters.map((peer) => peer.windowBytes).sort((a, b) => b - a)[needed - 2] ?? Infinity;
+    const roomy = voters.filter(({ standing }) => standing.space === "enough");
+    context.isNeeded = roomy.length < needed;
+    // The window of a peer without space is its reserve.
+    context.peersWindowBytes =
+      (context.groupSpace === "enough" ? roomy : voters).map((peer) => peer.windowBytes).sort((a, b) => b - a)[
+        needed - 2
+      ] ?? Infinity;
   }
 }

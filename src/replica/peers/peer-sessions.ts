@@ -14,6 +14,7 @@ import {
   PROTOCOL_VERSION,
   RELAY_VERSION,
   MEMORY_VERSION,
+  RESERVE_VERSION,
   STANDING_VERSION,
   TRANSACTIONS_LEVEL,
   WINDOW_VERSION,
@@ -59,6 +60,7 @@ import {
 import type { LoadSignal } from "../../base/load-signal.js";
 import { MemberHealth } from "../../base/health.js";
 import { OpenFlush } from "./symptoms.js";
+import { UNUSED_RESERVE } from "../../values/purpose.js";
 
 /** Interval for storing the watermarks of peers (P29). */
 const NOTE_TICKS = 1000;
@@ -324,6 +326,9 @@ export class PeerSessions {
         peer.windowBytes = message.bytes;
         this.majority.judge(this.peers);
         return;
+      case "reserve":
+        peer.usedReserve = message;
+        return;
       case "level":
         if (peer.refused === "") this.raiseLevel(Math.min(message.level, peer.version, NEWEST_LEVEL));
         return;
@@ -353,11 +358,15 @@ export class PeerSessions {
     }
   }
 
-  /** Informs the peers that do not know this replica's present standing or window. */
+  /** Informs the peers that do not know this replica's present standing, window or reserve. */
   #reportStanding(): void {
     const { own } = this.majority;
-    const bytes = this.#host.context.ownWindowBytes;
+    const { ownWindowBytes: bytes, usedReserve } = this.#host.context;
     for (const peer of this.peers) {
+      if (peer.sentReserve !== usedReserve && peer.boundHere && peer.version >= RESERVE_VERSION) {
+        peer.sentReserve = usedReserve;
+        this.#sendControl(peer.replica, { type: "reserve", ...usedReserve });
+      }
       if (peer.sentWindowBytes !== bytes && peer.boundHere && peer.version >= WINDOW_VERSION) {
         peer.sentWindowBytes = bytes;
         this.#sendControl(peer.replica, { type: "window", bytes });
@@ -485,7 +494,9 @@ export class PeerSessions {
   send(replica: ReplicaId, message: Message, watermark: number): void {
     if (message.type === "chosen") this.notify(replica, message, watermark);
     else if (isReady(this.peer(replica))) {
-      this.#outboxOf(replica).add(message, watermark);
+      const isTooNew = message.type === "forward" && this.peer(replica).version < RESERVE_VERSION;
+      const known = isTooNew ? { ...message, operation: { ...message.operation, purpose: undefined } } : message;
+      this.#outboxOf(replica).add(known, watermark);
       this.#noteWork(needsAnswer(message) ? replica : null);
     }
   }
@@ -582,7 +593,10 @@ export class PeerSessions {
       this.#nextNoteTick = now + NOTE_TICKS;
       this.#noteWatermarks();
       // A full queue may have dropped the last report.
-      for (const peer of this.peers) peer.sentWindowBytes = Infinity;
+      for (const peer of this.peers) {
+        peer.sentWindowBytes = Infinity;
+        if (peer.sentReserve !== UNUSED_RESERVE) peer.sentReserve = null;
+      }
       for (const { replica, boundHere, sentStanding } of this.peers) {
         if (boundHere && sentStanding !== null) this.#sendControl(replica, sentStanding);
       }

@@ -10,6 +10,7 @@ import type { Context } from "../../paxos/context.js";
 import { hasVote } from "../../paxos/quorum.js";
 import { MemberHealth } from "../../base/health.js";
 import { AnswerTimes, examine, type ExaminedSelf } from "./symptoms.js";
+import { UNUSED_RESERVE, type UsedReserve } from "../../values/purpose.js";
 
 /** No peer is suspected for a shorter silence (P10). */
 export const MIN_SILENCE_TICKS = 20;
@@ -90,6 +91,8 @@ export interface Peer {
   /** The window that the peer has reported on this connection, and the one that it was sent. Infinity: none (D12). */
   windowBytes: number;
   sentWindowBytes: number;
+  usedReserve: UsedReserve;
+  sentReserve: UsedReserve | null;
   /** The peer's time for a write with its flush; 0 = unknown. */
   flushUs: number;
   /** Highest watermark that the peer reported in this incarnation. */
@@ -127,6 +130,8 @@ export function newPeer(replica: ReplicaId, nodeId: string): Peer {
     sentStanding: null,
     windowBytes: Infinity,
     sentWindowBytes: Infinity,
+    usedReserve: UNUSED_RESERVE,
+    sentReserve: UNUSED_RESERVE,
     flushUs: 0,
     watermark: 0,
     isDrained: false,
@@ -180,6 +185,7 @@ export function noteConnected(peer: Peer, version: number): void {
   peer.standing = GOOD_STANDING;
   peer.sentStanding = null;
   peer.windowBytes = peer.sentWindowBytes = Infinity;
+  peer.usedReserve = peer.sentReserve = UNUSED_RESERVE;
   // The peer reports the version of its map when it answers the first heartbeat. A peer with an older release gets that
   // heartbeat only later, so this node does not wait for its version.
   peer.mapVersion = version < CLOCKS_VERSION ? 0 : Number.POSITIVE_INFINITY;

@@ -32,6 +32,7 @@ import type { ServerContext } from "../state/server-context.js";
 import type { Users } from "../state/users.js";
 import type { ManyKeys } from "../../redis/plans/many-keys.js";
 import type { ScriptCache } from "../../redis/scripts/script-cache.js";
+import type { Purpose } from "../../values/purpose.js";
 
 /** What a handler may see of the server. */
 export interface ServerFacts extends DataFacts {
@@ -134,7 +135,12 @@ export function isStepPlan(plan: KeyPlan): plan is StepPlan {
 }
 
 export type Part =
-  | { readonly plan: StepPlan | CallPlan; readonly args: Arguments; readonly database: number }
+  | {
+      readonly plan: StepPlan | CallPlan;
+      readonly args: Arguments;
+      readonly database: number;
+      readonly purpose: Purpose;
+    }
   | { readonly script: ScriptCall }
   /** A function, or a script that this node does not have. Its text is looked up before the program runs. */
   | { readonly missing: Omit<ScriptCall, "text"> }

@@ -73,7 +73,7 @@ export class ProgramCall implements Call<Results> {
     return runPrograms(this.#plans, keyspace, this.#context, (part) => {
       checkTime?.();
       assert("plan" in part || "error" in part, "scripts run in their thread");
-      return "plan" in part ? runner.run(part.plan, keyspace, this) : part;
+      return "plan" in part ? runner.run(part.plan, keyspace, this, part.purpose) : part;
     });
   }
 
@@ -151,7 +151,7 @@ export function guestCalls(context: ServerContext): Unpack {
       return runPrograms(programs, keyspace, context, (part) => {
         checkTime?.();
         assert(!("script" in part), "scripts run in their thread");
-        return "error" in part ? part : runner.run(runner.planWords(part, now), keyspace, call);
+        return "error" in part ? part : runner.runWords(part, now, keyspace, call);
       });
     };
     const needsThread = programs.some(({ parts }) => parts.some((part) => "script" in part));

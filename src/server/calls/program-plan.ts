@@ -9,6 +9,7 @@ import { type Arguments, StoredArguments } from "../../redis/resp/stored-argumen
 import { keysOf } from "../../redis/calls/command-runner.js";
 import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.js";
 import { NO_TEXT } from "../../redis/calls/script-call.js";
+import { purposeOfCommand } from "../../redis/calls/purposes.js";
 
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];
@@ -23,8 +24,9 @@ export interface Planned {
 }
 
 /** Finds the text of a script in the cache, or adds it there. */
-export function partOf({ plan, args, database }: Planned, { scripts, monitors }: ProgramHost): Part {
-  if (plan.kind !== "script") return { plan, args: StoredArguments.viewOf(args), database };
+export function partOf({ plan, command, args, database }: Planned, { scripts, monitors }: ProgramHost): Part {
+  if (plan.kind !== "script")
+    return { plan, args: StoredArguments.viewOf(args), database, purpose: purposeOfCommand(command) };
   const { call, given } = plan;
   const { sha, isLoad: isLoaded } = call;
   const isMonitored = monitors.size > 0;

@@ -13,6 +13,7 @@ import type { KeyService } from "../../replica/service.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import type { CallKind, NodeCalls } from "./node-calls.js";
 import { decodeMessage, encodeMessage } from "./node-message.js";
+import { PURPOSE } from "../../values/purpose.js";
 
 const SILENCE_MS = 1000;
 /** A start waits so long for the copies of other nodes. Those before version 0.4.0 never answer. */
@@ -157,6 +158,7 @@ export class SharedSetting<Value extends object> {
         expiryMs: NO_EXPIRY,
         condition,
         returnOld: false,
+        purpose: PURPOSE.removes, // an operator must be able to stop the user who fills the node
       } as const;
       const outcome = await writeKey(service, key, set);
       this.#isInDoubt ||= outcome.status === "unknown";

@@ -50,6 +50,8 @@ export interface PageSource {
   get(name: Key): Page | undefined;
   /** Learns of work before it is done, in units of the reading of one element. It may throw PAGE_MISS (C43). */
   spend?(work: number): void;
+  /** Learns that an element is added or replaced. */
+  onAdded?(): void;
 }
 
 export interface NewPage {

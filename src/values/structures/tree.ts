@@ -297,6 +297,7 @@ export class Tree {
   }
 
   #measure(key: string, value: string): void {
+    this.#pages.onAdded?.();
     this.#changedBytes += key.length + value.length;
     this.#longestKey = Math.max(this.#longestKey, key.length);
     this.#longestElement = Math.max(this.#longestElement, key.length + value.length);

@@ -16,6 +16,7 @@ import type { Message } from "../../../src/paxos/message.js";
 import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
 import { type Input, step } from "../../../src/paxos/step.js";
 import { type Batch, Disk } from "./disk.js";
+import { UNUSED_RESERVE } from "../../../src/values/purpose.js";
 
 export interface SentMessage {
   readonly from: ReplicaId;
@@ -154,6 +155,11 @@ export class ModelCluster {
       ownWindowBytes: Infinity,
       peersWindowBytes: Infinity,
       proposedBytes: 0,
+      usedReserve: UNUSED_RESERVE,
+      votingPeers: [],
+      isNeeded: false,
+      spareKeyBytes: 0,
+      needsLackingPeer: false,
       entriesNotStored: 0,
       notStoredTick: -Infinity,
       groupSpace: "enough",

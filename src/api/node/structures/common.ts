@@ -6,6 +6,7 @@ import type { Tree } from "../../../values/structures/tree.js";
 import type { ScanStep } from "../../../values/structures/member-hash.js";
 import { type Bytes, bytesOf } from "../../../kv/bytes.js";
 import { isOptions, signalOf } from "../arguments.js";
+import { PURPOSE } from "../../../values/purpose.js";
 
 type Access = "read" | "write";
 
@@ -35,8 +36,9 @@ export type RunOnKey = <Result>(
   step: Step<Keyspace, Result>,
   waiting?: Waiting<Result>,
 ) => Promise<Result>;
+/** "consume": a write that a full node takes, although it stores something. */
 export type Use<Structure> = <Result>(
-  access: Access,
+  access: Access | "consume",
   use: Step<Structure, Result>,
   waiting?: Waiting<Result>,
 ) => Promise<Result>;
@@ -51,7 +53,15 @@ export function useOf<Structure>(
   Type: new (tree: Tree) => Structure,
 ): Use<Structure> {
   return (access, use, waiting) =>
-    run(key, access, (keyspace, nowMs) => use(new Type(keyspace.tree(key, kind)), nowMs), waiting);
+    run(
+      key,
+      access === "read" ? "read" : "write",
+      (keyspace, nowMs) => {
+        if (access === "consume") keyspace.statePurpose?.(PURPOSE.consumes);
+        return use(new Type(keyspace.tree(key, kind)), nowMs);
+      },
+      waiting,
+    );
 }
 
 /** Waits for a result that is not empty. Undefined: the call does not wait. */

@@ -278,7 +278,7 @@ export class NodeStream {
       deliver(found, reader, entries, nowMs());
       return entries;
     };
-    return (await this.#use("write", take, waitingOf(options))).map(entryOf);
+    return (await this.#use("consume", take, waitingOf(options))).map(entryOf);
   }
 
   /**
@@ -342,7 +342,7 @@ export class NodeStream {
     checkOptions("claim", options, { idleMs: true, limit: true });
     const [name, reader] = [textOf(group), textOf(consumer)];
     const [idleMs, limit] = [wholeOf("idleMs", options.idleMs), limitOf(options.limit ?? READ_LIMIT)];
-    return this.#use("write", (stream, nowMs) => {
+    return this.#use("consume", (stream, nowMs) => {
       const found = groupOf(stream, name);
       const due = pendingSince(found, idleMs === 0 ? Infinity : nowMs() - idleMs, limit);
       const contents = stream.fieldsOf(due.map(({ id }) => id));
