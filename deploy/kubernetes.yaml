@@ -144,6 +144,9 @@ spec:
           resources:
             requests: { cpu: "1", memory: 7Gi }
             limits: { memory: 7Gi }
+          # A running node follows a changed limit, so a resize in place ends a lack of memory without a restart.
+          resizePolicy:
+            - { resourceName: memory, restartPolicy: NotRequired }
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

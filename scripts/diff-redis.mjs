@@ -6,6 +6,7 @@
 // The last line of the output is one JSON object. Exit code 1 means a difference, and 3 means that there is no
 // suitable redis-server.
 import { Option } from "commander";
+import { compareFull } from "./diff-redis/full.mjs";
 import { episode as commandEpisode } from "./diff-redis/generator.mjs";
 import { libraryEpisode } from "./diff-redis/lua-library.mjs";
 import { compareMessages, messageEpisode } from "./diff-redis/messages.mjs";
@@ -35,6 +36,7 @@ const options = npmScript(
       "streams",
       "long",
       "messages",
+      "full",
     ]),
   )
   .option("--seed <s>", "seed of the commands; random unless given", wholeNumber(0))
@@ -75,7 +77,7 @@ function itemLine(item) {
 
 const respOf = (number) => (resp === undefined ? 2 + (number % 2) : Number(resp));
 
-const servers = await startServers(program);
+const servers = await startServers(program, topic === "full" ? "128MiB" : undefined);
 const started = performance.now();
 const intended = new Map();
 let commands = 0;
@@ -130,8 +132,18 @@ async function compareAllMessages() {
   }
 }
 
+async function compareFullServers() {
+  const difference = await compareFull({ seed, commands: wanted }, servers, intended);
+  commands = wanted;
+  if (difference === null) return;
+  differences++;
+  print(`--- npm run diff:redis -- --topic full --seed ${seed} --commands ${wanted}`);
+  print(`  at     ${difference.where}\n  ours   ${difference.ours}\n  theirs ${difference.theirs}`);
+}
+
 try {
-  if (topic !== "messages") await Promise.all(Array.from({ length: only === undefined ? PARALLEL : 1 }, work));
+  if (topic === "full") await compareFullServers();
+  else if (topic !== "messages") await Promise.all(Array.from({ length: only === undefined ? PARALLEL : 1 }, work));
   if (topic === "messages" || (topic === "all" && only === undefined && !options.lua)) await compareAllMessages();
 } finally {
   await servers.stop();

@@ -176,16 +176,16 @@ Napi::Value StoreCalls::Iterate(const Napi::CallbackInfo& info) {
   const bool due = info.Length() > 2;
   if (due && !arguments.Size(2, UINT32_MAX - 1, &now)) return Refuse(env, "iterate takes a time of 32 bits");
   if (cursor == kIterationEnd) return Napi::ArrayBuffer::New(env, 0);
-  auto keys = std::make_unique<std::vector<uint8_t>>();
-  cursor = due ? store_->IterateDue(cursor, until, limit, static_cast<uint32_t>(now), EncodeScanned, keys.get())
-               : store_->Iterate(cursor, until, limit, EncodeScanned, keys.get());
+  std::vector<uint8_t> keys;
+  cursor = due ? store_->IterateDue(cursor, until, limit, static_cast<uint32_t>(now), EncodeScanned, &keys)
+               : store_->Iterate(cursor, until, limit, EncodeScanned, &keys);
   const uint32_t done = cursor == kIterationEnd ? 1 : 0;
   std::memcpy(position.data(), &cursor, sizeof(cursor));
   std::memcpy(position.data() + kCursorDone, &done, sizeof(done));
-  if (keys->empty()) return Napi::ArrayBuffer::New(env, 0);
-  std::vector<uint8_t>* owned = keys.release();
-  return Napi::ArrayBuffer::New(
-      env, owned->data(), owned->size(), [](Napi::Env, void*, std::vector<uint8_t>* owner) { delete owner; }, owned);
+  // A copy: Node frees external memory only between turns, so a long walk would keep all its names (D36).
+  Napi::ArrayBuffer copy = Napi::ArrayBuffer::New(env, keys.size());
+  if (!keys.empty()) std::memcpy(copy.Data(), keys.data(), keys.size());
+  return copy;
 }
 
 Napi::Value StoreCalls::HashOfKey(const Napi::CallbackInfo& info) {

@@ -64,20 +64,25 @@ uint64_t StoreImpl::ListUndecided(uint64_t cursor, size_t limit, std::vector<uin
 }
 
 uint64_t StoreImpl::MarkChosen(uint64_t cursor, size_t limit, std::span<const uint64_t> bounds) {
+  constexpr size_t kPortionKeys = 256;  // their names are copied, and may be long (D36)
   KeyList keys;
   std::vector<uint64_t> lsns;
-  const uint64_t next = index_.VisitSome(cursor, limit, [&](const KeyEntry& entry) {
-    if (entry.slots == 0) return;
-    const Slot& top = entry.slot[entry.slots - 1];
-    if (!IsUndecided(top.header) || (std::ranges::upper_bound(bounds, top.lsn) - bounds.begin()) % 2 == 0) return;
-    keys.Add(entry.key);
-    lsns.push_back(top.lsn);
-  });
-  for (size_t i = 0; i < keys.size(); ++i) {
-    const uint64_t hash = KeyHash(AsBytes(keys[i]));
-    index_.MarkChosen(keys[i], hash, lsns[i], volumes_[VolumeOfKey(hash, volumes_.size())]->extents.get());
+  for (size_t done = 0; done < limit && cursor != kIterationEnd; done += kPortionKeys) {
+    cursor = index_.VisitSome(cursor, std::min(kPortionKeys, limit - done), [&](const KeyEntry& entry) {
+      if (entry.slots == 0) return;
+      const Slot& top = entry.slot[entry.slots - 1];
+      if (!IsUndecided(top.header) || (std::ranges::upper_bound(bounds, top.lsn) - bounds.begin()) % 2 == 0) return;
+      keys.Add(entry.key);
+      lsns.push_back(top.lsn);
+    });
+    for (size_t i = 0; i < keys.size(); ++i) {
+      const uint64_t hash = KeyHash(AsBytes(keys[i]));
+      index_.MarkChosen(keys[i], hash, lsns[i], volumes_[VolumeOfKey(hash, volumes_.size())]->extents.get());
+    }
+    keys.Clear();
+    lsns.clear();
   }
-  return next;
+  return cursor;
 }
 
 }  // namespace plogdb

@@ -34,9 +34,9 @@ async function countGaps(httpPort) {
 }
 
 /** Returns the ports of both, and a function that stops them. */
-export async function startServers(program) {
+export async function startServers(program, memory = undefined) {
   const cluster = await Cluster.start({
-    storage: "{ size: 1GiB, durability: none }",
+    storage: `{ size: 1GiB, durability: none${memory === undefined ? "" : `, memory: ${memory}`} }`,
     extra: `logLevel: warn\n${PATIENT}`,
   });
   try {

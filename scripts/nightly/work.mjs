@@ -62,6 +62,7 @@ export async function listSearches(scale) {
     { ...writers, argvOf: (count, seed) => neverLeftOut(writers.argvOf(count, seed)) },
     search("beside Redis", 1000, 200_000, "diff:redis --commands COUNT --seed SEED"),
     search("long jobs beside Redis", 50, 10_000, "diff:redis --topic long --commands COUNT --seed SEED"),
+    search("full beside Redis", 200, 3000, "diff:redis --topic full --commands COUNT --seed SEED"),
     search("Lua beside Redis", 500, 100_000, "diff:redis --lua --commands COUNT --seed SEED"),
     search("beside fio", 16, 1000, "diff:fio --seeds COUNT --seed SEED"),
     search("walks", 1000, 500_000, "walks --walks COUNT --first SEED"),

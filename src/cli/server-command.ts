@@ -20,13 +20,14 @@ import { runMachine } from "./workers/machine.js";
 import { loadAddon } from "../storage/native/addon.js";
 import { EXIT, type ExitCode } from "../tools/common/exit.js";
 import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-signal.js";
+import { warningsAboutSizes } from "./doctor/sizes.js";
 
 /** `plogdb server --check`: checks the configuration, its certificates and its disks, and changes nothing. */
 export function checkServer(config: string, flags: FlagValues): ExitCode {
   const loaded = loadConfig(config, process.env, flags);
   checkConfig(loaded);
   checkDirectories(loaded);
-  for (const warning of [...(loaded.warnings ?? []), ...checkDisks(loaded)])
+  for (const warning of [...(loaded.warnings ?? []), ...checkDisks(loaded), ...warningsAboutSizes(loaded)])
     process.stderr.write(`plogdb: warning: ${warning}\n`);
   process.stdout.write(`${config} is valid\n`);
   return EXIT.ok;

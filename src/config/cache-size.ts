@@ -15,8 +15,11 @@ const LEAST_LIMIT_BYTES = 128 * MIB;
 /** A node inside a program leaves more to that program. */
 const SHARES = { server: 1 / 2, library: 1 / 4 };
 
+/** `cluster up` sets this variable, because its nodes run in one control group. */
+export const SHARED_GROUP = "PLOGDB_NODES_SHARE_GROUP";
+
 export type CacheSize = Pick<ServerConfig["storage"], "cacheBytes" | "leastCacheBytes">;
-export type MemorySizes = CacheSize & Pick<ServerConfig["storage"], "memoryBytes">;
+export type MemorySizes = CacheSize & Pick<ServerConfig["storage"], "memoryBytes" | "memoryShares">;
 
 interface Users {
   readonly kind: keyof typeof SHARES;
@@ -35,8 +38,9 @@ export function defaultCache({ kind, nodes, workers }: Users, memoryBytes = mach
 
 /** Reads `storage.memory`. 0 stands for no limit, as for `maxmemory` of Redis. */
 export function parseMemory(input: unknown): Parsed<number> {
-  const parsed = parseSize(input === "off" ? 0 : input);
-  if (!parsed.ok || parsed.value === 0 || parsed.value >= LEAST_LIMIT_BYTES) return parsed;
+  const parsed = parseSize(input === false || (typeof input === "string" && /^(off|false)$/i.test(input)) ? 0 : input);
+  if (!parsed.ok) return { ok: false, problem: `${parsed.problem}, or off` };
+  if (parsed.value === 0 || parsed.value >= LEAST_LIMIT_BYTES) return parsed;
   return {
     ok: false,
     problem: `is too small for a whole process; use at least ${formatSize(LEAST_LIMIT_BYTES)}, or off`,
@@ -46,11 +50,24 @@ export function parseMemory(input: unknown): Parsed<number> {
 /** For all workers of one node together, from the values of `storage.memory` and `storage.cache`. */
 export function memorySizes(users: Users, memory: number | undefined, cache: number | undefined): MemorySizes {
   // Nodes of one host can have a control group each. Those that share one see each other's use in it.
-  const ofMachine = (): number => Math.floor(Math.min(totalmem() / users.nodes, machineLimits().memoryBytes));
-  const memoryBytes = memory ?? (users.kind === "server" ? ofMachine() : 0);
-  const limit = memoryBytes === 0 ? {} : { memoryBytes };
+  const memoryShares = { machine: users.nodes, group: process.env[SHARED_GROUP] === "1" ? users.nodes : 1 };
+  const follows = memory === undefined && users.kind === "server";
+  const limit = follows
+    ? { memoryShares, memoryBytes: presentMemoryLimit({ memoryShares }) }
+    : memory
+      ? { memoryBytes: memory }
+      : {};
   if (cache !== undefined) return { ...limit, cacheBytes: cache };
   return { ...limit, ...(memory ? defaultCache({ ...users, nodes: 1 }, memory) : defaultCache(users)) };
+}
+
+/** The limit that holds now. No setting gives a process more than its machine or control group has. */
+export function presentMemoryLimit(
+  { memoryBytes = Infinity, memoryShares }: Omit<MemorySizes, keyof CacheSize>,
+  groupBytes = machineLimits().memoryBytes,
+): number {
+  if (memoryShares === undefined) return Math.min(memoryBytes, groupBytes);
+  return Math.floor(Math.min(totalmem() / memoryShares.machine, groupBytes / memoryShares.group));
 }
 
 /** The number of nodes whose address shows that they run on the machine of `own`, which counts too. */

@@ -9,6 +9,7 @@ const FILE_KEYS: Readonly<Record<string, string>> = {
   "storage.sizeBytes": "storage.size",
   "storage.keepsSize": "storage.size",
   "storage.cacheBytes": "storage.cache",
+  "storage.memoryBytes": "storage.memory",
   "storage.maxValueBytes": "storage.maxValue",
   "storage.merge.bytesPerSecond": "storage.merge.rate",
   "storage.merge.operationsPerSecond": "storage.merge.operations",
@@ -27,7 +28,8 @@ export function changedKeys(before: ServerConfig, after: ServerConfig): string[]
 
 /** Without the fields that only follow from others, or from the machine. */
 function comparable({ warnings: _warnings, replica: _replica, ...config }: ServerConfig): object {
-  const { leastCacheBytes, cacheBytes, ...storage } = config.storage;
+  const { leastCacheBytes, cacheBytes, memoryShares, memoryBytes, ...others } = config.storage;
+  const storage = { ...others, memoryBytes: memoryShares === undefined ? memoryBytes : "follows" };
   return {
     ...config,
     placement: config.placement.digest,

@@ -40,6 +40,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
     cacheBytes: true,
     leastCacheBytes: true,
     memoryBytes: true,
+    memoryShares: true,
     maxValueBytes: true,
     merge: true,
     scrub: true,

@@ -46,7 +46,10 @@ function least(limits: readonly number[]): number {
 
 /** Above memory.high, Linux throttles the process so much that it is of no use. */
 function memoryLimitIn(folder: string, read: typeof readText): number {
-  return least(["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) => Number(read(join(folder, name)))));
+  const own = ["memory.max", "memory.high", "memory.limit_in_bytes"].map((name) => read(join(folder, name)));
+  // In version 1, a container does not see the folders above its own, but this line.
+  const stat = own[2] === null ? "" : (read(join(folder, "memory.stat")) ?? "");
+  return least([...own, /^hierarchical_memory_limit (\d+)$/m.exec(stat)?.[1]].map(Number));
 }
 
 /** Returns a function that measures what the control groups have left. Cached files count as free, because they yield. */

@@ -152,6 +152,8 @@ export interface ServerConfig {
     readonly leastCacheBytes?: number;
     /** Near this size of the process, the cache yields, and then writes are refused. Default: no limit. */
     readonly memoryBytes?: number;
+    /** Only if no limit was given: it follows the memory of machine and control group, which so many processes share. */
+    readonly memoryShares?: { readonly machine: number; readonly group: number };
     readonly maxValueBytes: number;
     readonly merge: MergeOptions;
     readonly scrub: ScrubOptions;

@@ -16,6 +16,10 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
   MB: 1e6,
   GB: 1e9,
   TB: 1e12,
+  KI: 2 ** 10,
+  MI: 2 ** 20,
+  GI: 2 ** 30,
+  TI: 2 ** 40,
   K: 2 ** 10,
   M: 2 ** 20,
   G: 2 ** 30,
@@ -40,8 +44,8 @@ export function withoutPassword(text: string): string {
 }
 
 /**
- * Parses sizes such as 4096, "4KiB", "1.5 GiB" and "16M". KiB, MiB, GiB, TiB, K, M, G and T are powers of 1024; KB, MB,
- * GB and TB are powers of 1000.
+ * Parses sizes such as 4096, "4KiB", "1.5 GiB", "7Gi" and "16M". KB, MB, GB and TB are powers of 1000, and the other
+ * units powers of 1024.
  */
 export function parseSize(input: unknown): Parsed<number> {
   const example = "write a number with a unit, such as 512MiB or 4GiB";

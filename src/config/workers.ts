@@ -66,7 +66,10 @@ export function workerConfig({ workers = 1, ...machine }: ServerConfig, number: 
       sizeBytes: Math.floor(storage.sizeBytes / workers / BLOCK_BYTES) * BLOCK_BYTES,
       cacheBytes: share(storage.cacheBytes),
       ...(storage.leastCacheBytes === undefined ? {} : { leastCacheBytes: share(storage.leastCacheBytes) }),
-      ...(storage.memoryBytes === undefined ? {} : { memoryBytes: share(storage.memoryBytes) }),
+      ...(storage.memoryBytes === undefined ? {} : { memoryBytes: Math.floor(storage.memoryBytes / workers) }),
+      ...(storage.memoryShares && {
+        memoryShares: { machine: storage.memoryShares.machine * workers, group: storage.memoryShares.group * workers },
+      }),
       merge: {
         ...merge,
         bytesPerSecond: share(merge.bytesPerSecond),

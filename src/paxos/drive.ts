@@ -35,7 +35,7 @@ import {
 import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.js";
 import { driveRestore } from "./restore.js";
 import { abandonRound, limitPause } from "./round.js";
-import { awaitSpace, mustAwaitSpace, refuseIfFull } from "./space.js";
+import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised } from "./space.js";
 import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
 import { isOutline, mustRead } from "./outline.js";
 import { PURPOSE } from "../values/purpose.js";
@@ -61,6 +61,7 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
   }
   endDecided(context, instance, effects);
   if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
+  if (context.needsLackingPeer) refuseUnpromised(context, instance, effects);
   driveRestore(context, instance, effects);
   checkUndecided(context, instance, effects);
   endDecided(context, instance, effects);

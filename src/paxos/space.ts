@@ -10,7 +10,7 @@ import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { isSmallOfCluster, MAX_SMALL_BYTES } from "./learner.js";
-import { finish, lacksDiskSpace, OUT_OF_SPACE, refusal } from "./outcome.js";
+import { finish, isOnlyHere, lacksDiskSpace, OUT_OF_SPACE, refusal } from "./outcome.js";
 import { isOutline, sizeOf } from "./outline.js";
 import { PURPOSE, type UsedReserve } from "../values/purpose.js";
 import { majorityOf } from "./quorum.js";
@@ -70,15 +70,21 @@ export function refuseIfFull(context: Context, instance: KeyInstance, effects: E
   };
   const needsMemory = (pending: PendingOperation): boolean =>
     isProducer(pending) && mayEnlarge(pending.operation, heldBytes(instance.plog.chosen));
-  if (context.needsLackingPeer) {
-    const isUnbegun = (pending: PendingOperation): boolean =>
-      isNew(pending) && hasWaited(context, pending, SHARE_FOR_PROMISE);
-    refuse(context.groupSpace === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS, isUnbegun);
-  }
   if (ownSpace(context) === "full") refuse(NO_SPACE, isProducer);
   else if (context.groupSpace === "full") refuse(NO_SPACE_AT_PEERS, isProducer);
   else if (context.lacksMemory) refuse(NO_MEMORY, needsMemory);
   else if (context.groupSpace === "no-memory") refuse(NO_MEMORY_AT_PEERS, needsMemory);
+}
+
+/** A full peer gives no promise for a key that it cannot store. Nothing was proposed then, so the key stays readable. */
+export function refuseUnpromised(context: Context, instance: KeyInstance, effects: Effects): void {
+  if (instance.round?.phase !== "prepare") return;
+  const outcome = context.groupSpace === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS;
+  for (const pending of instance.operations) {
+    if (isOnlyHere(instance, pending) && hasWaited(context, pending, SHARE_FOR_PROMISE))
+      finish(context, instance, pending, outcome, effects);
+  }
+  instance.operations = instance.operations.filter(({ done }) => !done);
 }
 
 /** For an outline, a little more than the length of its value. */

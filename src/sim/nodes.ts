@@ -225,9 +225,7 @@ export class SimulatedNodes {
     };
     const limitBytes = this.#options.firstMemories?.[this.hosts.indexOf(host)];
     const memory =
-      limitBytes === undefined
-        ? undefined
-        : { limitBytes, measure: () => ({ residentBytes: 0, groupFreeBytes: Infinity }) };
+      limitBytes === undefined ? undefined : () => ({ limitBytes, residentBytes: 0, groupFreeBytes: Infinity });
     const open = older?.runsAt(host) === true ? older.openGroups : openGroups;
     open(this.#optionsOf(host, fail), { clock, sockets, openStore, memory, seed: random.next32() }, (opened) => {
       if (opened instanceof Error) {

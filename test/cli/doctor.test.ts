@@ -13,16 +13,16 @@ import type { Finding } from "../../src/cli/doctor/finding.js";
 import { planCluster } from "../../src/cli/local/layout.js";
 import { placementOf } from "../../src/map/index.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { judgeClock, judgeFiles, judgeMemory, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
+import { judgeClock, judgeFiles, judgeProcessors, judgeSwap } from "../../src/cli/doctor/machine.js";
 import { controlGroupLimits } from "../../src/config/machine-limits.js";
 import { LoopDevice, loopDevicesWork } from "../storage/loop-device.js";
+import { judgeSizes } from "../../src/cli/doctor/sizes.js";
 
 const GIB = 2 ** 30;
 const LIMITS = "Limit                     Soft Limit           Hard Limit           Units\nMax open files ";
 
 it.each<[name: string, good: Finding, bad: Finding, level: Finding["level"]]>([
   ["processors", judgeProcessors(4), judgeProcessors(0.5), "note"],
-  ["memory", judgeMemory(4 * GIB, GIB / 4), judgeMemory(GIB, GIB), "problem"],
   ["swap", judgeSwap("Filename Type\n"), judgeSwap("Filename Type\n/dev/sda2 partition\n"), "note"],
   [
     "files",
@@ -166,4 +166,18 @@ it.each<[where: string, memberships: string, files: Record<string, string>]>([
       ? `${memberships}\n`
       : (files[path.replace("/sys/fs/cgroup/", "")]?.concat("\n") ?? null);
   expect(controlGroupLimits(read)).toEqual({ memoryBytes: GIB, processors: 0.5 });
+});
+
+it.each([
+  [{ memoryBytes: GIB }, 1, /^ok 1GiB, with space for 3.8 million keys[^;]*$/],
+  [{ memoryBytes: 4 * GIB }, 4, /^ok 4GiB, with space for 15.4 million keys/],
+  [{ memoryBytes: 32 * GIB }, 1, /^problem storage.memory is 32GiB, but .* has 8GiB/],
+  [{ memoryBytes: GIB / 4 }, 4, /^problem .* limit of 64MiB/],
+  [{ cacheBytes: 8 * GIB }, 1, /^problem 8GiB/],
+  [{ sizeBytes: GIB / 64 }, 1, /;note when a store of 16MiB is full/],
+  [{ sizeBytes: GIB / 8 }, 4, /;note when a store of 128MiB is full/],
+])("judges the sizes %j for %i workers on a machine of 8 GiB", (given, workers, expected) => {
+  const storage = { sizeBytes: GIB, cacheBytes: GIB / 16, ...given };
+  const findings = judgeSizes({ storage, workers, data: ["a"], nodes: new Array(3 * workers) }, 8 * GIB);
+  expect(findings.map(({ level, text }) => `${level} ${text}`).join(";")).toMatch(expected);
 });

@@ -1,6 +1,7 @@
 // Goal: a replica without free space refuses values, and still deletes. Method: scripted scenarios on the model network.
 import { describe, expect, it } from "vitest";
 import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
+import { PURPOSE } from "../../src/values/purpose.js";
 
 describe("a replica", () => {
   it("refuses values and accepts deletions when it is out of space, without endless messages (D12)", () => {
@@ -30,6 +31,55 @@ describe("a replica", () => {
     scenario.run();
     scenario.advance(RETRY_TIMEOUT * 3);
     expect(scenario.answers.get(deleted)).toBe("OK at 2 (1)");
+  });
+
+  it("does not begin a deletion that its only peer cannot store, and refuses it early (D12)", () => {
+    const scenario = new Scenario();
+    scenario.replica(2).context.diskFull = true;
+    scenario.invoke(0, set("a"));
+    scenario.run();
+    Object.assign(scenario.replica(0).context, { groupSpace: "full", needsLackingPeer: true, doubtsMajority: true });
+    scenario.replica(1).context.mayVote = false;
+    const refused = scenario.invokeFor(0, RETRY_TIMEOUT * 300, { kind: "delete" });
+    scenario.advance(RETRY_TIMEOUT * 200);
+    expect(scenario.answers.get(refused)).toBe("NOT APPLIED DISKFULL");
+    scenario.replica(1).context.mayVote = true;
+    const deleted = scenario.invoke(0, { kind: "delete" });
+    scenario.advance(RETRY_TIMEOUT * 50);
+    expect(scenario.answers.get(deleted)).toBe("OK at 2 (1)");
+  });
+
+  it.each([
+    ["disk", "DISKFULL"],
+    ["memory", "OOM"],
+  ])("gives its reserve of %s by purpose, and lets consumers wait for it (D12)", (part, code) => {
+    const answersAt = (used: number): (string | undefined)[] =>
+      Object.values(PURPOSE).map((purpose) => {
+        const scenario = new Scenario();
+        const { context } = scenario.replica(0);
+        const usedReserve = { disk: 0, memory: 0, [part]: used };
+        const peer = { usedReserve, windowBytes: Infinity };
+        Object.assign(context, {
+          diskFull: true,
+          hasReserve: true,
+          lacksMemory: part === "memory",
+          votingPeers: [peer, peer],
+        });
+        const operation = { ...set("a"), purpose };
+        const write = scenario.invokeFor(0, RETRY_TIMEOUT * 30, operation);
+        scenario.advance(RETRY_TIMEOUT * 3);
+        const early = scenario.answers.get(write);
+        usedReserve[part] = 0;
+        scenario.advance(RETRY_TIMEOUT * 3);
+        return early ?? `later ${scenario.answers.get(write)}`;
+      });
+    const [no, ok] = [`NOT APPLIED ${code}`, "OK at 1 (null)"];
+    expect([0, 1, 2, 3].map(answersAt)).toEqual([
+      [no, ok, ok, ok],
+      [no, no, ok, ok],
+      [no, no, `later ${ok}`, ok],
+      [no, no, `later ${ok}`, `later ${ok}`],
+    ]);
   });
 
   it("proposes no value while its window is used, but deletes (D12)", () => {

@@ -1,7 +1,7 @@
 // Goal: a node divides its memory so that the cache yields first, and keys are refused before the limit (D37).
-import { describe, expect, it } from "vitest";
-import { memorySizes, parseMemory } from "../../src/config/cache-size.js";
-import { groupFreeMemory } from "../../src/config/machine-limits.js";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { memorySizes, parseMemory, presentMemoryLimit, SHARED_GROUP } from "../../src/config/cache-size.js";
+import { controlGroupLimits, groupFreeMemory } from "../../src/config/machine-limits.js";
 import { judgeMemory, type MemoryState, UNLIMITED_MEMORY } from "../../src/storage/memory-limit.js";
 
 const MIB = 2 ** 20;
@@ -35,6 +35,15 @@ describe("the verdict on memory", () => {
     expect([540, 575, 600].map((keys) => judge({ keys, other: 1550 }, full).openShare)).toEqual([1, 0.25, 0]);
   });
 
+  it.each([1480, 1900])(
+    "has its whole reserve when it becomes full with %i MiB of keys, and uses it part by part",
+    (keys) => {
+      const full = judge({ keys });
+      expect([0, 13, 32, 44].map((more) => judge({ keys: keys + more }, full).usedReserve)).toEqual([0, 1, 2, 3]);
+      expect([full.reserveBytes, judge({ keys: keys + 50 }, full).reserveBytes]).toEqual([50 * MIB, 0]);
+    },
+  );
+
   it("refuses nothing while the keys take little", () => {
     expect(judge({ keys: 100, other: 1900 }).level).toBe("plenty");
   });
@@ -51,6 +60,33 @@ describe("the limit", () => {
       512 * MIB,
     ]);
     expect(["off", "1GiB", 512, "much"].map((given) => parseMemory(given).ok)).toEqual([true, true, false, false]);
+  });
+
+  it("is written as in Kubernetes too, and its error names off", () => {
+    const values = ["512Mi", "OFF", false].map(parseMemory).map((parsed) => parsed.ok && parsed.value);
+    expect(values).toEqual([512 * MIB, 0, 0]);
+    expect(parseMemory("never")).toMatchObject({ problem: expect.stringContaining("or off") });
+  });
+
+  it("follows the control group, and a given one only downwards", () => {
+    const limitsOf = (nodes: number, given?: number): number[] => {
+      const sizes = memorySizes({ kind: "server", nodes, workers: 1 }, given, undefined);
+      return [300, 900].map((group) => presentMemoryLimit(sizes, group * MIB) / MIB);
+    };
+    expect(limitsOf(1)).toEqual([300, 900]);
+    expect(limitsOf(1, 512 * MIB)).toEqual([300, 512]);
+    vi.stubEnv(SHARED_GROUP, "1");
+    onTestFinished(() => void vi.unstubAllEnvs());
+    expect(limitsOf(3)).toEqual([100, 300]);
+  });
+
+  it("is that of an outer group whose folder a container does not see", () => {
+    const files = new Map([
+      ["/proc/self/cgroup", "4:memory:/task/container"],
+      ["/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712"],
+      ["/sys/fs/cgroup/memory/memory.stat", "rss 0\nhierarchical_memory_limit 1000\nhierarchical_memsw_limit 5"],
+    ]);
+    expect(controlGroupLimits((path) => files.get(path) ?? null).memoryBytes).toBe(1000);
   });
 
   it.each([

@@ -13,7 +13,8 @@ import { type Finding, note, ok, problem } from "./finding.js";
 import { checkCertificates, checkRunningNode } from "./health.js";
 import { checkMachine } from "./machine.js";
 import { workerConfigs } from "../../config/workers.js";
-import { type CacheSize, defaultCache } from "../../config/cache-size.js";
+import { defaultCache } from "../../config/cache-size.js";
+import { judgeSizes, type Sizes } from "./sizes.js";
 
 export interface DoctorOptions extends Omit<AdminOptions, "config"> {
   readonly config?: string;
@@ -21,8 +22,8 @@ export interface DoctorOptions extends Omit<AdminOptions, "config"> {
 }
 
 /** The part of a configuration that the checks need. */
-interface Judged extends Pick<ServerConfig, "data"> {
-  readonly storage: Pick<ServerConfig["storage"], "sizeBytes" | "durability"> & CacheSize;
+interface Judged extends Sizes {
+  readonly storage: Pick<ServerConfig["storage"], "durability"> & Sizes["storage"];
   readonly limits: Pick<ServerConfig["limits"], "maxClients">;
 }
 
@@ -30,6 +31,7 @@ const MIB = 2 ** 20;
 const LEAST_BYTES_WITH_PEERS = 64 * MIB;
 const DEFAULTS: Omit<Judged, "data"> = {
   storage: { sizeBytes: 4096 * MIB, durability: "flush", ...defaultCache({ kind: "server", nodes: 1, workers: 1 }) },
+  nodes: [],
   limits: { maxClients: 10_000 },
 };
 
@@ -53,7 +55,7 @@ export async function doctor({ config, dir, ...login }: DoctorOptions, output: O
     }
   }
   const { data, storage, limits } = judged;
-  findings.push(...checkMachine({ maxClients: limits.maxClients, ...storage }));
+  findings.push(...judgeSizes(judged), ...checkMachine(limits.maxClients));
   for (const path of data) {
     findings.push(...(await checkDisk(path, storage.sizeBytes / data.length, storage.durability)));
   }

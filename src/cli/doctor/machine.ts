@@ -1,30 +1,18 @@
 /**
- * Checks of the machine: processors, memory, limits and the clock. The `judge` functions take plain values, so that
+ * Checks of the machine: processors, swap, limits and the clock. The `judge` functions take plain values, so that
  * tests can call them without a real machine.
  */
 import { spawnSync } from "node:child_process";
 import { machineLimits } from "../../config/machine-limits.js";
-import { formatSize } from "../../config/index.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 import { readText } from "../../storage/places/read-text.js";
-import type { CacheSize } from "../../config/cache-size.js";
-import { keysThatFit } from "../../storage/memory-limit.js";
 
-const MIB = 2 ** 20;
-/** Memory of a node without cached values and without its index of keys. */
-const BASE_BYTES = 256 * MIB;
 /** Open files that a node needs besides its clients: sockets to other nodes, volumes, log and libraries. */
 const OTHER_FILES = 128;
 
-export function checkMachine({
-  maxClients,
-  cacheBytes,
-  leastCacheBytes,
-}: CacheSize & { maxClients: number }): Finding[] {
-  const { processors, memoryBytes } = machineLimits();
+export function checkMachine(maxClients: number): Finding[] {
   return [
-    judgeProcessors(processors),
-    judgeMemory(memoryBytes, cacheBytes, leastCacheBytes),
+    judgeProcessors(machineLimits().processors),
     judgeSwap(readText("/proc/swaps")),
     judgeFiles(readText("/proc/self/limits"), maxClients),
     judgeClock(isClockSynchronized()),
@@ -39,14 +27,6 @@ export function judgeProcessors(usable: number): Finding {
     text,
     "give a node two: one for clients, and a spare one for the disk and for V8's compiler, which is busy after each start",
   );
-}
-
-export function judgeMemory(totalBytes: number, cacheBytes: number, leastBytes = cacheBytes): Finding {
-  const size = `${leastBytes < cacheBytes ? `${formatSize(leastBytes)} to ` : ""}${formatSize(cacheBytes)}`;
-  const left = totalBytes - leastBytes - BASE_BYTES;
-  const text = `${formatSize(Math.floor(totalBytes / MIB) * MIB)}, of which storage.cache takes ${size}`;
-  if (left <= 0) return problem("memory", text, "add memory or lower storage.cache: the cache cannot have this size");
-  return ok("memory", `${text}; the rest has space for ${(keysThatFit(left) / 1e6).toFixed(0)} million keys`);
 }
 
 /** `swaps`: /proc/swaps, whose first line is a heading. */

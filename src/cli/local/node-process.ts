@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { EXIT, type ExitCode } from "../../tools/common/exit.js";
 import type { LocalNode } from "./layout.js";
+import { SHARED_GROUP } from "../../config/cache-size.js";
 
 const COMMAND_FILE = fileURLToPath(new URL("../main.js", import.meta.url));
 const MAX_LOG_BYTES = 16 * 2 ** 20;
@@ -118,7 +119,8 @@ export class NodeProcess extends ServerProcess {
     rotateLog(node.logFile);
     const log = openSync(node.logFile, "a", 0o600);
     const logStart = fstatSync(log).size;
-    super(["--config", node.configFile], { log, environment: withoutSettings(process.env), isWorker: false });
+    const environment = { ...withoutSettings(process.env), [SHARED_GROUP]: "1" };
+    super(["--config", node.configFile], { log, environment, isWorker: false });
     closeSync(log);
     this.node = node;
     this.#logStart = logStart;

@@ -19,15 +19,17 @@ import { ADMIN, ANY_TIME, flags, help, ON_ALL_NODES } from "../../redis/plans/co
 import { globMatches } from "../../base/glob.js";
 import { change, type Handler, reply, type ServerState, keylessEntries } from "../calls/plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
+import { shownMemoryLimit } from "../monitoring/memory-limit.js";
+import type { ServerContext } from "../state/server-context.js";
 
-const VALUES: Readonly<Record<string, (server: ServerState) => string>> = {
+const VALUES: Readonly<Record<string, (server: ServerContext) => string>> = {
   appendfsync: ({ config }) => (config.storage.durability === "flush" ? "always" : "no"),
   appendonly: () => "yes",
   bind: ({ config }) => config.listen.host,
   "cluster-enabled": () => "no",
   databases: () => String(DATABASES),
   maxclients: ({ limits }) => String(limits.maxClients),
-  maxmemory: ({ config }) => String(config.storage.memoryBytes ?? 0),
+  maxmemory: (context) => String(shownMemoryLimit(context) ?? 0),
   "maxmemory-policy": () => "noeviction",
   port: ({ port }) => String(port),
   "proto-max-bulk-len": ({ limits }) => String(limits.maxValueBytes),

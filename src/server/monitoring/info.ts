@@ -10,6 +10,7 @@ import type { ServerContext } from "../state/server-context.js";
 import { PLOGDB_VERSION } from "../../services/common/version.js";
 import type { RedisMode } from "../state/client.js";
 import { getHeapStatistics } from "node:v8";
+import { shownMemoryLimit } from "./memory-limit.js";
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = readonly [title: string, fields: (context: ServerContext, mode: RedisMode) => Fields];
@@ -114,7 +115,7 @@ function memoryFields(context: ServerContext): Fields {
   const { cache } = context.scripts;
   const [used, rss] = [usedBytes(context), process.memoryUsage.rss()];
   const total = totalmem();
-  const limit = context.config.storage.memoryBytes ?? 0;
+  const limit = shownMemoryLimit(context) ?? 0;
   return [
     ["used_memory", used],
     ["used_memory_human", humanBytes(used)],

@@ -12,6 +12,7 @@ import { replicaStatus } from "../../services/monitoring/replica-status.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PLOGDB_VERSION } from "../../services/common/version.js";
 import { SERVER_COUNTERS } from "../state/server-counters.js";
+import { shownMemoryLimit } from "./memory-limit.js";
 
 type Kind = "counter" | "gauge";
 
@@ -173,7 +174,7 @@ function healthMetrics(page: Page, context: ServerContext): void {
     "plogdb_memory_limit_bytes",
     "gauge",
     "Bytes of storage.memory, or else of the machine or control group; for a worker, its equal part.",
-    context.config.storage.memoryBytes ?? context.vitals.memoryLimitOf(context.config.nodeId),
+    shownMemoryLimit(context) ?? context.vitals.memoryLimitOf(context.config.nodeId),
   );
 }
 

@@ -5,6 +5,7 @@ import { SystemClock } from "../../node/system-clock.js";
 import { groupFreeMemory, machineLimits } from "../../config/machine-limits.js";
 import { nextTick } from "../../storage/real-timers.js";
 import type { MachineMemory } from "../../node/memory-watch.js";
+import { type MemorySizes, presentMemoryLimit } from "../../config/cache-size.js";
 
 /** All that differs between a real process and a simulated one. */
 export interface Platform {
@@ -35,9 +36,23 @@ export function simulatedPlatform(clock: Clock, random: Random): Platform {
   };
 }
 
-export function realMemory(limitBytes: number): MachineMemory {
-  const groupFree = groupFreeMemory();
-  return { limitBytes, measure: () => ({ residentBytes: residentBytes(), groupFreeBytes: groupFree() }) };
+/** The limits of control groups can change while the process runs. They are read again after this time. */
+const LIMITS_MS = 1000;
+
+export function realMemory(sizes: MemorySizes): MachineMemory {
+  // A program may have replaced `memoryBytes` in a configuration that it has loaded.
+  const { memoryShares: _, ...given } = sizes;
+  const wanted = presentMemoryLimit(sizes) === sizes.memoryBytes ? sizes : given;
+  const read = () => ({
+    atMs: performance.now(),
+    limitBytes: presentMemoryLimit(wanted),
+    groupFree: groupFreeMemory(),
+  });
+  let limits = read();
+  return () => {
+    if (performance.now() >= limits.atMs + LIMITS_MS) limits = read();
+    return { limitBytes: limits.limitBytes, residentBytes: residentBytes(), groupFreeBytes: limits.groupFree() };
+  };
 }
 
 export function processorMs(): number {

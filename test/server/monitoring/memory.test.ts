@@ -16,6 +16,9 @@ it("warns, refuses what adds data, serves the rest, and resumes after deletions"
   const client = cluster.connect(0);
   const backup = join(cluster.directory, "backup");
   await ask("RPUSH", "queue", "first", "second");
+  await ask("RPUSH", "jobs", ...Array.from({ length: 100 }, (_, at) => String(at).padEnd(500, "j")));
+  await ask("XADD", "stream", "1-1", "f", "v".repeat(9000));
+  await ask("XGROUP", "CREATE", "stream", "g", "0");
   await ask("SET", "saved", "1");
   await runCommand(["backup", "--config", cluster.config, "--to", backup], cluster.directory);
   await ask("DEL", "saved");
@@ -37,6 +40,15 @@ it("warns, refuses what adds data, serves the rest, and resumes after deletions"
     '{"bulk":"first"}',
     "1",
   ]);
+  const allowed = [
+    ...["BRPOP absent jobs 1", "LPOP jobs 40", "RENAME jobs old", "XREADGROUP GROUP g c STREAMS stream >"],
+    ...["XACK stream g 1-1", "ACL SETUSER app off", "EVAL redis.call('DEL','a');redis.call('SET','a','1') 0"],
+  ];
+  for (const words of allowed) {
+    await fillTo(1);
+    expect(await ask(...words.split(" ")), words).not.toContain("error");
+  }
+  expect(await ask("EVAL", "#!lua flags=allow-oom\nreturn redis.call('INCR','a')", "0")).toBe("2");
   const restore = await runCommand(
     ["restore", "--config", cluster.config, "--from", backup, "--prefix", "saved"],
     cluster.directory,

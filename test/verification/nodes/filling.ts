@@ -1,7 +1,7 @@
 /**
  * The profile "filling" of `npm run sim`: Redis clients fill the stores of healthy nodes, whose disks are slow and whose merge
  * begins late. A write gets OK or DISKFULL, and a read at another node agrees with that. Lists and deletions work, WAIT
- * counts only stored copies, and FLUSHALL brings the space back.
+ * counts only stored copies, and FLUSHALL brings the space back. Other seeds run backlog.ts.
  */
 import { SteadyCopies } from "../../../src/services/monitoring/steady-copies.js";
 import { REQUEST_MS } from "../../../src/sim/nodes.js";
@@ -12,6 +12,7 @@ import { oneOf } from "../draw.js";
 import { around } from "../swarm/mutants/replaced.js";
 import { SimulatedServer, type Words } from "./connections/server.js";
 import { type Client, HEALTHY, type Profile, type Workload, type World } from "./profile.js";
+import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.js";
 
 /** SMALL is the least size that the manual gives for a node with peers. In a smaller store, merge can take all the headroom. */
 const [ALONE, SMALL, LARGE] = [16 << 20, 64 << 20, 80 << 20];
@@ -178,22 +179,24 @@ export const FILLING: Profile = {
       {},
     ]),
     mostFlushUs: oneOf(random, [200, 2000, 8000]),
+    hasBacklog: random.chance(0.4),
     patienceMs: 120_000,
     tuning: { requestMs: REQUEST_MS, collection: {} },
   }),
-  workload: (world) => new FillingWorkload(world),
+  workload: (world) => new (world.plan.hasBacklog === true ? BacklogWorkload : FillingWorkload)(world),
   cheapSeed: 731_953_889,
-  mustOccur: ["read after OK", "read after DISKFULL", "KEYS", "DEL", "WAIT", "FLUSHALL"],
+  mustOccur: ["read after OK", "read after DISKFULL", "KEYS", "DEL", "WAIT", "FLUSHALL", ...BACKLOG_COUNTS],
   mutants: [
     {
       name: "no-margin-for-values-under-way",
       rule: "D12",
+      plan: { hasBacklog: false },
       apply: around(NativeStore, "headroomBytes", (original, _all, store) => (store.isLowOnSpace() ? 0 : original())),
     },
     {
       name: "wait-counts-full-store",
       rule: "D12",
-      plan: { nodes: 3, capacityBytes: SMALL, firstCapacities: [LARGE, LARGE], mostFlushUs: 200 },
+      plan: { nodes: 3, capacityBytes: SMALL, firstCapacities: [LARGE, LARGE], mostFlushUs: 200, hasBacklog: false },
       apply: around(SteadyCopies, "storingMs", () => Infinity),
     },
   ],

@@ -2,6 +2,7 @@
  * The profile "memory" of `npm run sim`: long names fill the memory of one node, of a majority or of all, under faults and
  * beside the usual clients, whose histories are checked. No node passes its limit, and a read agrees with the reply to
  * each write. At last all names are deleted, and every node must take writes again by itself (D37).
+ * Other seeds run backlog.ts.
  */
 import { type Key, userKey } from "../../../src/base/key.js";
 import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
@@ -11,7 +12,9 @@ import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
 import { oneOf } from "../draw.js";
 import { around } from "../swarm/mutants/replaced.js";
 import { KeyWorkload } from "./keys.js";
-import type { Client, Profile, Workload, World } from "./profile.js";
+import { type Client, HEALTHY, type NodesPlan, type Profile, type Workload, type World } from "./profile.js";
+import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.js";
+import { REQUEST_MS } from "../../../src/sim/nodes.js";
 
 const LIMIT_BYTES = 2 << 20;
 const NAME_BYTES = 3800;
@@ -25,6 +28,15 @@ const SET: Operation = {
   expiryMs: 0,
   returnOld: false,
 };
+
+const TUNING = { collection: {}, repair: { ...DEFAULT_REPAIR, verifySeconds: 2 } };
+
+/** The records of collections alone would take the reserve of LIMIT_BYTES. */
+export function backlogIn(limitedNodes: number): Partial<NodesPlan> {
+  const firstMemories = new Array<number>(limitedNodes).fill(4 * LIMIT_BYTES);
+  const disks = { capacityBytes: 64 << 20, extentBytes: 1 << 20 };
+  return { ...HEALTHY, ...disks, hasBacklog: true, firstMemories, tuning: { ...TUNING, requestMs: REQUEST_MS } };
+}
 
 const ignore = (): void => undefined;
 
@@ -123,16 +135,17 @@ export const MEMORY: Profile = {
       clients: 6,
       thinkMs: 30,
       patienceMs: 180_000,
-      tuning: { collection: {}, repair: { ...DEFAULT_REPAIR, verifySeconds: 2 } },
+      tuning: TUNING,
+      ...(random.chance(0.4) && backlogIn(limited)),
     };
   },
-  workload: (world) => new MemoryWorkload(world),
-  mustOccur: ["OOM", "OOM at peers", "write beside a full node", "closed hash ranges"],
+  workload: (world) => new (world.plan.hasBacklog === true ? BacklogWorkload : MemoryWorkload)(world),
+  mustOccur: ["OOM", "OOM at peers", "write beside a full node", "closed hash ranges", ...BACKLOG_COUNTS],
   mutants: [
     {
       name: "full-node-takes-all-keys",
       rule: "D37",
-      plan: { nodes: 3, firstMemories: [LIMIT_BYTES], faults: [] },
+      plan: { nodes: 3, firstMemories: [LIMIT_BYTES], faults: [], hasBacklog: false, faultyMs: 4000 },
       apply: around(NativeStore, "limitMemory", (original, all, store) => {
         original(...all);
         store.memory = { ...store.memory, openShare: 1 };

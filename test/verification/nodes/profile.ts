@@ -34,6 +34,8 @@ export interface NodesPlan {
   readonly isHealthy?: boolean;
   /** Redis servers take a few busy connections for a crowd, shed them at once, and may brake writers. */
   readonly isOverloaded?: boolean;
+  /** A queue fills the nodes, and its consumers must get them out (backlog.ts). */
+  readonly hasBacklog?: boolean;
   /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
   readonly nodes: number;
   /** See NodesOptions. */

@@ -1,0 +1,8 @@
+/** The limit of memory that clients and operators are shown. */
+import type { ServerContext } from "../state/server-context.js";
+
+/** An open node follows its control group. Undefined: there is no limit. */
+export function shownMemoryLimit({ service, config }: ServerContext): number | undefined {
+  const bytes = service?.stats().memoryLimitBytes;
+  return Number.isFinite(bytes) ? bytes : config.storage.memoryBytes;
+}

@@ -1,0 +1,20 @@
+// Goal: consumers get full nodes out, and a full node beside a dead one answers definitely (D12, D37).
+import { expect, it } from "vitest";
+import { FILLING } from "./filling.js";
+import { backlogIn, MEMORY } from "./memory.js";
+import { runNodes } from "./run.js";
+
+it("drains a queue that has filled a store", { tags: "slow" }, () => {
+  const plan = { hasBacklog: true, nodes: 1, capacityBytes: 16 << 20, firstCapacities: [] };
+  expect(runNodes(FILLING, 1, plan)).toMatchObject({
+    violations: [],
+    counts: { "job taken at a full node": expect.any(Number) },
+  });
+});
+
+it("deletes or refuses beside a dead node, and then catches up", { tags: "slow" }, () => {
+  expect(runNodes(MEMORY, 4, { ...backlogIn(1), nodes: 3 })).toMatchObject({
+    violations: [],
+    counts: { "deletion beside a dead node": 8, "refusal beside a dead node": expect.any(Number) },
+  });
+});

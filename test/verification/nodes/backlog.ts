@@ -1,0 +1,208 @@
+/**
+ * A workload of the profiles "filling" and "memory": a queue in a large structure fills the nodes. Consumers then drain it
+ * while a producer keeps trying, and must get each acknowledged job once. If only one node is full, another one dies first:
+ * each deletion must then be applied or refused. At last every node takes writes and has all keys, without an operator.
+ */
+import { runTask, type Task, waitFor, waitForAll } from "../../../src/base/task.js";
+import type { Host } from "../../../src/sim/nodes.js";
+import { ProcessSwitch } from "../../../src/sim/process-switch.js";
+import { VirtualClock } from "../../../src/sim/virtual-time.js";
+import type { RespValue } from "../../support/reply.js";
+import { oneOf } from "../draw.js";
+import { SimulatedServer, type Words } from "./connections/server.js";
+import type { Client, Workload, World } from "./profile.js";
+import { RespFailure } from "../../support/resp.mjs";
+
+interface Queue {
+  readonly add: (job: string) => Words;
+  /** The last reply has the jobs. */
+  readonly take: readonly Words[];
+}
+
+const TAKE_FIELDS = `local jobs = {}
+for at, id in ipairs(redis.call('SPOP', KEYS[1], 3)) do jobs[at] = redis.call('HGET', KEYS[2], id) redis.call('HDEL', KEYS[2], id) end
+return jobs`;
+const ADD_FIELD = "redis.call('SADD', KEYS[1], ARGV[1]) return redis.call('HSET', KEYS[2], ARGV[1], ARGV[2])";
+const TAKE_ENTRIES = `local found = redis.call('XREADGROUP', 'GROUP', 'g', 'c', 'COUNT', 3, 'STREAMS', KEYS[1], '>')
+for _, entry in ipairs(found and found[1][2] or {}) do redis.call('XACK', KEYS[1], 'g', entry[1]) redis.call('XDEL', KEYS[1], entry[1]) end
+return found`;
+const QUEUES: readonly Queue[] = [
+  { add: (job) => ["LPUSH", "list", job], take: [["BRPOP", "empty", "list", "0.1"]] },
+  { add: (job) => ["LPUSH", "list", job], take: [["MULTI"], ["RPOP", "list", "2"], ["LPOP", "list"], ["EXEC"]] },
+  { add: (job) => ["XADD", "stream", "*", "f", job], take: [["EVAL", TAKE_ENTRIES, "1", "stream"]] },
+  {
+    add: (job) => ["EVAL", ADD_FIELD, "2", "ids", "hash", job.slice(0, 12), job],
+    take: [["EVAL", TAKE_FIELDS, "2", "ids", "hash"]],
+  },
+];
+const JOB_BYTES = 9000;
+/** Strings fill a node quickly, until only so much is left for the queue. */
+const LEFT = { diskBytes: 5 << 20, memoryBytes: 500 << 10 };
+const SESSIONS = Array.from({ length: 8 }, (_, at) => `session:${at}:`.padEnd(6000, "k"));
+
+/** Pages take little memory. So there each job also has a key with a long name, which its consumer deletes. */
+const keyOf = (job: string): string => job.padEnd(3800, "k");
+const isFull = (reply: unknown): boolean => /"(DISKFULL|OOM) /.test(JSON.stringify(reply));
+const isError = (reply: unknown): boolean => [reply].flat().some((one) => one instanceof RespFailure);
+
+export const BACKLOG_COUNTS = ["job taken at a full node", "deletion beside a dead node"];
+
+export class BacklogWorkload implements Workload {
+  readonly #world: World;
+  readonly #clock: VirtualClock;
+  readonly #queue: Queue;
+  readonly #fillsMemory: boolean;
+  readonly #servers = new Map<Host, SimulatedServer>();
+  /** Acknowledged or under way, and not taken yet. */
+  readonly #jobs = new Set<string>();
+  #numbers = 0;
+  #waitsFor: string | null = "the nodes do not fill up";
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#clock = new VirtualClock(world.cluster.time, new ProcessSwitch(), { wallOffsetMs: 0 });
+    this.#fillsMemory = world.plan.firstMemories !== undefined;
+    this.#queue = oneOf(world.random, QUEUES);
+  }
+
+  /** The run's clients only start the workload. */
+  next(client: Client): void {
+    if (this.#numbers === 0) {
+      this.#numbers++;
+      runTask(this.#clock, this.#run());
+    }
+    client.done(true);
+  }
+
+  *#run(): Task<void> {
+    const { hosts } = this.#world.cluster;
+    for (const host of hosts) yield* this.#serve(host);
+    yield* this.#ask([["XGROUP", "CREATE", "stream", "g", "0", "MKSTREAM"]]);
+    yield* this.#addBallast();
+    const lacksKeys = (host: Host): boolean => this.#servers.get(host)?.node.stats().lacksKeys === true;
+    const roomy = (): Host[] => hosts.filter((host) => !isFullHost(host));
+    const isUnequal = (): boolean =>
+      hosts.length === 3 && roomy().length === 2 && hosts.some((host) => isFullHost(host) && lacksKeys(host));
+    for (let refusals = 0; refusals < 10 && !isUnequal(); )
+      refusals = (yield* this.#produce(roomy()[0])) ? 0 : refusals + 1;
+    const [survivor, victim] = roomy();
+    if (isUnequal() && survivor !== undefined && victim !== undefined) yield* this.#deleteWithout(victim, survivor);
+    this.#waitsFor = "the consumers do not drain the queue";
+    const workers = [this.#keepProducing(), this.#consume(), this.#consume(), this.#consume()];
+    yield* waitForAll<void>(workers.map((task) => (done) => runTask(this.#clock, task, done)));
+    yield* this.#consume();
+    this.#waitsFor = "a node stays full, or lacks keys";
+    for (const host of hosts) while (lacksKeys(host) || !(yield* this.#produce(host))) yield* this.#pause(100);
+    this.#waitsFor = null;
+  }
+
+  *#serve(host: Host): Task<void> {
+    while (host.process?.opened?.node.isJoined !== true) yield* this.#pause(50);
+    const [process, { opened }] = [host.process, host.process];
+    yield* waitFor<void>((done) =>
+      this.#servers.set(host, new SimulatedServer(this.#world, host, process, opened, done, "usual")),
+    );
+  }
+
+  *#pause(ms: number): Task<void> {
+    yield* waitFor<void>((done) => this.#clock.after(ms, done));
+  }
+
+  /** Returns the last reply. The only allowed errors are definite, and name the lack of space. */
+  *#ask(commands: readonly Words[], host = oneOf(this.#world.random, this.#world.cluster.hosts)): Task<RespValue> {
+    const replies = yield* waitFor<readonly RespValue[]>((done) => this.#servers.get(host)?.talk([commands], done));
+    const reply = replies.at(-1) ?? null;
+    if (isError(reply) && !isFull(reply) && !JSON.stringify(reply).includes("waited for space"))
+      this.#world.report("backlog", `${commands[0]?.[0]} at ${host.id}: ${JSON.stringify(reply)}`);
+    return reply;
+  }
+
+  *#addBallast(): Task<void> {
+    const { cluster } = this.#world;
+    const hasSpace = ({ process }: Host): boolean => {
+      const store = process?.store;
+      return (
+        !!store &&
+        store.headroomBytes() > LEFT.diskBytes &&
+        store.memory.keyLimitBytes - store.stats().keyBytes > LEFT.memoryBytes
+      );
+    };
+    const [nameBytes, value] = this.#fillsMemory ? [16_000, "v"] : [0, "v".repeat(32_000)];
+    while (cluster.hosts.every(hasSpace))
+      yield* this.#ask([["SET", `${this.#numbers++}:`.padEnd(nameBytes, "k"), value]]);
+  }
+
+  *#produce(host?: Host): Task<boolean> {
+    const job = `job:${this.#numbers++}:`;
+    this.#jobs.add(job);
+    const hasKey = !this.#fillsMemory || !isError(yield* this.#ask([["SET", keyOf(job), "v"]], host));
+    if (hasKey && !isError(yield* this.#ask([this.#queue.add(job.padEnd(JOB_BYTES, "j"))], host))) return true;
+    if (!this.#jobs.delete(job)) this.#world.report("backlog", `the refused ${job} was taken`);
+    yield* this.#pause(50);
+    return false;
+  }
+
+  /** It takes whatever the first consumers free. */
+  *#keepProducing(): Task<void> {
+    for (let added = 0; added < 60; ) if (yield* this.#produce()) added++;
+  }
+
+  *#consume(): Task<void> {
+    while (this.#jobs.size > 0) {
+      const reply = yield* this.#ask(this.#queue.take);
+      const jobs = JSON.stringify(reply).match(/job:\d+:/g) ?? [];
+      if (isError(reply)) this.#world.count("consumer refused");
+      for (const job of jobs)
+        if (!this.#jobs.delete(job)) this.#world.report("backlog", `${job} was refused, or taken twice`);
+      if (this.#fillsMemory && jobs.length > 0) yield* this.#ask([["DEL", ...jobs.map(keyOf)]]);
+      if (jobs.length === 0) yield* this.#pause(50);
+      else if (this.#world.cluster.hosts.some(isFullHost)) this.#world.count("job taken at a full node");
+    }
+  }
+
+  /** The full node lacks some of these keys, and becomes part of every majority. */
+  *#deleteWithout(victim: Host, survivor: Host): Task<void> {
+    const { cluster, random } = this.#world;
+    this.#waitsFor = "deletions beside a dead node do not end";
+    const value = "v".repeat(20_000);
+    const stored: string[] = [];
+    for (const key of SESSIONS) if ((yield* this.#ask([["SET", key, value]], survivor)) === "OK") stored.push(key);
+    cluster.kill(victim);
+    yield* this.#pause(200);
+    const living = cluster.hosts.filter((host) => host !== victim);
+    for (const key of stored) {
+      const isRefused = isError(
+        yield* this.#ask(
+          [
+            oneOf(random, [
+              ["DEL", key],
+              ["PEXPIREAT", key, "1"],
+            ]),
+          ],
+          oneOf(random, living),
+        ),
+      );
+      this.#world.count("deletion beside a dead node");
+      if (isRefused) this.#world.count("refusal beside a dead node");
+      if ((yield* this.#ask([["EXISTS", key]], oneOf(random, living))) !== Number(isRefused))
+        this.#world.report("backlog", `a read of ${key.slice(0, 10)} contradicts its deletion`);
+    }
+    if (isError(yield* this.#ask([["DBSIZE"]], survivor))) this.#world.report("backlog", "DBSIZE is refused");
+    cluster.start(victim);
+    yield* this.#serve(victim);
+    yield* this.#pause(1000);
+    for (const key of stored) yield* this.#ask([["DEL", key]], survivor);
+  }
+
+  waitsFor(): string | null {
+    return this.#waitsFor;
+  }
+
+  check(): void {
+    // Each reply was judged when it came.
+  }
+}
+
+function isFullHost({ process }: Host): boolean {
+  return process?.store?.isLowOnSpace() === true || process?.store?.memory.level === "full";
+}
