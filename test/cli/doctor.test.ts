@@ -4,7 +4,7 @@ import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { checkDisk, judgeCache, judgeFileSystem, judgeFlush, judgeZones } from "../../src/cli/doctor/disk.js";
-import { checkClientPorts, checkStoreSize, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
+import { checkClientPorts, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
 import { checkRunningNode } from "../../src/cli/doctor/health.js";
 import { loadConfig } from "../../src/config/index.js";
 import { accessOf } from "../../src/tools/common/access.js";
@@ -102,7 +102,7 @@ it("notes a store that is too small for a node with peers", () => {
       file,
       JSON.stringify({ ...own, nodes: Object.fromEntries(entries.slice(0, count)), storage: { size } }),
     );
-    return checkStoreSize(loadConfig(file, {}, {}));
+    return judgeSizes(loadConfig(file, {}, {})).filter(({ about }) => about === "storage.size");
   };
   expect(judged(3, "16MiB")).toMatchObject([{ level: "note", action: "raise it to 64MiB or more" }]);
   expect([judged(3, "64MiB"), judged(1, "16MiB")]).toEqual([[], []]);

@@ -28,7 +28,6 @@ interface Judged extends Sizes {
 }
 
 const MIB = 2 ** 20;
-const LEAST_BYTES_WITH_PEERS = 64 * MIB;
 const DEFAULTS: Omit<Judged, "data"> = {
   storage: { sizeBytes: 4096 * MIB, durability: "flush", ...defaultCache({ kind: "server", nodes: 1, workers: 1 }) },
   nodes: [],
@@ -45,7 +44,7 @@ export async function doctor({ config, dir, ...login }: DoctorOptions, output: O
       judged = loaded;
       checkConfig(loaded);
       findings.push(ok("configuration", `${config} is valid`), ...checkClientPorts(loaded));
-      findings.push(...checkStoreSize(loaded), ...checkCertificates(loaded));
+      findings.push(...checkCertificates(loaded));
       const access = accessOf({ ...login, config });
       for (const node of workerConfigs(loaded)) findings.push(...(await checkRunningNode(node, access)));
     } catch (error) {
@@ -73,14 +72,6 @@ export function checkClientPorts({
   if ((placement.groups.length === 1 && masters !== "all") || without.length === 0) return [];
   const text = `SCAN, KEYS and DBSIZE of ${without.join(", ")} can show a cluster client each key at every master`;
   return [note("client ports", text, "add clusterClientPort to every node, if cluster clients list keys")];
-}
-
-/** A smaller store has too little reserve for the writes of its peers. */
-export function checkStoreSize({ nodes, join = [], storage, workers = 1 }: ServerConfig): readonly Finding[] {
-  const leastBytes = LEAST_BYTES_WITH_PEERS * workers;
-  if ((nodes.length <= workers && join.length === 0) || storage.sizeBytes >= leastBytes) return [];
-  const text = "is too small for a node with peers: when it is full, writes and deletions can get -UNKNOWN or -BUSY";
-  return [note("storage.size", text, `raise it to ${leastBytes / MIB}MiB or more`)];
 }
 
 function report(findings: readonly Finding[], output: Output): void {

@@ -13,7 +13,7 @@ const LEAST_MEMORY_BYTES = 320 * MIB;
 /** The least sizes that the simulator fills. A smaller store has no reserve, or its merge takes the space of writes under way. */
 const LEAST_STORE_BYTES = { alone: 16 * MIB, withPeers: 64 * MIB };
 
-export interface Sizes extends Pick<ServerConfig, "data" | "workers"> {
+export interface Sizes extends Pick<ServerConfig, "data" | "workers" | "join"> {
   readonly storage: MemorySizes & Pick<ServerConfig["storage"], "sizeBytes">;
   readonly nodes: readonly unknown[];
 }
@@ -49,11 +49,12 @@ function judgeMemory({ storage, workers = 1 }: Sizes, machineBytes: number): Fin
   return (cacheBytes >= memoryBytes ? problem : note)("memory", text, action);
 }
 
-function judgeStore({ storage: { sizeBytes }, data, nodes, workers = 1 }: Sizes): Finding[] {
-  const leastBytes = LEAST_STORE_BYTES[nodes.length > workers ? "withPeers" : "alone"] * workers * data.length;
+function judgeStore({ storage: { sizeBytes }, data, nodes, join = [], workers = 1 }: Sizes): Finding[] {
+  const leastBytes =
+    LEAST_STORE_BYTES[nodes.length > workers || join.length > 0 ? "withPeers" : "alone"] * workers * data.length;
   if (sizeBytes >= leastBytes) return [];
   const text = `when a store of ${formatSize(sizeBytes)} is full, removals can fail, and writes can end as -UNKNOWN`;
-  return [note("store", text, `raise storage.size to at least ${formatSize(leastBytes)}`)];
+  return [note("storage.size", text, `raise it to ${formatSize(leastBytes)} or more`)];
 }
 
 /** `doctor` judges the free space instead. */
