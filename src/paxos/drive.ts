@@ -227,7 +227,7 @@ function forwardDeletions(context: Context, instance: KeyInstance, effects: Effe
   // Without memory, only operations that enlarge nothing have come so far (D37).
   const needsSpace =
     !context.lacksMemory && instance.operations.some(({ operation }) => purposeOf(operation) === PURPOSE.adds);
-  if (context.doubtsMajority || needsSpace) return;
+  if ((context.doubtsMajority && !context.needsLackingPeer) || needsSpace) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const to = [leader, ...context.peerOrder].find((one) => one !== context.self && !isSuspected(context, one));
   if (to !== undefined) forward(context, instance, to, effects);

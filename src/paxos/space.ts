@@ -21,9 +21,6 @@ import { majorityOf } from "./quorum.js";
  */
 export const SHARE_FOR_MERGE = 2 / 3;
 
-/** The share after which a write is refused, if a peer that lacks keys has given no promise for it. */
-const SHARE_FOR_PROMISE = 1 / 3;
-
 const NO_SPACE = refusal(
   "DISKFULL",
   "the volumes of this node are full; the write was not applied and never will be; delete keys",
@@ -81,7 +78,7 @@ export function refuseUnpromised(context: Context, instance: KeyInstance, effect
   if (instance.round?.phase !== "prepare") return;
   const outcome = context.groupSpace === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS;
   for (const pending of instance.operations) {
-    if (isOnlyHere(instance, pending) && hasWaited(context, pending, SHARE_FOR_PROMISE))
+    if (isOnlyHere(instance, pending) && hasWaited(context, pending))
       finish(context, instance, pending, outcome, effects);
   }
   instance.operations = instance.operations.filter(({ done }) => !done);
@@ -153,7 +150,7 @@ export function awaitSpace(context: Context, instance: KeyInstance, effects: Eff
       operation.kind === "claim"
         ? lacksSpace
         : purposeOf(operation) === PURPOSE.tolerated && (lack === "memory" || (lack === "disk" && isFull));
-    if (!yields && !hasWaited(context, pending, SHARE_FOR_MERGE)) continue;
+    if (!yields && !hasWaited(context, pending)) continue;
     const late = pending.hasLackedSpace ? OUT_OF_SPACE : NO_TURN;
     finish(context, instance, pending, lack === "memory" ? NO_RESERVE : late, effects);
   }
@@ -161,9 +158,9 @@ export function awaitSpace(context: Context, instance: KeyInstance, effects: Eff
   if (!mustAwaitSpace(context, instance)) instance.retryTick = tick + 1;
 }
 
-/** True after this share of the time that the write had left when it began to wait. */
-function hasWaited({ tick }: Context, pending: PendingOperation, share: number): boolean {
-  pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * share);
+/** True if the write has waited for space as long as it may. */
+function hasWaited({ tick }: Context, pending: PendingOperation): boolean {
+  pending.spaceUntilTick ||= tick + Math.ceil((pending.deadlineTick - tick) * SHARE_FOR_MERGE);
   return tick >= pending.spaceUntilTick;
 }
 

@@ -41,7 +41,7 @@ describe("a replica", () => {
     Object.assign(scenario.replica(0).context, { groupSpace: "full", needsLackingPeer: true, doubtsMajority: true });
     scenario.replica(1).context.mayVote = false;
     const refused = scenario.invokeFor(0, RETRY_TIMEOUT * 300, { kind: "delete" });
-    scenario.advance(RETRY_TIMEOUT * 200);
+    scenario.advance(RETRY_TIMEOUT * 280);
     expect(scenario.answers.get(refused)).toBe("NOT APPLIED DISKFULL");
     scenario.replica(1).context.mayVote = true;
     const deleted = scenario.invoke(0, { kind: "delete" });
@@ -60,9 +60,7 @@ describe("a replica", () => {
         const usedReserve = { disk: 0, memory: 0, [part]: used };
         const peer = { usedReserve, windowBytes: Infinity };
         Object.assign(context, {
-          diskFull: true,
-          hasReserve: true,
-          lacksMemory: part === "memory",
+          groupSpace: part === "memory" ? "no-memory" : "full",
           votingPeers: [peer, peer],
         });
         const operation = { ...set("a"), purpose };
