@@ -111,7 +111,7 @@ export async function openRunningNode(
   const names = new PeerNames(clock, (text) => log.warn(text));
   sockets.lookup = names.lookup;
   const seed = Math.floor(Math.random() * 0x1_0000_0000);
-  const memory = settings.storage.memoryBytes === undefined ? undefined : realMemory(settings.storage);
+  const memory = settings.storage.memoryBytes === undefined ? undefined : realMemory(settings.storage, clock);
   const machine = { clock, sockets, seed, memory, processorMs, openStore: storeOpener(settings), ...overrides };
   const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
   if (opened instanceof Error) throw asOpenError(opened);

@@ -242,6 +242,7 @@ export const CONTROLS = byType<ControlMessage>({
   "positions-query": fc.record({ query: wide, keys: fc.array(key, { maxLength: 5 }), positions: targets }),
   "positions-reply": fc.record({ query: wide, doubted: targets }),
   window: fc.record({ bytes: wide }),
+  reserve: fc.record({ disk: wide, memory: wide }),
   heartbeat: fc.record({ sentTick: wide }),
   "load-heartbeat": fc.record({ sentTick: wide, hasClients: fc.boolean(), waitUs: wide }),
   "heartbeat-reply": fc.record(heartbeatReply),

@@ -6,6 +6,7 @@ import { groupFreeMemory, machineLimits } from "../../config/machine-limits.js";
 import { nextTick } from "../../storage/real-timers.js";
 import type { MachineMemory } from "../../node/memory-watch.js";
 import { type MemorySizes, presentMemoryLimit } from "../../config/cache-size.js";
+import { readText } from "../../storage/places/read-text.js";
 
 /** All that differs between a real process and a simulated one. */
 export interface Platform {
@@ -39,18 +40,19 @@ export function simulatedPlatform(clock: Clock, random: Random): Platform {
 /** The limits of control groups can change while the process runs. They are read again after this time. */
 const LIMITS_MS = 1000;
 
-export function realMemory(sizes: MemorySizes): MachineMemory {
+export function realMemory(sizes: MemorySizes, clock: Clock): MachineMemory {
   // A program may have replaced `memoryBytes` in a configuration that it has loaded.
   const { memoryShares: _, ...given } = sizes;
   const wanted = presentMemoryLimit(sizes) === sizes.memoryBytes ? sizes : given;
   const read = () => ({
-    atMs: performance.now(),
+    atMs: clock.tick(),
     limitBytes: presentMemoryLimit(wanted),
     groupFree: groupFreeMemory(),
   });
   let limits = read();
   return () => {
-    if (performance.now() >= limits.atMs + LIMITS_MS) limits = read();
+    // Without a free descriptor, it would seem that no group has a limit.
+    if (clock.tick() >= limits.atMs + LIMITS_MS && readText("/proc/self/cgroup") !== null) limits = read();
     return { limitBytes: limits.limitBytes, residentBytes: residentBytes(), groupFreeBytes: limits.groupFree() };
   };
 }

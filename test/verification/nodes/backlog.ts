@@ -89,7 +89,7 @@ export class BacklogWorkload implements Workload {
     if (isUnequal() && survivor !== undefined && victim !== undefined) yield* this.#deleteWithout(victim, survivor);
     this.#waitsFor = "the consumers do not drain the queue";
     const workers = [this.#keepProducing(), this.#consume(), this.#consume(), this.#consume()];
-    yield* waitForAll<void>(workers.map((task) => (done) => runTask(this.#clock, task, done)));
+    yield* waitForAll<unknown>(workers.map((task) => (done) => runTask(this.#clock, task, done)));
     yield* this.#consume();
     this.#waitsFor = "a node stays full, or lacks keys";
     for (const host of hosts) while (lacksKeys(host) || !(yield* this.#produce(host))) yield* this.#pause(100);
@@ -98,14 +98,14 @@ export class BacklogWorkload implements Workload {
 
   *#serve(host: Host): Task<void> {
     while (host.process?.opened?.node.isJoined !== true) yield* this.#pause(50);
-    const [process, { opened }] = [host.process, host.process];
-    yield* waitFor<void>((done) =>
-      this.#servers.set(host, new SimulatedServer(this.#world, host, process, opened, done, "usual")),
+    const [process, opened] = [host.process, host.process.opened];
+    yield* waitFor<null>((done) =>
+      this.#servers.set(host, new SimulatedServer(this.#world, host, process, opened, () => done(null), "usual")),
     );
   }
 
   *#pause(ms: number): Task<void> {
-    yield* waitFor<void>((done) => this.#clock.after(ms, done));
+    yield* waitFor<null>((done) => this.#clock.after(ms, () => done(null)));
   }
 
   /** Returns the last reply. The only allowed errors are definite, and name the lack of space. */
