@@ -2,8 +2,10 @@
 // all requests. See README.md.
 import { once } from "node:events";
 import { createServer } from "node:http";
+import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
 import { openNode, PlogError } from "plogdb";
+import { documentsAt, RESERVED } from "./documents.mjs";
 
 const MAX_BODY_BYTES = 1 << 20;
 /** The keys of clients are UTF-8, which never has this first byte. So no request can overwrite the list. */
@@ -17,6 +19,7 @@ const { values } = parseArgs({
     nodes: { type: "string" },
     data: { type: "string" },
     http: { type: "string", default: "8001" },
+    admin: { type: "string" },
     size: { type: "string", default: "1GiB" },
   },
 });
@@ -125,6 +128,41 @@ async function transfers(node) {
   return json((await node.list(TRANSFERS).slice()).map((bytes) => JSON.parse(Buffer.from(bytes))));
 }
 
+async function getDocument(node, _request, id) {
+  const document = await documentsAt(node).get(id);
+  return document === null ? [404] : json(document);
+}
+
+async function putDocument(node, request, id) {
+  const document = JSON.parse(await bodyOf(request));
+  const isTags = (tags = []) =>
+    Array.isArray(tags) && tags.length <= 100 && tags.every((tag) => typeof tag === "string");
+  if (typeof document !== "object" || document === null || !isTags(document.tags))
+    throw new HttpError(400, "a document is an object, whose tags are at most 100 texts");
+  await documentsAt(node).put(id, document);
+  return [204];
+}
+
+async function deleteDocument(node, _request, id) {
+  await documentsAt(node).put(id, null);
+  return [204];
+}
+
+async function pageOfDocuments(node, _request, _key, { tag, cursor, limit = "20" }) {
+  if (!/^[1-9]\d?$/.test(limit)) throw new HttpError(400, "limit is 1 to 99");
+  const documents = documentsAt(node);
+  return json({ ...(await documents.page({ tag, cursor, limit: Number(limit) })), stored: await documents.count() });
+}
+
+function changes(node, request) {
+  const left = new AbortController();
+  request.socket.once("close", () => left.abort());
+  async function* lines() {
+    for await (const change of documentsAt(node).changes(left.signal)) yield `${JSON.stringify(change)}\n`;
+  }
+  return [200, lines, { "content-type": "application/x-ndjson" }];
+}
+
 const json = (value) => [200, `${JSON.stringify(value)}\n`, { "content-type": "application/json" }];
 
 /** Method, path, function, and the names in the query. The key is the whole rest of the path, with its slashes. */
@@ -136,6 +174,11 @@ const ROUTES = [
   ["POST", /^\/kv\/(.+)\/increment$/, increment, "by"],
   ["POST", /^\/transfers$/, transfer, "from", "to", "amount"],
   ["GET", /^\/transfers$/, transfers],
+  ["GET", /^\/docs\/(.+)$/, getDocument],
+  ["PUT", /^\/docs\/(.+)$/, putDocument],
+  ["DELETE", /^\/docs\/(.+)$/, deleteDocument],
+  ["GET", /^\/docs$/, pageOfDocuments, "tag", "cursor", "limit"],
+  ["GET", /^\/changes$/, changes],
   ["GET", /^\/stats$/, (node) => json(node.stats())],
 ];
 
@@ -143,7 +186,7 @@ async function handle(node, request) {
   // Not `new URL`, which would make one key of "a/../b" and "b".
   const [path, search = ""] = request.url.split(/\?(.*)/);
   const routes = ROUTES.filter(([, pattern]) => pattern.test(path));
-  if (routes.length === 0) throw new HttpError(404, "try /kv/KEY, /transfers or /stats");
+  if (routes.length === 0) throw new HttpError(404, "try /kv/KEY, /docs, /changes, /transfers or /stats");
   const [, pattern, run, ...names] = routes.find(([method]) => method === request.method) ?? [];
   if (run === undefined)
     throw new HttpError(405, "wrong method", { allow: routes.map(([method]) => method).join(", ") });
@@ -151,28 +194,40 @@ async function handle(node, request) {
   const query = new URLSearchParams(search);
   if ([...query.keys()].some((name) => !names.includes(name) || query.getAll(name).length > 1))
     throw new HttpError(400, "a parameter is unknown or repeated; write a ? in a key as %3F");
-  return run(node, request, decodeURIComponent(pattern.exec(path)[1] ?? ""), Object.fromEntries(query));
+  const key = decodeURIComponent(pattern.exec(path)[1] ?? "");
+  if ([key, ...query.values()].some((name) => name.startsWith(RESERVED)))
+    throw new HttpError(400, "names that begin with %00 are reserved");
+  return run(node, request, key, Object.fromEntries(query));
 }
 
 /** The response to an error. It tells the client whether its write was applied. */
 function failure(error) {
   const text = `${error.message}\n`;
   if (error instanceof HttpError) return [error.status, text, error.headers];
-  if (!(error instanceof PlogError)) return [error instanceof URIError ? 400 : 500, text];
+  if (!(error instanceof PlogError))
+    return [error instanceof URIError || error instanceof SyntaxError ? 400 : 500, text];
   const headers = { "x-plogdb-code": error.code, ...(error.outcome && { "x-plogdb-outcome": error.outcome }) };
   return [error.retryable ? 503 : (STATUSES[error.code] ?? 500), text, headers];
 }
 
 async function main() {
-  const { node: name, nodes, data, http, size } = values;
+  const { node: name, nodes, data, http, admin, size } = values;
   if (!name || !nodes || !data)
     throw new Error("usage: server.mjs --node n1 --nodes n1=HOST:PORT,... --data DIR --http PORT");
-  const node = await openNode({ cluster: "kv-example", node: name, nodes: nodesFrom(nodes), data, storage: { size } });
+  const node = await openNode({
+    cluster: "kv-example",
+    node: name,
+    nodes: nodesFrom(nodes),
+    data,
+    storage: { size },
+    http: admin && `127.0.0.1:${admin}`,
+  });
   const server = createServer(async (request, response) => {
     const [status, body, headers] = await handle(node, request).catch(failure);
-    response
-      .writeHead(status, { "content-type": "text/plain", "x-content-type-options": "nosniff", ...headers })
-      .end(body);
+    response.writeHead(status, { "content-type": "text/plain", "x-content-type-options": "nosniff", ...headers });
+    if (typeof body !== "function") return response.end(body);
+    response.flushHeaders();
+    await pipeline(body, response).catch(() => undefined); // it has broken the connection, so the client begins anew
   });
   const stop = async (exitCode) => {
     server.close();

@@ -1,6 +1,6 @@
 // Goal: the example server works as its README describes, also without one of its three nodes. Method: three processes,
 // started like a reader would, on free ports and with small volumes in a temporary directory.
-import { type ChildProcess, spawn } from "node:child_process";
+import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -99,7 +99,29 @@ async function expectAtomicWrites(servers: readonly [Example, ...Example[]]): Pr
   ]);
 }
 
+async function expectDocuments(one: Example, two: Example): Promise<void> {
+  for (const id of "123") await ask(one, "PUT", `/docs/${id}`, JSON.stringify({ tags: [id === "2" ? "a/" : "a"] }));
+  const first = JSON.parse((await ask(one, "GET", "/docs?tag=a&limit=1")).text) as { cursor: string };
+  expect(first).toMatchObject({ items: [{ id: "1" }], stored: 3 });
+  const second = await ask(two, "GET", `/docs?tag=a&cursor=${first.cursor}`);
+  expect(JSON.parse(second.text)).toMatchObject({ items: [{ id: "3" }], cursor: null });
+  for (const path of ["/docs?cursor=x", "/docs?limit=0", "/kv/%00count"])
+    expect((await ask(one, "GET", path)).status).toBe(400);
+  for (const body of ["{", "null", '{"tags":1}']) expect((await ask(one, "PUT", "/docs/4", body)).status).toBe(400);
+  let feed = "";
+  for await (const chunk of (await fetch(`${two.url}/changes`)).body ?? []) {
+    feed += Buffer.from(chunk as Uint8Array).toString();
+    if (feed.includes("null")) break;
+    if (feed.includes('"3"')) await ask(one, "DELETE", "/docs/3");
+  }
+  expect(feed).toMatch(/"id":"1".*{"id":"3","document":null}/s);
+}
+
 describe("the example server", () => {
+  it("passes its own test under faults", { tags: "slow" }, () => {
+    expect(String(execFileSync(process.execPath, [join(SERVER, "../faults.mjs")]))).toMatch(/are right after .*kill/);
+  });
+
   it("works as its README describes, also without one of three nodes", async () => {
     const [one, two, three] = await startThree();
     expect((await ask(one, "PUT", "/kv/greeting", "hello")).status).toBe(204);
@@ -117,6 +139,7 @@ describe("the example server", () => {
     await expectDistinctKeys(one);
     await expectConditions(two);
     await expectAtomicWrites([one, two, three]);
+    await expectDocuments(one, two);
 
     three.child.kill("SIGKILL");
     await three.ended;
