@@ -20,6 +20,7 @@ export const TINY = {
   hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01",
   import: "--keys 1000 --hot 50 --changes 50 --size 64MiB",
   keys: "--keys 2000 --few 1000 --calls 20",
+  library: "--keys 2000 --runs 1 --seconds 1 --dir $TMPDIR",
   log: `${COMPARISON} --entries 1000`,
   "long-commands": "--members 2000 --size 128MiB",
   moves: "--nodes 3,4 --rate 50 --keys 500 --seconds 1",

@@ -6,10 +6,24 @@ import { join } from "node:path";
 import { freePorts } from "../../../test/support/processes.mjs";
 import { endWithUs } from "../../../test/support/reaper.mjs";
 
-/** Calls `body` with one function for each process, which runs a task there. */
-export async function withLibraryNodes(parent, size, body) {
+/** Calls `body` with one function for each process, which runs a task there. `fill` writes into each stopped store first. */
+export async function withLibraryNodes(parent, size, body, fill) {
   const home = mkdtempSync(join(parent, "library-"));
   const nodes = Object.fromEntries((await freePorts(3)).map((port, at) => [`n${at + 1}`, `127.0.0.1:${port}`]));
+  try {
+    if (fill !== undefined) {
+      await withProcesses(home, nodes, size, async (all) => {
+        for (const task of ["settle", "close"]) await Promise.all(all.map((ask) => ask(task)));
+      });
+      await Promise.all(Object.keys(nodes).map((node) => fill(join(home, node), node)));
+    }
+    return await withProcesses(home, nodes, size, body);
+  } finally {
+    rmSync(home, { recursive: true });
+  }
+}
+
+async function withProcesses(home, nodes, size, body) {
   const children = Object.keys(nodes).map((node) => {
     const options = { cluster: "bench", node, nodes, data: join(home, node), storage: { size, durability: "flush" } };
     return endWithUs(fork(new URL("log-node.mjs", import.meta.url), [JSON.stringify(options)]));
@@ -28,6 +42,5 @@ export async function withLibraryNodes(parent, size, body) {
   } finally {
     for (const child of children) child.kill("SIGKILL");
     await Promise.all(ends);
-    rmSync(home, { recursive: true });
   }
 }

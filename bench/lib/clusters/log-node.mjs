@@ -1,6 +1,8 @@
 // A node of `openNode` with its callers, in one process. It answers each message of library-system.mjs with a measurement.
 import { openNode } from "../../../dist/index.js";
 import { until } from "../../../test/support/processes.mjs";
+import { liveKey } from "../live-key.mjs";
+import { medianOf } from "../table.mjs";
 import { closedLoop } from "../loops.mjs";
 
 const FILL_AT_ONCE = 1000;
@@ -20,6 +22,34 @@ const TASKS = {
     });
     return { writes: load.count - errors, errors, ...load.latencies.summary() };
   },
+
+  async batch({ callers, seconds, ids, value }) {
+    const anyId = () => String(Math.floor(Math.random() * ids)).padStart(9, "0");
+    const load = await closedLoop(callers, seconds, (done) => {
+      const index = { type: "sortedSet.set", key: "index", member: anyId(), score: 0 };
+      node.batch([{ type: "put", key: `doc/${anyId()}`, value }, index]).then(done);
+    });
+    return { writes: load.count };
+  },
+
+  /** The median times of a `get` and of a page, in turns and at random places. */
+  async page({ keys, limit, seconds }) {
+    const anyKey = () => liveKey(Math.floor(Math.random() * (keys - limit)));
+    const [gets, pages] = [[], []];
+    for (const endMs = performance.now() + 1000 * seconds; performance.now() < endMs; ) {
+      const beganMs = performance.now();
+      const value = await node.get(anyKey());
+      const gotMs = performance.now();
+      const entries = await node.range({ gte: anyKey(), limit }).toArray();
+      pages.push(performance.now() - gotMs);
+      gets.push(gotMs - beganMs);
+      if (value === null || entries.length !== limit) throw new Error("keys are missing");
+    }
+    return { getUs: 1000 * medianOf(gets), pageUs: 1000 * medianOf(pages) };
+  },
+
+  settle: () => node.settled,
+  close: () => node.close(),
 
   async fill({ entities, entries, value }) {
     for (const entity of entities) {
