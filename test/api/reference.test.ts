@@ -7,6 +7,7 @@ import { describe, expect, it } from "vitest";
 import { readReference } from "../../scripts/reference.mjs";
 import "../support/built.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { blocksOf } from "../support/manual.js";
 
 const RUNNER = fileURLToPath(new URL("run-examples.mjs", import.meta.url));
 const CALLS = [ReflectionKind.Function, ReflectionKind.Method, ReflectionKind.Constructor, ReflectionKind.Accessor];
@@ -60,4 +61,10 @@ describe("the API reference", { tags: "slow", timeout: 300_000 }, () => {
     const wrong = ['store.has("k"); // => true', 'await node.put("k", "v");', 'await store.put("k", "v", { ttl: 1 });'];
     expect(failuresOf([...wrong, 'store.has("k"); // => false'])).toMatchObject(wrong.map((code) => ({ code })));
   });
+});
+
+it("the programs for a key-value server in the manual work, also the lock", () => {
+  const programs = blocksOf("docs/use/kv-server.md").map(({ text }) => text);
+  expect(programs.join()).toContain("function lock(");
+  expect(failuresOf(programs)).toEqual([]);
 });
