@@ -9,7 +9,7 @@
  */
 export const PROTOCOL_VERSION = 16;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
-export const NEWEST_LEVEL = 13;
+export const NEWEST_LEVEL = 16;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
 export const NEWEST_GROUP_LEVEL = 9;
 /** Peers that support only lower versions are refused. */
@@ -57,6 +57,8 @@ export const MEMORY_VERSION = 15;
 export const STREAM_VERSION = 16;
 /** The first protocol version in which peers report their reserves, and a Forward names its purpose (D12). */
 export const RESERVE_VERSION = 16;
+/** The horizons of databases, without which an older node would bring flushed keys back (E1). */
+export const FLUSH_LEVEL = 16;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [

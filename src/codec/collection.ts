@@ -5,6 +5,7 @@
 import type { ByteReader } from "../base/cursor.js";
 import { type KeyState, keyState } from "./anti-entropy.js";
 import { checked, choice, flag, type Format, list, messages, optional, readMessage, record, varint } from "./format.js";
+import { byDatabase, type FlushState, flushState } from "./flush.js";
 
 /** The keys of a group are divided into this many hash ranges. */
 export const HASH_RANGES = 4096;
@@ -94,6 +95,21 @@ export interface HorizonsReply {
   readonly frozen: readonly (readonly [range: number, attempt: number])[];
   /** The registers that the query named. */
   readonly registers: readonly HeldRegister[];
+  /** Only for peers that support protocol version 16. */
+  readonly flushes?: FlushNotes | undefined;
+}
+
+export interface FlushNotes {
+  readonly state: FlushState;
+  /** By database, the attempt to flush it for which the sender is frozen, or 0. */
+  readonly frozen: readonly number[];
+}
+
+/** What the sender knows of flushes (E5). Only for peers that support protocol version 16. */
+export interface FlushesMessage {
+  readonly type: "flushes";
+  readonly state: FlushState;
+  readonly isAnswer: boolean;
 }
 
 export type CollectionMessage =
@@ -104,7 +120,8 @@ export type CollectionMessage =
   | FreezeRefusedMessage
   | DecidedMessage
   | HorizonsQuery
-  | HorizonsReply;
+  | HorizonsReply
+  | FlushesMessage;
 
 const range = checked(varint, (value) => value < HASH_RANGES);
 
@@ -123,6 +140,16 @@ const sums: Format<SurveyMessage["sums"]> = {
   read: (reader) => [reader.u32(), reader.u32(), reader.u32(), reader.u32()],
 };
 
+const notes = record<FlushNotes>({ state: flushState, frozen: byDatabase });
+
+/** Older releases end the message before this field. */
+const lastNotes: Format<FlushNotes | undefined> = {
+  write: (out, value) => {
+    if (value !== undefined) notes.write(out, value);
+  },
+  read: (reader) => (reader.remaining > 0 ? notes.read(reader) : undefined),
+};
+
 /** The order of the types and of their fields is part of the wire format: append only. */
 const FORMAT = messages<CollectionMessage>({
   hold: record({ range, token: varint }),
@@ -138,7 +165,9 @@ const FORMAT = messages<CollectionMessage>({
     horizons: list(pair, HASH_RANGES),
     frozen: list(pair, HASH_RANGES),
     registers: list(record({ range, state: optional(keyState) }), HASH_RANGES),
+    flushes: lastNotes,
   }),
+  flushes: record({ state: flushState, isAnswer: flag }),
 });
 
 export const encodeCollection = FORMAT.write;

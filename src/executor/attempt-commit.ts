@@ -9,6 +9,8 @@ import type { Steps } from "./deadlines.js";
 import { hasPages } from "./guesses.js";
 import { Offers } from "./hosts/guest.js";
 import type { Job } from "./job.js";
+import { runTask } from "../base/task.js";
+import type { FlushGuard } from "./lists/flush-guard.js";
 import { Latch } from "./latch.js";
 import type { Loads, PageStore, Refusal } from "./loads.js";
 import { changesOf, purposeOfRun, type RunResult } from "./run.js";
@@ -31,6 +33,8 @@ export interface FinalRun {
   readonly nowMs: number;
   readonly jobs: readonly Job[];
   readonly claimed: readonly Key[];
+  /** If a call flushes a database. */
+  readonly guard: FlushGuard | undefined;
   /** After a commit, it has the new states. */
   readonly loads: Loads;
   readonly steps: Steps;
@@ -69,24 +73,35 @@ export class AttemptCommit {
   /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
   #commit(unwritten: RunResult["pages"]): void {
     const { commits, pages, clock, requestTicks } = this.#parts;
-    const { run, jobs, steps, onBegin } = this.#final;
+    const { run, jobs, steps, onBegin, guard } = this.#final;
     const branches = branchesOf(this.#final);
     const meter = jobs[0]?.call.meter;
     const bytes = sumOf(branches, intentBytesOf) + (unwritten.length > 0 ? bytesOfPages(run) : 0);
     const written = new Latch();
-    let refusal: Refusal | null = null;
+    let refusal: CommitOutcome | null = null;
     const onOutcome = (outcome: CommitOutcome): void => {
       meter?.end();
       // Pages that are still on their way cannot be discarded.
       written.whenOpen(() => this.#end(branches, refusal ?? outcome));
     };
     const offers = this.offersOf(run);
+    const whenOffered = (then: () => void): void =>
+      written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then));
     const terms: Terms = {
+      flushes: guard !== undefined,
       receipt: offers,
       purpose: purposeOfRun(run),
       awaitsWrites: unwritten.length > 0,
       onAnswer: () => steps.onAnswer("majority"),
-      whenReady: (then) => written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then)),
+      whenReady: (then) => {
+        if (guard === undefined) whenOffered(then);
+        else {
+          runTask(clock, guard.check(run.usedKeys), (problem) => {
+            refusal ??= problem;
+            whenOffered(then);
+          });
+        }
+      },
       mayDecide: () => {
         if (refusal !== null || !this.mayDecide(run)) return false;
         steps.begin(UNDECIDED, branches.length, bytes);
@@ -101,7 +116,7 @@ export class AttemptCommit {
     commits.commit(branches, ageOf(jobs, tick), Math.max(tick, steps.expectedEndTick) + requestTicks, onOutcome, terms);
     if (unwritten.length === 0) return;
     const onWritten = (problem: PageRefusal | null): void => {
-      refusal = problem && { status: "not-applied", code: problem.code, message: problem.message };
+      refusal ??= problem && { status: "not-applied", code: problem.code, message: problem.message };
       written.open();
     };
     pages.write(unwritten, onWritten, terms.purpose);

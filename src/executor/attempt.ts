@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import type { Random } from "../base/random.js";
-import { runTask } from "../base/task.js";
+import { runTask, type Task } from "../base/task.js";
 import type { KeyState } from "../values/content.js";
 import { LimitError } from "../values/errors.js";
 import { ageOf, AttemptClaims, type ClaimParts, keepsLosing } from "./attempt-claims.js";
@@ -15,7 +15,8 @@ import { Steps } from "./deadlines.js";
 import { hasGuessedRight } from "./guesses.js";
 import type { Errand, Job } from "./job.js";
 import { MAX_RUN_KEYS, tooManyBytes } from "./limits.js";
-import { type Lister, ListLoads } from "./lists/list-loads.js";
+import { type Lister, ListLoads, type MissedList } from "./lists/list-loads.js";
+import { FlushGuard } from "./lists/flush-guard.js";
 import { Loads, type Refusal } from "./loads.js";
 import { type RunResult, runCalls, stoppedRun } from "./run.js";
 import { AttemptTasks, type TaskParts } from "./tasks/attempt-tasks.js";
@@ -69,6 +70,7 @@ export class Attempt implements Errand {
   readonly #beganTick: number;
   #run: RunResult | null = null;
   #lists: ListLoads | undefined;
+  #guard: FlushGuard | undefined;
   #tasks: AttemptTasks | null = null;
   #isOverworked = false;
   #runs = 0;
@@ -261,12 +263,18 @@ export class Attempt implements Errand {
       this.#runCalls();
       return;
     }
-    this.#lists ??= new ListLoads();
     if (this.#loads.states.size > 1) this.#loads.areJoint = false;
     this.#steps.beginWork();
-    runTask(this.#parts.clock, this.#lists.load(this.#parts.lister(), missedLists), (failure) =>
+    runTask(this.#parts.clock, this.#list(missedLists), (failure) =>
       failure === null ? this.#runCalls() : this.#failAlone(failure),
     );
+  }
+
+  *#list(missed: readonly MissedList[]): Task<CallFailure | null> {
+    const lister = this.#parts.lister();
+    if (lister !== null && missed.some(({ filter }) => filter.isForFlush === true))
+      yield* (this.#guard ??= new FlushGuard(lister)).hold(missed);
+    return yield* (this.#lists ??= new ListLoads()).load(lister, missed);
   }
 
   /** Ends the attempt if a load has failed that a call needs. The other calls run again. */
@@ -294,7 +302,17 @@ export class Attempt implements Errand {
       const [nowMs, claimed] = [this.#nowMs, this.#claims.keys];
       const onBegin = (): void => this.#tasks?.endRenewals();
       const done = (outcome: CommitOutcome): void => this.#onCommitted(run, outcome);
-      new AttemptCommit(this.#parts, { run, nowMs, jobs, claimed, loads, steps, onBegin, done }).begin();
+      new AttemptCommit(this.#parts, {
+        run,
+        nowMs,
+        jobs,
+        claimed,
+        guard: this.#guard,
+        loads,
+        steps,
+        onBegin,
+        done,
+      }).begin();
     }
   }
 
@@ -374,6 +392,7 @@ export class Attempt implements Errand {
 
   #end(outcomeOf: (index: number) => CallOutcome | null, states: Ending["states"] = null): void {
     assert(!this.#hasEnded, "an attempt ends once");
+    this.#guard?.release();
     this.#hasEnded = true;
     this.#claims.end();
     this.#tasks?.end();

@@ -29,6 +29,7 @@ import type { ReplicaSet } from "./replica-set.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
 import { ClusterLevels } from "./cluster-level.js";
+import { NodeFlushes } from "./flushes.js";
 import { openTransactions } from "./open-transactions.js";
 import { hashKey } from "../base/hash.js";
 import { hashBytes } from "../base/hash.js";
@@ -82,6 +83,7 @@ export class Node implements KeyService {
   readonly commits: Transactions;
   readonly pages: Pages;
   readonly executor: Executor;
+  readonly flushes: NodeFlushes;
   readonly #level: ClusterLevels;
   readonly #parts: GroupedParts;
   readonly #replicas: ReplicaSet;
@@ -113,7 +115,9 @@ export class Node implements KeyService {
     this.commits = this.#newTransactions();
     this.pages = this.#newPages();
     this.executor = this.#newExecutor();
+    this.flushes = new NodeFlushes({ ...parts, keys: this, commits: this.commits });
     parts.set.onOpened = (replica) => {
+      this.flushes.attach(replica.flushes);
       replica.attach({
         transactions: this.commits.figures,
         onBlocked: (key) => this.commits.unblock(key),
@@ -535,6 +539,7 @@ export class Node implements KeyService {
   close(done: () => void): void {
     this.commits.resolutions.flush();
     this.#isClosing = true;
+    this.flushes.close();
     this.#calls.close();
     this.#level.close();
     this.commits.close();

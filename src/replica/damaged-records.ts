@@ -31,7 +31,10 @@ export function repairDamaged(host: DamageHost, key: Key, position: number): voi
     return;
   }
   if (!isReplicated(key)) {
-    const isKept = slotNotes.rewrite(key) || ranges.rewrite(key, context.lossAll, host.turns.nextToken);
+    const isKept =
+      slotNotes.rewrite(key) ||
+      ranges.databases.rewrite(key) ||
+      ranges.rewrite(key, context.lossAll, host.turns.nextToken);
     host.onAlarm(`damaged record: a note of this node, ${where}; it is ${isKept ? "written again" : "deleted"}`);
     host.turns.schedule();
     return;

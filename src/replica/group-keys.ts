@@ -253,6 +253,7 @@ export class GroupKeys {
   #chosen(key: Key, records: LoadedKey): Pick<ListedKey, "entry" | "onDisk"> {
     const { context, ranges, slots } = this.#parts;
     const { bucket } = records;
+    if (ranges.databases.pauseOf(key) === "frozen") return UNKNOWN;
     if (ranges.isFrozenAmong(bucket, bucket + 1) || !slots.isOpen(key)) return UNKNOWN;
     const absent = ranges.absentAs(key, rangeOfBucket(bucket));
     const { position, header, value } = newestRecord(records);

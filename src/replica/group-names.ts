@@ -56,6 +56,8 @@ export interface NameSource {
   readonly isConfirmed: boolean;
   /** A peer runs version 0.1.0, which answers no question of a service. */
   readonly hasMutePeer: boolean;
+  /** Only the names of an open database count (E6). */
+  readonly flushPhaseOf?: (database: number) => "frozen" | "clearing" | "open";
 }
 
 /** Valid until the caller returns to the event loop. */

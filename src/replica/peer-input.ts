@@ -10,6 +10,7 @@ import type { Context } from "../paxos/context.js";
 import type { Message } from "../paxos/message.js";
 import type { Collection } from "./collection/collection.js";
 import type { Counters } from "./common/counters.js";
+import type { FlushReminders } from "./flush/reminders.js";
 import type { Inspections } from "./inspect.js";
 import type { Pulse } from "./loop/pulse.js";
 import type { TurnLoop } from "./loop/turn.js";
@@ -26,6 +27,7 @@ interface PeerInputHost {
   readonly repair: Repair;
   readonly inspections: Inspections;
   readonly collection: Collection;
+  readonly reminders: FlushReminders;
   readonly counters: Counters;
   isServing(): boolean;
   /** For the log. */
@@ -87,7 +89,9 @@ export class PeerInput implements TransportSink {
         if (this.#mayAnswer(peer)) repair.onMessage(peer, message);
       },
       onCollection: (message) => {
-        if (this.#mayAnswer(peer)) collection.onMessage(peer, message);
+        if (!this.#mayAnswer(peer)) return;
+        if (message.type === "flushes") this.#host.reminders.onMessage(peer, message);
+        else collection.onMessage(peer, message);
       },
       onBad: (reason) => transport.disconnect(peer, `unreadable frame: ${reason}`),
     };

@@ -21,6 +21,8 @@ import { NodeError } from "./common/node-error.js";
 import { connectPulse } from "./connect-pulse.js";
 import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
+import { FlushParticipant } from "./flush/participant.js";
+import { FlushReminders } from "./flush/reminders.js";
 import { GroupKeys } from "./group-keys.js";
 import { Inspections } from "./inspect.js";
 import { countBySlot, countLiveKeys } from "./key-counts.js";
@@ -69,6 +71,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   readonly #stall: EventLoopStall;
   readonly #pulse: Pulse;
   readonly moves: RangeMoves;
+  readonly flushes: FlushParticipant;
+  readonly #reminders: FlushReminders;
   /** Each takes a debt of this replica out of the node's budget. */
   readonly #endDebts: readonly (() => void)[];
   readonly #endExamination: () => void;
@@ -102,6 +106,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     const { majority } = this.#sessions;
     this.#requests = new Requests({ majority, clock, context, turns, clients, counters, requestTicks, stall });
     this.#repair = this.#newRepair();
+    this.flushes = this.#newFlushes();
+    this.#reminders = new FlushReminders(context, this.#sessions, this.flushes);
     this.#collection = this.#newCollection();
     this.#expiry = new Expiry({
       ...{ context, store, clients, counters, turns },
@@ -138,6 +144,20 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     });
   }
 
+  #newFlushes(): FlushParticipant {
+    const { store, budget, group } = this.#parts;
+    return new FlushParticipant({
+      ...this.#parts,
+      turns: this.#turns,
+      account: budget.account("flush"),
+      names: () => this.groupNames(group),
+      mayLackVotes: () => this.#repair.stats.restoring || store.stats().corruptKeys > 0,
+      hasHorizons: () => this.#collection.isRestored,
+      isImporting: () => this.moves.isImporting,
+      losses: () => this.nodeIds.map((_, replica) => this.#sessions.boundLoss(replica)),
+    });
+  }
+
   #newCollection(): Collection {
     return connectCollection({
       parts: this.#parts,
@@ -145,7 +165,9 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       sessions: this.#sessions,
       losses: this.#losses,
       acceptsLoss: () => this.#repair.antiEntropy.acceptsLoss,
-      mustYield: () => this.#repair.antiEntropy.waitsForRanges || this.moves.mustYield,
+      mustYield: () =>
+        this.#repair.antiEntropy.waitsForRanges || this.moves.mustYield || this.#parts.ranges.databases.isPaused,
+      flushes: this.flushes,
       expiredValues: () => this.#expiry.waiting,
       isRestoring: () => this.#repair.stats.restoring,
       isServing: () => this.isServing,
@@ -160,7 +182,12 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     const [sessions, turns, repair, inspections] = [this.#sessions, this.#turns, this.#repair, this.#inspections];
     const [pulse, collection, counters] = [this.#pulse, this.#collection, this.#counters];
     const parts = { ...this.#parts, pulse, sessions, turns, repair, inspections, collection, counters };
-    return new PeerInput({ ...parts, isServing: () => this.isServing, onPeer: events.onPeer.bind(events) });
+    return new PeerInput({
+      ...parts,
+      reminders: this.#reminders,
+      isServing: () => this.isServing,
+      onPeer: events.onPeer.bind(events),
+    });
   }
 
   #newLosses(): Losses {
@@ -372,6 +399,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       hasAllVotes: mayVote && !lossOpen,
       isConfirmed: ready.length + 1 >= majorityOf(replicas),
       hasMutePeer: ready.some(({ version }) => version < RELAY_VERSION),
+      flushPhaseOf: (database) => this.flushes.phaseOf(database),
     });
   }
 
@@ -469,6 +497,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     // A success proves the durability of a record only if all earlier batches succeeded too (P29, P31).
     this.#record.onDurable(this.#turns.endedThrough, status);
     this.#collection.onDurable(token, status);
+    if (this.isServing) this.flushes.advance();
     if (status === "ok" && this.#record.putCopy()) this.#turns.schedule();
   }
 
@@ -599,6 +628,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     if (this.#state === "serving") {
       this.#repair.antiEntropy.beat();
       this.#collection.beat();
+      this.flushes.advance();
+      if (this.#parts.ranges.databases.hasHorizons) this.#reminders.beat();
       this.moves.beat();
       this.#expiry.beat();
     }

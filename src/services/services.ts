@@ -16,6 +16,8 @@ import { NodeCalls } from "./common/node-calls.js";
 import { announceStop, followStops } from "./common/planned-stop.js";
 import { clockUntil } from "./common/timers.js";
 import { ClusterKeys } from "./keys/cluster-keys.js";
+import type { Lister } from "../executor/lists/list-loads.js";
+import type { NodeFlushes } from "../node/index.js";
 import { Flush } from "./keys/flush.js";
 import { ClusterQueries } from "./monitoring/cluster-queries.js";
 import { SteadyCopies } from "./monitoring/steady-copies.js";
@@ -38,7 +40,7 @@ import { ChangeStreams } from "./notifications/change-streams.js";
 /** The parts of an open node that the services use. */
 export interface ServedNode
   extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings" | "notes"> {
-  readonly service: KeyService & ReachedParts & { readonly clusterLevel: number };
+  readonly service: KeyService & ReachedParts & { readonly clusterLevel: number; readonly flushes?: NodeFlushes };
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
 }
@@ -121,8 +123,9 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const slotSizes = new SlotSizes({ ...parts, storeLimits });
   map.whyNeeded = (id, done) => void whyNeeded({ map, queries }, id).then(done);
   const clusterKeys = new ClusterKeys({ ...parts, requestMs, random });
-  const flush = new Flush({ ...parts, executor, requestMs, random }, clusterKeys);
-  executor.lister = clusterKeys;
+  const flushing = { flushes: service.flushes, clusterLevel: () => service.clusterLevel };
+  const flush = new Flush({ ...parts, ...flushing, executor, requestMs, random }, clusterKeys);
+  executor.lister = listerOf(clusterKeys, flush);
   const orders = new Orders({ config, source, layout, map, spares, queries, slotSizes, clock }, calls);
   const own = config.nodes.find(({ id }) => id === nodeId);
   if (own !== undefined) reportAddresses({ ...background, map, isReady: () => isReady(reported) }, own);
@@ -144,6 +147,15 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
       closed.abort();
       for (const part of [flush, clusterKeys, orders, streams, calls]) part.close();
     },
+  };
+}
+
+function listerOf(keys: ClusterKeys, flush: Flush): Lister {
+  return {
+    walk: keys.walk.bind(keys),
+    count: keys.count.bind(keys),
+    findOthers: keys.findOthers.bind(keys),
+    hold: flush.hold.bind(flush),
   };
 }
 

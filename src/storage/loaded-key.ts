@@ -1,6 +1,6 @@
 /** Creates and reads the reusable objects that `Store.load` fills. */
 import type { Key } from "../base/key.js";
-import { HEADER_BYTES, type LoadedKey, type SlotView, type Store } from "./store.js";
+import { HEADER_BYTES, type HiddenRecords, type LoadedKey, type SlotView, type Store } from "./store.js";
 
 function emptySlot(): SlotView {
   return { position: 0, floor: 0, lsn: 0, header: new Uint8Array(HEADER_BYTES), valueBytes: 0, value: null };
@@ -39,4 +39,16 @@ export function loadKey(store: Pick<Store, "load">, key: Key): LoadedKey {
 /** The record with the highest position. It has no meaning if the key has no record. */
 export function newestRecord({ slots, slot }: LoadedKey): SlotView {
   return slot[slots === 2 ? 1 : 0];
+}
+
+/** Makes the hidden ones among the loaded keys look absent. */
+export function hideLoaded(hidden: HiddenRecords, keys: readonly Key[], results: LoadedKey[]): void {
+  for (const [at, key] of keys.entries()) {
+    const found = resultAt(results, at);
+    if (found.slots === 0 || found.corrupt) continue;
+    const { position, header, value } = newestRecord(found);
+    if (!hidden.isHidden(key, position, header)) continue;
+    hidden.onHidden(key, header, value);
+    found.slots = 0;
+  }
 }

@@ -25,6 +25,7 @@ import {
 import {
   type Cursor,
   DIGEST_BUCKETS,
+  type HiddenRecords,
   type KeyVisitor,
   type LoadedKey,
   type MergeOptions,
@@ -35,6 +36,7 @@ import {
   type StoreStats,
   type StoreStatus,
 } from "./store.js";
+import { hideLoaded } from "./loaded-key.js";
 import type { MemoryState } from "./memory-limit.js";
 
 /**
@@ -179,6 +181,7 @@ class NamespacedStore implements Store {
   /** Number of unanswered reads. */
   #reads = 0;
   #nextReads: NextRead[] = [];
+  #hidden: HiddenRecords | null = null;
 
   constructor(number: number, store: Store, shared: SharedStore, sink: StoreSink, later: Later) {
     this.#number = number;
@@ -242,10 +245,16 @@ class NamespacedStore implements Store {
 
   load(keys: readonly Key[], results: LoadedKey[], newestValues?: number): void {
     assert(this.#phase !== "closed", "load after close");
-    if (!this.#hasPrefix) {
-      this.#store.load(keys, results, newestValues);
-      return;
-    }
+    if (this.#hasPrefix) this.#loadPrefixed(keys, results, newestValues);
+    else this.#store.load(keys, results, newestValues);
+    if (this.#hidden !== null) hideLoaded(this.#hidden, keys, results);
+  }
+
+  hide(records: HiddenRecords | null): void {
+    this.#hidden = records;
+  }
+
+  #loadPrefixed(keys: readonly Key[], results: LoadedKey[], newestValues?: number): void {
     empty(this.#keys);
     for (const key of keys) this.#keys.push(this.#inStore(key));
     this.#store.load(this.#keys, results, newestValues);
@@ -410,8 +419,15 @@ class NamespacedStore implements Store {
   #visitorOf(visit: KeyVisitor): KeyVisitor {
     return (key, position, header) => {
       // A key without a namespace prefix can have any hash, so it can appear among the keys of any namespace.
-      if (namespaceOf(key) === this.#number) visit(keyInNamespace(key), position, header);
+      if (namespaceOf(key) !== this.#number) return;
+      const own = keyInNamespace(key);
+      // The header of a damaged key says nothing about its newest record.
+      if (this.#hidden?.isHidden(own, position, header) !== true || this.#isCorrupt(key)) visit(own, position, header);
     };
+  }
+
+  #isCorrupt(stored: Key): boolean {
+    return this.#store.newest(stored) === "corrupt";
   }
 
   forEachKey(visit: KeyVisitor): void {

@@ -301,6 +301,9 @@ export interface Store {
    */
   load(keys: readonly Key[], results: LoadedKey[], newestValues?: number): void;
 
+  /** @internal Loads and iterations pass over these records. Null ends that. Only the store of a replica has it. */
+  hide?(records: HiddenRecords | null): void;
+
   /**
    * The value of the key's newest record, as a copy that belongs to the caller. Null: the key is absent. Much cheaper
    * than `load` if only the value is needed.
@@ -626,4 +629,11 @@ export interface BulkAccess extends NameAccess {
   listUndecided(cursor: Cursor, limit: number): Iterable<number>;
   /** Flags the newest records in these ranges of LSNs as chosen. No replica may use the store meanwhile (D32). */
   markChosen(cursor: Cursor, limit: number, bounds: readonly number[]): void;
+}
+
+/** @internal Keys that count as absent until they are deleted. Each is judged by its newest record. */
+export interface HiddenRecords {
+  isHidden(key: Key, position: number, header: Uint8Array): boolean;
+  /** A load has met the key. It must not load again during this call. */
+  onHidden(key: Key, header: Uint8Array, value: Uint8Array | null): void;
 }

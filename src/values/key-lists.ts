@@ -19,6 +19,8 @@ export interface KeyFilter {
   readonly type?: string | undefined;
   /** A name must also match one of these patterns. Default: it need not. */
   readonly visible?: readonly string[] | undefined;
+  /** The call commits only if the database has no further key (E9). */
+  readonly isForFlush?: boolean;
 }
 
 export interface KeyPage {

@@ -21,6 +21,10 @@ export interface Lister {
   /** Visits the pages from a rank on, until `visit` returns false. */
   walk(filter: KeyFilter, from: number, visit: (page: RankedPage) => boolean): Task<ListProblem | null>;
   count(filter: KeyFilter): Task<number | ListProblem>;
+  /** Some keys of the database besides the known ones. Empty: there are none. */
+  findOthers(database: number, known: ReadonlySet<Key>): Task<readonly Key[] | ListProblem>;
+  /** Lets the writes of other clients wait for a short time. Returns what ends that. */
+  hold(databases: readonly number[]): Task<() => void>;
 }
 
 export interface MissedList {

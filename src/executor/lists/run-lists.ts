@@ -113,8 +113,8 @@ export class RunLists implements KeyLists {
   }
 }
 
-function idOf({ database, pattern = "*", type, visible }: KeyFilter): string {
-  return JSON.stringify([database, pattern, type, visible]);
+function idOf({ database, pattern = "*", type, visible, isForFlush }: KeyFilter): string {
+  return JSON.stringify([database, pattern, type, visible, isForFlush]);
 }
 
 /** Of the first key that has at least this rank. */

@@ -19,6 +19,8 @@ export interface Terms extends Purposed {
   onAnswer?(): void;
   /** `whenReady` waits for writes, which should share the flush of the intents. */
   readonly awaitsWrites?: boolean;
+  /** The commit passes the holds of flushes, and all its keys have intents before `whenReady` (E9). */
+  readonly flushes?: boolean;
   /** Other nodes must be able to find the outcome without this one (H3). */
   readonly receipt?: ReceiptHolders | undefined;
 }

@@ -14,6 +14,7 @@ export class FinishedRecords {
   /** By the key that has the records. */
   readonly #ids = new Generations<Key, readonly string[]>();
   #isWaiting = false;
+  #isHurried = false;
 
   constructor(host: TransactionHost) {
     this.#host = host;
@@ -21,7 +22,14 @@ export class FinishedRecords {
 
   add(key: Key, id: string): void {
     this.#ids.set(key, [...(this.#ids.get(key) ?? NONE), id]);
-    this.#wait();
+    if (this.#isHurried) this.drop(key);
+    else this.#wait();
+  }
+
+  /** While a flush waits for them, records are dropped at once. */
+  hurry(isOn: boolean): void {
+    this.#isHurried = isOn;
+    while (isOn && !this.#ids.isEmpty) for (const [key, ids] of this.#ids.age()) this.drop(key, ids);
   }
 
   take(key: Key): readonly string[] {

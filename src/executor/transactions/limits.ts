@@ -65,6 +65,7 @@ export interface Checks {
 
 const LOOKS: Checks = { isChecked: ({ role }) => role === "look", holdsPrimary: false };
 const NOTHING: Checks = { isChecked: () => false, holdsPrimary: false };
+const ALL_HELD: Checks = { isChecked: () => false, holdsPrimary: true };
 /** A contended key gets an intent, which also ends its claim. */
 const ALL_READS: Checks = { isChecked: (one) => !isChange(one) && one.isClaimed !== true, holdsPrimary: true };
 export const STAGING: Checks = { isChecked: ({ role }) => role === "look" || role === "late-look", holdsPrimary: true };
@@ -82,12 +83,14 @@ export function chooseChecks(
   terms: Terms,
   host: TransactionHost,
 ): Checks {
+  const fitsIntent = (): boolean => intentBytesOf(primary) + primary.key.length <= host.maxEntryBytes();
+  if (terms.flushes === true) return host.hasGrowthLevel() && fitsIntent() ? ALL_HELD : NOTHING;
   if (mayStage(branches, primary, terms, host)) return STAGING;
   const few = primary.role === "last" ? LOOKS : NOTHING;
   const saved = savedByChecks(branches, few);
   const cost = host.options.checkedKeys + Math.floor(intentBytesOf(primary) / BYTES_PER_KEY);
   if (saved < cost || !host.hasGrowthLevel() || (saved < SLOW_FACTOR * cost && host.isDistant())) return few;
-  return intentBytesOf(primary) + primary.key.length <= host.maxEntryBytes() ? ALL_READS : few;
+  return fitsIntent() ? ALL_READS : few;
 }
 
 /** The keys that a change depends on need intents. Where writes are quick, many of them cost more than a second flush. */

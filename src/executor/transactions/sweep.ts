@@ -62,7 +62,7 @@ export class Sweep {
   }
 
   /** Reports the age of the oldest intent that stays. A busy key is always pinned, but by other transactions each time. */
-  visit(key: Key, done: (ageMs: number) => void): void {
+  visit(key: Key, done: (ageMs: number) => void, leastAgeMs = PAUSE_TICKS / 2): void {
     const resolver = this.#resolver;
     this.#host.read(key, "strong", (found) => {
       if (found.status !== "ok") {
@@ -70,7 +70,7 @@ export class Sweep {
         return;
       }
       const { intents, records } = found.transactions;
-      const old = records.filter(({ id }) => resolver.ageOf(id) >= PAUSE_TICKS / 2);
+      const old = records.filter(({ id }) => resolver.ageOf(id) >= leastAgeMs);
       mapWindowed(
         intents,
         ({ transaction }, end: (ageMs: number) => void) => {

@@ -19,6 +19,7 @@ import {
   WITHDRAWN,
 } from "./commits.js";
 import { Coordinator, type Request, stateAfter } from "./coordinator.js";
+import { CommitHolds, databasesOf } from "./holds.js";
 import { FinishedRecords } from "./finished-records.js";
 import { mapWindowed, pause, type TransactionHost } from "./host.js";
 import { type Change, choosePrimary, isChange } from "./limits.js";
@@ -52,6 +53,7 @@ type OnCommit = (outcome: CommitOutcome) => void;
 
 export class Transactions implements Commits {
   readonly figures = new TransactionFigures();
+  readonly holds = new CommitHolds();
   readonly reads: IntentReads;
   readonly large: LargeAttempts;
   readonly resolutions: Resolutions;
@@ -62,13 +64,14 @@ export class Transactions implements Commits {
   readonly #claims: Claims;
   readonly #coordinator: Coordinator;
   readonly #sweep: Sweep;
+  readonly #finished: FinishedRecords;
   #delayedUntilTick = 0;
 
   constructor(host: TransactionHost, listPinned: ListPinned) {
     this.name = host.name;
     this.options = host.options;
     this.large = new LargeAttempts(host);
-    const finished = new FinishedRecords(host);
+    const finished = (this.#finished = new FinishedRecords(host));
     this.resolutions = new Resolutions(host, finished);
     const resolver = (this.#resolver = new Resolver(host, this.figures, this.large));
     this.#host = host;
@@ -173,6 +176,18 @@ export class Transactions implements Commits {
     this.#delayedUntilTick = this.#host.clock.tick() + Math.min(ms, MAX_DELAY_MS);
   }
 
+  /** New commits on these databases wait, and earlier ones leave nothing behind for later (E2). */
+  hold(databases: ReadonlySet<number>): void {
+    this.holds.set(databases);
+    this.#finished.hurry(databases.size > 0);
+    if (databases.size > 0) this.resolutions.flush();
+  }
+
+  /** Ends the intents and records of the keys, as far as their transactions allow it. */
+  unpin(keys: readonly Key[], done: () => void): void {
+    mapWindowed<Key, number>(this.large.isAnyUnderWay ? [] : keys, (key, end) => this.#sweep.visit(key, end, 0), done);
+  }
+
   commit(
     branches: readonly Branch[],
     ageMs: number,
@@ -180,8 +195,15 @@ export class Transactions implements Commits {
     onOutcome: OnCommit,
     terms = NO_TERMS,
   ): void {
+    const databases = databasesOf(branches);
+    if (this.holds.isHeld(databases) && terms.flushes !== true) {
+      this.holds.wait(() => this.commit(branches, ageMs, deadlineTick, onOutcome, terms));
+      return;
+    }
+    this.holds.count(databases, 1);
     const isCounted = branches[0] === undefined || !isWarmUpKey(branches[0].key);
     const done: OnCommit = (outcome) => {
+      this.holds.count(databases, -1);
       if (isCounted) this.figures[FIGURE_OF[outcome.status]]++;
       onOutcome(outcome);
     };
@@ -192,7 +214,7 @@ export class Transactions implements Commits {
     if (typeof primary === "string") clock.defer(() => done({ status: "too-large", message: primary }));
     else if (!this.isEnabled && (branches.length > 1 || (primary.next?.kind ?? "string") !== "string")) {
       clock.defer(() => done(OLDER_NODES));
-    } else if (branches.length > 1 || terms.receipt !== undefined)
+    } else if (branches.length > 1 || terms.receipt !== undefined || (terms.flushes === true && this.isEnabled))
       this.#begin({ branches, primary, writer, deadlineTick, done, terms }, clock.tick());
     else {
       terms.whenReady(() => {

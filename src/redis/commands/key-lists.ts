@@ -28,7 +28,7 @@ const LONG_PATTERN = failure(`ERR pattern is too long (the limit is ${MAX_PATTER
 export type ListRequest =
   | { readonly kind: "keys" | "count" | "random"; readonly filter: KeyFilter }
   | { readonly kind: "scan"; readonly filter: KeyFilter; readonly from: number; readonly count: number }
-  | { readonly kind: "flush"; readonly databases: readonly number[] };
+  | { readonly kind: "flush"; readonly databases: readonly number[]; readonly how: "sync" | "async" };
 
 type Parser = (args: Arguments, client: DatabaseOwner) => ListRequest | ErrorPlan;
 
@@ -60,10 +60,12 @@ const scan: Parser = (args, client) => {
   return { kind: "scan", filter, from: rankOfCursor(cursor), count };
 };
 
-/** ASYNC and SYNC do the same: the reply comes when the keys are gone, and other clients are served meanwhile. */
+/** With ASYNC, the reply does not wait until the records of the removed keys are deleted. */
 function flush(args: Arguments, databases: readonly number[]): ListRequest | ErrorPlan {
   const isValid = args.argc === 1 || (args.argc === 2 && (args.is(1, "async") || args.is(1, "sync")));
-  return isValid ? { kind: "flush", databases } : SYNTAX_ERROR;
+  return isValid
+    ? { kind: "flush", databases, how: args.argc === 2 && args.is(1, "async") ? "async" : "sync" }
+    : SYNTAX_ERROR;
 }
 
 const dbsize: Parser = (_args, client) => ({ kind: "count", filter: filterOf(client) });
@@ -102,7 +104,7 @@ export function listCall(request: ListRequest): CallPlan {
     const lists = keyspace.lists();
     if (request.kind === "flush") {
       for (const database of request.databases)
-        for (const key of lists.page({ database }, 0, Infinity).keys) keyspace.delete(key);
+        for (const key of lists.page({ database, isForFlush: true }, 0, Infinity).keys) keyspace.delete(key);
       out.simple("OK");
     } else if (request.kind === "scan") writePage(out, lists.page(request.filter, request.from, request.count));
     else if (request.kind === "keys") writeKeys(out, lists.page(request.filter, 0, Infinity).keys);

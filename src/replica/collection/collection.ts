@@ -162,6 +162,8 @@ export class Collection {
       case "freeze-refused":
         this.#collector.onRefused(from, message.range, message.token, message.reason);
         return;
+      case "flushes":
+        return; // see PeerInput
       case "horizons-query":
         this.#restore.answer(from, message);
         return;

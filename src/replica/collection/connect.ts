@@ -1,5 +1,5 @@
 /** Connects the collection of dead keys with the parts of the node that it needs. */
-import { COLLECTION_LEVEL } from "../../base/levels.js";
+import { COLLECTION_LEVEL, FLUSH_LEVEL } from "../../base/levels.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { ReplicaParts } from "../parts.js";
@@ -12,7 +12,7 @@ import type { CollectionHost } from "./host.js";
 export interface ConnectedParts
   extends Pick<
     CollectionHost,
-    "turns" | "keys" | "acceptsLoss" | "mustYield" | "expiredValues" | "onHorizons" | "onAlarm"
+    "turns" | "keys" | "flushes" | "acceptsLoss" | "mustYield" | "expiredValues" | "onHorizons" | "onAlarm"
   > {
   readonly parts: ReplicaParts;
   readonly sessions: PeerSessions;
@@ -25,8 +25,6 @@ export interface ConnectedParts
 export function connectCollection(connected: ConnectedParts): Collection {
   const { parts, turns, sessions, losses, isServing } = connected;
   const { context, store, identity, clock, ranges, collection: options } = parts;
-  const boundLoss = (replica: ReplicaId): number =>
-    replica === context.self ? context.loss : (identity.bindings.get(sessions.peer(replica).nodeId)?.loss ?? 0);
   const isAware = (peer: ReplicaId): boolean => sessions.peer(peer).version >= COLLECTION_LEVEL;
   const collection: Collection = new Collection(
     {
@@ -54,8 +52,9 @@ export function connectCollection(connected: ConnectedParts): Collection {
         !context.storeWorks ||
         connected.isRestoring() ||
         store.stats().corruptKeys > 0,
-      boundLoss,
+      boundLoss: (replica) => sessions.boundLoss(replica),
       isAware,
+      knowsFlushes: (peer) => sessions.peer(peer).version >= FLUSH_LEVEL,
       missing: () => {
         const away = sessions.peers.filter((peer) => !isReady(peer)).map(({ nodeId }) => nodeId);
         const old = sessions.peers.filter(({ version }) => version < COLLECTION_LEVEL).map(({ nodeId }) => nodeId);

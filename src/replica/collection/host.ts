@@ -7,6 +7,7 @@ import type { Keys } from "../../values/keys.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { TurnLoop } from "../loop/turn.js";
 import type { Account } from "../../base/budget.js";
+import type { FlushParticipant } from "../flush/participant.js";
 
 export interface CollectionHost {
   readonly context: Context;
@@ -18,6 +19,8 @@ export interface CollectionHost {
   after(ticks: number, run: () => void): void;
   send(to: ReplicaId, message: CollectionMessage): void;
   readonly keys: Keys;
+  readonly flushes: FlushParticipant;
+  knowsFlushes(peer: ReplicaId): boolean;
   /** True if this replica may lack state, or has no vote (F4, F14). */
   hasLoss(): boolean;
   /** The newest loss number of `replica` that this replica has bound. */

@@ -76,7 +76,8 @@ export class HorizonRestore {
     const horizons = this.#ranges.collected().map(({ number, horizon }) => [number, horizon] as const);
     const frozen = this.#ranges.frozen().map(({ number, attempt }) => [number, attempt] as const);
     const registers = wanted.map((range) => ({ range, state: this.#held(registerKey(range)) }));
-    this.#host.send(from, { type: "horizons", loss, open: context.lossOpen, horizons, frozen, registers });
+    const flushes = this.#host.knowsFlushes(from) ? this.#host.flushes.notes : undefined;
+    this.#host.send(from, { type: "horizons", loss, open: context.lossOpen, horizons, frozen, registers, flushes });
   }
 
   onReport(from: ReplicaId, report: HorizonsReply): void {
@@ -106,8 +107,13 @@ export class HorizonRestore {
     for (const [range, attempt] of frozen) this.#participant.adopt(range, attempt);
     for (const { number } of this.#ranges.frozen()) this.#restoreRegister(number);
     if (wasRestored) return;
+    for (const { flushes } of reports) if (flushes !== undefined) host.flushes.restore(flushes);
     const done = (): void => {
       if (host.context.loss !== loss) return;
+      if (!host.flushes.isSaved) {
+        host.after(1, done);
+        return;
+      }
       this.#restoredLoss = loss;
       host.onHorizons();
     };

@@ -175,6 +175,7 @@ export class FastPath {
   /** The store can become full during a turn. */
   #mayStep({ isOpen, key, range }: Flight): boolean {
     const { context, slots, ranges } = this.host;
+    if (ranges.databases.pauseOf(key) !== null) return false;
     return isOpen && !context.diskFull && slots.stateOf(key) === OPEN && ranges.pauseOf(range, key) === null;
   }
 

@@ -1,6 +1,6 @@
 /**
- * The gate decides whether an input reaches its key instance, waits, or belongs to another group. Three things close it: a
- * collection holds or freezes a hash range (F3, F4), slots move (M5), and a stream stores a key (P37). A request waits
+ * The gate decides whether an input reaches its key instance, waits, or belongs to another group. Four things close it: a
+ * collection holds or freezes a hash range (F3, F4), a flush does so with a database (E2, E3), slots move (M5), and a stream stores a key (P37). A request waits
  * until its deadline. A message that waits is like one that the network has delayed, and may be dropped: its sender
  * repeats it.
  */
@@ -23,8 +23,8 @@ interface Waiting extends WaitingInput {
   readonly sinceTick: number;
 }
 
-/** Inputs wait for a hash range, named by its number, for a change of the slots, or for a copied record of their key. */
-type Reason = number | "slots" | "early" | "copied";
+/** Inputs wait for a hash range, named by its number, for a flush, for a change of the slots, or for a copied record of their key. */
+type Reason = number | "slots" | "early" | "copied" | "flush";
 
 /** A message is dropped if this many inputs wait for the same reason. */
 export const MAX_WAITING = 1024;
@@ -44,6 +44,7 @@ interface GateParts {
 }
 
 export class Gate {
+  waitsForFlush: (key: Key, input: Input, range: number) => boolean = () => false;
   readonly #parts: GateParts;
   /** Oldest first. No list is empty. */
   readonly #waiting = new Map<Reason, Waiting[]>();
@@ -72,8 +73,10 @@ export class Gate {
   /** The rest of `stops`, for an input that has passed it without its hash range. */
   stopsInRange(key: Key, input: Input, range: number): boolean {
     const pause = this.#parts.ranges.pauseOf(range, key);
-    if (pause === null || (pause === "held" && input.type !== "write")) return false;
-    if (input.type === "write" || input.type === "read" || input.type === "message") this.#add(range, key, input);
+    const isPaused = pause === "frozen" || (pause === "held" && input.type === "write");
+    if (!isPaused && !this.waitsForFlush(key, input, range)) return false;
+    if (input.type === "write" || input.type === "read" || input.type === "message")
+      this.#add(isPaused ? range : "flush", key, input);
     return true;
   }
 
@@ -85,12 +88,12 @@ export class Gate {
   }
 
   /** Takes the requests of key instances that a freeze has dropped. They are older than those that wait here. */
-  hold(reason: number | "slots", requests: readonly WaitingInput[]): void {
+  hold(reason: number | "slots" | "flush", requests: readonly WaitingInput[]): void {
     for (const { key, input } of [...requests, ...this.#take(reason)]) this.#add(reason, key, input);
   }
 
   /** Removes and returns the inputs that are worth another try. Some may have to wait once more. */
-  release(reason: number | "slots" | "copied"): WaitingInput[] {
+  release(reason: Exclude<Reason, "early">): WaitingInput[] {
     const early = reason === "slots" ? this.#take("early", ({ key }) => this.#parts.slots.isOpen(key)) : [];
     return [...early, ...this.#take(reason)];
   }

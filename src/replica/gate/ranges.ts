@@ -17,6 +17,7 @@ import {
   rangeKey,
   setHorizon,
 } from "./hash-range.js";
+import { Databases } from "./databases.js";
 import type { SlotNotes } from "./slot-notes.js";
 import { rangeOfBucket } from "./survey.js";
 
@@ -28,6 +29,7 @@ export class HashRanges {
   /** Hash ranges that hold back inputs now: new writes during a hold (F3), or all inputs while frozen (F4). */
   readonly #paused = new Set<HashRange>();
   readonly #records: LocalRecords<(typeof RANGE_FIELDS)[number]>;
+  readonly databases: Databases;
   readonly saves = new Saves();
   /** The record with ANY_RANGE_KEY is durable. */
   #isMarked = false;
@@ -37,6 +39,7 @@ export class HashRanges {
   constructor(store: Store, slots: SlotNotes) {
     this.#store = store;
     this.#slots = slots;
+    this.databases = new Databases(store);
     this.#records = new LocalRecords(store, RANGE_FIELDS);
   }
 
@@ -46,6 +49,7 @@ export class HashRanges {
    * Records from before a loss of all state do not count.
    */
   load(lossAll: number, replicas: number): boolean {
+    this.databases.load();
     const mark = loadKey(this.#store, ANY_RANGE_KEY);
     if (mark.slots === 0 && !mark.corrupt) return true;
     this.#isMarked = !mark.corrupt;
@@ -104,7 +108,8 @@ export class HashRanges {
   }
 
   horizonOf(key: Key): number {
-    if ((this.#ranges.size === 0 && !this.#slots.hasHorizons) || !isDataKey(key)) return 0;
+    if ((this.#ranges.size === 0 && !this.#slots.hasHorizons) || !isDataKey(key))
+      return this.databases.absentAs(key).position;
     return this.absentAs(key, rangeOfBucket(loadKey(this.#store, key).bucket)).position;
   }
 
@@ -121,8 +126,22 @@ export class HashRanges {
    */
   absentAs(key: Key, number: number): Entry {
     if (!isDataKey(key)) return GENESIS;
-    const absent = this.#ranges.get(number)?.absent ?? GENESIS;
+    const collected = this.#ranges.get(number)?.absent ?? GENESIS;
+    const flushed = this.databases.absentAs(key);
+    const absent = flushed.position > collected.position ? flushed : collected;
     return this.#slots.hasHorizons ? this.#slots.absentIn(slotOfName(key), absent) : absent;
+  }
+
+  /** No absent key has a higher position. */
+  highestHorizon(): number {
+    let highest = Math.max(this.#slots.highestHorizon, ...this.databases.all.map(({ horizon }) => horizon));
+    for (const { horizon } of this.#ranges.values()) highest = Math.max(highest, horizon);
+    return highest;
+  }
+
+  /** True if a collection or a flush stops some inputs. */
+  get isPaused(): boolean {
+    return this.#paused.size > 0 || this.databases.isPaused;
   }
 
   /** "held": new writes of the key wait (F3). "frozen": all its inputs wait (F4). */

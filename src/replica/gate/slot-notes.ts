@@ -24,6 +24,7 @@ export class SlotNotes implements OwnSlots {
   /** The newest version of the cluster map on which this replica has acted. It never acts on an older one (M1). */
   leastVersion = 0;
   frozen: FrozenSlots | null = null;
+  highestHorizon = 0;
   /** The horizon of each imported slot. Null: none was imported. */
   #horizons: Float64Array | null = null;
   /** Notes on the disk by their keys. */
@@ -62,6 +63,7 @@ export class SlotNotes implements OwnSlots {
       return;
     }
     this.#horizons ??= new Float64Array(SLOTS).fill(NOT_IMPORTED);
+    this.highestHorizon = Math.max(this.highestHorizon, number);
     this.#horizons.fill(number, first, last + 1);
   }
 

@@ -69,10 +69,10 @@ export class CopiedKeys {
     return this.#writing.size > 0 && this.#writing.has(key);
   }
 
-  /** A freeze waits for these records, so none is added while one is near (F4, M5). */
+  /** A freeze waits for these records, so none is added while one is near (F4, M5, E3). */
   get isOpen(): boolean {
     const { ranges, slots } = this.#parts;
-    return ranges.paused.size === 0 && !slots.isHolding && !slots.isFrozen;
+    return !ranges.isPaused && !slots.isHolding && !slots.isFrozen;
   }
 
   /** Adds records to the open batch. */
@@ -88,9 +88,9 @@ export class CopiedKeys {
   }
 
   #put(item: ChosenKey, found: LoadedKey | undefined): Verdict {
-    const { slots, isInUse } = this.#parts;
+    const { slots, ranges, isInUse } = this.#parts;
     const { key, entry } = item;
-    if (!slots.isOpen(key)) return "skip";
+    if (!slots.isOpen(key) || ranges.databases.isFlushed(key, entry.position)) return "skip";
     if (found === undefined || this.has(key) || isInUse(key)) return "instance";
     const plog = this.#plogOf(key, found);
     if (plog === null) return "instance";

@@ -3,7 +3,7 @@
  * about its key is in flight. Whoever looks at instances sees the flights of the fast path too, which become instances.
  */
 import { slotOfName } from "../../base/hash-slot.js";
-import { isDataKey, type Key } from "../../base/key.js";
+import { databaseOf, isDataKey, type Key } from "../../base/key.js";
 import type { Sleeper } from "../../base/timing-wheel.js";
 import { TransientMap } from "../../base/transient-map.js";
 import { HASH_RANGES } from "../../codec/collection.js";
@@ -13,13 +13,14 @@ import type { Input } from "../../paxos/step.js";
 import type { FastPath } from "../fast/fast-path.js";
 import type { Entry } from "../../paxos/entry.js";
 
-/** Some client keys and pages: those of a hash range, by its number, or those of some slots. */
-export type KeyPart = number | SlotInterval;
+/** Some client keys and pages: those of a hash range, by its number, of some slots, or of some databases. */
+export type KeyPart = number | SlotInterval | { readonly databases: readonly number[] };
 
 /** `range`: number of the key's hash range. */
 export function isInPart(part: KeyPart, key: Key, range: number): boolean {
   if (!isDataKey(key)) return false;
   if (typeof part === "number") return range === part;
+  if ("databases" in part) return part.databases.includes(databaseOf(key));
   const slot = slotOfName(key);
   return slot >= part.first && slot <= part.last;
 }

@@ -76,10 +76,15 @@ export class KeyStates {
     return state?.votes === true ? state.chosenPosition + (isBallot(state.accepted) ? 1 : 0) : Infinity;
   }
 
-  /** False while this replica has no vote, the key's slot is closed (M5), or its hash range is frozen (F4). */
+  hasStoredVote(key: Key, records: LoadedKey): boolean {
+    return stateOf(key, records, this.#parts.context, this.absentAs(key, records))?.votes === true;
+  }
+
+  /** False while this replica has no vote, the key's slot is closed (M5), or its hash range or database is frozen (F4, E3). */
   takesPart(key: Key, { bucket, corrupt }: LoadedKey): boolean {
     const { context, slots, ranges, loader } = this.#parts;
     if (!context.mayVote || !context.storeWorks || context.lossOpen || corrupt || loader.has(key)) return false;
+    if (ranges.databases.pauseOf(key) === "frozen") return false;
     return slots.isOpen(key) && ranges.pauseOf(rangeOfBucket(bucket), key) !== "frozen";
   }
 

@@ -1,5 +1,5 @@
 /**
- * Takes key instances out of memory: those of a hash range that freezes (F4), and those of slots that move to another
+ * Takes key instances out of memory: those of a hash range or database that freezes (F4, E3), and those of slots that move to another
  * group. The requests of clients that wait there go to the gate, or are answered.
  */
 import type { Key } from "../../base/key.js";
@@ -30,7 +30,12 @@ interface PausesParts {
   readonly wheel: TimingWheel<OpenInstance>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
-  readonly turns: { readonly gate: Gate; schedule(): void; enqueue(key: Key, input: Input): void };
+  readonly turns: {
+    readonly gate: Gate;
+    schedule(): void;
+    enqueue(key: Key, input: Input): void;
+    hasEnded(token: number): boolean;
+  };
 }
 
 export class Pauses {
@@ -64,8 +69,37 @@ export class Pauses {
       for (const input of waitingInputs(open.instance) ?? []) waiting.push({ key, input });
       this.#remove(open);
     }
-    this.#parts.turns.gate.hold(typeof part === "number" ? part : "slots", waiting);
+    this.#parts.turns.gate.hold(typeof part === "number" ? part : "databases" in part ? "flush" : "slots", waiting);
     return true;
+  }
+
+  /**
+   * Drops the instances of a database that a flush at `horizon` has outdated, even if they have work in flight. Returns
+   * the keys of the others, or null while the store reads or writes for any of them (E5).
+   */
+  cutBelow(database: number, horizon: number): Key[] | null {
+    const { instances, loader, copiedKeys, turns } = this.#parts;
+    const part = { databases: [database] };
+    const all = instances.in(part);
+    if (copiedKeys.isWriting || loader.isReading(part) || all.some(({ lastToken }) => !turns.hasEnded(lastToken)))
+      return null;
+    const [effects, waiting, kept] = [new Effects(), [] as WaitingInput[], [] as Key[]];
+    for (const open of all) {
+      const { key, plog } = open.instance;
+      if (plog.chosen.position >= horizon) kept.push(key);
+      else for (const input of this.#cut(open, effects)) waiting.push({ key, input });
+    }
+    turns.gate.hold("flush", waiting);
+    this.#parts.reply(effects);
+    return kept;
+  }
+
+  /** Returns the requests that were never proposed. The outcome of the others is unknown. */
+  #cut(open: OpenInstance, effects: Effects): readonly Input[] {
+    const { unproposed, undecided } = cutRequests(open.instance);
+    for (const client of undecided) effects.writeReplies.push({ client, outcome: UNKNOWN_TIME });
+    this.#remove(open);
+    return unproposed;
   }
 
   #remove(open: OpenInstance): void {
@@ -80,11 +114,7 @@ export class Pauses {
   evict(isGone: (key: Key) => boolean): void {
     const effects = new Effects();
     for (const open of [...this.#parts.instances.values()]) {
-      if (!isGone(open.instance.key)) continue;
-      const { unproposed, undecided } = cutRequests(open.instance);
-      answer(effects, unproposed, "elsewhere");
-      for (const client of undecided) effects.writeReplies.push({ client, outcome: UNKNOWN_TIME });
-      this.#remove(open);
+      if (isGone(open.instance.key)) answer(effects, this.#cut(open, effects), "elsewhere");
     }
     this.#parts.reply(effects);
   }
@@ -92,9 +122,7 @@ export class Pauses {
   /** Replaces an instance whose value is damaged by that of a learner, which gets its unproposed requests (P30). */
   reopenDamaged(open: OpenInstance): void {
     const effects = new Effects();
-    const { unproposed, undecided } = cutRequests(open.instance);
-    for (const client of undecided) effects.writeReplies.push({ client, outcome: UNKNOWN_TIME });
-    this.#remove(open);
+    const unproposed = this.#cut(open, effects);
     this.#parts.loader.openDamaged(open.instance.key, open.range, [...unproposed]);
     this.#parts.reply(effects);
   }

@@ -121,6 +121,7 @@ export class TurnLoop {
   /** The watermark for outgoing frames, read once per turn and after each flush (D18). */
   #watermark = 0;
   #touched: OpenInstance[] = [];
+  readonly #flushed: { readonly key: Key; readonly version: number; readonly root: Uint8Array | null }[] = [];
   #scheduled = false;
   #stopped = false;
   #timer: TimerHandle | null = null;
@@ -223,7 +224,7 @@ export class TurnLoop {
     const { key } = instance;
     // While the value was read, the key may have left this group, or earlier writes may have begun to wait at the gate.
     let passing = inputs;
-    if (this.slots.isOn || this.#host.ranges.paused.size > 0) {
+    if (this.slots.isOn || this.#host.ranges.isPaused) {
       passing = inputs.filter((one) => !this.gate.stops(key, one, one.type === "write" ? range : undefined));
       if (!this.slots.isOpen(key)) return;
     }
@@ -319,8 +320,8 @@ export class TurnLoop {
     return this.#copiedKeys.put(items);
   }
 
-  /** Queues inputs that the gate has held back for a hash range, for slots or for copied keys. */
-  resume(reason: number | "slots" | "copied"): void {
+  /** Queues inputs that the gate has held back for this reason. */
+  resume(reason: Parameters<Gate["release"]>[0]): void {
     for (const { key, input } of this.gate.release(reason)) {
       this.enqueue(key, input);
       if (input.type === "write") this.#resumed.add(key);
@@ -608,7 +609,20 @@ export class TurnLoop {
     this.listener?.(key, version, false, true);
   }
 
+  /** Reports a key that a flush has removed: not during this call, but before any later change. */
+  reportFlushed(key: Key, version: number, root: Uint8Array | null): void {
+    if (this.#flushed.push({ key, version, root }) === 1) this.afterTurn(() => this.#reportAllFlushed());
+  }
+
+  #reportAllFlushed(): void {
+    for (const { key, version, root } of this.#flushed.splice(0)) {
+      if (root !== null) this.onTreeRemoved(root);
+      this.listener?.(key, version, false, false);
+    }
+  }
+
   #reportChange(key: Key, before: Entry, chosen: Entry): void {
+    if (this.#flushed.length > 0) this.#reportAllFlushed();
     const expired = hasExpired(before, chosen);
     if (expired) this.#host.counters.expired++;
     if (before.kind !== "string" && chosen.kind === "string" && chosen.leader === this.#host.context.self) {
@@ -655,7 +669,7 @@ export class TurnLoop {
     const { context, ranges } = this.#host;
     const hasReads = this.#outlines.endTurn() || this.#loader.waiting > 0;
     // Reads of values start with the batch, and a freeze waits for the records. So neither allows a delay.
-    if (hasReads || ranges.paused.size > 0 || this.slots.isHolding) this.#delay.cancel();
+    if (hasReads || ranges.isPaused || this.slots.isHolding) this.#delay.cancel();
     const submitTick = this.#delay.submitTick(this.#records.batchBytes);
     if (submitTick === 0) this.#records.submit();
     else this.#wakeAt(submitTick);

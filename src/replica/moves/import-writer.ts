@@ -42,12 +42,13 @@ export class ImportWriter {
   }
 
   get isBusy(): boolean {
-    return this.#batches >= MAX_BATCHES;
+    return this.#batches >= MAX_BATCHES || this.#parts.ranges.databases.isAdopting;
   }
 
   /** See CopyHost in replica/moves/slot-copy.ts. */
-  write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean {
-    const { store, turns, context, index } = this.#parts;
+  write(given: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean {
+    const { store, turns, context, index, ranges } = this.#parts;
+    const entries = given.filter(({ key, entry }) => !ranges.databases.isFlushed(key, entry.position));
     // Another node's store may take larger values than this one.
     if (entries.some(({ entry }) => entry.bytes.length > context.maxEntryBytes)) return false;
     let left = 1;

@@ -410,6 +410,10 @@ export class RangeMoves implements MovingReplica {
     if (keys > 0) account.run(() => step(keys));
   };
 
+  get isImporting(): boolean {
+    return this.#writer.isWriting;
+  }
+
   get debt(): DebtReport {
     return { waiting: this.#dropper.waiting };
   }
@@ -423,7 +427,8 @@ export class RangeMoves implements MovingReplica {
     const isLeaving = this.#open.isOn && range?.group === group && range.stage !== "held";
     const isClosed = isLeaving && range.stage === "close" && range.first === slots.first && range.last === slots.last;
     const isIndexed = isLeaving && this.#index.has(slots);
-    const isQuiet = isClosed && isIndexed && ranges.frozen().length === 0 && turns.pauses.isAtRest(slots);
+    const isAlone = ranges.frozen().length === 0 && ranges.databases.isSettled;
+    const isQuiet = isClosed && isIndexed && isAlone && turns.pauses.isAtRest(slots);
     if (isClosed && isQuiet && isWhole) this.#freeze(range, mayFreeze);
     // Clients would wait for the rest of the digest.
     const lacksDigest = token > 0 && range?.stage === "copy" && !this.#index.prepareDigest(slots, token);
@@ -469,7 +474,10 @@ export class RangeMoves implements MovingReplica {
     if (this.#frozen !== null || (!mayFreeze && !wasFrozen)) return;
     if (!wasFrozen && !this.#open.isOpenIn({ first, last })) return; // this replica still has to import the slots
     if (!turns.pauses.take({ first, last })) return;
-    const horizons = [...ranges.collected().map(({ horizon }) => horizon), ...horizonsIn({ first, last }, notes)];
+    const horizons = [
+      ...[...ranges.collected(), ...ranges.databases.all].map(({ horizon }) => horizon),
+      ...horizonsIn({ first, last }, notes),
+    ];
     const horizon = Math.max(0, ...horizons);
     const note = this.#noteFreeze({ first, last, token });
     this.#frozen = { first, last, token, id: this.#newNumber(), horizon, note };

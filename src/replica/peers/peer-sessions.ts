@@ -277,6 +277,12 @@ export class PeerSessions {
     return peer !== null && peer !== undefined && peer.boundHere;
   }
 
+  /** The newest loss number of a replica that this one has bound, or its own. */
+  boundLoss(replica: ReplicaId): number {
+    const { context, identity } = this.#host;
+    return replica === context.self ? context.loss : (identity.bindings.get(this.peer(replica).nodeId)?.loss ?? 0);
+  }
+
   onFrame(replica: ReplicaId): void {
     noteReceived(this.peer(replica));
   }

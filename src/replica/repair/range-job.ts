@@ -240,9 +240,12 @@ export class RangeJob {
     this.#keys ??= this.#keysToSee(own);
     const steps: Step[] = [];
     for (const key of this.#keys) {
-      const peers = this.#lists.map(
-        ({ replica, states, open }): PeerState => ({ replica, state: states.get(key) ?? null, open }),
-      );
+      const peers = this.#lists.map(({ replica, states, open }): PeerState => {
+        const state = states.get(key) ?? null;
+        // A peer without a vote may have lost one from after the flush.
+        const isFlushed = state !== null && ranges.databases.isFlushed(key, state.top);
+        return isFlushed ? { replica, state: null, open: open || !state.votes } : { replica, state, open };
+      });
       if (!this.#host.slots.isOpen(key)) continue; // the key's slot has left since the first check
       const held = own.get(key) ?? null;
       const action = compare(held, peers, standing);
@@ -339,7 +342,9 @@ export class RangeJob {
         if (!this.#host.hasInstance(key)) this.#host.drop(key);
         return;
       case "restore": {
-        const { votesFrom, from, position } = action;
+        const { from, position } = action;
+        const least = this.#options.acceptsLoss ? this.#host.ranges.databases.absentAs(key).position + 1 : 0;
+        const votesFrom = Math.max(action.votesFrom, least);
         this.#host.enqueue(key, { type: "restore", loss: this.#loss, votesFrom, from, position });
         return;
       }

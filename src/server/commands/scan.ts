@@ -59,18 +59,18 @@ export function keysPlan(filter: KeyFilter, slots: Slots, most = Infinity): AskP
   });
 }
 
-function flushPlan(databases: readonly number[], client: ClientFacts): AskPlan {
+function flushPlan({ databases, how }: Extract<ListRequest, { kind: "flush" }>, client: ClientFacts): AskPlan {
   return {
     kind: "ask",
     begin: (answer, { flush }, { log }) => {
       logAction(log, client, `has sent ${flushText(databases.length > 1 ? "flushall" : "flushdb", databases[0] ?? 0)}`);
-      flush.begin(databases, (problem) => answer(problem ?? ""));
+      flush.begin(databases, (problem) => answer(problem ?? ""), how);
     },
     render: (out, problem, { tracking }, { writtenKeys }) => {
       tracking.onFlushed();
       writtenKeys.hasForgotten = true;
       if (problem === "") out.simple("OK");
-      else out.error(`UNKNOWN some keys may not be removed; repeat the command (${problem})`);
+      else out.error(String(problem));
     },
   };
 }
@@ -80,7 +80,7 @@ function planAlone(request: ListRequest, client: ClientFacts, { cluster }: Serve
   const slots = (client.knowsCluster ? listedIntervals(cluster) : null) ?? ALL_SLOTS;
   switch (request.kind) {
     case "flush":
-      return flushPlan(request.databases, client);
+      return flushPlan(request, client);
     case "keys":
       return keysPlan(request.filter, slots === ALL_SLOTS ? slots : cluster.pastShares.listedFor(client, slots));
     case "count":

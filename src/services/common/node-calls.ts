@@ -42,6 +42,7 @@ const KINDS = [
   "stopping",
   "addresses",
   "stand-in",
+  "flush-step",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -5,7 +5,7 @@
 import { z } from "zod";
 import type { Key } from "../../base/key.js";
 import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
-import type { Lister, ListProblem } from "../../executor/lists/list-loads.js";
+import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
 import {
   ALL_SLOTS,
@@ -20,7 +20,15 @@ import { type JoinedPage, joinPages, joinRanges, joinTallies, partsOf } from "./
 import { answerEarlierOrder, earlierOrderShape, type Estimate } from "./earlier-releases.js";
 import { findAbsent } from "./existing-keys.js";
 import { GroupPoll } from "./group-poll.js";
-import { type Answer, answerAsMember, type KeysHost, MOST_NAMES, type Question, questionShape } from "./questions.js";
+import {
+  type Answer,
+  answerAsMember,
+  CLEARING,
+  type KeysHost,
+  MOST_NAMES,
+  type Question,
+  questionShape,
+} from "./questions.js";
 
 const RETRY_MS = 20;
 /** After this time without an answer, a question counts as lost. Its repetitions wait longer, for slow members. */
@@ -45,7 +53,7 @@ type Wish = Omit<Question, "group" | "slots">;
 
 const requestShape = z.union([questionShape, earlierOrderShape]);
 
-export class ClusterKeys implements Lister {
+export class ClusterKeys {
   readonly #host: KeysHost;
   readonly #waitingWalks: (() => void)[] = [];
   #walks = 0;
@@ -148,6 +156,20 @@ export class ClusterKeys implements Lister {
     return (yield* this.walk(filter, 0, add, open)) ?? count;
   }
 
+  /** See Lister. A known key is not read, because the caller may have an intent there. */
+  *findOthers(database: number, known: ReadonlySet<Key>): Task<readonly Key[] | ListProblem> {
+    for (let from = 0; from < RANKS; ) {
+      const page = yield* this.#askForNames({ database }, from, WALK_NAMES, ALL_SLOTS);
+      if ("code" in page) return page;
+      const others = page.keys.filter((key) => !known.has(key));
+      const absent = yield* this.absentAmong(others, { database });
+      if ("code" in absent) return absent;
+      if (absent.size < others.length) return others.filter((key) => !absent.has(key));
+      from = page.next;
+    }
+    return [];
+  }
+
   /** Null: no key matches. */
   *randomKey(filter: KeyFilter): Task<Key | null | ListProblem> {
     const { random } = this.#host;
@@ -173,7 +195,7 @@ export class ClusterKeys implements Lister {
     return yield* waitFor<ReadonlySet<Key> | ListProblem>((done) => findAbsent(this.#host, keys, filter, done));
   }
 
-  /** About the first `count` keys of a span that may exist. Of the filter, only `type` counts. ranges.ts reads them. */
+  /** About the first `count` keys of a span that may exist. Of the filter, only `database` and `type` count. ranges.ts reads them. */
   *namesIn(span: NameSpan, filter: KeyFilter, count: number): Task<MemberRange | ListProblem> {
     const isRange = (answer: Answer | Estimate): answer is MemberRange =>
       "rest" in answer && (answer.rest === null || (span.low < answer.rest && answer.rest < span.high));
@@ -201,8 +223,7 @@ export class ClusterKeys implements Lister {
     slots: Slots,
   ): Task<readonly (readonly Wanted[])[] | ListProblem> {
     const { clock, requestMs, service } = this.#host;
-    const sinceTick = clock.tick();
-    for (;;) {
+    for (let sinceTick = clock.tick(); ; ) {
       const problem = this.#problem();
       if (problem !== null) return problem;
       const parts = this.#byGroup(slots);
@@ -210,6 +231,7 @@ export class ClusterKeys implements Lister {
       const questions = parts.map((part) => ({ ...part, ...wish }));
       const answers = yield* this.#poll(questions, isWanted, clock.tick() - sinceTick);
       if (!("code" in answers)) return answers;
+      if (answers.message === CLEARING.message) sinceTick = clock.tick();
       if (answers.code === "ERR" || clock.tick() >= sinceTick + requestMs || service.isCutOff) return answers;
       yield (resume) => clock.after(RETRY_MS, resume);
     }

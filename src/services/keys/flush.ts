@@ -1,112 +1,130 @@
-/**
- * FLUSHDB and FLUSHALL: the client's node lists the keys of the cluster, and removes them (L5). No other node helps: one
- * that was given up for silent could go on, and remove keys that were written after the reply.
- */
-import { z } from "zod";
+/** FLUSHDB and FLUSHALL at the client's node, which repeats its attempts until one succeeds. docs/internals/flush.md has the rules. */
 import { DATABASES } from "../../base/key.js";
-import { runTask, type Task, waitFor } from "../../base/task.js";
+import { FLUSH_LEVEL } from "../../base/levels.js";
+import { runTask, type Task } from "../../base/task.js";
+import type { NodeFlushes } from "../../node/index.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
-import { RANKS } from "../../values/key-lists.js";
 import type { ClusterKeys } from "./cluster-keys.js";
-import { KeyRemoval, type RemovalHost } from "./key-removal.js";
+import { type AttemptHost, FlushAttempt } from "./flush-attempt.js";
+import { FlushByKeys } from "./flush-by-keys.js";
+import { FlushCalls } from "./flush-calls.js";
+import type { RemovalHost } from "./key-removal.js";
 
-const PAGE_KEYS = 2000;
-/** A node stores the removals of other nodes a few milliseconds late (P13). A flush waits about 40 ms at most. */
-const COUNT_EVERY_MS = 2;
-const MOST_COUNTS = 20;
+/** An attempt waits for this part of a request's time in each step, so that the writes that it holds do not fail. */
+const PATIENCE_SHARE = 1 / 3;
+/** Attempts are repeated for so many times a request's time. Without a majority, they end after one. */
+const TIMEOUTS = 10;
+const RETRY_MS = 20;
+/** So long, a reply waits for the deletion of the records. */
+const CLEARING_MS = { sync: 3_600_000, async: 50 };
+/** A call waits this long for the writes under way at a minority (E9). */
+const CALL_GRACE_MS = 50;
+const DAMAGED = "CORRUPT damaged keys are left, of which no other node has a copy; all others are removed";
 
-/** A release before 0.4.0 sends each node two orders. */
-const orderShape = z.object({
-  databases: z.array(z.int().nonnegative().lt(DATABASES)).readonly(),
-  /** Null in the second one: remove everything that is left. The first one may be ignored. */
-  among: z.array(z.string()).readonly().nullable(),
-});
-type Order = z.infer<typeof orderShape>;
+/** Gets null, or the error for the client. */
+type Done = (error: string | null) => void;
 
-/** With the node's groups that are empty now, and the version of its map. */
-interface Report {
-  readonly problem: string | null;
-  readonly groups: readonly number[];
-  readonly map: number;
+interface Order {
+  readonly databases: readonly number[];
+  readonly how: keyof typeof CLEARING_MS;
+  readonly done: Done;
 }
 
-/** Gets null, or why some keys may be left. */
-type Done = (problem: string | null) => void;
+export interface FlushHost extends RemovalHost {
+  readonly flushes: NodeFlushes | undefined;
+  readonly clusterLevel: () => number;
+}
 
 export class Flush {
-  readonly #host: RemovalHost;
-  readonly #keys: ClusterKeys;
-  readonly #closing = new AbortController();
-  /** For the databases of each running flush: the clients that came later. One further flush serves them all. */
-  readonly #waiting = new Map<string, Done[]>();
+  readonly #host: FlushHost;
+  readonly #attempts: AttemptHost | null;
+  readonly #byKeys: FlushByKeys;
+  /** The orders that came during the running flush. One further flush serves them all. Null: none runs. */
+  #waiting: Order[] | null = null;
+  #running: readonly number[] = [];
+  #isClosed = false;
 
-  constructor(host: RemovalHost, keys: ClusterKeys) {
+  constructor(host: FlushHost, keys: ClusterKeys) {
+    const { flushes } = host;
     this.#host = host;
-    this.#keys = keys;
+    this.#attempts = flushes === undefined ? null : { ...host, flushes, steps: new FlushCalls(host, flushes) };
+    this.#byKeys = new FlushByKeys(host, keys);
     host.service.budget.account("flush").debt.add(() => ({ waiting: this.#countLeft() }));
-    host.calls.serveTask("flush", orderShape, (order) => this.#serve(order));
   }
 
-  /** Keys that are created meanwhile may stay. */
-  begin(databases: readonly number[], done: Done): void {
-    if (this.#waiting.get(databases.join())?.push(done) === undefined) this.#runFor(databases, [done]);
+  begin(databases: readonly number[], done: Done, how: Order["how"] = "sync"): void {
+    const order = { databases, how, done };
+    if (this.#waiting?.push(order) === undefined) this.#runFor([order]);
+  }
+
+  /** Holds the writes of the databases for a call that flushes them. Returns what ends the hold (E9). */
+  *hold(databases: readonly number[]): Task<() => void> {
+    const host = this.#hostOfAttempts();
+    if (host === null) return () => undefined;
+    const attempt = new FlushAttempt(host, databases, host.requestMs * PATIENCE_SHARE);
+    yield* attempt.hold(CALL_GRACE_MS);
+    return () => attempt.end();
   }
 
   close(): void {
-    this.#closing.abort();
+    this.#isClosed = true;
+    this.#byKeys.close();
   }
 
-  /** The keys at this node that its running flushes have yet to remove. */
+  /** Null while the cluster may have nodes of an older release. */
+  #hostOfAttempts(): AttemptHost | null {
+    return this.#host.clusterLevel() >= FLUSH_LEVEL ? this.#attempts : null;
+  }
+
+  /** The keys that this node has yet to delete. */
   #countLeft(): number {
-    const databases = new Set([...this.#waiting.keys()].flatMap((names) => names.split(",").map(Number)));
-    if (databases.size === DATABASES) return this.#host.service.countKeys();
+    const { service, flushes } = this.#host;
     let left = 0;
-    for (const database of databases) for (const keys of this.#host.service.countBySlot(database)) left += keys;
+    for (let database = 0; database < DATABASES; database++) {
+      if (!this.#running.includes(database) && flushes?.isClearing(database) !== true) continue;
+      for (const keys of service.countBySlot(database)) left += keys;
+    }
     return left;
   }
 
-  #runFor(databases: readonly number[], clients: readonly Done[]): void {
-    const later: Done[] = [];
-    this.#waiting.set(databases.join(), later);
-    runTask(this.#host.clock, this.#run(databases), (problem) => {
-      if (later.length > 0) this.#runFor(databases, later);
-      else this.#waiting.delete(databases.join());
-      for (const done of clients) done(problem);
+  #runFor(orders: readonly Order[]): void {
+    const later: Order[] = (this.#waiting = []);
+    this.#running = [...new Set(orders.flatMap(({ databases }) => databases))];
+    runTask(this.#host.clock, this.#run(this.#running, orders), () => {
+      [this.#waiting, this.#running] = [null, []];
+      if (later.length > 0) this.#runFor(later);
     });
   }
 
-  *#run(databases: readonly number[]): Task<string | null> {
-    const { nodeId, service, clock } = this.#host;
-    if (service.isCutOff) return `${nodeId}: ${CUT_OFF.code} ${CUT_OFF.message}`;
-    const problem = yield* this.#removeListed(databases);
-    if (problem !== null) return `${nodeId}: ${problem}`;
-    // INFO shows the keys that this node stores.
-    const hasKeys = (database: number): boolean =>
-      service.countKeys() > 0 && service.countBySlot(database).some((keys) => keys > 0);
-    for (let counts = 0; counts < MOST_COUNTS && !this.#closing.signal.aborted && databases.some(hasKeys); counts++) {
-      yield (resume) => clock.after(COUNT_EVERY_MS, resume);
-    }
-    return null;
+  *#run(databases: readonly number[], orders: readonly Order[]): Task<void> {
+    const host = this.#hostOfAttempts();
+    const result = host === null ? yield* this.#byKeys.run(databases) : yield* this.#repeat(host, databases);
+    if (result === null || typeof result === "string") for (const { done } of orders) done(result);
+    else for (const { how, done } of orders) result.attempt.end(CLEARING_MS[how], () => done(result.error));
   }
 
-  *#serve({ databases, among }: Order): Task<Report> {
-    const { layout, nodeId } = this.#host;
-    const problem = among === null ? yield* this.#removeListed(databases) : null;
-    const groups = among === null && problem === null ? layout.groupsWith(nodeId).map(({ number }) => number) : [];
-    return { problem, groups, map: layout.routesVersion };
-  }
-
-  *#removeListed(databases: readonly number[]): Task<string | null> {
-    const removal = new KeyRemoval(this.#host, this.#closing.signal);
-    for (const database of databases) {
-      for (let from = 0; from < RANKS; ) {
-        const page = yield* this.#keys.page({ database }, from, PAGE_KEYS);
-        if ("code" in page) return `${page.code} ${page.message}`;
-        const problem = yield* waitFor<string | null>((done) => removal.removeAll(page.keys, done));
-        if (problem !== null) return problem;
-        from = page.next;
-      }
+  /** Returns the attempt that has succeeded, or an error. */
+  *#repeat(
+    host: AttemptHost,
+    databases: readonly number[],
+  ): Task<{ attempt: FlushAttempt; error: string | null } | string> {
+    const { clock, requestMs, service, random } = host;
+    const sinceTick = clock.tick();
+    for (let [tries, patienceMs] = [1, requestMs * PATIENCE_SHARE]; ; tries++) {
+      if (this.#isClosed) return "LOADING the node is closing; no key was removed";
+      if (service.isCutOff) return `${CUT_OFF.code} ${CUT_OFF.message}`;
+      const [attempt, beganTick] = [new FlushAttempt(host, databases, patienceMs), clock.tick()];
+      const result = yield* attempt.run();
+      if (result.status === "flushed") return { attempt, error: result.isDamaged ? DAMAGED : null };
+      attempt.end();
+      if (result.status === "unknown") return result.reply;
+      if (clock.tick() - sinceTick >= requestMs * (result.status === "refused" ? 1 : TIMEOUTS))
+        return `${result.reply}; no key was removed`;
+      const tookMs = clock.tick() - beganTick;
+      // Slow disks or distant sites need more time, even if some writes fail.
+      if (tookMs >= patienceMs && tries > 2) patienceMs = Math.min(2 * patienceMs, requestMs);
+      // The clients of the databases get about as much time as the attempt has taken from them.
+      yield (resume) => clock.after(Math.ceil(random() * (tookMs + Math.min(tries, 10) * RETRY_MS)), resume);
     }
-    return null;
   }
 }

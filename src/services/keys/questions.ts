@@ -16,6 +16,12 @@ import { keyShape } from "../common/node-message.js";
 /** A member examines at most this many names for one answer, so that its clients wait only a millisecond or two. */
 export const MOST_NAMES = 1024;
 
+/** This takes as long as the database was large, and whoever asks waits for it (E6). */
+export const CLEARING: ListProblem = {
+  code: "BUSY",
+  message: "the keys of a flush are being deleted, try again later",
+};
+
 export interface KeysHost {
   readonly service: KeyService;
   readonly calls: NodeCalls;
@@ -75,6 +81,9 @@ export function answerAsMember({ service, nodeId }: KeysHost, { group, slots, fi
     return { code: "NOQUORUM", message: `${nodeId} reaches no majority of the nodes that hold a part of the keys` };
   }
   if (!names.takesPartIn(slots)) return { code: "BUSY", message: "keys are moving to other nodes, try again later" };
+  const phase = names.source.flushPhaseOf?.(filter.database) ?? "open";
+  if (phase === "clearing") return CLEARING;
+  if (phase === "frozen") return { code: "BUSY", message: "a flush is not decided yet, try again later" };
   if (span !== undefined) {
     const range = names.range(filter, slots, span, page?.limit ?? 1);
     return range ?? { code: "LOADING", message: `${nodeId} has not put its keys in order yet` };
