@@ -159,7 +159,7 @@ const FORMAT = messages<CollectionMessage>({
   "freeze-refused": record({ range, token: varint, reason: choice(REFUSALS) }),
   decided: record({ range, attempt: varint, horizon: varint }),
   "horizons-query": record({ loss: varint, registers: list(range, HASH_RANGES) }),
-  horizons: record({
+  horizons: record<Omit<HorizonsReply, "type">>({
     loss: varint,
     open: flag,
     horizons: list(pair, HASH_RANGES),

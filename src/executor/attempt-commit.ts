@@ -12,7 +12,7 @@ import type { Job } from "./job.js";
 import { runTask } from "../base/task.js";
 import type { FlushGuard } from "./lists/flush-guard.js";
 import { Latch } from "./latch.js";
-import type { Loads, PageStore, Refusal } from "./loads.js";
+import type { Loads, PageStore } from "./loads.js";
 import { changesOf, purposeOfRun, type RunResult } from "./run.js";
 import type { Branch, CommitOutcome, Commits, Terms } from "./transactions/commits.js";
 import { intentBytesOf, sumOf } from "./transactions/limits.js";

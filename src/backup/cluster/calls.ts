@@ -50,6 +50,8 @@ const buckets = z
     withLibraries: z.boolean().optional(),
     /** With the libraries. A release before 0.5.0 ignores it. */
     withUsers: z.boolean().optional(),
+    /** Asks for `flushes` instead. A release before 0.8.0 ignores it. */
+    withFlushes: z.boolean().optional(),
     /** Null asks for the digests. */
     page: z
       .object({ cursor, isCurrent: z.boolean(), isLarge: z.boolean().optional(), order: order.optional() })
@@ -113,6 +115,8 @@ export const answerShape = z.object({
   users: savedUsersShape.optional(),
   /** With "hold": a range of slots has not come to rest yet. */
   isMoving: z.boolean().optional(),
+  /** It rises with each flush that removes keys (E7). */
+  flushes: whole.default(0),
   needsLogin: z.boolean().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),

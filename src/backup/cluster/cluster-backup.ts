@@ -21,7 +21,7 @@ import { Rate } from "./rate.js";
 import { planReading } from "./read-plan.js";
 import { NotServed } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
-import { sharedPartsOf } from "./shared-parts.js";
+import { flushesOf, sharedPartsOf } from "./shared-parts.js";
 import { sleep } from "../../storage/real-timers.js";
 
 const STEP_BYTES = 8 << 20;
@@ -50,6 +50,9 @@ interface Options {
   readonly onProblem: (problem: string) => void;
 }
 
+/** The copy may have some keys from before a flush, and lack others (E7). */
+class Flushed extends Error {}
+
 export class ClusterBackup {
   /** Replaced if the backup begins again. */
   writer: BackupWriter;
@@ -76,8 +79,9 @@ export class ClusterBackup {
       try {
         return await this.#copy();
       } catch (error) {
-        if (!(error instanceof ReportsLost)) throw error;
-        const problem = "a majority of a group has restarted during the backup";
+        if (!(error instanceof ReportsLost || error instanceof Flushed)) throw error;
+        const event = error instanceof Flushed ? "a database was flushed" : "a majority of a group has restarted";
+        const problem = `${event} during the backup`;
         if (copies === MOST_COPIES) throw new NotServed(`${problem}, ${copies} times`);
         this.#options.onProblem(`${problem}, so it begins again`);
         this.writer = await createWriter(this.#nodes, this.#options);
@@ -91,10 +95,12 @@ export class ClusterBackup {
     const { workers, to } = this.#options;
     const corrections = new Corrections(this.#nodes, groups, to);
     const read = async (): Promise<void> => {
+      const flushes = await flushesOf(this.#nodes);
       await corrections.begin();
       const plan = await planReading(this.#nodes, groups, workers);
       await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this));
       await corrections.settle();
+      if ((await flushesOf(this.#nodes)) !== flushes) throw new Flushed();
     };
     this.#unreadable = 0;
     try {

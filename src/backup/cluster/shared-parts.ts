@@ -1,18 +1,27 @@
-/** Reads what a cluster holds beside its keys: the code of all libraries of functions, and the users. */
+/** Reads what a cluster holds beside its keys: the code of all libraries of functions, the users, and its flushes. */
 import { FORMAT, type Manifest } from "../manifest.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 
 type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
 
+type Cluster = Members & { readonly groups: readonly MemberGroup[] };
+
+const digestOf = (group: MemberGroup) =>
+  ({ call: "buckets", format: FORMAT, group: group.number, first: 0, end: 1, page: null }) as const;
+
+/** A number that rises with each flush. Throws NotServed. */
+export async function flushesOf(nodes: Cluster): Promise<number> {
+  const [group] = nodes.groups;
+  if (group === undefined) return 0;
+  return (await askerOf(nodes, group, "libraries", 0)({ ...digestOf(group), withFlushes: true })).flushes;
+}
+
 /** The question is one for a digest, which every release answers. Throws NotServed. */
-export async function sharedPartsOf(
-  nodes: Members & { readonly groups: readonly MemberGroup[] },
-): Promise<SharedParts> {
+export async function sharedPartsOf(nodes: Cluster): Promise<SharedParts> {
   const [group] = nodes.groups;
   if (group === undefined) return {};
-  const digest = { call: "buckets", format: FORMAT, group: group.number, first: 0, end: 1, page: null } as const;
   const ask = (first: number) =>
-    askerOf(nodes, group, "libraries", first)({ ...digest, withLibraries: true, withUsers: true });
+    askerOf(nodes, group, "libraries", first)({ ...digestOf(group), withLibraries: true, withUsers: true });
   let answer = await ask(0);
   // During an upgrade, only some members can send the users.
   for (let first = 1; answer.users === undefined && first < group.members.length; first++) answer = await ask(first);

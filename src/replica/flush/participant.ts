@@ -162,15 +162,11 @@ export class FlushParticipant {
     const open = this.#among(databases).filter((one) => one.attempt < attempt);
     for (const database of open) {
       database.attempt = attempt;
-      this.saveFreeze(database);
+      this.#save(database);
       this.#dueTick = context.tick + patienceMs;
     }
     if (open.length > 0) this.#databases.onChange();
     return turns.endedThrough >= this.#noteToken ? this.#report(databases) : "wait";
-  }
-
-  saveFreeze(database: Database): void {
-    this.#save(database);
   }
 
   /** The conditions of a list (L3), and a vote for each key. Without peers, a key without a vote is never read again. */

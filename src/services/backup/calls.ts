@@ -14,12 +14,14 @@ import {
 import { FORMAT } from "../../backup/manifest.js";
 import { savedUsersShape, USERS_SETTING } from "../../backup/saved-users.js";
 import { ByteWriter } from "../../base/cursor.js";
-import type { Key } from "../../base/key.js";
 import { writeKeyValue } from "../../codec/key-value.js";
 import type { LoadedPage } from "../../executor/pages/pages.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
 import type { ReadOutcome } from "../../values/operation.js";
-import type { KeysHost } from "../keys/questions.js";
+import { DATABASES, type Key } from "../../base/key.js";
+import type { NodeFlushes, RegisterState } from "../../node/index.js";
+import type { GroupNames } from "../../replica/group-names.js";
+import { CLEARING, type KeysHost } from "../keys/questions.js";
 import { readEach } from "./read-each.js";
 import { encodeMessage } from "../common/node-message.js";
 import { readSetting } from "../common/shared-setting.js";
@@ -51,7 +53,7 @@ type Host = Pick<KeysHost, "service" | "calls" | "admission" | "layout" | "nodeI
   LastBackupHost &
   WriteHost & {
     readonly map: Pick<ClusterMapService, "map" | "holdMoves">;
-    readonly service: ReachedParts & { readonly clusterLevel: number };
+    readonly service: ReachedParts & { readonly clusterLevel: number; readonly flushes?: NodeFlushes };
   };
 
 export class BackupCalls {
@@ -97,6 +99,7 @@ export class BackupCalls {
   #answer(request: BackupRequest, bytes: Uint8Array): ShortAnswer | Promise<ShortAnswer> {
     switch (request.call) {
       case "buckets":
+        if (request.withFlushes === true) return this.#flushes(request);
         if (request.withLibraries === true) return this.#sharedParts(request);
         return request.page === null ? this.#buckets(request) : this.#inBudget(() => this.#buckets(request));
       case "read":
@@ -149,6 +152,7 @@ export class BackupCalls {
     const { service, admission, layout } = this.#host;
     const held = service.groupKeys(group);
     if (held === null) return NO_MEMBER;
+    if (page === null && hasFlushedKeys(service.groupNames(group))) return { problem: `BUSY ${CLEARING.message}` };
     if (page === null)
       return { isComplete: held.isComplete, needsSeeks: held.needsSeeks, bytes: held.digests(first, end - first) };
     const found = await this.#page(held, first, end, page);
@@ -168,6 +172,15 @@ export class BackupCalls {
     return hasStructures && format === 1
       ? { problem: OLDER_BACKUP }
       : { next: String(next), count, damaged, progress, bytes };
+  }
+
+  async #flushes({ group }: RequestOf<"buckets">): Promise<ShortAnswer> {
+    const { service } = this.#host;
+    const register = service.flushes?.register;
+    if (service.groupKeys(group) === null) return NO_MEMBER;
+    if (register === undefined || service.clusterLevel < GROWTH_LEVEL) return {};
+    const read = await new Promise<RegisterState | string>((resolve) => register.read(resolve));
+    return typeof read === "string" ? { problem: read } : { flushes: Math.max(...read.state.horizons) };
   }
 
   async #sharedParts({ group, withUsers }: RequestOf<"buckets">): Promise<ShortAnswer> {
@@ -230,4 +243,10 @@ export class BackupCalls {
     }
     return { bytes: out.view() };
   }
+}
+
+/** Its digests would then confirm those of a member that has missed the flush. */
+function hasFlushedKeys(names: GroupNames | null): boolean {
+  const phases = Array.from({ length: DATABASES }, (_, database) => names?.source.flushPhaseOf?.(database) ?? "open");
+  return phases.some((phase) => phase !== "open");
 }

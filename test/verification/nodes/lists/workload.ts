@@ -84,7 +84,7 @@ export class ListWorkload implements Workload {
         (hasSucceeded) => client.done(hasSucceeded),
       );
     else {
-      this.#write(host, database, client, () => {
+      this.#write(host, database, () => {
         this.#list(
           () =>
             oneOf(
@@ -126,7 +126,7 @@ export class ListWorkload implements Workload {
     line.send([["SELECT", String(number)]]);
   }
 
-  #write(host: Host, database: Database, client: Client, done: () => void): void {
+  #write(host: Host, database: Database, done: () => void): void {
     const world = this.#world;
     const { random } = world;
     const first = Math.floor(this.#writes++ / WRITES_PER_NAME);
@@ -148,15 +148,15 @@ export class ListWorkload implements Workload {
     const write: Write = { type, value, startUs: world.nowUs(), endUs: Infinity, isRefused: false };
     for (const key of keys) database.keys.set(key, [...(database.keys.get(key) ?? database.flushes), write]);
     if (isFlush) database.flushes.add(write);
-    client.onLost(() => database.flushes.delete(write));
     this.#send(host, database, commands, (reply) => {
-      database.flushes.delete(write);
       if (reply instanceof RespFailure) write.isRefused = !reply.message.startsWith("UNKNOWN");
       else {
         write.endUs = world.nowUs();
         write.isRefused = commands[0]?.[0] === "MSETNX" && reply === 0;
         if (isFlush) world.count("FLUSHDB");
       }
+      // A flush of unknown outcome can be decided late.
+      if (write.isRefused || write.endUs < Infinity) database.flushes.delete(write);
       done();
     });
   }

@@ -1,0 +1,156 @@
+/** Clients append to keys of three databases, alone and in transactions, and flush two of them in all ways. */
+import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
+import type { RespValue } from "../../../support/reply.js";
+import { RespFailure } from "../../../support/resp.mjs";
+import { oneOf } from "../../draw.js";
+import { SimulatedServer, type Words } from "../connections/server.js";
+import type { Client, Workload, World } from "../profile.js";
+import { type Append, type Change, type Flush, type History, judgeFlushes } from "./history.js";
+
+const WATCH_US = 5000;
+const KEYS = Array.from({ length: 10 }, (_, at) => `k${at}`);
+/** Only FLUSHALL empties the last one. */
+const DATABASES = [0, 1, 2] as const;
+const FLUSHES = {
+  FLUSHDB: [["FLUSHDB"]],
+  ASYNC: [["FLUSHDB", "ASYNC"]],
+  FLUSHALL: [["FLUSHALL"]],
+  MULTI: [["MULTI"], ["FLUSHDB"], ["EXEC"]],
+  script: [["EVAL", "return redis.call('FLUSHDB')", "0"]],
+} as const;
+
+type Database = (typeof DATABASES)[number];
+
+const newHistory = (): History => ({ appends: new Map(), flushes: [], reads: [] });
+
+export class FlushWorkload implements Workload {
+  readonly #world: World;
+  readonly #servers = new WeakMap<NodeProcess, SimulatedServer>();
+  readonly #histories = [newHistory(), newHistory(), newHistory()] as const;
+  /** Flushes whose node has given up or died. The next decision of the register ends their chance. */
+  readonly #abandoned = new Set<Flush>();
+  #writes = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+    this.#watch();
+  }
+
+  /** A node answers the others only when it has a server. */
+  #watch(): void {
+    const { hosts, time } = this.#world.cluster;
+    for (const host of hosts) if (host.process?.opened && host.process.events.isOpen) this.#serverOf(host);
+    time.after(WATCH_US, () => this.#watch());
+  }
+
+  #serverOf(host: Host): SimulatedServer {
+    const { process } = host;
+    if (!process?.opened) throw new Error("clients come only to open nodes");
+    const server =
+      this.#servers.get(process) ??
+      new SimulatedServer(this.#world, host, process, process.opened, () => undefined, "usual");
+    this.#servers.set(process, server);
+    return server;
+  }
+
+  next(client: Client): void {
+    const { random } = this.#world;
+    const [database, draw] = [oneOf(random, DATABASES), random.below(100)];
+    const junk = `junk${random.below(50)}`;
+    if (draw < 8) this.#flush(client, oneOf(random, [0, 1] as const));
+    else if (draw < 50) this.#append(client, database);
+    else if (draw < 58)
+      this.#send(
+        client,
+        database,
+        [
+          ["SET", junk, "v"],
+          ["DEL", junk],
+        ],
+        () => undefined,
+      );
+    else this.#read(client, database, random.chance(0.5) ? KEYS : [oneOf(random, KEYS)]);
+  }
+
+  finish(client: Client): void {
+    this.#read(client, oneOf(this.#world.random, DATABASES), KEYS);
+  }
+
+  /** `done` gets the last reply. */
+  #send(client: Client, database: Database, commands: readonly Words[], done: (reply: RespValue) => void): void {
+    const world = this.#world;
+    const all = [["SELECT", String(database)], ...commands];
+    this.#serverOf(world.cluster.host(client.nodeId)).talk([all], (replies) => {
+      const reply = replies.at(-1) ?? null;
+      const isFailed = reply instanceof RespFailure;
+      world.log(`${client.nodeId}: ${all.join(" ")}: ${isFailed ? reply.message : JSON.stringify(reply)}`);
+      if (isFailed && reply.message.startsWith("UNKNOWN")) world.count("unknown");
+      done(reply);
+      client.done(!isFailed);
+    });
+  }
+
+  #end(change: Change, reply: RespValue): void {
+    if (reply instanceof RespFailure) change.isRefused = !reply.message.startsWith("UNKNOWN");
+    else change.endUs = this.#world.nowUs();
+  }
+
+  #begin(): Change {
+    return { startUs: this.#world.nowUs(), endUs: Infinity, isRefused: false };
+  }
+
+  /** A transaction over two databases can have its primary key in the one that is flushed. */
+  #append(client: Client, database: Database): void {
+    const { random } = this.#world;
+    const keys = [...new Set(Array.from({ length: oneOf(random, [1, 1, 2, 3]) }, () => oneOf(random, KEYS)))];
+    const write: Append = { ...this.#begin(), number: ++this.#writes, keys };
+    const databases = [...new Set([database, random.chance(0.3) ? oneOf(random, DATABASES) : database])];
+    for (const one of databases) this.#histories[one].appends.set(write.number, write);
+    const appends = keys.map((key) => ["APPEND", key, `${write.number} `]);
+    const inAll = databases.flatMap((one) => [["SELECT", String(one)], ...appends]);
+    this.#send(client, database, inAll.length === 2 ? appends : [["MULTI"], ...inAll, ["EXEC"]], (reply) =>
+      this.#end(write, reply),
+    );
+  }
+
+  #flush(client: Client, database: Database): void {
+    const world = this.#world;
+    const how = oneOf(world.random, ["FLUSHDB", "FLUSHDB", "ASYNC", "ASYNC", "FLUSHALL", "MULTI", "script"] as const);
+    const usesRegister = how !== "MULTI" && how !== "script" && world.older === undefined;
+    const [flush, earlier] = [this.#begin(), [...this.#abandoned]];
+    for (const one of how === "FLUSHALL" ? DATABASES : [database]) this.#histories[one].flushes.push(flush);
+    if (usesRegister) client.onLost(() => this.#abandoned.add(flush));
+    this.#send(client, database, FLUSHES[how], (reply) => {
+      this.#end(flush, reply);
+      world.count(reply instanceof RespFailure ? "failed flush" : how);
+      if (!usesRegister) return;
+      if (reply instanceof RespFailure) this.#abandoned.add(flush);
+      else for (const one of earlier) if (this.#abandoned.delete(one)) one.closedUs = world.nowUs();
+    });
+  }
+
+  #read(client: Client, database: Database, keys: readonly string[]): void {
+    const startUs = this.#world.nowUs();
+    this.#send(client, database, [[keys.length === 1 ? "GET" : "MGET", ...keys]], (reply) => {
+      if (reply instanceof RespFailure) return;
+      const texts = [reply].flat() as (string | null)[];
+      const values = new Map(keys.map((key, at) => [key, (texts[at] ?? "").split(" ").slice(0, -1).map(Number)]));
+      this.#histories[database].reads.push({ startUs, endUs: this.#world.nowUs(), values });
+    });
+  }
+
+  waitsFor(): string | null {
+    const { cluster, older } = this.#world;
+    const late = cluster.hosts.find(
+      ({ process }) => older === undefined && DATABASES.some((one) => process?.opened?.node.flushes.isClearing(one)),
+    );
+    return late === undefined ? null : `${late.id} still has flushed keys`;
+  }
+
+  check(): void {
+    for (const database of DATABASES) {
+      const violation = judgeFlushes(this.#histories[database], this.#world.older === undefined);
+      if (violation !== null) this.#world.report("flushes", `database ${database}: ${violation}`);
+    }
+  }
+}
