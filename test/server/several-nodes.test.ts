@@ -2,6 +2,7 @@
 // stores in memory, connected by real sockets.
 import { Cluster } from "ioredis";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { STAGING_LEVEL } from "../../src/base/levels.js";
 import type { KeyService } from "../../src/replica/service.js";
 import { until } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
@@ -64,11 +65,12 @@ describe("FLUSHDB and FLUSHALL", () => {
     },
   );
 
-  it("wait while INFO of their node still counts the removed keys", async () => {
+  it("wait during an upgrade while INFO of their node still counts the removed keys", async () => {
     // The counts fall only after some queries, as at a node that stores the removals late.
     const left = new Map<KeyService, number>();
     const { connect } = await startNodes((service) => {
       left.set(service, 2);
+      vi.spyOn(service, "clusterLevel", "get").mockReturnValue(STAGING_LEVEL);
       vi.spyOn(service, "countKeys").mockReturnValue(1);
       vi.spyOn(service, "countBySlot").mockImplementation(() => {
         const calls = left.get(service) ?? 0;
@@ -80,9 +82,10 @@ describe("FLUSHDB and FLUSHALL", () => {
     expect([...left.values()].sort()).toEqual([0, 2, 2]);
   });
 
-  it("wait for nodes that do not serve yet", async () => {
+  it("wait during an upgrade for nodes that do not serve yet", async () => {
     const left = new Map<KeyService, number>();
     const { connect } = await startNodes((service) => {
+      vi.spyOn(service, "clusterLevel", "get").mockReturnValue(STAGING_LEVEL);
       const groupNames = service.groupNames.bind(service);
       vi.spyOn(service, "groupNames").mockImplementation((group) => {
         left.set(service, (left.get(service) ?? 4) - 1);
@@ -101,7 +104,7 @@ describe("FLUSHDB and FLUSHALL", () => {
       async () => JSON.stringify(await client.ask("SET", "a", "1")) === JSON.stringify(OK),
     );
     await Promise.all([servers[1]?.close(), servers[2]?.close()]);
-    expect(JSON.stringify(await client.ask("FLUSHALL"))).toContain("UNKNOWN some keys may not be removed");
+    expect(JSON.stringify(await client.ask("FLUSHALL"))).toContain("NOQUORUM");
   });
 
   it("refuse other words", async () => {

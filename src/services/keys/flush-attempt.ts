@@ -128,7 +128,10 @@ export class FlushAttempt {
   /** Ends the hold and the freezes. Calls `done` when a majority of each group has deleted the keys, or after `mostMs`. */
   end(mostMs = 0, done: () => void = () => undefined): void {
     const all = this.#toAll({ step: "end", ...this.#common, patienceMs: mostMs, state: this.#outcome });
-    const judge = (): Judgement => this.#judge(all, ({ answer }) => answer === "done");
+    // The client may look at INFO of its node next.
+    const own = all.find(({ node }) => node === this.#host.nodeId);
+    const judge = (): Judgement =>
+      own?.answer === undefined ? "more" : this.#judge(all, ({ answer }) => answer === "done");
     this.#host.steps.begin(all, judge, CLEARING_GRACE_MS, done);
   }
 

@@ -97,6 +97,11 @@ export class Flush {
   }
 
   *#run(databases: readonly number[], orders: readonly Order[]): Task<void> {
+    const { clock, requestMs, service, clusterLevel } = this.#host;
+    // A node that has just joined learns the level within moments (P35).
+    const untilTick = clock.tick() + requestMs;
+    while (clusterLevel() === 0 && !service.isJoined && !this.#isClosed && clock.tick() < untilTick)
+      yield (resume) => clock.after(RETRY_MS, resume);
     const host = this.#hostOfAttempts();
     const result = host === null ? yield* this.#byKeys.run(databases) : yield* this.#repeat(host, databases);
     if (result === null || typeof result === "string") for (const { done } of orders) done(result);
@@ -118,13 +123,13 @@ export class Flush {
       if (result.status === "flushed") return { attempt, error: result.isDamaged ? DAMAGED : null };
       attempt.end();
       if (result.status === "unknown") return result.reply;
-      if (clock.tick() - sinceTick >= requestMs * (result.status === "refused" ? 1 : TIMEOUTS))
-        return `${result.reply}; no key was removed`;
       const tookMs = clock.tick() - beganTick;
       // Slow disks or distant sites need more time, even if some writes fail.
       if (tookMs >= patienceMs && tries > 2) patienceMs = Math.min(2 * patienceMs, requestMs);
       // The clients of the databases get about as much time as the attempt has taken from them.
       yield (resume) => clock.after(Math.ceil(random() * (tookMs + Math.min(tries, 10) * RETRY_MS)), resume);
+      if (clock.tick() - sinceTick >= requestMs * (result.status === "refused" ? 1 : TIMEOUTS))
+        return `${result.reply}; no key was removed`;
     }
   }
 }

@@ -30,6 +30,7 @@ byte horizon[3];
 byte frozen[3];   /* the attempt, 0 = none */
 bit isLost[3];
 bit isClosed[3];  /* frozen for a move */
+byte moved[3];    /* the horizon that it has reported for the move */
 byte loss[3];
 byte bound[9];    /* bound[3 * r + p]: the loss number of p that r has bound */
 
@@ -131,7 +132,7 @@ end:
        decided == 0 && IS_OPEN_ATTEMPT && highest[r] != NONE && highest[OTHER(r)] != NONE && AGREE(r, OTHER(r)) ->
        attempts = attempt;
        decided = MAX(highest[r], highest[OTHER(r)]) + MARGIN;
-       assert(chosen != 1 || top[r] == 2 || top[OTHER(r)] == 2);
+       assert(chosen != 1 || highest[r] == 2 || highest[OTHER(r)] == 2);
        assert(!hasMoved && top[0] < decided && top[1] < decided && top[2] < decided)
      }
   /* E4: a replica ends the attempt. */
@@ -185,7 +186,7 @@ end:
        votes = votes & ~(1 << r)
      }
   /* E7: the slot closes, and moves with the horizon of the reports. */
-  :: d_step { MOVES && !isLost[r] && MAY_CLOSE(r) -> isClosed[r] = 1 }
-  :: d_step { isClosed[r] && isClosed[NEXT(r)] -> hasMoved = 1; assert(MAX(horizon[r], horizon[NEXT(r)]) == decided) }
+  :: d_step { MOVES && !isLost[r] && MAY_CLOSE(r) -> isClosed[r] = 1; moved[r] = horizon[r] }
+  :: d_step { isClosed[r] && isClosed[NEXT(r)] -> hasMoved = 1; assert(MAX(moved[r], moved[NEXT(r)]) == decided) }
   od
 }

@@ -1,0 +1,30 @@
+// Goal: a backup has all of a flush or nothing of it (E7). Method: the flush comes when the first keys are saved.
+import { join } from "node:path";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { BackupCalls } from "../../src/services/backup/calls.js";
+import { OK } from "../server/sessions.js";
+import { temporaryDirectory } from "../support/temporary-directory.js";
+import { backup } from "./commands.js";
+import { TestCluster } from "./nodes.js";
+
+it("begins again after a flush", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(3);
+  await cluster.fill(
+    0,
+    Array.from({ length: 300 }, (_, at) => [`k${at}`, "old"]),
+  );
+  const flush = async (): Promise<unknown[]> => [
+    await cluster.ask(1, "FLUSHDB"),
+    await cluster.ask(1, "SET", "k1", "new"),
+  ];
+  let replies: Promise<unknown[]> | undefined;
+  const serve: BackupCalls["serve"] = Reflect.get(BackupCalls.prototype, "serve");
+  const spy = vi.spyOn(BackupCalls.prototype, "serve").mockImplementation(async function (this: BackupCalls, ...all) {
+    const answer = await serve.apply(this, all);
+    if (answer.includes("old")) await (replies ??= flush());
+    return answer;
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(await backup(cluster, join(temporaryDirectory(), "backup"))).toMatchObject({ keys: 1, unreadable: 0 });
+  expect(await replies).toEqual([OK, OK]);
+});
