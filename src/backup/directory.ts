@@ -5,7 +5,7 @@
 import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { Key } from "../base/key.js";
+import { databaseKey, type Key } from "../base/key.js";
 import { BackupError } from "./backup-error.js";
 import { BucketTable } from "./bucket-table.js";
 import { adoptFile, flushDirectory, verifyFile, writeWhole } from "./files.js";
@@ -19,7 +19,7 @@ import {
   sha256Of,
   TABLE,
 } from "./manifest.js";
-import { countSaved } from "./saved-keys.js";
+import { visitSaved } from "./saved-keys.js";
 
 /**
  * Added to a file number in the new table of buckets, to show that the number refers to a file of the earlier backup.
@@ -119,7 +119,14 @@ export async function finishBackup(
     if (statSync(join(directory, name), { throwIfNoEntry: false })?.size === bytes) continue;
     throw new BackupError("data", `${join(directory, name)} was removed or changed meanwhile: back up again`);
   }
-  const replaced = corrections === null ? 0 : await countSaved(directory, table, all, corrections.has);
+  let replaced = 0;
+  if (corrections !== null)
+    await visitSaved(
+      directory,
+      table,
+      all,
+      ({ database, key }) => (replaced += Number(corrections.has(databaseKey(database, key)))),
+    );
   const encoded = table.encode();
   await writeWhole(directory, TABLE, encoded);
   await flushDirectory(directory);

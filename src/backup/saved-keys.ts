@@ -1,6 +1,5 @@
 /** The keys in the backup of a cluster. A structure comes as one key, whose parts are read when they are needed. */
 import { join } from "node:path";
-import { databaseKey, type Key } from "../base/key.js";
 import { isStructure, type KeyValue, readKeyValue } from "../codec/key-value.js";
 import type { BucketTable } from "./bucket-table.js";
 import { itemsOf } from "./items.js";
@@ -45,20 +44,17 @@ async function* partsAt(directory: string, name: string, from: number): AsyncGen
   throw damaged(join(directory, name));
 }
 
-/** Counts the keys of the table's buckets for which `test` holds. */
-export async function countSaved(
+/** Visits the keys that the table takes from these files. It knows the first file by `firstNumber`. */
+export async function visitSaved(
   directory: string,
   table: BucketTable,
   files: readonly BackupFile[],
-  test: (key: Key) => boolean,
-): Promise<number> {
-  let count = 0;
+  visit: (saved: SavedKey) => void,
+  firstNumber = 1,
+): Promise<void> {
   for (const [at, { name, group }] of files.entries()) {
     for await (const keys of savedKeys(directory, name)) {
-      for (const { bucket, database, key } of keys) {
-        if (table.files[table.at(group, bucket)] === at + 1 && test(databaseKey(database, key))) count++;
-      }
+      for (const saved of keys) if (table.files[table.at(group, saved.bucket)] === firstNumber + at) visit(saved);
     }
   }
-  return count;
 }

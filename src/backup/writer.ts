@@ -6,6 +6,7 @@
  */
 import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.js";
 import { type CorrectionsFile, finishBackup, openBackup, type OpenedBackup, type OwnFacts } from "./directory.js";
+import { type SavedKey, visitSaved } from "./saved-keys.js";
 import type { DirectoryClaim } from "./directory-claim.js";
 import { DataFile, prepareDirectory } from "./files.js";
 import type { BackupFile, Manifest } from "./manifest.js";
@@ -109,6 +110,13 @@ export class BackupWriter {
     this.#files[file.number - 1] = { name, group, items: total, bytes, sha256: await data.finish() };
     this.#open.delete(file);
     return true;
+  }
+
+  /** Visits the keys of all buckets, when their files are finished. */
+  async visitKeys(visit: (saved: SavedKey) => void): Promise<void> {
+    const { directory, earlier } = this;
+    await visitSaved(directory, this.#table, this.#files, visit);
+    if (earlier !== null) await visitSaved(earlier.directory, this.#table, earlier.manifest.files, visit, 1 + EARLIER);
   }
 
   /** Closes the newest file as that of the corrections, which belongs to no bucket. `has` knows its keys. */

@@ -96,7 +96,7 @@ export class AttemptCommit {
       whenReady: (then) => {
         if (guard === undefined) whenOffered(then);
         else {
-          runTask(clock, guard.check(run.usedKeys), (problem) => {
+          runTask(clock, guard.check(run), (problem) => {
             refusal ??= problem;
             whenOffered(then);
           });

@@ -292,11 +292,13 @@ export class Attempt implements Errand {
     assert(!run.isVoid, "nothing follows from a void run (C8)");
     assert(!this.#hasEnded && run === this.#run, "only the last run of an attempt commits");
     const [jobs, loads, steps] = [this.#jobs, this.#loads, this.#steps];
+    const guard = run.flushed === undefined || run.calls.every(({ isThrown }) => isThrown) ? undefined : this.#guard;
     if (run.spoilers.length > 0) {
       for (const [at, job] of jobs.entries()) job.isAlone ||= run.spoilers.includes(at);
       this.#end(() => null);
     } else if (!this.#parts.commits.isEnabled && needsUpgrade(run))
       this.#failAlone({ status: "thrown", error: new NeedsUpgrade() });
+    else if (run.changes.size === 0 && guard !== undefined) this.#confirmEmpty(run, guard);
     else if (run.changes.size === 0) this.#confirm(run);
     else {
       const [nowMs, claimed] = [this.#nowMs, this.#claims.keys];
@@ -307,7 +309,7 @@ export class Attempt implements Errand {
         nowMs,
         jobs,
         claimed,
-        guard: this.#guard,
+        guard,
         loads,
         steps,
         onBegin,
@@ -333,6 +335,17 @@ export class Attempt implements Errand {
       if (changed.length === 0) this.#succeed(run);
       else if (++this.#confirmations < tuning.MAX_LOSSES) this.#runCalls();
       else this.#lose(run, changed);
+    });
+  }
+
+  /** A flush has found nothing to delete. The data of a listed key may have moved to another one (E9). */
+  #confirmEmpty(run: RunResult, guard: FlushGuard): void {
+    this.#loads.areJoint = false;
+    this.#steps.beginWork();
+    runTask(this.#parts.clock, guard.check(run), (problem) => {
+      if (problem === null) this.#confirm(run);
+      else if (problem.status === "not-applied") this.#failAlone(problem);
+      else this.#lose(run, []);
     });
   }
 

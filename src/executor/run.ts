@@ -66,6 +66,8 @@ export interface RunResult extends Writes {
   readonly missedPages: ReadonlyMap<Key, Key>;
   /** Undefined: the run has used no list of keys. */
   readonly missedLists?: readonly MissedList[] | undefined;
+  /** The databases that the calls have flushed, if any (E9). */
+  readonly flushed?: readonly number[] | undefined;
   /** The run must be repeated after its misses are loaded, even if all guesses are right. */
   readonly isVoid: boolean;
   readonly usesStamps: boolean;
@@ -120,6 +122,7 @@ export function runCalls(
     guesses,
     missedPages,
     missedLists,
+    flushed: workspace.flushed,
     isVoid,
     usesStamps,
     looks: workspace.looks(),

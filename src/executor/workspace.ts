@@ -358,6 +358,10 @@ export class Workspace implements Keyspace {
     }));
   }
 
+  get flushed(): readonly number[] | undefined {
+    return this.#lists === null || this.#lists.flushed.size === 0 ? undefined : [...this.#lists.flushed];
+  }
+
   /** Ends the run's use of lists. A missed key can contradict them, whatever it was taken for (L6). */
   missedLists(): readonly MissedList[] | undefined {
     if (this.#lists === null) return undefined;

@@ -57,12 +57,7 @@ export class NodeFlushes {
   /** New writes of the databases wait. Returns true when those under way have ended here. */
   *hold(name: string, databases: readonly number[], patienceMs: number): Task<boolean> {
     const { clock, commits } = this.#parts;
-    this.#holds.get(name)?.timer.cancel();
-    this.#holds.set(name, {
-      databases,
-      timer: clock.after(Math.ceil(HOLD_FACTOR * patienceMs), () => this.release(name)),
-    });
-    this.#onHolds();
+    this.#renew(name, databases, patienceMs);
     let helpTick = clock.tick() + HELP_MS;
     const isQuiet = (): boolean => {
       if (!this.#holds.has(name)) return true;
@@ -74,6 +69,20 @@ export class NodeFlushes {
       return false;
     };
     return yield* this.#until(isQuiet, patienceMs);
+  }
+
+  /** Renews a hold. Returns the marks of all replicas, or null if they do not come to rest (E9). */
+  *mark(name: string, databases: readonly number[], patienceMs: number): Task<string | null> {
+    this.#renew(name, databases, patienceMs);
+    const marks = (): (string | null)[] => this.#serving().map((one) => one.markOf(databases));
+    return (yield* this.#until(() => !marks().includes(null), patienceMs)) ? marks().join(" ") : null;
+  }
+
+  #renew(name: string, databases: readonly number[], patienceMs: number): void {
+    const timer = this.#parts.clock.after(Math.ceil(HOLD_FACTOR * patienceMs), () => this.release(name));
+    this.#holds.get(name)?.timer.cancel();
+    this.#holds.set(name, { databases, timer });
+    this.#onHolds();
   }
 
   release(name: string): void {

@@ -1,6 +1,6 @@
 /** One replica's part in a list or count of keys: what its durable records say. A majority of such answers decides (L2). */
 import { SLOTS } from "../base/hash-slot.js";
-import { databaseNamespace, type Key } from "../base/key.js";
+import { DATABASES, databaseNamespace, type Key } from "../base/key.js";
 import type { SlotInterval } from "../map/cluster-map.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
@@ -72,6 +72,12 @@ export class GroupNames {
   takesPartIn(intervals: Slots): boolean {
     const { slots } = this.source;
     return !slots.isOn || intervals.every((interval) => slots.isOpenIn(interval));
+  }
+
+  /** The digests of the replica could then confirm those of a member that has missed a flush (E6). */
+  get mayHaveFlushedKeys(): boolean {
+    const phases = Array.from({ length: DATABASES }, (_, database) => this.source.flushPhaseOf?.(database) ?? "open");
+    return phases.some((phase) => phase !== "open");
   }
 
   /** Examines about `limit` names. Throws a LimitError if the pattern takes too long for one of them. */

@@ -154,7 +154,7 @@ function listerOf(keys: ClusterKeys, flush: Flush): Lister {
   return {
     walk: keys.walk.bind(keys),
     count: keys.count.bind(keys),
-    findOthers: keys.findOthers.bind(keys),
+    hasOthers: keys.hasOthers.bind(keys),
     hold: flush.hold.bind(flush),
   };
 }

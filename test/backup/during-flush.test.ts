@@ -4,10 +4,11 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { BackupCalls } from "../../src/services/backup/calls.js";
 import { OK } from "../server/sessions.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup } from "./commands.js";
+import { backup, restore } from "./commands.js";
+import { contentsOf } from "./contents.js";
 import { TestCluster } from "./nodes.js";
 
-it("begins again after a flush", { tags: "slow" }, async () => {
+it("has no key from before a flush", { tags: "slow" }, async () => {
   const cluster = await TestCluster.start(3);
   await cluster.fill(
     0,
@@ -15,7 +16,7 @@ it("begins again after a flush", { tags: "slow" }, async () => {
   );
   const flush = async (): Promise<unknown[]> => [
     await cluster.ask(1, "FLUSHDB"),
-    await cluster.ask(1, "SET", "k1", "new"),
+    await cluster.ask(1, "MSET", "k1", "new", "k2", "new"),
   ];
   let replies: Promise<unknown[]> | undefined;
   const serve: BackupCalls["serve"] = Reflect.get(BackupCalls.prototype, "serve");
@@ -25,6 +26,9 @@ it("begins again after a flush", { tags: "slow" }, async () => {
     return answer;
   });
   onTestFinished(() => spy.mockRestore());
-  expect(await backup(cluster, join(temporaryDirectory(), "backup"))).toMatchObject({ keys: 1, unreadable: 0 });
+  const [target, to] = [await TestCluster.start(1), join(temporaryDirectory(), "backup")];
+  expect(await backup(cluster, to)).toMatchObject({ keys: 2, unreadable: 0 });
   expect(await replies).toEqual([OK, OK]);
+  expect(await restore(target, to)).toMatchObject({ code: 0, written: 2 });
+  expect(await contentsOf(target.connect(0))).toEqual(await contentsOf(cluster.connect(0)));
 });

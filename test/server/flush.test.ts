@@ -22,7 +22,7 @@ it("leaves no keys, tombstones or pages, also at a node that has missed it", { t
   expect(await cluster.ask(0, "DEL", ...names(20))).toBe(20);
   expect(await cluster.ask(1, "FLUSHDB")).toEqual(OK);
   expect(cluster.node(1).service.countKeys()).toBe(1);
-  await until("the tombstones are gone", () => stats(0).deletedKeys + stats(1).deletedKeys === 0);
+  await until("the tombstones are gone", () => stats(0).deadKeys + stats(1).deadKeys === 0);
   expect(await cluster.ask(0, "SET", "name:30", "new")).toEqual(OK);
 
   await cluster.stopAll();

@@ -115,8 +115,8 @@ export const answerShape = z.object({
   users: savedUsersShape.optional(),
   /** With "hold": a range of slots has not come to rest yet. */
   isMoving: z.boolean().optional(),
-  /** It rises with each flush that removes keys (E7). */
-  flushes: whole.default(0),
+  /** By database: all values up to this version are flushed (E7). */
+  flushes: z.array(whole).default([]),
   needsLogin: z.boolean().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),

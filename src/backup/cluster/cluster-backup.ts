@@ -12,7 +12,7 @@ import { isLastPart, partsOf } from "../structure-parts.js";
 import { BackupWriter, type ItemFile } from "../writer.js";
 import { type BucketRange, StepSize } from "./bucket-ranges.js";
 import type { AskGroup } from "./calls.js";
-import { Corrections } from "./corrections.js";
+import { Corrections, TooManyFlushed } from "./corrections.js";
 import { GroupReader, type GroupRead, type ItemSink } from "./group-reader.js";
 import { ReportsLost } from "./intent-reports.js";
 import { KeyCopies } from "./key-copies.js";
@@ -50,9 +50,6 @@ interface Options {
   readonly onProblem: (problem: string) => void;
 }
 
-/** The copy may have some keys from before a flush, and lack others (E7). */
-class Flushed extends Error {}
-
 export class ClusterBackup {
   /** Replaced if the backup begins again. */
   writer: BackupWriter;
@@ -79,8 +76,9 @@ export class ClusterBackup {
       try {
         return await this.#copy();
       } catch (error) {
-        if (!(error instanceof ReportsLost || error instanceof Flushed)) throw error;
-        const event = error instanceof Flushed ? "a database was flushed" : "a majority of a group has restarted";
+        if (!(error instanceof ReportsLost || error instanceof TooManyFlushed)) throw error;
+        const event =
+          error instanceof TooManyFlushed ? "a large database was flushed" : "a majority of a group has restarted";
         const problem = `${event} during the backup`;
         if (copies === MOST_COPIES) throw new NotServed(`${problem}, ${copies} times`);
         this.#options.onProblem(`${problem}, so it begins again`);
@@ -95,16 +93,18 @@ export class ClusterBackup {
     const { workers, to } = this.#options;
     const corrections = new Corrections(this.#nodes, groups, to);
     const read = async (): Promise<void> => {
-      const flushes = await flushesOf(this.#nodes);
       await corrections.begin();
       const plan = await planReading(this.#nodes, groups, workers);
       await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this));
       await corrections.settle();
-      if ((await flushesOf(this.#nodes)) !== flushes) throw new Flushed();
     };
     this.#unreadable = 0;
     try {
+      const before = await flushesOf(this.#nodes);
       await this.#nodes.whileSlotsStay(() => read().finally(() => corrections.release()));
+      const flushes = await flushesOf(this.#nodes);
+      if (flushes.some((version, database) => version > (before[database] ?? 0)))
+        await corrections.applyFlushes(flushes, this.writer);
       if (corrections.size > 0) await this.#saveCorrections(corrections);
       return await this.writer.finish({
         ...(await sharedPartsOf(this.#nodes)),

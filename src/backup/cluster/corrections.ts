@@ -7,6 +7,7 @@ import { databaseKey, type Key } from "../../base/key.js";
 import type { KeyValue } from "../../codec/key-value.js";
 import { Spool, type Spooled } from "../spool.js";
 import { type AskGroup, PAUSE_MS } from "./calls.js";
+import type { BackupWriter } from "../writer.js";
 import { IntentReports } from "./intent-reports.js";
 import { KeyCopies, readKeys } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
@@ -28,6 +29,11 @@ interface Group {
 }
 
 type Correction = Omit<KeyValue, "value"> & { readonly value: Spooled; readonly group: Group };
+
+/** Corrections are held in memory, also by a restore. */
+const MOST_FLUSHED = 1_000_000;
+
+export class TooManyFlushed extends Error {}
 
 export class Corrections {
   readonly #spool: Spool;
@@ -77,6 +83,30 @@ export class Corrections {
       }
       before = changed;
     }
+  }
+
+  /** Makes all keys absent that flushes up to these versions, by database, have removed (E7). Throws TooManyFlushed. */
+  async applyFlushes(versions: readonly number[], saved: Pick<BackupWriter, "visitKeys">): Promise<void> {
+    const [group] = this.#groups;
+    const [value, most] = [this.#spool.put(new Uint8Array(0)), this.size + MOST_FLUSHED];
+    const apply = ({ database, key, version }: Omit<KeyValue, "value">): void => {
+      if (group === undefined || version > (versions[database] ?? 0)) return;
+      this.#keys.set(databaseKey(database, key), {
+        bucket: 0,
+        database,
+        key,
+        version,
+        expiryMs: 0,
+        kind: "absent",
+        value,
+        group,
+      });
+      if (this.size > most) throw new TooManyFlushed();
+    };
+    for (const corrected of this.#keys.values()) apply(corrected);
+    await saved.visitKeys((item) => {
+      if (!this.has(databaseKey(item.database, item.key))) apply(item);
+    });
   }
 
   /** Ends the reports, and any pause. */

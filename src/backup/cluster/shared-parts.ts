@@ -9,10 +9,10 @@ type Cluster = Members & { readonly groups: readonly MemberGroup[] };
 const digestOf = (group: MemberGroup) =>
   ({ call: "buckets", format: FORMAT, group: group.number, first: 0, end: 1, page: null }) as const;
 
-/** A number that rises with each flush. Throws NotServed. */
-export async function flushesOf(nodes: Cluster): Promise<number> {
+/** By database, the version up to which all values are flushed. Throws NotServed. */
+export async function flushesOf(nodes: Cluster): Promise<readonly number[]> {
   const [group] = nodes.groups;
-  if (group === undefined) return 0;
+  if (group === undefined) return [];
   return (await askerOf(nodes, group, "libraries", 0)({ ...digestOf(group), withFlushes: true })).flushes;
 }
 

@@ -1,13 +1,16 @@
 /** Makes sure that an attempt whose calls flush databases removes all their keys (E9). */
-import type { Key } from "../../base/key.js";
 import type { Task } from "../../base/task.js";
+import type { RunResult } from "../run.js";
 import type { CommitOutcome } from "../transactions/commits.js";
-import type { Lister, MissedList } from "./list-loads.js";
+import type { Lister, MissedList, WriteHold } from "./list-loads.js";
+
+/** A slow replica may still store the intents of the attempt during a look. */
+const MOST_LOOKS = 4;
 
 export class FlushGuard {
   readonly #lister: Lister;
   readonly #databases = new Set<number>();
-  readonly #releases: (() => void)[] = [];
+  #hold: WriteHold | null = null;
 
   constructor(lister: Lister) {
     this.#lister = lister;
@@ -15,25 +18,29 @@ export class FlushGuard {
 
   /** Before the lists are loaded. Under steady writers, no list would stay true until the commit. */
   *hold(missed: readonly MissedList[]): Task<void> {
-    const wanted = missed.flatMap(({ filter }) => (filter.isForFlush === true ? filter.database : []));
-    const further = wanted.filter((database) => !this.#databases.has(database));
-    for (const database of further) this.#databases.add(database);
-    if (further.length > 0) this.#releases.push(yield* this.#lister.hold(further));
+    const before = this.#databases.size;
+    for (const { filter } of missed) if (filter.isForFlush === true) this.#databases.add(filter.database);
+    if (this.#databases.size === before) return;
+    const wider = yield* this.#lister.hold([...this.#databases]);
+    this.release();
+    this.#hold = wider;
   }
 
-  /** While the commit holds its keys. Null: it may be decided. */
-  *check(held: readonly Key[]): Task<CommitOutcome | null> {
-    const known = new Set(held);
-    for (const database of this.#databases) {
-      const others = yield* this.#lister.findOthers(database, known);
-      if ("code" in others)
-        return { status: "not-applied", code: others.code === "ERR" ? "FAILED" : others.code, message: others.message };
-      if (others.length > 0) return { status: "lost", keys: [] };
+  /** Null: at one moment, the flushed databases had no key besides those of the run. */
+  *check({ flushed = [], usedKeys }: RunResult): Task<CommitOutcome | null> {
+    const known = new Set(usedKeys);
+    for (let looks = 0; looks < MOST_LOOKS && this.#hold !== null; looks++) {
+      const found = yield* this.#hold.whileUnchanged(this.#lister.hasOthers(flushed, known));
+      if (found === false) return null;
+      if (found === true) break;
+      if (found !== null)
+        return { status: "not-applied", code: found.code === "ERR" ? "FAILED" : found.code, message: found.message };
     }
-    return null;
+    return { status: "lost", keys: [] };
   }
 
   release(): void {
-    for (const release of this.#releases.splice(0)) release();
+    this.#hold?.release();
+    this.#hold = null;
   }
 }

@@ -21,10 +21,16 @@ export interface Lister {
   /** Visits the pages from a rank on, until `visit` returns false. */
   walk(filter: KeyFilter, from: number, visit: (page: RankedPage) => boolean): Task<ListProblem | null>;
   count(filter: KeyFilter): Task<number | ListProblem>;
-  /** Some keys of the database besides the known ones. Empty: there are none. */
-  findOthers(database: number, known: ReadonlySet<Key>): Task<readonly Key[] | ListProblem>;
-  /** Lets the writes of other clients wait for a short time. Returns what ends that. */
-  hold(databases: readonly number[]): Task<() => void>;
+  /** True if the databases have a key besides the known ones. */
+  hasOthers(databases: readonly number[], known: ReadonlySet<Key>): Task<boolean | ListProblem>;
+  /** Lets the writes of other clients wait. */
+  hold(databases: readonly number[]): Task<WriteHold>;
+}
+
+export interface WriteHold {
+  /** The result of `look`, or null if an entry of the databases may have been chosen meanwhile. */
+  whileUnchanged<T>(look: Task<T>): Task<T | null>;
+  release(): void;
 }
 
 export interface MissedList {

@@ -34,6 +34,8 @@ export interface ListedRun {
 
 export class RunLists implements KeyLists {
   readonly missed = new Map<string, MissedList>();
+  /** The databases that the run has listed in order to flush them. */
+  readonly flushed = new Set<number>();
   readonly #run: ListedRun;
   readonly #used = new Set<Segment>();
 
@@ -51,6 +53,7 @@ export class RunLists implements KeyLists {
       return { keys: [], next: RANKS };
     }
     this.#used.add(segment);
+    if (filter.isForFlush === true) this.flushed.add(filter.database);
     const { keys, next } = partOfPage(segment, indexOfRank(segment.ranks, from), count);
     const left = keys.filter((key) => this.#fits(key, filter) !== false || hasType(filter, this.#run.use(key)));
     return { keys: from === 0 ? left.concat(this.#unlisted(filter, segment)) : left, next };

@@ -133,8 +133,19 @@ export class FlushParticipant {
 
   /** From now on, exactly these databases are held. */
   hold(numbers: ReadonlySet<number>): void {
-    for (const database of this.#databases.all) database.isHeld = numbers.has(database.number);
+    for (const database of this.#databases.all) {
+      if (database.isHeld !== numbers.has(database.number)) database.changes++;
+      database.isHeld = numbers.has(database.number);
+    }
     this.#onChange();
+  }
+
+  /** It stays the same only while this replica votes for nothing in these databases. Null: a vote may be under way (E9). */
+  markOf(databases: readonly number[]): string | null {
+    const { turns, context } = this.#host;
+    const all = this.#among(databases);
+    if (!all.every(({ isHeld }) => isHeld) || !turns.pauses.isAtRest({ databases })) return null;
+    return [context.incarnation, turns.slots.changes, ...all.map(({ changes }) => changes)].join();
   }
 
   /** The keys of these databases with an intent or the record of a transaction. */

@@ -22,6 +22,8 @@ export interface Database {
   cleared: number;
   /** Plain writes wait (E2). */
   isHeld: boolean;
+  /** Counts the beginnings and ends of holds, and the records that are written during one (E9). */
+  changes: number;
 }
 
 export function isFrozen({ attempt, horizon, absent }: Database): boolean {
@@ -31,7 +33,7 @@ export function isFrozen({ attempt, horizon, absent }: Database): boolean {
 export class Databases {
   readonly all: readonly Database[] = KEYS.map((_, number) => ({
     ...{ number, horizon: 0, absent: GENESIS },
-    ...{ attempt: 0, cleared: 0, isHeld: false },
+    ...{ attempt: 0, cleared: 0, isHeld: false, changes: 0 },
   }));
   /** Some database is held or frozen. */
   isPaused = false;
@@ -83,6 +85,11 @@ export class Databases {
     const database = this.isPaused ? this.of(key) : undefined;
     if (database === undefined) return null;
     return isFrozen(database) ? "frozen" : database.isHeld ? "held" : null;
+  }
+
+  onRecord(key: Key): void {
+    const database = this.isPaused ? this.of(key) : undefined;
+    if (database !== undefined) database.changes++;
   }
 
   /** Adds the note to the current batch. */

@@ -584,6 +584,7 @@ export class TurnLoop {
       this.#touched.push(open);
     }
     this.#records.write(open, effects);
+    if (effects.persist.length > 0) this.#host.ranges.databases.onRecord(open.instance.key);
     if (open.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
     if (this.slots.isOn && effects.persist.length > 0) this.slots.onRecorded(open.instance.key, open.lastToken);
     const token =

@@ -83,6 +83,7 @@ export class RangeMoves implements MovingReplica {
   readonly #open: OpenSlots;
   readonly #index: SlotIndex;
   readonly #held: HeldKeys;
+  #purged = "";
   readonly #writer: ImportWriter;
   readonly #source: Source;
   readonly #dropper: Dropper;
@@ -427,7 +428,8 @@ export class RangeMoves implements MovingReplica {
     const isLeaving = this.#open.isOn && range?.group === group && range.stage !== "held";
     const isClosed = isLeaving && range.stage === "close" && range.first === slots.first && range.last === slots.last;
     const isIndexed = isLeaving && this.#index.has(slots);
-    const isAlone = ranges.frozen().length === 0 && ranges.databases.isSettled;
+    const isAlone = ranges.frozen().length === 0 && !ranges.databases.isPaused;
+    if (isIndexed && isAlone) this.#purge(slots);
     const isQuiet = isClosed && isIndexed && isAlone && turns.pauses.isAtRest(slots);
     if (isClosed && isQuiet && isWhole) this.#freeze(range, mayFreeze);
     // Clients would wait for the rest of the digest.
@@ -446,6 +448,15 @@ export class RangeMoves implements MovingReplica {
       freeBytes: version > 0 ? 0 : this.#freeBytes(),
       mapVersion: map?.version ?? 0,
     };
+  }
+
+  /** The index may know keys from before a flush. A load deletes them, which the index notices (E6). */
+  #purge(slots: SlotInterval): void {
+    const { databases } = this.#host.parts.ranges;
+    if (databases.isSettled) return;
+    const purged = [slots.first, slots.last, ...databases.all.map(({ horizon }) => horizon)].join();
+    if (purged !== this.#purged) this.#held.visit(this.#index.all(slots), () => undefined);
+    this.#purged = purged;
   }
 
   #freeBytes(): number {

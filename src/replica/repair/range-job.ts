@@ -248,7 +248,9 @@ export class RangeJob {
       });
       if (!this.#host.slots.isOpen(key)) continue; // the key's slot has left since the first check
       const held = own.get(key) ?? null;
-      const action = compare(held, peers, standing);
+      const found = compare(held, peers, standing);
+      const isGone = found.kind === "restore" && found.from < 0 && ranges.databases.isFlushed(key, held?.top ?? 0);
+      const action: Action = isGone ? { kind: "drop" } : found;
       if (action.kind !== "none") steps.push({ key, action, isMissed: isMissed(held, peers) });
     }
     this.#awaitsVotes = steps.some(({ key }) => own.get(key)?.votes === false);

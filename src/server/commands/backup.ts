@@ -38,7 +38,7 @@ const digests: Handler = (args, _client, { service }) => {
   if ("kind" in buckets) return buckets;
   const { group, first, end } = buckets;
   const keys = service?.groupKeys(group) ?? null;
-  if (keys === null) return NO_MEMBER;
+  if (keys === null || service?.groupNames(group)?.mayHaveFlushedKeys === true) return NO_MEMBER;
   return reply((out) => writeData(out, [keys.isComplete ? 1 : 0, keys.digests(first, end - first)]));
 };
 

@@ -18,9 +18,9 @@ import { writeKeyValue } from "../../codec/key-value.js";
 import type { LoadedPage } from "../../executor/pages/pages.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
 import type { ReadOutcome } from "../../values/operation.js";
-import { DATABASES, type Key } from "../../base/key.js";
+import type { Key } from "../../base/key.js";
 import type { NodeFlushes, RegisterState } from "../../node/index.js";
-import type { GroupNames } from "../../replica/group-names.js";
+import { absentEntry } from "../../paxos/entry.js";
 import { CLEARING, type KeysHost } from "../keys/questions.js";
 import { readEach } from "./read-each.js";
 import { encodeMessage } from "../common/node-message.js";
@@ -152,7 +152,8 @@ export class BackupCalls {
     const { service, admission, layout } = this.#host;
     const held = service.groupKeys(group);
     if (held === null) return NO_MEMBER;
-    if (page === null && hasFlushedKeys(service.groupNames(group))) return { problem: `BUSY ${CLEARING.message}` };
+    if (page === null && service.groupNames(group)?.mayHaveFlushedKeys === true)
+      return { problem: `BUSY ${CLEARING.message}` };
     if (page === null)
       return { isComplete: held.isComplete, needsSeeks: held.needsSeeks, bytes: held.digests(first, end - first) };
     const found = await this.#page(held, first, end, page);
@@ -177,10 +178,13 @@ export class BackupCalls {
   async #flushes({ group }: RequestOf<"buckets">): Promise<ShortAnswer> {
     const { service } = this.#host;
     const register = service.flushes?.register;
-    if (service.groupKeys(group) === null) return NO_MEMBER;
-    if (register === undefined || service.clusterLevel < GROWTH_LEVEL) return {};
+    // A node that has lost its disk may not know the level yet.
+    if (register === undefined || service.clusterLevel < GROWTH_LEVEL)
+      return service.groupKeys(group)?.isComplete === true ? {} : NO_MEMBER;
     const read = await new Promise<RegisterState | string>((resolve) => register.read(resolve));
-    return typeof read === "string" ? { problem: read } : { flushes: Math.max(...read.state.horizons) };
+    return typeof read === "string"
+      ? { problem: read }
+      : { flushes: read.state.horizons.map((horizon) => absentEntry(horizon).version) };
   }
 
   async #sharedParts({ group, withUsers }: RequestOf<"buckets">): Promise<ShortAnswer> {
@@ -243,10 +247,4 @@ export class BackupCalls {
     }
     return { bytes: out.view() };
   }
-}
-
-/** Its digests would then confirm those of a member that has missed the flush. */
-function hasFlushedKeys(names: GroupNames | null): boolean {
-  const phases = Array.from({ length: DATABASES }, (_, database) => names?.source.flushPhaseOf?.(database) ?? "open");
-  return phases.some((phase) => phase !== "open");
 }

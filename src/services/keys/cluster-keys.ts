@@ -157,17 +157,25 @@ export class ClusterKeys {
   }
 
   /** See Lister. A known key is not read, because the caller may have an intent there. */
-  *findOthers(database: number, known: ReadonlySet<Key>): Task<readonly Key[] | ListProblem> {
-    for (let from = 0; from < RANKS; ) {
-      const page = yield* this.#askForNames({ database }, from, WALK_NAMES, ALL_SLOTS);
-      if ("code" in page) return page;
-      const others = page.keys.filter((key) => !known.has(key));
-      const absent = yield* this.absentAmong(others, { database });
-      if ("code" in absent) return absent;
-      if (absent.size < others.length) return others.filter((key) => !absent.has(key));
-      from = page.next;
+  *hasOthers(databases: readonly number[], known: ReadonlySet<Key>): Task<boolean | ListProblem> {
+    const others: Key[] = [];
+    for (const database of databases) {
+      for (let from = 0; from < RANKS; ) {
+        const page = yield* this.#askForNames({ database }, from, WALK_NAMES, ALL_SLOTS);
+        if ("code" in page) return page;
+        const unknown = page.keys.filter((key) => !known.has(key));
+        if (unknown.some((key) => !page.doubtful.has(key))) return true;
+        others.push(...unknown);
+        from = page.next;
+      }
     }
-    return [];
+    // A commit in another database can change keys with intents between two of these reads, but each key only once.
+    for (let reads = 0; reads < 2; reads++) {
+      const absent = yield* this.absentAmong(others, { database: databases[0] ?? 0 });
+      if ("code" in absent) return absent;
+      if (absent.size < others.length) return true;
+    }
+    return false;
   }
 
   /** Null: no key matches. */

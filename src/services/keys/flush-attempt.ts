@@ -33,6 +33,8 @@ const LATE = { status: "late", reply: "BUSY writes under way have not ended in t
 const UNFIT = { status: "lost", reply: "BUSY too many nodes are restoring or moving their keys" } as const;
 const UNKNOWN = { status: "unknown", reply: "UNKNOWN all keys may be removed, or none; repeat the command" } as const;
 
+type Marks = ReadonlyMap<string, string | null>;
+
 interface Group {
   readonly group: number;
   readonly members: readonly string[];
@@ -44,12 +46,14 @@ export class FlushAttempt {
   readonly #common: Pick<FlushRequest, "name" | "databases" | "patienceMs">;
   /** By one version of the map, so that they cover all slots. */
   readonly #groups: readonly Group[];
+  readonly #routesVersion: number;
   /** A state of the register after this attempt. */
   #outcome: FlushState | null = null;
 
   constructor(host: AttemptHost, databases: readonly number[], patienceMs: number) {
     const { layout, nodeId, random } = host;
     this.#host = host;
+    this.#routesVersion = layout.routesVersion;
     this.#common = { name: `${nodeId} ${random().toString(36)}`, databases, patienceMs: Math.ceil(patienceMs) };
     this.#groups = [...new Set(layout.ranges.map(({ group }) => group))].map((group) => ({
       group,
@@ -79,6 +83,16 @@ export class FlushAttempt {
     const judge = (): Judgement => this.#judge(all, ({ answer }) => answer === "done");
     yield* this.#host.steps.ask(all, judge, Math.ceil(graceMs));
     return judge() === "enough" ? null : this.#explain(all);
+  }
+
+  /** Renews the hold. Returns the marks of a majority of each group, which equal `earlier` if that is given; or null (E9). */
+  *mark(earlier?: Marks): Task<Marks | null> {
+    const all = this.#toAll({ step: "mark", ...this.#common });
+    const isGood = (one: Asked): boolean =>
+      markOf(one) !== null && (earlier === undefined || earlier.get(one.node) === markOf(one));
+    yield* this.#host.steps.ask(all, () => (this.#judge(all, isGood) === "more" ? "more" : "over"), 0);
+    const isValid = this.#judge(all, isGood) === "enough" && this.#host.layout.routesVersion === this.#routesVersion;
+    return isValid ? new Map(all.map((one) => [one.node, markOf(one)])) : null;
   }
 
   *#freeze(base: FlushState): Task<readonly FrozenReport[] | AttemptResult> {
@@ -175,5 +189,9 @@ function concerns({ node, request }: Asked, { group, members }: Group): boolean 
 }
 
 function reportOf({ answer }: Asked): FrozenReport | null {
-  return typeof answer === "object" ? answer : null;
+  return typeof answer === "object" && answer !== null && "highest" in answer ? answer : null;
+}
+
+function markOf({ answer }: Asked): string | null {
+  return typeof answer === "object" && answer !== null && "mark" in answer ? answer.mark : null;
 }

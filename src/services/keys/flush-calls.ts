@@ -16,6 +16,7 @@ const common = { name: z.string(), databases, patienceMs: countShape };
 
 const requestShape = z.discriminatedUnion("step", [
   z.object({ step: z.literal("hold"), ...common }),
+  z.object({ step: z.literal("mark"), ...common }),
   questionShape.pick({ group: true, slots: true }).extend({ step: z.literal("freeze"), ...common, base: stateShape }),
   z.object({ step: z.literal("end"), ...common, state: stateShape.nullable() }),
 ]);
@@ -23,6 +24,7 @@ export type FlushRequest = z.infer<typeof requestShape>;
 
 const answerShape = z.union([
   z.enum(["done", "wait", "outdated", "unfit"]),
+  z.object({ mark: z.string().nullable() }),
   z.object({
     highest: countShape,
     filled: databases,
@@ -57,6 +59,7 @@ export class FlushCalls {
     const flushes = this.#flushes;
     const { name, databases, patienceMs } = request;
     if (request.step === "hold") return (yield* flushes.hold(name, databases, patienceMs)) ? "done" : "wait";
+    if (request.step === "mark") return { mark: yield* flushes.mark(name, databases, patienceMs) };
     if (request.step === "freeze") return yield* flushes.freeze(name, request.group, request);
     if (request.state !== null) flushes.learn(request.state);
     flushes.release(name);

@@ -1,4 +1,6 @@
 /** FLUSHDB and FLUSHALL at the client's node, which repeats its attempts until one succeeds. docs/internals/flush.md has the rules. */
+import { every } from "../../base/clock.js";
+import type { WriteHold } from "../../executor/lists/list-loads.js";
 import { DATABASES } from "../../base/key.js";
 import { FLUSH_LEVEL } from "../../base/levels.js";
 import { runTask, type Task } from "../../base/task.js";
@@ -57,13 +59,30 @@ export class Flush {
     if (this.#waiting?.push(order) === undefined) this.#runFor([order]);
   }
 
-  /** Holds the writes of the databases for a call that flushes them. Returns what ends the hold (E9). */
-  *hold(databases: readonly number[]): Task<() => void> {
+  /** Holds the writes of the databases for a call that flushes them (E9). */
+  *hold(databases: readonly number[]): Task<WriteHold> {
     const host = this.#hostOfAttempts();
-    if (host === null) return () => undefined;
-    const attempt = new FlushAttempt(host, databases, host.requestMs * PATIENCE_SHARE);
+    if (host === null) return { whileUnchanged: (look) => look, release: () => undefined };
+    const { clock, requestMs } = host;
+    const attempt = new FlushAttempt(host, databases, requestMs * PATIENCE_SHARE);
     yield* attempt.hold(CALL_GRACE_MS);
-    return () => attempt.end();
+    const untilTick = clock.tick() + TIMEOUTS * requestMs;
+    const renewals = every(clock, Math.ceil(requestMs * PATIENCE_SHARE), () => {
+      if (clock.tick() < untilTick && !this.#isClosed) runTask(clock, attempt.mark());
+      else renewals.cancel();
+    });
+    return {
+      *whileUnchanged(look) {
+        const marks = yield* attempt.mark();
+        if (marks === null) return null;
+        const result = yield* look;
+        return (yield* attempt.mark(marks)) === null ? null : result;
+      },
+      release() {
+        renewals.cancel();
+        attempt.end();
+      },
+    };
   }
 
   close(): void {

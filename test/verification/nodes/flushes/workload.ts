@@ -79,15 +79,21 @@ export class FlushWorkload implements Workload {
   /** `done` gets the last reply. */
   #send(client: Client, database: Database, commands: readonly Words[], done: (reply: RespValue) => void): void {
     const world = this.#world;
-    const all = [["SELECT", String(database)], ...commands];
-    this.#serverOf(world.cluster.host(client.nodeId)).talk([all], (replies) => {
-      const reply = replies.at(-1) ?? null;
+    const replies: RespValue[] = [];
+    const line = this.#serverOf(world.cluster.host(client.nodeId)).connect((reply) => {
       const isFailed = reply instanceof RespFailure;
-      world.log(`${client.nodeId}: ${all.join(" ")}: ${isFailed ? reply.message : JSON.stringify(reply)}`);
+      // A node that starts can refuse SELECT.
+      if (replies.push(reply) === 1 && !isFailed) return line.send(commands);
+      if (replies.length > 1 && replies.length <= commands.length) return;
+      line.close();
+      world.log(
+        `${client.nodeId}, database ${database}: ${commands.join(" ")}: ${isFailed ? reply.message : JSON.stringify(reply)}`,
+      );
       if (isFailed && reply.message.startsWith("UNKNOWN")) world.count("unknown");
       done(reply);
       client.done(!isFailed);
     });
+    line.send([["SELECT", String(database)]]);
   }
 
   #end(change: Change, reply: RespValue): void {
