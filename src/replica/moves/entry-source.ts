@@ -16,6 +16,9 @@ const MANY_SEEKS = 32;
 /** Further queries are dropped while this many are open. Their senders repeat them. */
 const MAX_OPEN = 256;
 const UNUSED_TICKS = 60_000;
+/** A query that waits for a read-ahead is dropped if it is not repeated for this long. Its sender has moved on. */
+const STALE_TICKS = 10_000;
+const ANSWERS_PER_BEAT = 4;
 
 interface Asked {
   readonly from: Member;
@@ -27,7 +30,7 @@ export class EntrySource {
   /** The open queries, by sender and number: when the answer will have arrived. */
   readonly #open = new Map<string, { untilTick: number }>();
   /** Those that wait for the read-ahead. */
-  readonly #waiting = new Map<string, Asked>();
+  readonly #waiting = new Map<string, Asked & { readonly tick: number }>();
   #ahead: ReadAhead | null = null;
   #seeks = 0;
   #usedTick = 0;
@@ -44,12 +47,14 @@ export class EntrySource {
     const { tick, send } = this.#host;
     const name = `${from.group} ${from.replica} ${query.query}`;
     for (const [other, { untilTick }] of this.#open) if (tick() >= untilTick) this.#open.delete(other);
+    for (const [other, asked] of this.#waiting) if (tick() > asked.tick + STALE_TICKS) this.#waiting.delete(other);
+    this.#waiting.delete(name);
     this.#usedTick = tick();
     if (this.#open.has(name) || this.#open.size + this.#waiting.size >= MAX_OPEN) return;
     const page = this.#draft(from, query);
     const isUrgent = page.onDisk.some(({ key }) => this.#isAwaited(from, slotOfName(key)));
     if (!isUrgent && !hasWaited && this.#readsAhead({ from, query }, page.onDisk)) {
-      this.#waiting.set(name, { from, query });
+      this.#waiting.set(name, { from, query, tick: tick() });
       return;
     }
     const open = { untilTick: Number.POSITIVE_INFINITY };
@@ -124,8 +129,7 @@ export class EntrySource {
     if (this.#host.tick() > this.#usedTick + UNUSED_TICKS) this.clear();
     else if (ahead.isReading) walk((keys) => ahead.step(keys));
     else {
-      const waiting = [...this.#waiting.values()];
-      this.#waiting.clear();
+      const waiting = [...this.#waiting.values()].slice(0, ANSWERS_PER_BEAT);
       for (const { from, query } of waiting) this.onQuery(from, query, true);
     }
   }

@@ -48,6 +48,7 @@ const MOST_QUERY_WAIT_TICKS = 150;
 
 /** The most slots that a replica copies at a time if it was down while they moved. */
 const LATE_SLOTS = 512;
+const FIRST_LATE_SLOTS = 8;
 
 export interface RangeMovesHost {
   readonly parts: ReplicaParts;
@@ -101,6 +102,7 @@ export class RangeMoves implements MovingReplica {
   #numbers = 0;
   /** The slots of a late copy; 0 while there is none. */
   #lateSlots = 0;
+  #imported = 0;
 
   constructor(host: RangeMovesHost) {
     this.#host = host;
@@ -264,8 +266,10 @@ export class RangeMoves implements MovingReplica {
     const missing = this.#missing(range, group);
     if (range.stage === "take" || missing.length === 0) return missing;
     this.#lateSlots ||= Math.min(LATE_SLOTS, usualRangeSlots(store));
+    // An empty store says nothing about the size of slots, so its first parts are small.
+    const size = this.#lateSlots || Math.min(LATE_SLOTS, FIRST_LATE_SLOTS * 2 ** this.#imported);
     // After a loss of all state, no keys are copied here (M10).
-    return missing.flatMap((one) => partsOf(one, context.lossOpen ? LATE_SLOTS : this.#lateSlots));
+    return missing.flatMap((one) => partsOf(one, context.lossOpen ? LATE_SLOTS : size));
   }
 
   /** The slots of the range that this replica has to import before it votes there. */
@@ -339,6 +343,7 @@ export class RangeMoves implements MovingReplica {
         if (!this.#imports.includes(one)) return;
         this.#imports = this.#imports.filter((other) => other !== one);
         for (const run of apply) run();
+        this.#imported++;
         for (const slots of one.horizons) this.#index.forget(slots);
         const map = this.#map();
         if (map !== null) this.#followCopies(map);
@@ -545,7 +550,7 @@ export class RangeMoves implements MovingReplica {
     if (!this.#open.isOn) return;
     const { tick } = this.#host.parts.context;
     this.#pace.advance(tick);
-    this.#walk((keys) => this.#index.step(keys, tick));
+    this.#walk((keys) => this.#index.step(keys, tick, this.#map()?.order !== undefined));
     for (const copy of [...this.#copies]) copy.beat(tick);
     this.#source.entries.beat(this.#walk);
     this.#source.answerWaiting();

@@ -8,7 +8,8 @@
  * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
  */
 import type { Key } from "../../base/key.js";
-import type { KeyEntry } from "../../codec/entry-page.js";
+import { bytesOfPage, type KeyEntry } from "../../codec/entry-page.js";
+import { PAGE } from "../common/page-reader.js";
 import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/cluster-map.js";
 import {
   type EntriesReply,
@@ -122,6 +123,8 @@ export class SlotCopy {
   /** The next round, or the next query, does not begin before this tick. */
   #waitTick = 0;
   #fullTicks = FIRST_FULL_TICKS;
+  /** The entries that probably fit into an answer. With more, the queries would advance at distant slots. 0 = not known. */
+  #fittingKeys = 0;
   /** No round has ended since the stage changed. */
   #isFirstRound = true;
   /** The source no longer takes part in these slots, and has sent all that it holds. */
@@ -261,8 +264,8 @@ export class SlotCopy {
 
   #nextQuery(round: Round): Query | null {
     const [host, { slots }, { from, wanted }] = [this.#host, this, round];
-    const pageKeys = host.pageKeys();
-    if (pageKeys === 0) return null;
+    const pageKeys = Math.min(host.pageKeys(), this.#fittingKeys || Infinity);
+    if (pageKeys === 0 || (this.#fittingKeys === 0 && round.queries.length > 0)) return null;
     if (wanted.length >= (from === null ? 1 : pageKeys))
       return { type: "entries-query", query: host.newNumber(), keys: wanted.splice(0, pageKeys) };
     if (from === null || round.queries.some(({ type }) => type !== "entries-query")) return null;
@@ -337,6 +340,8 @@ export class SlotCopy {
     if (round === null) return;
     const asked = new Map<Key, HeldKey>();
     for (const listed of sent.keys) asked.set(listed.key, listed);
+    if (entries.length > 0)
+      this.#fittingKeys = Math.max(1, Math.floor((PAGE.bytes * entries.length) / bytesOfPage(entries)));
     const isOwn = this.#isOwn(round);
     const usable = entries.filter(({ key, entry }) => {
       const listed = asked.get(key);

@@ -28,9 +28,9 @@ export function weightOf(store: Store, slots: SlotInterval): number {
   return Math.ceil((countsIn(store, slots).reduce((sum, keys) => sum + keys, 0) * KEYS_PER_MOVE) / rangeKeys);
 }
 
-/** How many slots make a range, if they are like those of which this store has keys. */
+/** How many slots make a range, if they are like those of which this store has keys. 0 if it has none. */
 export function usualRangeSlots(store: Store): number {
   const all = { first: 0, last: SLOTS - 1 };
   const used = countsIn(store, all).filter((keys) => keys > 0).length;
-  return used === 0 ? SLOTS : Math.ceil((KEYS_PER_MOVE * used) / weightOf(store, all));
+  return used === 0 ? 0 : Math.ceil((KEYS_PER_MOVE * used) / weightOf(store, all));
 }

@@ -157,9 +157,9 @@ export class SlotIndex {
     return true;
   }
 
-  /** Works on about `limit` keys, if a walk is due. */
-  step(limit: number, tick: number): void {
-    if (this.#isUsed || this.#handles.isWalking) this.#usedTick = tick;
+  /** Works on about `limit` keys, if a walk is due. `isExpected`: further moves are ordered, even if they pause. */
+  step(limit: number, tick: number, isExpected = false): void {
+    if (isExpected || this.#isUsed || this.#handles.isWalking) this.#usedTick = tick;
     this.#isUsed = false;
     this.#steps++;
     const isUseless = tick > this.#usedTick + UNUSED_TICKS || this.#listed > this.#listedByWalk + MOST_NOTED;

@@ -531,7 +531,8 @@ export class AntiEntropy {
     if (host.context.random.below(2) === 0) sources.reverse();
     sources.sort((a, b) => Number(host.isBehind(a)) - Number(host.isBehind(b)));
     this.#endPass(false);
-    const lacksAll = host.context.lossOpen && this.#streamsLeft === MAX_STREAMS;
+    const lacksAll =
+      host.context.lossOpen && this.#streamsLeft === MAX_STREAMS && findings.expected > this.#mostKeys / 4;
     this.#streamsLeft--;
     this.#stream = new Stream(host, {
       sources,

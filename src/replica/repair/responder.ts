@@ -94,10 +94,6 @@ export class Responder {
     const { context } = this.#host;
     const isFrozen = ({ peer, message }: Deferred): boolean => this.mustWait(peer, message);
     const due = this.#deferred.filter((one) => !isFrozen(one));
-    for (const one of this.#deferred) {
-      if (one.message.type === "page-query" && isFrozen(one) && context.tick >= one.untilTick)
-        this.#streams.decline(one.peer, one.message);
-    }
     this.#deferred = this.#deferred.filter((one) => isFrozen(one) && context.tick < one.untilTick);
     for (const { peer, message, boundLoss } of due) this.onQuery(peer, message, boundLoss);
   }

@@ -13,6 +13,8 @@ import type { AntiEntropyHost } from "./host.js";
 
 /** Pages of a stream that are under way. The engine merges the reads that wait together. */
 export const MAX_PAGES = 32;
+/** Further pages are empty while this much waits for the disk or the connection. */
+const MAX_UNSENT_BYTES = 32 << 20;
 /** The stream of a receiver that is silent for this long is dropped. */
 const IDLE_TICKS = 600_000;
 /** A stream begins this share of the sample's span of LSNs before the sample. */
@@ -30,7 +32,7 @@ interface Session {
   /** Keys that the order has handed out, and that no page has yet. */
   keys: Key[];
   /** In the order of their queries. They wait for the disk, or for room in the connection. */
-  readonly unsent: { readonly reply: PageReply; isRead: boolean }[];
+  readonly unsent: { readonly reply: PageReply; readonly bytes: number; isRead: boolean }[];
   askedTick: number;
 }
 
@@ -52,25 +54,26 @@ export class StreamSource {
     const most = isSettling ? 0 : Math.min(query.keys, PAGE.keys);
     if (keys.length < most) order.step(most - keys.length, (key) => keys.push(key));
     if (order.size > session.mostKeys) {
-      this.decline(peer, query);
+      this.#sessions.delete(peer);
+      this.#host.send(peer, emptyPage(query, "declined"));
       return;
     }
     const unsettled: Key[] = [];
-    const page = draftPage(store, keys, (key, records) => this.#chosenOf(key, records, unsettled));
+    const hasRoom = unsent.reduce((sum, { bytes }) => sum + bytes, 0) < MAX_UNSENT_BYTES;
+    const page = draftPage(store, hasRoom ? keys : [], (key, records) => this.#chosenOf(key, records, unsettled));
     session.keys = keys.slice(page.keys);
     const rest = order.done && session.keys.length === 0 ? "none" : "some";
     const progress = Math.floor(order.progress * (DIGEST_BUCKETS - 1));
-    const answer = { reply: { ...emptyPage(query, rest), progress, entries: page.entries, unsettled }, isRead: false };
+    const answer = {
+      reply: { ...emptyPage(query, rest), progress, entries: page.entries, unsettled },
+      bytes: page.bytes,
+      isRead: false,
+    };
     unsent.push(answer);
     completePage(page, store.bulk, () => {
       answer.isRead = true;
       if (this.#sessions.get(peer) === session) this.#send(peer, session);
     });
-  }
-
-  decline(peer: ReplicaId, query: PageQuery): void {
-    this.#sessions.delete(peer);
-    this.#host.send(peer, emptyPage(query, "declined"));
   }
 
   /** Judges a key as a list does (P28). */

@@ -170,7 +170,8 @@ export class Stream {
     if (items.length > 0) {
       const { stored, singles } = this.#host.putCopies(items);
       page.singles.push(...singles);
-      pace.takeBulk(items.length - singles.length);
+      pace.takeBulk(stored);
+      pace.takeListed(items.length - stored);
       counters.bytesFetched += bytesOfPage(items);
       this.#count(stored);
     }
