@@ -24,7 +24,7 @@ import { visitSaved } from "./saved-keys.js";
 /**
  * Added to a file number in the new table of buckets, to show that the number refers to a file of the earlier backup.
  */
-const EARLIER = 0x8000_0000;
+export const EARLIER = 0x8000_0000;
 /**
  * A file of the earlier backup is reused only if at least this share of its items is still valid. Otherwise its buckets
  * are read again.

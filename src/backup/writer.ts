@@ -5,7 +5,14 @@
  * covers a range of buckets. If a step fails, the worker can discard what the step has written.
  */
 import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.js";
-import { type CorrectionsFile, finishBackup, openBackup, type OpenedBackup, type OwnFacts } from "./directory.js";
+import {
+  type CorrectionsFile,
+  EARLIER,
+  finishBackup,
+  openBackup,
+  type OpenedBackup,
+  type OwnFacts,
+} from "./directory.js";
 import { type SavedKey, visitSaved } from "./saved-keys.js";
 import type { DirectoryClaim } from "./directory-claim.js";
 import { DataFile, prepareDirectory } from "./files.js";
