@@ -11,5 +11,5 @@ export { Replica } from "../replica/replica.js";
 export type { GroupStats, KeyService, PLogView } from "../replica/service.js";
 export type { PeerView } from "../replica/stats/peer-view.js";
 export { type NodeStats, NUMBERS } from "../replica/stats/statistics.js";
-export type { RegisterState } from "./flush-register.js";
-export type { NodeFlushes } from "./flushes.js";
+export type { RegisterState } from "../executor/flushes/register.js";
+export type { NodeFlushes } from "../executor/flushes/node-flushes.js";

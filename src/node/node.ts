@@ -29,7 +29,7 @@ import type { ReplicaSet } from "./replica-set.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../replica/service.js";
 import { ClusterLevels } from "./cluster-level.js";
-import { NodeFlushes } from "./flushes.js";
+import { NodeFlushes } from "../executor/flushes/node-flushes.js";
 import { openTransactions } from "./open-transactions.js";
 import { hashKey } from "../base/hash.js";
 import { hashBytes } from "../base/hash.js";

@@ -1,5 +1,5 @@
 /** The profile "flushes" of `npm run sim`, and mutants that each break one rule of docs/internals/flush.md. */
-import { FlushRegister } from "../../../../src/node/flush-register.js";
+import { FlushRegister } from "../../../../src/executor/flushes/register.js";
 import { Participant } from "../../../../src/replica/collection/participant.js";
 import { OldRecords } from "../../../../src/replica/flush/old-records.js";
 import { FlushParticipant } from "../../../../src/replica/flush/participant.js";

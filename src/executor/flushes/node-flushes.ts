@@ -1,13 +1,12 @@
 /** What a node does for the coordinator of a flush, with its transactions and all its replicas (E2 to E5). */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { runTask, type Task, waitFor } from "../base/task.js";
-import { type FlushState, joinFlushes, NO_FLUSHES } from "../codec/flush.js";
-import type { Transactions } from "../executor/transactions/transactions.js";
-import type { FlushParticipant, FreezeOrder, FreezeResult } from "../replica/flush/participant.js";
-import { ANY_ATTEMPT } from "../replica/gate/databases.js";
-import type { Keys } from "../values/keys.js";
-import { FlushRegister, type RegisterState } from "./flush-register.js";
-import type { ReplicaSet } from "./replica-set.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import { runTask, type Task, waitFor } from "../../base/task.js";
+import { type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.js";
+import type { Transactions } from "../transactions/transactions.js";
+import type { FlushParticipant, FreezeOrder, FreezeResult } from "../../replica/flush/participant.js";
+import { ANY_ATTEMPT } from "../../replica/gate/databases.js";
+import type { Keys } from "../../values/keys.js";
+import { FlushRegister, type RegisterState } from "./register.js";
 
 const MOST_PAUSE_MS = 20;
 /** After this time, a node ends the transactions that their coordinators have not ended. */
@@ -15,9 +14,18 @@ const HELP_MS = 30;
 /** A hold lasts for so many times the coordinator's patience, because the order to freeze follows it. */
 const HOLD_FACTOR = 1.5;
 
+interface Member {
+  readonly isServing: boolean;
+  readonly flushes: FlushParticipant;
+}
+
 interface FlushesParts {
   readonly clock: Clock;
-  readonly set: ReplicaSet;
+  /** The replicas of this node. */
+  readonly set: {
+    readonly all: readonly (readonly [group: number, replica: Member])[];
+    get(group: number): Member | undefined;
+  };
   readonly keys: Keys;
   readonly commits: Transactions;
 }

@@ -1,9 +1,9 @@
 /** The key whose conditional writes decide each attempt to flush (E4). */
-import { settingKey } from "../base/key.js";
-import { type Task, waitFor } from "../base/task.js";
-import { decodeFlushes, encodeFlushes, type FlushState, joinFlushes, NO_FLUSHES } from "../codec/flush.js";
-import { IGNORE_REPLIES, type Keys } from "../values/keys.js";
-import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
+import { settingKey } from "../../base/key.js";
+import { type Task, waitFor } from "../../base/task.js";
+import { decodeFlushes, encodeFlushes, type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.js";
+import { IGNORE_REPLIES, type Keys } from "../../values/keys.js";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
 
 const KEY = settingKey("flushes");
 
