@@ -152,9 +152,12 @@ export class Loader {
       if (!this.has(key) && waiting.inputs.every(({ type }) => type === "open")) return; // not worth a seek
       this.#waiting.set(key, waiting);
       this.read(key, outcome.position, (value) => {
-        if (value === null) waiting.damaged = true;
-        else (waiting.values ??= new Map()).set(outcome.position, value);
-        this.load([key], (_key, again) => this.#proceed(waiting, again));
+        if (value !== null) (waiting.values ??= new Map()).set(outcome.position, value);
+        this.load([key], (_key, again) => {
+          // The repair may have deleted the key meanwhile (F14).
+          waiting.damaged ||= value === null && again.slots > 0;
+          this.#proceed(waiting, again);
+        });
       });
       return;
     }
