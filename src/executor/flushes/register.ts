@@ -4,6 +4,7 @@ import { type Task, waitFor } from "../../base/task.js";
 import { decodeFlushes, encodeFlushes, type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.js";
 import { IGNORE_REPLIES, type Keys } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
+import { PURPOSE } from "../../values/purpose.js";
 
 const KEY = settingKey("flushes");
 
@@ -40,8 +41,9 @@ export class FlushRegister {
   *write({ version }: RegisterState, next: FlushState): Task<WriteOutcome> {
     const condition = { kind: "version", version } as const;
     const set = { kind: "set", value: encodeFlushes(next), expiryMs: NO_EXPIRY, condition, returnOld: false } as const;
+    const operation = { ...set, purpose: PURPOSE.removes }; // a flush is the way out of a full node
     return yield* waitFor<WriteOutcome>((done) =>
-      this.#keys.write(KEY, set, { ...IGNORE_REPLIES, onWrite: (_tag, outcome) => done(outcome) }, 0),
+      this.#keys.write(KEY, operation, { ...IGNORE_REPLIES, onWrite: (_tag, outcome) => done(outcome) }, 0),
     );
   }
 
