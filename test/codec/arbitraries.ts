@@ -337,4 +337,8 @@ export const COLLECTION_MESSAGES = byType<CollectionMessage>({
     frozen: fc.array(fc.tuple(range, wide), { maxLength: 4 }),
     registers: fc.array(fc.record({ range, state: fc.option(keyState) }), { maxLength: 4 }),
   }),
+  flushes: fc.record({
+    state: fc.record({ attempts: wide, horizons: fc.array(wide, { minLength: 16, maxLength: 16 }) }),
+    isAnswer: fc.boolean(),
+  }),
 });

@@ -70,7 +70,7 @@ function flushPlan({ databases, how }: Extract<ListRequest, { kind: "flush" }>, 
       tracking.onFlushed();
       writtenKeys.hasForgotten = true;
       if (problem === "") out.simple("OK");
-      else out.error(String(problem));
+      else out.error(problem);
     },
   };
 }

@@ -2,7 +2,7 @@
 import { z } from "zod";
 import type { TimerHandle } from "../../base/clock.js";
 import { DATABASES } from "../../base/key.js";
-import { runTask, type Task, waitFor } from "../../base/task.js";
+import { runTask, type Task } from "../../base/task.js";
 import type { NodeFlushes } from "../../node/index.js";
 import { decodeMessage, encodeMessage } from "../common/node-message.js";
 import { countShape, type KeysHost, questionShape } from "./questions.js";
@@ -70,7 +70,7 @@ export class FlushCalls {
 
   /** Fills in the answers. */
   *ask(all: readonly Asked[], judge: () => Judgement, graceMs: number): Task<void> {
-    yield* waitFor<void>((done) => this.begin(all, judge, graceMs, done));
+    yield (resume) => this.begin(all, judge, graceMs, resume);
   }
 
   begin(all: readonly Asked[], judge: () => Judgement, graceMs: number, done: () => void): void {
