@@ -11,7 +11,7 @@ import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
 import { until } from "../../support/processes.mjs";
 import { TestCluster } from "../../support/test-cluster.js";
 
-const READS = Array.from({ length: 50 }, () => ["GET", "key"]);
+const READS = Array.from({ length: 200 }, () => ["GET", "key"]);
 
 it("a restarted node runs scripts and transactions before it settles, and no figure shows them", {
   tags: "slow",
@@ -20,7 +20,7 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   const cluster = await TestCluster.start(3, options);
   const [calls, cleanUp] = [vi.spyOn(ProgramCall.prototype, "onConfirmed"), vi.spyOn(Rehearsal.prototype, "cleanUp")];
   const [reader, listener] = [cluster.connect(0), cluster.connect(1)];
-  const read = (): NodeJS.Timeout => setInterval(() => reader.send(...READS), 100);
+  const read = (): NodeJS.Timeout => setInterval(() => reader.send(...READS), 50);
   let reading = read();
   onTestFinished(() => {
     clearInterval(reading);
@@ -103,7 +103,7 @@ it("a follower warms up beside a lasting load, only while its own clients send l
   const windows = (): number => measure.mock.results.filter(({ value }) => value !== null).length;
   await until("each node has measured the light load twice", () => windows() >= 6);
   expect(steps).not.toHaveBeenCalled();
-  batch = 20;
+  batch = 50;
   await until("it begins", () => send.mock.calls.length > 0);
   expect(windows(), "it has let a burst pass").toBeGreaterThan(9);
   batch = 2;
