@@ -5,6 +5,7 @@
 import { machineOf } from "../../base/workers.js";
 import { loadConfig } from "../../config/index.js";
 import { workerConfigs } from "../../config/workers.js";
+import { checkConfig } from "../../server/index.js";
 import type { JudgedStatus } from "../../services/monitoring/problems.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { runningCluster, type RunningCluster } from "../../tools/common/cluster-nodes.js";
@@ -41,6 +42,8 @@ export async function replaceDisks(options: AdminOptions, id: string, output: Ou
     throw new CommandError(EXIT.usage, `${config} is the configuration of ${own.nodeId}; name that of ${id}`);
   }
   const inTheWay = volumesInTheWay(own);
+  // The start checks that too, but only after the deletion.
+  if (inTheWay.length > 0) checkConfig(own);
   const cluster = await runningCluster(options, access);
   const checkOthers = async (): Promise<void> => {
     const why = whyStillNeeded(id, cluster.groups, await otherVoters(cluster, id, access));
