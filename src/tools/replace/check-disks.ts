@@ -1,10 +1,12 @@
 /** The part of `plogdb server --check` that looks at the disks of this machine. */
+import { existsSync, statSync } from "node:fs";
 import type { ServerConfig } from "../../config/index.js";
 import { workerConfigs } from "../../config/workers.js";
 import { asOpenError } from "../../services/common/open-error.js";
 import { StoreOpenError } from "../../storage/errors.js";
 import type { VolumeList } from "../../storage/native/disk-tools.js";
 import { inspectVolumes } from "../../storage/native/inspect-volumes.js";
+import { mistakeAt } from "../../storage/places/place.js";
 import { CommandError, EXIT } from "../common/exit.js";
 
 /** `node`: a node or worker. Throws an OpenError for a path that no store can use. */
@@ -14,6 +16,12 @@ export function volumesOf({ data, storage, nodeId }: ServerConfig): VolumeList {
   } catch (error) {
     throw asOpenError(error);
   }
+}
+
+/** The disk is missing, not mounted or not readable. The node may run as another user, or on another machine. */
+function isOutOfReach({ code, path }: StoreOpenError): boolean {
+  if (code !== "bad-path") return code === "no-access" || code === "no-addon";
+  return (!existsSync(path) || statSync(path).isDirectory()) && mistakeAt(path) !== null;
 }
 
 /** Throws if a start would refuse the disks. Returns warnings. */
@@ -30,8 +38,7 @@ export function checkDisks(config: ServerConfig): string[] {
     return [];
   } catch (error) {
     const cause = error instanceof Error ? error.cause : undefined;
-    // The node may run as another user, or on another machine.
-    if (!(cause instanceof StoreOpenError) || (cause.code !== "no-access" && cause.code !== "no-addon")) throw error;
+    if (!(cause instanceof StoreOpenError) || !isOutOfReach(cause)) throw error;
     return [`the disks were not checked: ${cause.message}`];
   }
 }
