@@ -8,14 +8,14 @@ import { workerConfigs } from "../../config/workers.js";
 import { checkConfig } from "../../server/index.js";
 import type { JudgedStatus } from "../../services/monitoring/problems.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { runningCluster, type RunningCluster } from "../../tools/common/cluster-nodes.js";
+import { newestMap, runningCluster, type RunningCluster } from "../../tools/common/cluster-nodes.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import { type Access, askNode } from "../../tools/common/node-client.js";
 import type { Output } from "../../tools/common/output.js";
 import { runServer } from "../server-command.js";
 import { nodeIn, statusOfMember } from "./cluster-admin.js";
 import { deleteVolumes, setAside, volumesInTheWay } from "../../tools/replace/old-data.js";
-import { whyStillNeeded } from "../../tools/replace/other-copies.js";
+import { unknownVolume, whyStillNeeded } from "../../tools/replace/other-copies.js";
 import { type Ask, stopNode } from "../../tools/replace/stop-node.js";
 
 const ASK_MS = 5000;
@@ -46,12 +46,17 @@ export async function replaceDisks(options: AdminOptions, id: string, output: Ou
   if (inTheWay.length > 0) checkConfig(own);
   const cluster = await runningCluster(options, access);
   const checkOthers = async (): Promise<void> => {
-    const why = whyStillNeeded(id, cluster.groups, await otherVoters(cluster, id, access));
-    if (why === null || inTheWay.length === 0) return;
-    throw new CommandError(
-      EXIT.failed,
-      `the new store needs the space of the old one, but ${why}. The old data are unchanged`,
-    );
+    const voters = await otherVoters(cluster, id, access);
+    if (inTheWay.length === 0) return;
+    const refusal = (code: ExitCode, text: string): CommandError =>
+      new CommandError(code, `the new store needs the space of the old one, but ${text}. The old data are unchanged`);
+    const why = whyStillNeeded(id, await newestMap(cluster.nodes, access), voters);
+    if (why !== null) throw refusal(EXIT.failed, why);
+    const unknown = unknownVolume(inTheWay, voters);
+    if (unknown === undefined) return;
+    const fix =
+      "It may belong to another cluster: check the path, or remove the data yourself (a device: plogdb erase)";
+    throw refusal(EXIT.data, `no other node knows the store in ${unknown.path}. ${fix}`);
   };
   await checkOthers();
   const ask: Ask = (address, command) => askNode(address, [command], ASK_MS, access);

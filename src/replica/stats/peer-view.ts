@@ -20,6 +20,8 @@ export interface PeerView {
   readonly isBehind: boolean;
   /** Whether the node counts towards a majority. "silent": it does not answer. */
   readonly role: "voter" | "learner" | "silent";
+  /** The id of the store with which this node has last accepted that peer (P29). */
+  readonly storageId?: string | undefined;
 }
 
 /** From the best state to the worst. */
@@ -56,7 +58,9 @@ export function viewPeers(context: PeerContext, identity: Identity, sessions: Vi
     const state = stateOf(peer, context.suspected[replica] === true);
     const role = answers(peer) ? roleOf(peer.standing) : "silent";
     const { isBehind } = peer.standing;
-    return { replica, nodeId, state, detail, incarnation, rttUs: Math.round(roundTripUs), isSlow, role, isBehind };
+    const storageId = identity.bindings.get(nodeId)?.storageId;
+    const rttUs = Math.round(roundTripUs);
+    return { replica, nodeId, state, detail, incarnation, rttUs, isSlow, role, isBehind, storageId };
   });
 }
 
@@ -91,6 +95,7 @@ export function mergePeers(groups: readonly (readonly PeerView[])[], nodeIds: re
         isSlow: views.some(({ isSlow }) => isSlow),
         isBehind: views.some(({ isBehind }) => isBehind),
         role: ROLES.findLast((role) => views.some((view) => view.role === role)) ?? worst.role,
+        storageId: views.find(({ storageId = "" }) => storageId !== "")?.storageId,
       },
     ];
   });

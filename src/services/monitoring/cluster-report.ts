@@ -97,7 +97,13 @@ export interface NodeCondition {
   readonly clockAheadMs: number;
   /** Older releases do not report it. */
   readonly transactions?: Readonly<Record<"intents" | "oldestIntentMs" | "commits" | "conflicts", number>>;
-  readonly peers: readonly { readonly node: string; readonly state: string; readonly detail: string }[];
+  readonly peers: readonly {
+    readonly node: string;
+    readonly state: string;
+    readonly detail: string;
+    /** The id of the store with which the peer was last accepted. Since 0.8.0. */
+    readonly storageId?: string | undefined;
+  }[];
   // Older releases report none of the following fields.
   readonly groups?: readonly GroupReport[];
   /** The node refuses requests at once, because a group has had no majority for `timeouts.cutOffMs`. */

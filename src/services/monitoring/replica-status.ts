@@ -110,7 +110,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
       commits: stats.commits,
       conflicts: stats.commitConflicts,
     },
-    peers: stats.peers.map(({ nodeId: node, state, detail }) => ({ node, state, detail })),
+    peers: stats.peers.map(({ nodeId: node, state, detail, storageId }) => ({ node, state, detail, storageId })),
   };
 }
 

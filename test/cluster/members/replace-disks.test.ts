@@ -1,9 +1,10 @@
 // Goal: a node gets other disks without space for a second store, and its old data go only if the others hold every key.
 // Method: real processes. Volumes that `data` names themselves cannot be set aside: loop devices, or else files.
-import { existsSync, readFileSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../../src/api/storage.js";
+import type { ClusterMap } from "../../../src/map/index.js";
 import { whyStillNeeded } from "../../../src/tools/replace/other-copies.js";
 import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
 import { Cluster, type ClusterNode, runCommand, startCommand } from "../../support/cluster.mjs";
@@ -12,6 +13,9 @@ import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key${i}`);
+const GROUP = { number: 0, isAdded: false, space: 0, members: ["n1", "n2", "n3"], past: [] };
+const RANGE = { first: 0, last: 16383, group: 0, stage: "held", to: -1, wasMoved: false } as const;
+const MAP: ClusterMap = { version: 1, nextGroup: 2, home: 0, groups: [GROUP], ranges: [RANGE], drained: [] };
 
 function newDisk(): string {
   if (loopDevicesWork()) {
@@ -40,6 +44,15 @@ async function expectEnd({ plan }: ClusterNode, words: string, exitCode: number,
   expect([run.exitCode, run.stdout + run.stderr]).toEqual([exitCode, expect.stringContaining(text)]);
 }
 
+it("keeps the old data without a map, while slots move, and if they have the only copy of the map", () => {
+  expect(whyStillNeeded("n4", MAP, [])).toBeNull();
+  expect(whyStillNeeded("n4", null, [])).toBe("no node sends the cluster map");
+  const groups = [GROUP, { ...GROUP, number: 1, members: ["n4"] }];
+  const moving: ClusterMap = { ...MAP, groups, ranges: [{ ...RANGE, stage: "copy", to: 1 }] };
+  expect(whyStillNeeded("n4", moving, [])).toContain("slots are moving");
+  expect(whyStillNeeded("n4", { ...MAP, groups, home: 1 }, [])).toContain("n4 has the only copy");
+});
+
 describe("the disks of a node", { tags: "slow" }, () => {
   it("are replaced and added in place, but not while another node is missing", async () => {
     const [kept, lost, spare, added] = [newDisk(), newDisk(), newDisk(), newDisk()];
@@ -50,11 +63,16 @@ describe("the disks of a node", { tags: "slow" }, () => {
     for (const key of KEYS) await n3.insist(["SET", key, key]);
     await expectEnd(n3, "server --check", 0, "is valid");
     const [first, second] = [await n1.report(["REPLICA", "STATUS"]), await n2.report(["REPLICA", "STATUS"])];
-    const doubtWith = (change: object) =>
-      whyStillNeeded("n3", [{ members: ["n1", "n2", "n3"] }], [first, { ...second, ...change }]);
+    const doubtWith = (change: object) => whyStillNeeded("n3", MAP, [first, { ...second, ...change }]);
     expect(doubtWith({ corruptKeys: 1 })).toBe("n2 has damaged keys");
     expect(doubtWith({ catchUp: { lacksKeys: true } })).toContain("n2 lacks keys");
     expect(doubtWith({ loss: { restoring: true } })).toBe("n2 has not restored all its keys");
+
+    const namesake = newDisk();
+    await (await openStore({ path: namesake, size: "32MiB", name: "n3" })).close();
+    useDisks(n3, namesake);
+    await expectEnd(n3, "cluster replace n3", 3, `no other node knows the store in ${namesake}`);
+    expect(await n3.insist(["STRLEN", "key0"])).toBe(4);
 
     await Promise.all([n2.kill(), n3.kill()]);
     useDisks(n3, kept, spare, added);
@@ -81,6 +99,10 @@ describe("the disks of a node", { tags: "slow" }, () => {
     useDisks(n1, missing);
     await expectEnd(n1, "server --check", 0, "is valid");
     expect(existsSync(missing)).toBe(false);
+    const link = join(temporaryDirectory(), "by-id");
+    symlinkSync(missing, link);
+    useDisks(n1, link);
+    await expectEnd(n1, "server --check", 0, "the disks were not checked");
     useDisks(n1, own);
     await n1.start();
     await expectEnd(n1, "cluster replace n1", 1, "n1 has the only copy of some keys. The old data are unchanged");
