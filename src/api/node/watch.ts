@@ -48,8 +48,8 @@ export interface Watch<State = KeyState> extends AsyncIterableIterator<State> {
 /** The watch of a prefix. */
 export interface KeysWatch<State = KeyState> extends Watch<State> {
   /**
-   * Resolves when no later change can be missed. With `initial`, the loop has then handled all present values, so begin
-   * the loop first. Rejects if the watch ends before.
+   * Resolves when no later change can be missed. With `initial`, the loop has then handled all present values. Always
+   * begin the loop first. Rejects if the watch ends before.
    */
   readonly ready: Promise<void>;
 }

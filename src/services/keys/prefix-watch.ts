@@ -138,7 +138,9 @@ export class PrefixWatch {
       this.#isScheduled = false;
       if (!this.#isNoting) this.#host.onBegun();
       if (!this.#isClosed && this.#taker !== null && this.#reading === null) this.#read();
-      if (!this.#isClosed && !this.#isListing && this.#suspects.size < MOST_NAMES) this.#list();
+      // The caller may be waiting for `onBegun`. Until then, only keys that were read become suspects.
+      const hasRoom = this.#isNoting || this.#suspects.size < MOST_NAMES;
+      if (!this.#isClosed && !this.#isListing && hasRoom) this.#list();
     });
   }
 
@@ -241,13 +243,14 @@ export class PrefixWatch {
   #read(): void {
     if (this.#hasListedAll && this.#suspects.size === 0) this.#host.onReady();
     const reading = new Map<Key, boolean>();
+    const suspected = new Set<Key>();
     // In turn, because a read can end after its first keys.
     const sources = [this.#suspects.values(), this.#reported.values()];
     while (reading.size < READ_KEYS && this.#suspects.size + this.#reported.size > 0) {
       for (const source of sources) {
         const key = source.next().value;
         if (key === undefined) continue;
-        this.#suspects.delete(key);
+        if (this.#suspects.delete(key)) suspected.add(key);
         reading.set(key, this.#reported.has(key));
         if (this.#reported.delete(key)) this.#reportedBytes -= key.length;
       }
@@ -255,11 +258,11 @@ export class PrefixWatch {
     if (reading.size === 0) return;
     this.#reading = reading;
     this.#host.read([...reading.keys()], (first) => {
-      if (!this.#isClosed) this.#onRead(reading, first);
+      if (!this.#isClosed) this.#onRead(reading, suspected, first);
     });
   }
 
-  #onRead(reading: ReadonlyMap<Key, boolean>, first: readonly Loaded[]): void {
+  #onRead(reading: ReadonlyMap<Key, boolean>, suspected: ReadonlySet<Key>, first: readonly Loaded[]): void {
     const states: KeyVersion[] = [];
     const refused: Key[] = [];
     const keys = [...reading.keys()];
@@ -275,7 +278,7 @@ export class PrefixWatch {
     }
     for (const key of [...keys.slice(first.length), ...refused]) {
       if (reading.get(key) === true) this.#report(key);
-      else this.#suspects.add(key);
+      if (suspected.has(key)) this.#suspects.add(key); // also if it was reported, because `onReady` waits for it
     }
     if (refused.length > 0) this.#afterPause(() => (this.#reading = null));
     else this.#reading = null;
