@@ -236,8 +236,9 @@ export class RecordWriter {
   /** The least spare memory is given once for each time that the replica is needed (D37). */
   #onMeasured({ reserveBytes, leastSpareBytes }: Store["memory"]): void {
     const context = this.#context;
-    const least = leastSpareBytes / (this.#store.sharers ?? 1);
-    context.spareKeyBytes = Math.max(reserveBytes, context.isNeeded ? Math.min(least, context.spareKeyBytes) : least);
+    const sharers = this.#store.sharers ?? 1;
+    const [reserve, least] = [reserveBytes / sharers, leastSpareBytes / sharers];
+    context.spareKeyBytes = Math.max(reserve, context.isNeeded ? Math.min(least, context.spareKeyBytes) : least);
   }
 }
 

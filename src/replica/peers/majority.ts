@@ -3,11 +3,13 @@
  * reports (P10). The result chooses among safe paths, refuses hopeless requests, and informs operators. No safety rule
  * depends on it.
  */
+import { RESERVE_VERSION } from "../../base/levels.js";
 import type { StandingMessage } from "../../codec/control.js";
 import type { Context } from "../../paxos/context.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { GOOD_STANDING, isReady, type Peer } from "./peers.js";
 import { ownSpace } from "../../paxos/space.js";
+import { PURPOSE } from "../../values/purpose.js";
 
 /** A peer does not count when heartbeats go unanswered for this long. An answer proves both directions of the link. */
 const UNANSWERED_TICKS = 1000;
@@ -40,6 +42,15 @@ export function canStandIn({ votes, space }: StandingMessage): boolean {
 /** True if the peer may be unable to store even the deletion of a key. */
 function mayLackKeys({ standing }: Peer): boolean {
   return standing.isBehind && standing.space !== "enough";
+}
+
+/** An earlier release keeps no reserve. So what it lacks counts as used up. */
+function withReserve(peer: Peer): Context["votingPeers"][number] {
+  const { space } = peer.standing;
+  if (peer.version >= RESERVE_VERSION || space === "enough") return peer;
+  const usedReserve =
+    space === "no-memory" ? { disk: 0, memory: PURPOSE.removes } : { disk: PURPOSE.removes, memory: 0 };
+  return { usedReserve, windowBytes: peer.windowBytes };
 }
 
 export class Majority {
@@ -117,7 +128,8 @@ export class Majority {
     for (const peer of peers) if (answers(peer)) count(peer.standing.votes, peer.standing.space);
     this.#isPossible = possible >= needed;
     if (this.#isPossible) this.#impossibleTicks = 0;
-    const voters = (context.votingPeers = peers.filter((peer) => answers(peer) && peer.standing.votes !== "none"));
+    const voters = peers.filter((peer) => answers(peer) && peer.standing.votes !== "none");
+    context.votingPeers = voters.map(withReserve);
     context.needsLackingPeer = this.#isPossible && possible - voters.filter(mayLackKeys).length < needed;
     context.doubtsMajority = (certain < needed && peers.length > 0) || context.needsLackingPeer;
     context.mayBeBehind = this.#own.isBehind && context.incarnation > 1 && peers.length > 0;

@@ -64,3 +64,14 @@ it("a header update keeps the form of the record on the disk, and a new record c
   writer.write(slot, effects);
   expect(deadline()).toBe(4e9);
 });
+
+it("the groups of a store divide its reserve of memory", () => {
+  const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
+  const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, sink);
+  Object.defineProperties(store, { sharers: { value: 4 }, memory: { value: { ...store.memory, reserveBytes: 1000 } } });
+  const context = { tick: 0, replicas: 3, usedReserve: { disk: 0, memory: 0 } } as ConstructorParameters<
+    typeof RecordWriter
+  >[0];
+  new RecordWriter(context, store, new HeldMessages(), 3000).updateFreeSpace();
+  expect(context.spareKeyBytes).toBe(250);
+});
