@@ -635,8 +635,8 @@ export class PlogNode {
    */
   watch(key: Bytes, options?: Pick<WatchOptions, "signal">): Watch;
   /**
-   * Yields the state of each string of the cluster that changes after this call. It can skip states, or yield one twice.
-   * The states of a key never go back in time. Different keys have no order.
+   * Yields the state of each string of the cluster that changes once `ready` has resolved. It can miss earlier changes,
+   * skip states, or yield one twice. The states of a key never go back in time. Different keys have no order.
    *
    * After a fault it catches up by itself, also with deletions. If it cannot, it rejects, and you begin a new one: with
    * NOQUORUM if the node is cut off, and with BUSY past its limits. With `initial` it begins with the present values.

@@ -113,11 +113,14 @@ describe("a watch", () => {
     expect(await waiting).toMatchObject({ done: false });
   });
 
-  it("ends with BUSY if it is not read", { tags: "slow" }, async () => {
+  it("catches up if it was not read for long", { tags: "slow" }, async () => {
     const { first: node } = await openCluster(1, { storage: { ...STORAGE, size: "512MiB" } });
     const watch = node.watch({});
+    await watch.ready;
     for (let at = 0; at < 1100; at++) await node.set(String(at).padEnd(16_000), "");
-    await expect(watch.next()).rejects.toMatchObject({ code: "BUSY" });
+    const seen = new Set<string>();
+    for await (const { key } of watch) if (seen.add(Buffer.from(key).toString()).size === 1100) break;
+    expect(seen.size).toBe(1100);
   });
 });
 

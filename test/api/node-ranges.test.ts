@@ -128,11 +128,15 @@ describe("a view", () => {
     const { first: node } = await openCluster(1);
     const view = node.view({ prefix: "v/", encoding: "json" });
     await Promise.all([node.set("v/a", "{"), node.set("v/b", "1"), node.set("raw", Uint8Array.of(0xff))]);
-    const range = view.range();
+    const [range, whole] = [view.range(), view.range()];
     const calls = [
       () => view.get("a"),
       () => view.getMany(["b", "a"]),
       () => range.next(),
+      () => range.toArray(),
+      () => whole.toArray(),
+      () => whole.toArray(),
+      () => whole.next(),
       () => view.watch("a").next(),
     ];
     for (const call of [...calls, () => node.transaction((tx) => view.in(tx).get("a"))])

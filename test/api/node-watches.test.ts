@@ -73,6 +73,48 @@ it.each([false, true])("says that it must begin anew if it could not keep the ve
   expect(failures.join()).toContain("begin a new watch");
 });
 
+/** A watch without `initial` that has noted the key "a". */
+function plainWatch({ isOvertaken = false, freeBytes = Infinity }) {
+  const time = new VirtualTime();
+  const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
+  const content = { kind: "string", value: Uint8Array.of(1), expiryMs: 0 } as const;
+  const entries = [{ key: userKey("a"), version: 1, content }];
+  const events: string[] = [];
+  const watch = new PrefixWatch(
+    {
+      ...{ clock, memory: { freeBytes }, onBegun: () => undefined, onReady: () => undefined },
+      isOvertaken: () => isOvertaken,
+      list: (_query, done) => clock.defer(() => done({ entries, rest: null })),
+      read: (_keys, done) =>
+        clock.defer(() =>
+          done([{ status: "ok", isStrong: true, content: entries[0]?.content ?? null, stamp: 1, position: 1 }]),
+        ),
+      onFailed: ({ code }) => events.push(code),
+    },
+    userKey(""),
+    { initial: false },
+  );
+  watch.take((states) => events.push(...states.map(({ version }) => `version ${version}`)));
+  time.runUntil(1e6);
+  return { time, watch, entries, events };
+}
+
+it.each([false, true])("trusts a noted version unless a listing came first (overtaken: %s)", (isOvertaken) => {
+  const { time, watch, events } = plainWatch({ isOvertaken });
+  expect(events).toEqual([]);
+  watch.onGap();
+  time.runUntil(2e6);
+  expect(events).toEqual(isOvertaken ? ["version 1"] : []);
+});
+
+it.each([0, 1000])("takes a burst of deletions for a gap if it has the versions (%i bytes)", (freeBytes) => {
+  const { time, watch, entries, events } = plainWatch({ freeBytes });
+  entries.pop();
+  for (let at = 0; at <= 100_000; at++) watch.onChange(userKey(String(at)), 0);
+  time.runUntil(2e6);
+  expect(events).toEqual([freeBytes === 0 ? "BUSY" : "version 0"]);
+});
+
 it("rejects an aborted wait for a change with the reason, or with INVALID for a bare signal", async () => {
   await simulate({ faults: [] }, async (sim) => {
     const [{ writer }, abort, reason] = [partsOf(sim), new AbortController(), new Error("enough")];

@@ -1,5 +1,6 @@
 /** The way of listings, ranges and watches of prefixes to the services of their node, real or simulated. */
 import { getHeapStatistics } from "node:v8";
+import type { TimerHandle } from "../../base/clock.js";
 import { type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import { runTask, type Task } from "../../base/task.js";
@@ -26,6 +27,8 @@ import { READY_POLL_MS, type StartGate } from "./start-gate.js";
 import { readPaged, type Versioned, versionedOf } from "./versioned.js";
 
 const KEYS_PER_PAGE = 1000;
+/** For how long a new watch can hold listings back. */
+const WATCH_WAIT_MS = 1000;
 /** For all watches of the thread. */
 const WATCH_MEMORY = { freeBytes: getHeapStatistics().heap_size_limit / 4 };
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;
@@ -38,8 +41,8 @@ export class ManyKeys implements RangeSource {
   readonly #node: ServingNode;
   readonly #calls: ExecutorCalls;
   readonly #gate: StartGate;
-  /** The spans of the watches that have not begun. */
-  readonly #starting = new Map<NameSpan, Promise<void>>();
+  /** The spans of the watches that have not begun, and how to wait for each. */
+  readonly #starting = new Map<NameSpan, () => Promise<void>>();
 
   constructor(node: ServingNode, calls: ExecutorCalls, gate: StartGate) {
     this.closed = calls.host.closed;
@@ -66,11 +69,26 @@ export class ManyKeys implements RangeSource {
     });
   }
 
-  /** Later listings of these keys wait for `onBegun`, so that the watch reports each change of what they return. */
+  /** Later listings of these keys wait a while for `onBegun`, so that the watch reports each change of what they return. */
   watchParts(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed"> {
     const [{ clock, reach }, span] = [this.#node, spanOfPrefix(prefix)];
     let begin = (): void => undefined;
-    this.#starting.set(span, new Promise((resolve) => (begin = resolve)));
+    const begun = new Promise<void>((resolve) => (begin = resolve));
+    let timer: TimerHandle | undefined;
+    let isOvertaken = false;
+    const onBegun = (): void => {
+      if (this.#starting.delete(span)) timer?.cancel();
+      begin();
+    };
+    const overtake = (): void => {
+      isOvertaken = true;
+      this.#starting.delete(span);
+      begin();
+    };
+    this.#starting.set(span, () => {
+      if (this.#starting.has(span)) timer ??= clock.after(WATCH_WAIT_MS, overtake);
+      return begun;
+    });
     return {
       clock,
       memory: WATCH_MEMORY,
@@ -80,10 +98,8 @@ export class ManyKeys implements RangeSource {
           ({ commits }, answer) => commits.load(keys, "strong", answer),
           (first) => done(typeof first === "string" ? [DOWN] : first),
         ),
-      onBegun: () => {
-        this.#starting.delete(span);
-        begin();
-      },
+      isOvertaken: () => isOvertaken,
+      onBegun,
     };
   }
 
@@ -98,7 +114,7 @@ export class ManyKeys implements RangeSource {
     const { admit, enqueue } = this.#calls.host;
     const watches = [...this.#starting].filter(([span]) => span.low < high && low < span.high);
     const run = async (): Promise<Page> => {
-      for (const [, begun] of this.#gate.isOpen ? watches : []) await begun;
+      if (this.#gate.isOpen && watches.length > 0) await Promise.all(watches.map(([, wait]) => wait()));
       this.closed.throwIfAborted();
       const page = await this.#run(work);
       if (!("code" in page)) return page;

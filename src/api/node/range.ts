@@ -26,7 +26,7 @@ export interface NodeRange<Entry = NodeEntry> extends AsyncIterableIterator<Entr
   /** Lets any node continue behind the last entry that was yielded. It fits into a URL. Null: no key is left. */
   readonly cursor: string | null;
   /**
-   * All remaining entries. If it rejects, the cursor is the same as before.
+   * All remaining entries. If it rejects, the cursor is the same as before, and this range keeps rejecting.
    *
    * @example
    * ```js
@@ -80,13 +80,24 @@ export function rangeOf<Entry>(
     }
   }
   const entries = listingOf(generate());
+  /** A generator that has thrown would look like one that has yielded everything. */
+  let failure: { readonly error: unknown } | undefined;
+  async function unlessFailed<Result>(step: () => Promise<Result>): Promise<Result> {
+    if (failure !== undefined) throw failure.error;
+    try {
+      return await step();
+    } catch (error) {
+      failure = { error };
+      throw error;
+    }
+  }
   const range: NodeRange<Entry> = {
     [Symbol.asyncIterator]: () => range,
-    next: () => entries.next(),
+    next: () => unlessFailed(() => entries.next()),
     return: () => entries.return(undefined),
     toArray: () => {
       const before = rest;
-      return entries.toArray().catch((error: unknown) => {
+      return unlessFailed(() => entries.toArray()).catch((error: unknown) => {
         rest = before;
         throw error;
       });

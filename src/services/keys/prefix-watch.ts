@@ -18,6 +18,8 @@ const [MAX_UNREAD_KEYS, MAX_UNREAD_BYTES] = [100_000, 16 << 20];
 const MAX_PLAIN_KEYS = 1_000_000;
 /** What a remembered version takes besides the name. */
 const KNOWN_BYTES = 64;
+/** Noted for a key of which the caller may have an older state. It equals no version. */
+const UNSURE = -Infinity;
 const READ_KEYS = 512;
 /** Before a further attempt, and before a listing, because gaps come in groups. */
 const PAUSE_MS = 100;
@@ -40,6 +42,8 @@ export interface PrefixWatchHost {
   list(query: PageQuery, done: (page: RangePage | ListProblem) => void): void;
   /** Strong reads of the first keys, at least one. */
   read(keys: readonly Key[], done: (first: readonly Loaded[]) => void): void;
+  /** True if the caller has listed keys without waiting for `onBegun`. */
+  isOvertaken?(): boolean;
   /** Called at least once. From now on, what a listing finds is not taken for the state at the start. */
   onBegun(): void;
   /** Called at least once: all keys were listed, and the caller has taken those that it must get. */
@@ -95,7 +99,7 @@ export class PrefixWatch {
     if (this.#isClosed || !key.startsWith(this.#span.low) || (version > 0 && this.#known?.get(key) === version)) return;
     this.#report(key);
     if (this.#reported.size <= MAX_UNREAD_KEYS && this.#reportedBytes <= MAX_UNREAD_BYTES) this.#schedule();
-    else if (!this.#hasInitial) this.#fail(TOO_SLOW);
+    else if (!this.#hasInitial && (this.#known === null || !this.#hasListedAll)) this.#fail(TOO_SLOW);
     else {
       this.#reported.clear();
       this.#reportedBytes = 0;
@@ -106,6 +110,7 @@ export class PrefixWatch {
   onGap(): void {
     if (this.#isClosed) return;
     this.#hasGap = true;
+    if (this.#host.isOvertaken?.() === true) this.#isNoting = false; // the caller may lack what it finds from now on
     // Such a read can bring a state from before the gap, and after the listing has passed its key.
     for (const key of this.#reading?.keys() ?? []) this.#suspects.add(key);
     if (!this.#isListing && this.#unlisted.length === 0) this.#pauseListing();
@@ -196,9 +201,10 @@ export class PrefixWatch {
   }
 
   #onPage(span: NameSpan, { entries, rest }: RangePage): void {
+    const isOvertaken = this.#host.isOvertaken?.() === true;
     for (const { key, version } of entries) {
       const known = this.#known?.get(key);
-      if (known === undefined && this.#isNoting) this.#remember(key, -version);
+      if (known === undefined && this.#isNoting) this.#remember(key, isOvertaken ? UNSURE : -version);
       else if (known === undefined || Math.abs(known) !== version) this.#suspects.add(key);
     }
     for (const key of this.missingIn({ ...span, high: rest?.low ?? span.high }, entries)) this.#suspects.add(key);
