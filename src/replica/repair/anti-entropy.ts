@@ -30,6 +30,8 @@ const MAX_BACKLOG = 128;
 const ANSWER_TICKS = 2000;
 /** Pause after a pass that was given up or left keys unrestored. It doubles after each pass of the second kind. */
 const RETRY_TICKS = 500;
+/** Pause after the pass that has restored all keys. */
+const CLOSED_TICKS = 50;
 /** Pause after a pass with a gap, while the replica is behind. It does not grow, because operators wait. */
 const GAP_TICKS = 2000;
 /** Time for a returned peer to catch up, before the others compare themselves with it. */
@@ -517,9 +519,16 @@ export class AntiEntropy {
   #lacksMany({ findings, ranges }: Pass): boolean {
     if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
     if (this.#host.context.lacksMemory) return false;
+    if (this.#lacksAll()) return true;
     return (
       findings.lacking > this.#manyKeys * FEW_SEEKS_SHARE && findings.expected > this.#mostKeys / STREAMED_PER_SEEK
     );
+  }
+
+  /** The disk is about empty, so no list has to show that. */
+  #lacksAll(): boolean {
+    const { context, store } = this.#host;
+    return context.lossOpen && this.#streamsLeft === MAX_STREAMS && store.stats().keys < this.#mostKeys / 4;
   }
 
   /** A stream takes the place of the pass, which begins anew afterwards (P37). */
@@ -531,12 +540,11 @@ export class AntiEntropy {
     if (host.context.random.below(2) === 0) sources.reverse();
     sources.sort((a, b) => Number(host.isBehind(a)) - Number(host.isBehind(b)));
     this.#endPass(false);
-    const lacksAll =
-      host.context.lossOpen && this.#streamsLeft === MAX_STREAMS && findings.expected > this.#mostKeys / 4;
+    const lacksAll = this.#lacksAll();
     this.#streamsLeft--;
     this.#stream = new Stream(host, {
       sources,
-      lacking: findings.expected,
+      lacking: lacksAll ? this.#mostKeys : findings.expected,
       sample: lacksAll ? [] : findings.sample,
       isPoll: () => includesLearners && this.#isPoll(this.#readyPeers().filter((peer) => host.knowsStates(peer))),
       newQuery: () => ++this.#query,
@@ -577,6 +585,7 @@ export class AntiEntropy {
       this.#nextPassTick = context.tick + this.#retryTicks;
       return;
     }
+    const wasOpen = context.lossOpen;
     this.#passes++;
     this.#endedTick = context.tick;
     if (!pass.hasGap) this.#comparedTick = pass.startedTick;
@@ -588,6 +597,9 @@ export class AntiEntropy {
     values.learners = pass.unrestored;
     this.#found = values;
     if (pass.includesLearners) this.#afterLearners(pass);
+    // Only a pass after the end of the loss can be the last one.
+    if (wasOpen && pass.isComplete && pass.unrestored === 0 && this.#retryTicks === RETRY_TICKS)
+      pass.followedAt = context.tick + CLOSED_TICKS;
     const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
     const gapTicks = pass.hasGap && !this.hasCompared && storesAll(context) ? GAP_TICKS : jittered;

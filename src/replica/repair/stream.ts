@@ -14,13 +14,16 @@ import { PagePoll } from "./page-poll.js";
 import { MAX_PAGES } from "./stream-source.js";
 
 /** Pages that one step asks for, and stores, if the budget allows. So the turns of both sides stay short. */
-const STEP_PAGES = 4;
+const STEP_PAGES = 2;
+/** Pages under way, unless nothing was stored for IDLE_TICKS. */
+const USUAL_PAGES = 6;
+const IDLE_TICKS = 30;
 /** After this time, queries count as lost, and a page waits no longer for its poll or for a freeze. */
 const ANSWER_TICKS = 2000;
 /** A source that sends nothing for this long is given up. Its bulk reads wait behind those of clients. */
 const SILENCE_TICKS = 30_000;
-/** No page is requested while this much waits to be stored. */
-const MAX_WAITING_BYTES = 8 << 20;
+/** No page is requested while this much waits to be stored. Entries that wait long cost the garbage collector much. */
+const MAX_WAITING = { pages: 3, bytes: 8 << 20 } as const;
 
 export interface StreamOptions {
   /** The first one that does not decline sends the stream. */
@@ -57,6 +60,7 @@ export class Stream {
   #rest: "unknown" | "some" | "none" = "unknown";
   #queries = 0;
   #askedTick = 0;
+  #storedTick = 0;
   /** Since when a query is open without any answer; null if none is. */
   #silentTick: number | null = null;
   waitsForRanges = false;
@@ -143,7 +147,9 @@ export class Stream {
   #ask(source: ReplicaId): void {
     const { context, pace } = this.#host;
     if (context.tick >= this.#askedTick + ANSWER_TICKS) this.#queries = 0;
-    if (this.#arrived.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_WAITING_BYTES) return;
+    if (this.#arrived.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_WAITING.bytes) return;
+    if (this.#arrived.filter(({ poll }) => !poll.isWaiting).length >= MAX_WAITING.pages) return;
+    if (this.#queries + this.#arrived.length >= this.#window()) return;
     const isFirst = this.#rest === "unknown";
     const free = (isFirst ? 1 : MAX_PAGES) - this.#queries - this.#arrived.length;
     const { lacking, sample } = this.#options;
@@ -158,6 +164,12 @@ export class Stream {
     }
   }
 
+  /** A source that lets this replica wait, as a rotating disk or a distant site does, gets more queries at a time. */
+  #window(): number {
+    const isIdle = this.#host.context.tick > this.#storedTick + IDLE_TICKS;
+    return isIdle ? MAX_PAGES : USUAL_PAGES;
+  }
+
   /** Returns true when the page is done. */
   #store(page: Arrived): boolean {
     const { pace, context, counters } = this.#host;
@@ -169,6 +181,7 @@ export class Stream {
     const items = page.items.splice(0, Math.min(PAGE.keys, pace.bulkKeys));
     if (items.length > 0) {
       const { stored, singles } = this.#host.putCopies(items);
+      this.#storedTick = context.tick;
       page.singles.push(...singles);
       pace.takeBulk(stored);
       pace.takeListed(items.length - stored);
