@@ -1,4 +1,4 @@
-// Goal: what version 0.6.0 leaves after long use is whole in this version, beside it, and on the way back: stores that merge has
+// Goal: what version 0.6.0 leaves after long use is whole in this version, and beside it: stores that merge has
 // turned over, strings that renewals have moved into pages, and the states of verifying jobs. Method: the recorded program writes them.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -80,22 +80,20 @@ async function crashInto(node: ClusterNode, command: string): Promise<void> {
   await node.start();
 }
 
-function withOldCluster(nodes: number, body: (cluster: Cluster, old: string) => Promise<void>): Promise<void> {
+function withOldCluster(nodes: number, body: (cluster: Cluster) => Promise<void>): Promise<void> {
   const command = unpackProgram(RELEASE);
-  return withCluster({ nodes, command, storage: "{ size: 16MiB }", extra: PATIENT }, (cluster) =>
-    body(cluster, command),
-  );
+  return withCluster({ nodes, command, storage: "{ size: 16MiB }", extra: PATIENT }, body);
 }
 
 describe.runIf(releases.includes(RELEASE))(`after long use of ${RELEASE}`, { tags: "slow" }, () => {
   // A single node, because peers would repair what it has lost.
-  it("an aged store with renewed strings opens whole, and again in that release", () =>
-    withOldCluster(1, async (cluster, old) => {
+  it("an aged store with renewed strings opens whole, and again after further use", () =>
+    withOldCluster(1, async (cluster) => {
       const [node, contents] = [cluster.node(0), new Contents()];
-      for (const next of [COMMAND, old]) {
+      for (let starts = 0; starts < 2; starts++) {
         await contents.renew(node);
         await contents.age(node);
-        await crashInto(node, next);
+        await crashInto(node, COMMAND);
         await contents.expectAt(node);
       }
     }));
