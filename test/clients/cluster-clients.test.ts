@@ -290,6 +290,8 @@ describe.each(LONG ? [3, 6] : [6])("cluster clients of %d nodes", { tags: "slow"
     });
 
     it("continues when a node dies during the scan, and gets an error if keys are out of reach", async () => {
+      // On a busy machine, the nodes can still be occupied with the transactions of the test before.
+      for (const node of cluster.nodes) expect(await node.insist(["KEYS", "one:*"])).toHaveLength(KEYS);
       const keys = await scanned(10, async (calls) => {
         if (calls === 3) await cluster.node(killed).kill();
       });
