@@ -19,7 +19,7 @@ it("refuses an entry that is larger than the store takes, and all while there is
     context: { maxEntryBytes: 1000 },
     store: { isOutOfSpace: () => isFull, isLowOnSpace: () => false, memory },
     turns: { putApart, maxBatchBytes: 1 << 20, afterTurn: () => undefined },
-    ranges: { saves: { add: () => undefined } },
+    ranges: { saves: { add: () => undefined }, databases: { isFlushed: () => false } },
   } as unknown as ImportWriterParts);
   const write = (bytes: number): boolean => writer.write([entryOf(bytes)], [], () => undefined);
   expect(write(2000)).toBe(false);
