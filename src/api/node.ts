@@ -536,7 +536,7 @@ export class PlogNode {
     const [inner, seen] = [keyOf(key), versionOf(version)];
     if (!options || !isOptions(options) || "aborted" in options)
       return this.#waitForChange(inner, seen, signalOf(options));
-    // With a mere warning, a call with `timeoutMs` could wait for ever.
+    // With a mere warning, a call with `timeoutMs` might never end.
     if (Object.keys(options).some((name) => name !== "signal")) throw new TypeError("the only option is `signal`");
     const signal = signalOf(options.signal);
     return this.#waitForChange(inner, seen, signal).catch((error: unknown) => {

@@ -1,4 +1,4 @@
-/** The cursor of a range: its direction, the bound at which it goes on, and a checksum, as base64url. */
+/** The cursor of a range: its direction, the bound at which it continues, and a checksum, as base64url. */
 import { hashKey } from "../../base/hash.js";
 import { rawKey } from "../../base/key.js";
 import type { NameSpan } from "../../replica/group-names.js";

@@ -22,7 +22,7 @@ export interface HoldOptions {
 /** Calls `read` when no slots move. A node that has missed the hold can move some all the same: then it begins again. */
 export async function withMovesHeld<T>({ ask, isMoveError, signal }: HoldOptions, read: () => Promise<T>): Promise<T> {
   const session = randomUUID();
-  // Without an answer the backup goes on, and reports what is wrong with the nodes.
+  // Without an answer the backup continues, and reports what is wrong with the nodes.
   const hold = (ms: number): Promise<BackupAnswer | null> =>
     ask({ call: "hold", session, ms, isPassedOn: false }).catch(() => null);
   const renew = (): void => {

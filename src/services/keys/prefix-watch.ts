@@ -171,7 +171,7 @@ export class PrefixWatch {
       return;
     }
     if (this.#hasGap) {
-      // It goes on from where it is, and then round. If it began again, frequent gaps would keep it from the last keys.
+      // The listing continues, and wraps around. If it began again, frequent gaps would keep it from the last keys.
       const [all, { low }] = [this.#span, this.#unlisted[0] ?? this.#span];
       this.#unlisted =
         low === all.low

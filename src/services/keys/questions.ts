@@ -16,7 +16,7 @@ import { keyShape } from "../common/node-message.js";
 /** A member examines at most this many names for one answer, so that its clients wait only a millisecond or two. */
 export const MOST_NAMES = 1024;
 
-/** This takes as long as the database was large, and whoever asks waits for it (E6). */
+/** The deletion takes longer for a larger database, so lists wait without a time limit (E6). */
 export const CLEARING: ListProblem = {
   code: "BUSY",
   message: "the keys of a flush are being deleted, try again later",
