@@ -13,7 +13,7 @@ metadata:
   labels: { app.kubernetes.io/name: plogdb }
 data:
   # The node's own name comes from the name of its pod. Add `users` and certificates before others may reach the ports:
-  # docs/operate/operations.md shows how. `protectedMode: false` trusts the NetworkPolicy below.
+  # docs/operate/security.md shows how. `protectedMode: false` trusts the NetworkPolicy below.
   # Nodes notice renewed certificates in a Secret by themselves. Mount it without subPath, or its files never change.
   plogdb.yaml: |
     cluster: plogdb

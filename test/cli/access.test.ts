@@ -1,4 +1,4 @@
-// Goal: users, TLS and certificates work as docs/operate/operations.md describes. Method: real processes with
+// Goal: users, TLS and certificates work as docs/operate/security.md describes. Method: real processes with
 // certificates made by openssl, and the command itself.
 import { execFileSync, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";

@@ -1,4 +1,4 @@
-// Goal: the certificates that the command makes work as docs/operate/operations.md says: for a client that checks
+// Goal: the certificates that the command makes work as docs/operate/security.md says: for a client that checks
 // names, and for the admin commands without a client certificate. Method: one node as a real process, https, the
 // command itself.
 import { readFileSync, rmSync, statSync } from "node:fs";

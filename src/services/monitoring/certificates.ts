@@ -63,7 +63,7 @@ export function checkFiles(config: Files & Names): void {
   for (const one of certificatesOf(config)) {
     const why = whyInvalid(one, Date.now());
     if (why === null) continue;
-    const fix = "renew it: see docs/operate/operations.md#encrypt-connections";
+    const fix = "renew it: see docs/operate/security.md#renew-or-rotate-certificates";
     throw new OpenError("CONFIG", `${one.setting}: the certificate ${why}, so new connections fail; ${fix}`);
   }
   const why = whyPeersRefuse(config);

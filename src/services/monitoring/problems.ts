@@ -36,9 +36,9 @@ const NOTED_UNCACHED_KEYS = 1000;
 /** The intents of a dead node end within seconds. */
 const NOTED_INTENT_MS = 30_000;
 
-export const RENEW = "Renew its files: see docs/operate/operations.md#encrypt-connections.";
+export const RENEW = "Renew its files: see docs/operate/security.md#renew-or-rotate-certificates.";
 const MAKE_SPACE =
-  "Delete keys, or enlarge the store or its file system: see docs/operate/operations.md#manage-disk-space.";
+  "Delete keys, or enlarge the store or its file system: see docs/operate/space.md.";
 
 export const RULES: readonly Rule[] = [
   {
@@ -145,7 +145,7 @@ export const RULES: readonly Rule[] = [
   {
     kind: "sick",
     severity: "warning",
-    remedy: "Check that machine's disk, processor and network: see docs/operate/operations.md#a-sick-node.",
+    remedy: "Check that machine's disk, CPU and network: see docs/operate/availability.md#a-sick-node.",
     find: aboutSickness,
   },
   {
@@ -185,7 +185,7 @@ export const RULES: readonly Rule[] = [
   {
     kind: "dead-keys",
     severity: "warning",
-    remedy: "Their removal needs all nodes: see docs/operate/operations.md#deleted-and-expired-names.",
+    remedy: "Their removal needs all nodes: see docs/operate/space.md#deleted-and-expired-names.",
     find: ({ node, deadKeys }) =>
       deadKeys !== undefined && deadKeys.problem !== "" && deadKeys.waiting >= NOTED_DEAD_KEYS
         ? `At ${node}, ${deadKeys.waiting} dead keys wait: ${deadKeys.problem}.`

@@ -161,7 +161,8 @@ async function measure(fault, clients) {
       const scans = isCluster
         ? { scans: one.scans.length, short: one.scans.filter(({ keys }) => keys < STOCK).length }
         : {};
-      const figures = [counts.lost, counts.doubled, counts.failed].join(" / ");
+      const harms = Object.entries({ lost: counts.lost, doubled: counts.doubled, failed: counts.failed });
+      const figures = harms.flatMap(([harm, count]) => (count > 0 ? `${count} ${harm}` : [])).join(", ") || "ok";
       cells.push({ fault, client, text: one.client.outlasts === fault ? "stays at the node" : figures });
       rows.push({ fault, client, ...counts, ...scans, pauseMs: Math.round(one.pauseMs), error: error.slice(0, 50) });
       const problem = problemOf(fault, one, counts) ?? (stuck.includes(one) ? "it does not go on" : ofScans[at]);

@@ -75,20 +75,29 @@ function shown(name: string): string {
 
 function topics(): string[] {
   const outside = everything.filter(({ flags }) => flags.includes("no_multi")).map(({ name }) => name);
-  return [...PROMISED, ["Not allowed in MULTI", outside.sort().join(" ")] as const].map(
-    ([topic, names]) => `| ${topic} | ${names.split(" ").map(shown).join(", ")} |`,
-  );
+  const unlisted = everything.filter(isUnlisted).map(({ name }) => name);
+  return [
+    ...PROMISED,
+    ["Other subcommands", unlisted.sort().join(" ")] as const,
+    ["Not allowed in MULTI", outside.sort().join(" ")] as const,
+  ].map(([topic, names]) => `| ${topic} | ${names.split(" ").map(shown).join(", ")} |`);
 }
 
-/** True unless a topic names the command, and the manual of Redis 7.2 describes it. */
+/** True if the manual of Redis 7.2 lacks the command, or describes something else. */
 function needsRow({ name, since, summary, subcommands }: CommandSpec): boolean {
   if (subcommands.length > 0 || name.endsWith("|help")) return false;
-  const isNamed = PROMISED.some(([, names]) => names.toLowerCase().split(" ").includes(name));
-  return !isNamed || !/^[1-7]\./.test(since) || /^(Refused|Accepted)|this node/.test(summary);
+  return !/^[1-7]\./.test(since) || /^(Refused|Accepted|Never|Returns \d)|this node/.test(summary);
+}
+
+/** True if neither a topic nor a row shows the subcommand. */
+function isUnlisted(spec: CommandSpec): boolean {
+  const { name, subcommands } = spec;
+  if (subcommands.length > 0 || name.endsWith("|help") || needsRow(spec)) return false;
+  return !PROMISED.some(([, names]) => names.toLowerCase().split(" ").includes(name));
 }
 
 function row({ name, since, summary }: CommandSpec): string {
-  return `| ${shown(name)} | ${summary}${since.startsWith("0.") ? ` Since ${since}.` : ""} |`;
+  return `| ${shown(name)} | ${summary}${since.startsWith("0.") && since !== "0.1.0" ? ` Since ${since}.` : ""} |`;
 }
 
 /** The rows of each generated table, by the heading above it. */
