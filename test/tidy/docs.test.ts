@@ -10,6 +10,17 @@ const HEADING = /^#+ (.+)$/gm;
 const COMMENT = /^[ \t]*(?:\/\*\*|\*|\/\/) .*$|[ \t]\/\/ .*$/gm;
 const NAMED = /(?<![\w/.:"'-])(?:[\w-]+\/)*[\w-]+\.(?:ts|mjs|cc|h|md)\b(?!["'])/g;
 
+/** Nodes of released versions print these. */
+const RELEASED_LINKS = [
+  "docs/operate/disks.md#copy-on-write",
+  "docs/operate/disks.md#what-a-store-accepts",
+  "docs/operate/operations.md#a-sick-node",
+  "docs/operate/operations.md#deleted-and-expired-names",
+  "docs/operate/operations.md#encrypt-connections",
+  "docs/operate/operations.md#manage-disk-space",
+  "docs/internals/transactions.md#failures",
+];
+
 /** All ends of the paths that begin with a folder or a file. */
 function endsOf(paths: readonly string[]): ReadonlySet<string> {
   return new Set(
@@ -83,6 +94,23 @@ describe("the pages", () => {
     const here = { path: "docs/here.md", text: "## A `part`\n", lines: 1 };
     const found = missingFrom(page, [page, here, { path: "src/paxos/new.ts", text: "", lines: 0 }]);
     expect(found.map((line) => line.split(" ")[1])).toEqual(["`paxos/old.ts`", "](gone.md)", "](here.md#b-part)"]);
+  });
+});
+
+describe("messages, alerts and deployment files", () => {
+  const files = projectFiles();
+  const brokenAmong = (links: readonly string[]): readonly string[] =>
+    missingFrom({ path: "links", text: links.map((link) => `](${link})`).join("\n"), lines: links.length }, files);
+
+  it("refer to pages and headings that exist", () => {
+    const shipped = files.filter(({ path }) => /^(src|deploy)\//.test(path));
+    const links = shipped.flatMap(({ text }) => text.match(/docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
+    expect(links).toContain("docs/operate/monitoring.md");
+    expect(brokenAmong(links)).toEqual([]);
+  });
+
+  it("of earlier releases still find their headings", () => {
+    expect(brokenAmong(RELEASED_LINKS)).toEqual([]);
   });
 });
 
