@@ -37,8 +37,7 @@ const NOTED_UNCACHED_KEYS = 1000;
 const NOTED_INTENT_MS = 30_000;
 
 export const RENEW = "Renew its files: see docs/operate/security.md#renew-or-rotate-certificates.";
-const MAKE_SPACE =
-  "Delete keys, or enlarge the store or its file system: see docs/operate/space.md.";
+const MAKE_SPACE = "Delete keys, or enlarge the store or its file system: see docs/operate/space.md.";
 
 export const RULES: readonly Rule[] = [
   {
