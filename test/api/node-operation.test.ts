@@ -5,11 +5,12 @@ import { expect, it, onTestFinished } from "vitest";
 import { simulate } from "../../src/api/simulation.js";
 import { parseConfig } from "../../src/config/config.js";
 import { openServer, type PlogNode } from "../../src/index.js";
+import { PATIENT_MS } from "../support/patience.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { addresses, fill, open, openCluster, STORAGE } from "./real-nodes.js";
 
 const ask = ({ http }: PlogNode, path: string, accept = "*/*") =>
-  fetch(`http://127.0.0.1:${http?.port}${path}`, { headers: { accept } });
+  fetch(`http://127.0.0.1:${http?.port}${path}`, { headers: { accept, connection: "close" } });
 
 it("serves metrics of its calls, probes and the console", async () => {
   const { first } = await openCluster(1, { http: "127.0.0.1:0" });
@@ -52,7 +53,17 @@ it("gives a server the calls of the library, and completes them when it closes",
   const [peer, client] = await addresses(2);
   const file = { cluster: "c", node: "n1", data: [temporaryDirectory()], listen: client, peer, http: "127.0.0.1:0" };
   const server = await openServer(
-    parseConfig(JSON.stringify({ ...file, nodes: { n1: { peer, client } }, storage: STORAGE }), "n1.yaml", {}, {}),
+    parseConfig(
+      JSON.stringify({
+        ...file,
+        nodes: { n1: { peer, client } },
+        storage: STORAGE,
+        timeouts: { requestMs: PATIENT_MS },
+      }),
+      "n1.yaml",
+      {},
+      {},
+    ),
   );
   onTestFinished(() => server.close());
   const { node } = server;

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { addresses, open, PATIENT, sorted, STORAGE } from "../api/real-nodes.js";
+import { PATIENT_MS } from "../support/patience.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { releases, unpackProgram } from "./programs.js";
 
@@ -21,6 +22,7 @@ it.skipIf(!releases.includes("0.7.0"))(
       nodes: { n1, n2, n3 },
       data: join(home, node),
       storage: STORAGE,
+      requestMs: PATIENT_MS,
     });
     const [, stopSecond] = ["n1", "n2"].map((name) => {
       const child = spawn(process.execPath, ["-e", PROGRAM, entry, JSON.stringify(optionsOf(name))], {

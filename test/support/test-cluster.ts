@@ -221,9 +221,9 @@ export class TestCluster {
     return end;
   }
 
-  /** Asks the HTTP port of a node. */
+  /** Asks the HTTP port of a node. After a stall of this process, the server would close a kept connection just as it is used. */
   fetch(node: number, path: string): Promise<Response> {
-    return fetch(`http://${this.#member(node).http}${path}`);
+    return fetch(`http://${this.#member(node).http}${path}`, { headers: { connection: "close" } });
   }
 
   #member(node: number): Member {

@@ -35,12 +35,15 @@ function keepUnusedCode(): void {
     setFlagsFromString("--no-flush-bytecode");
 }
 
+type Requests = Pick<Rehearsal, "sent" | "hasFailed" | "send" | "cleanUp">;
+
 export class WarmUp {
   readonly #context: ServerContext;
   readonly #node: Services;
   readonly #load: PeerLoad;
+  readonly #rehearse: () => Requests;
   #timer: TimerHandle;
-  #rehearsal: Rehearsal | null = null;
+  #rehearsal: Requests | null = null;
   /** Looks since the node has joined. */
   #looks = 0;
   #busyWindows = 0;
@@ -50,7 +53,8 @@ export class WarmUp {
   #servedMeanwhile = 0;
   #pausedUntilTick = 0;
 
-  constructor(context: ServerContext, node: Services) {
+  constructor(context: ServerContext, node: Services, rehearse = (): Requests => new Rehearsal(context, node)) {
+    this.#rehearse = rehearse;
     this.#context = context;
     this.#node = node;
     this.#load = new PeerLoad(node.config.nodeId, () => node.queries.reports());
@@ -95,7 +99,7 @@ export class WarmUp {
   }
 
   #begin(): void {
-    const rehearsal = (this.#rehearsal = new Rehearsal(this.#context, this.#node));
+    const rehearsal = (this.#rehearsal = this.#rehearse());
     keepUnusedCode();
     this.#tell(
       "warms up, because other nodes are busy. Its requests on hidden keys can show as undecided writes and repairs.",
@@ -109,7 +113,7 @@ export class WarmUp {
     this.#context.vitals.events.note(`${this.#node.config.nodeId} ${text}`, this.#node.clock.wallMs());
   }
 
-  #step(rehearsal: Rehearsal): void {
+  #step(rehearsal: Requests): void {
     const [{ service, clock, config }, { vitals }] = [this.#node, this.#context];
     this.#limitDelay(clock.tick());
     if (this.#isWarm() || rehearsal.hasFailed) {
