@@ -8,7 +8,7 @@ import { availableParallelism } from "node:os";
 import { join, resolve } from "node:path";
 import { isMachineBusy, runLimited } from "./nightly/process.mjs";
 import { Results, RESULTS_FILE } from "./nightly/results.mjs";
-import { Schedule } from "./nightly/schedule.mjs";
+import { isSuccess, Schedule } from "./nightly/schedule.mjs";
 import { listSearches, releaseSet, stepsOfUnits } from "./nightly/work.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { buildVerification, printTable, root, run } from "./steps.mjs";
@@ -140,7 +140,7 @@ function summarise(outcomes) {
   const results = steps.map(({ step, counts }) => [step, RESULTS[counts.findIndex((count) => count > 0)]]);
   console.log(JSON.stringify(Object.fromEntries(results)));
   if (having("FAILED").length > 0) process.exitCode = 1;
-  if (having("ok").length < (release ? outcomes.length : 1)) process.exitCode ??= 1;
+  if (!isSuccess(outcomes, release === true)) process.exitCode ??= 1;
 }
 
 const { units, searches } = await (release ? chooseChecks() : chooseWork());

@@ -30,7 +30,8 @@
 
 /**
  * @typedef {"ok" | "FAILED" | "left out" | "not reached"} Result
- * @typedef {{ result: Result, seconds: number, note: string, argv?: readonly string[] }} Outcome
+ * @typedef {{ result: Result, seconds: number, note: string, argv?: readonly string[], isRecalled?: boolean }} Outcome
+ *   `isRecalled`: it has passed in an earlier run
  * @typedef {{ result: Result, seconds: number, at: number, inputs?: string, again?: string }} Entry the last result and its
  *   time. `seconds` is what the next run expects, and `again` is the command of a failure
  */
@@ -60,6 +61,17 @@ const UNITS_PER_CORE = 4;
 const FINDING = /^\s*(again:|replay:|FAIL |× )/m;
 const NOT_JUDGED = "the machine was too busy to judge pauses and rates";
 
+/**
+ * A run in which some work is open must have checked something itself.
+ * @param {readonly Outcome[]} outcomes
+ * @param {boolean} needsAll
+ */
+export function isSuccess(outcomes, needsAll) {
+  if (outcomes.some(({ result }) => result === "FAILED")) return false;
+  const passed = outcomes.filter(({ result }) => result === "ok");
+  return passed.length === outcomes.length || (!needsAll && passed.some(({ isRecalled }) => !isRecalled));
+}
+
 export class Schedule {
   /** Of this run, by name. @type {Map<string, Outcome>} */
   #outcomes = new Map();
@@ -79,7 +91,7 @@ export class Schedule {
     for (const { name, inputs } of units) {
       const last = this.#host.recall(name);
       if (inputs !== undefined && last?.inputs === inputs && last.result === "ok")
-        this.#outcomes.set(name, { result: "ok", seconds: 0, note: "" });
+        this.#outcomes.set(name, { result: "ok", seconds: 0, note: "", isRecalled: true });
     }
     await this.#runUnits(units, searches.length === 0 ? 0 : this.#host.secondsLeft() / 2);
     await this.#runSearches(searches);
@@ -225,6 +237,8 @@ export class Schedule {
   #record(name, outcome, inputs) {
     const { result, seconds, argv = [] } = outcome;
     this.#outcomes.set(name, outcome);
+    // Only a run that has checked something replaces a failure.
+    if (result !== "ok" && result !== "FAILED" && this.#host.recall(name)?.result === "FAILED") return;
     const again = argv.map((word) => (/[ !]/.test(word) ? `'${word}'` : word)).join(" ");
     const more = result === "FAILED" ? { again } : inputs === undefined ? {} : { inputs };
     this.#host.keep(name, { result, seconds, at: this.#host.now(), ...more });

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { runLimited } from "../../scripts/nightly/process.mjs";
 import { Results, RESULTS_FILE } from "../../scripts/nightly/results.mjs";
-import { type Entry, Schedule, type Search, type Unit } from "../../scripts/nightly/schedule.mjs";
+import { type Entry, isSuccess, Schedule, type Search, type Unit } from "../../scripts/nightly/schedule.mjs";
 import { isAlive } from "../cli/command.js";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -125,6 +125,28 @@ describe("the schedule", () => {
     ];
     await nights.run(1, models("a"));
     expect((await nights.run(1, models("b"))).commands.map(({ name }) => name)).toEqual(["changed", "wrong"]);
+  });
+
+  it("fails a run that has only recalled a model, and has not reached the rest", async () => {
+    const [nights, model] = [new Nights(), { ...unit("model", 1), inputs: "a" }];
+    const passes = async (units: Unit[], needsAll = false) =>
+      isSuccess((await nights.run(1, units)).outcomes, needsAll);
+    expect(await passes([model, unit("long", 100)])).toBe(true);
+    expect(await passes([model, unit("long", 100)])).toBe(false);
+    expect(await passes([model])).toBe(true);
+    expect(await passes([unit("good", 1), unit("long", 100)], true)).toBe(false);
+    expect(await passes([unit("good", 1), unit("wrong", 1, 1)])).toBe(false);
+  });
+
+  it("keeps a failure until its unit passes", async () => {
+    const nights = Object.assign(new Nights(), { isBusy: true });
+    await nights.run(1, [unit("a", 1, 1)]);
+    for (const unchecked of [{ ...unit("a", 1), isTimed: true }, unit("a", 1, 3), unit("a", 100)]) {
+      expect((await nights.run(1, [unchecked])).commands).toHaveLength(1);
+      expect(nights.entries.get("a")).toMatchObject({ result: "FAILED", again: "1 1 " });
+    }
+    await nights.run(2, [unit("a", 1)]);
+    expect(nights.entries.get("a")?.result).toBe("ok");
   });
 
   it("runs mutants on all cores, and nothing beside other units", async () => {
