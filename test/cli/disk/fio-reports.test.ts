@@ -37,6 +37,18 @@ it("measures depths and batches", async () => {
   expect((Number(write.slat_ns.mean) + Number(write.clat_ns.mean)) / write.lat_ns.mean).toBeCloseTo(1, 1);
 });
 
+it("prints percentiles only for the latencies that a job has chosen", async () => {
+  const chosen = ["bs=4k", "slat_percentiles", "clat_percentiles=0", "clat_percentiles=0 lat_percentiles=1"];
+  const line = `ioengine=libaio ${chosen.map((options, at) => `name=j${at} ${options}`).join(" ")}`;
+  const { jobs } = JSON.parse((await bench(`output-format=json ${line}`)).stdout);
+  const ranked = chosen.map((_, at) =>
+    ["slat", "clat", "lat"].filter((name) => jobs[at].write[`${name}_ns`].percentile),
+  );
+  expect(ranked).toEqual([["clat", "lat"], ["slat", "clat", "lat"], [], ["lat"]]);
+  const rows = (await bench(`minimal ${line}`)).stdout.trim().split("\n");
+  expect(rows.map((row) => row.split(";")[58] !== "0%=0")).toEqual([true, true, false, true]);
+});
+
 it.skipIf(fioVersion() === null)("prints the fields of fio's terse format", async () => {
   const line =
     "minimal disk_util=0 name=a numjobs=2 group_reporting name=b stonewall rw=read continue_on_error=io description=text";

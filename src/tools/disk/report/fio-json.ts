@@ -2,7 +2,14 @@
 import { BUCKETS, type Latency, type Run } from "../measure/results.js";
 import { BATCHES, DEPTHS, type SideFigures } from "../measure/tally.js";
 import { findingsOf } from "./findings.js";
-import { continuesOnError, FIO_VERSION, type FioResult, ratesOf, sidesOfGroup } from "./fio-results.js";
+import {
+  continuesOnError,
+  FIO_VERSION,
+  type FioResult,
+  rankedLatencies,
+  ratesOf,
+  sidesOfGroup,
+} from "./fio-results.js";
 
 export const FIO_JSON_START = /^\s*"plogdb version":/m;
 const NO_LATENCY = { min: 0, max: 0, mean: 0, stddev: 0, N: 0 };
@@ -14,9 +21,10 @@ function rangesOf(bounds: readonly number[], percentages: readonly number[]): ob
   );
 }
 
-function latencyOf(latency: Latency | undefined): object {
+function latencyOf(latency: Latency | undefined, isRanked: boolean): object {
   if (latency === undefined) return NO_LATENCY;
   const { count, percentiles, ...rest } = latency;
+  if (!isRanked) return { ...rest, N: count };
   const sorted = Object.entries(percentiles).sort(([a], [b]) => Number(a) - Number(b));
   return {
     ...rest,
@@ -25,7 +33,11 @@ function latencyOf(latency: Latency | undefined): object {
   };
 }
 
-function directionOf(side: SideFigures, group: readonly SideFigures[]): object {
+function directionOf(
+  side: SideFigures,
+  group: readonly SideFigures[],
+  ranked: ReturnType<typeof rankedLatencies>,
+): object {
   const { bytes, count, slat, clat, lat, samples } = side;
   const { runtimeMs, iops, bytesPerSecond, percentOfGroup, kib, operations } = ratesOf(side, group);
   return {
@@ -38,9 +50,9 @@ function directionOf(side: SideFigures, group: readonly SideFigures[]): object {
     total_ios: count,
     short_ios: 0,
     drop_ios: 0,
-    slat_ns: latencyOf(slat),
-    clat_ns: latencyOf(clat),
-    lat_ns: latencyOf(lat),
+    slat_ns: latencyOf(slat, ranked.slat),
+    clat_ns: latencyOf(clat, ranked.clat),
+    lat_ns: latencyOf(lat, ranked.lat),
     bw_min: kib.min,
     bw_max: kib.max,
     bw_agg: percentOfGroup,
@@ -64,6 +76,7 @@ function bucketsOf({ buckets }: FioResult): object {
 
 function jobOf(one: FioResult, all: readonly FioResult[]): object {
   const { read, write, flush, seconds, usage, options } = one;
+  const ranked = rankedLatencies(one);
   return {
     jobname: one.name,
     groupid: one.group,
@@ -71,10 +84,10 @@ function jobOf(one: FioResult, all: readonly FioResult[]): object {
     eta: 0,
     elapsed: Math.ceil(Math.max(read.seconds, write.seconds)),
     "job options": options,
-    read: directionOf(read, sidesOfGroup(all, one, "read")),
-    write: directionOf(write, sidesOfGroup(all, one, "write")),
-    trim: directionOf(NO_TRIMS, []),
-    sync: { total_ios: flush?.count ?? 0, lat_ns: latencyOf(flush) },
+    read: directionOf(read, sidesOfGroup(all, one, "read"), ranked),
+    write: directionOf(write, sidesOfGroup(all, one, "write"), ranked),
+    trim: directionOf(NO_TRIMS, [], ranked),
+    sync: { total_ios: flush?.count ?? 0, lat_ns: latencyOf(flush, ranked.clat || ranked.lat) },
     job_runtime: Math.ceil(seconds * 1000),
     usr_cpu: usage.user,
     sys_cpu: usage.system,

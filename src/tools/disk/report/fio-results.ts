@@ -45,6 +45,13 @@ function percentilesOf({ percentile_list: list = "" }: Options): readonly number
   return own.length > 0 ? own.sort((a, b) => a - b) : PERCENTILES;
 }
 
+/** Which latencies have percentiles. Unlike in fio, the total latency has them by default. */
+export function rankedLatencies({ options }: FioResult): Record<"slat" | "clat" | "lat", boolean> {
+  const clat = options.clat_percentiles !== "0";
+  const lat = options.lat_percentiles === undefined ? clat : options.lat_percentiles === "1";
+  return { slat: options.slat_percentiles === "1", clat, lat };
+}
+
 /** A job that has failed or never begun keeps its position. */
 function talliedResults(run: Run, jobs: readonly PlainJob[]): FioResult[] {
   const dirs = [...new Set(jobs.map(({ dir }) => dir))];

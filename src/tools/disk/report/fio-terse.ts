@@ -2,7 +2,14 @@
 import type { Direction } from "../measure/fio-options.js";
 import { BUCKETS, type Latency } from "../measure/results.js";
 import { DEPTHS } from "../measure/tally.js";
-import { continuesOnError, FIO_VERSION, type FioResult, ratesOf, sidesOfGroup } from "./fio-results.js";
+import {
+  continuesOnError,
+  FIO_VERSION,
+  type FioResult,
+  rankedLatencies,
+  ratesOf,
+  sidesOfGroup,
+} from "./fio-results.js";
 
 export const FIO_TERSE_START = /^3;fio-/;
 const PERCENTILE_FIELDS = 20;
@@ -26,7 +33,10 @@ function sideFields(all: readonly FioResult[], result: FioResult, direction: Dir
     sidesOfGroup(all, result, direction),
   );
   const ranked = result.options.lat_percentiles === "1" ? lat : clat;
-  const percentiles = result.percentiles.map((one) => `${percent(one)}=${wholeUs(ranked?.percentiles[one])}`);
+  const wanted = rankedLatencies(result);
+  const percentiles = (wanted.clat || wanted.lat ? result.percentiles : []).map(
+    (one) => `${percent(one)}=${wholeUs(ranked?.percentiles[one])}`,
+  );
   return [
     ...[bytes / 1024, bytesPerSecond / 1024, iops, runtimeMs].map(Math.floor),
     ...[slat, clat].flatMap(latencyFields),
