@@ -4,29 +4,14 @@
  *
  * A condition that does not hold is a result, not an error. Errors are PlogErrors.
  */
-import { endLoan } from "../base/byte-pool.js";
-import { setMaxListeners } from "node:events";
 import { resolve as resolvePath } from "node:path";
-import { type Key, userKey } from "../base/key.js";
+import { userKey } from "../base/key.js";
 import { PlogError } from "../base/plog-error.js";
-import type { ReplicaService } from "../replica/service.js";
 import type { NodeStats, PLogView } from "../node/index.js";
-import { readKey, writeKey } from "../node/promises.js";
-import type { Services } from "../services/services.js";
-import {
-  type Condition,
-  NO_EXPIRY,
-  type Operation,
-  type ReadOutcome,
-  type Step,
-  valueBytes,
-  type WriteOutcome,
-} from "../values/operation.js";
+import { NO_EXPIRY, type Operation } from "../values/operation.js";
 import type { ShownKind as Kind } from "../values/content.js";
-import { runAdmitted } from "../services/common/run-admitted.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
 import type { Bytes } from "../kv/bytes.js";
-import { closedError, failureError, readError, writeError } from "./errors.js";
 import { Logs } from "./logs/logs.js";
 import { warnOfSurplusOptions } from "../kv/no-options.js";
 import type { ServingNode } from "./node/serving.js";
@@ -36,7 +21,6 @@ import {
   checkOptions,
   deltaOf,
   type ExpiresAt,
-  type Expiry,
   expiryOf,
   flagOf,
   isOptions,
@@ -59,46 +43,34 @@ import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/ba
 import { type KeyList, keyList, type KeysOptions } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster } from "./node/status.js";
-import { type CallsHost, ExecutorCalls } from "./node/calls.js";
+import { ExecutorCalls } from "./node/calls.js";
 import { NodeHash } from "./node/structures/hash.js";
 import { NodeList } from "./node/structures/list.js";
 import { NodeSet } from "./node/structures/set.js";
 import { NodeSortedSet } from "./node/structures/sorted-set.js";
 import { transact } from "./node/transact.js";
 import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
-import {
-  abortedBy,
-  type KeysWatch,
-  type Watch,
-  type WatchHost,
-  watchKey,
-  type WatchOptions,
-  watchPrefix,
-} from "./node/watch.js";
+import { type KeysWatch, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
 import { NodeStream } from "./node/structures/stream.js";
-import { READY_POLL_MS, StartGate } from "./node/start-gate.js";
-import { sleep, waitUntil } from "../services/common/timers.js";
+import { READY_POLL_MS } from "./node/start-gate.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
-import { needsPages } from "../executor/paged-calls.js";
-import { writeOutcomeOf } from "../values/steps.js";
 import { type NodeBatchOperation, writeBatch } from "./node/batch.js";
 import type { Encoding } from "./node/encodings.js";
 import { ManyKeys } from "./node/many-keys.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
-import { readPaged, type Versioned, versionedOf } from "./node/versioned.js";
+import type { Versioned } from "./node/versioned.js";
 import { NodeView, type ViewOptions } from "./node/view.js";
 import type { WaitOptions } from "./node/structures/common.js";
+import { Lifetime } from "./node/lifetime.js";
+import { ShownKeys } from "./node/shown-keys.js";
+import { SingleKeys } from "./node/single-keys.js";
+import { watchHostOf } from "./node/watch-host.js";
 import { type NodeRestoreOptions, restore } from "./node/restore.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions, type Versioned };
 
 const SETTLED_POLL_MS = 100;
-const NO_TURN = { code: "BUSY", message: "the node has too many requests under way" } as const;
-
-type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
-
-type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
 /** A node of a cluster in this process. `openNode` opens one. */
 export class PlogNode {
@@ -106,58 +78,34 @@ export class PlogNode {
   readonly logs: Logs;
   /** The address in use of the HTTP port, if the node has one. */
   readonly http: Address | null;
-  readonly #service: ReplicaService;
   readonly #replica: ServingNode;
-  readonly #maxValueBytes: () => number;
-  /** Number of unanswered calls. */
-  #pending = 0;
-  #onIdle: (() => void) | null = null;
+  readonly #life: Lifetime;
   readonly #calls: ExecutorCalls;
   /** Those of running transactions, which go on for a while after `close`. */
   readonly #transactionCalls: ExecutorCalls;
-  #transactions = 0;
-  #endsTransactions = false;
+  readonly #single: SingleKeys;
   readonly #many: ManyKeys;
-  readonly #gate: StartGate;
-  readonly #nowMs = (): number => this.now();
-  /** Ends the calls that have no time limit. */
-  readonly #closed = new AbortController();
-  #failure: PlogError | null = null;
-  #closing: Promise<void> | null = null;
+  readonly #watches: WatchHost;
 
   /** @internal */
   constructor(replica: ServingNode) {
     this.#replica = replica;
     this.http = replica.http;
-    this.#service = replica.service;
-    const { reach, clock, feed } = replica;
-    this.#maxValueBytes = replica.maxValueBytes;
-    this.#gate = new StartGate(replica);
-    const hostUntil = (refuses: () => boolean): CallsHost => ({
-      ...{ closed: this.#closed.signal, nowMs: this.#nowMs, reach, clock, maxValueBytes: this.#maxValueBytes },
-      admit: async (access, run) => {
-        if (refuses()) throw closedError(access === "write" ? "not-applied" : undefined);
-        return this.#count(run());
-      },
-      enqueue: (access, bytes, run) => this.#enqueue(access === "write" ? "not-applied" : undefined, bytes, run),
-    });
-    this.#calls = new ExecutorCalls(hostUntil(() => this.#closing !== null));
-    this.#transactionCalls = new ExecutorCalls(
-      hostUntil(() => this.#endsTransactions),
-      this.#calls.turns,
-    );
-    this.#many = new ManyKeys(replica, this.#calls, this.#gate);
+    const life = (this.#life = new Lifetime(replica));
+    const { reach, clock, feed, maxValueBytes } = replica;
+    const host = { reach, clock, maxValueBytes, nowMs: () => this.now(), shown: new ShownKeys() };
+    this.#calls = new ExecutorCalls({ ...host, ...life.entranceOf("calls") });
+    this.#transactionCalls = new ExecutorCalls({ ...host, ...life.entranceOf("transactions") }, this.#calls.turns);
+    this.#single = new SingleKeys(replica, life, this.#calls);
+    this.#many = new ManyKeys(replica, this.#calls, life.gate);
+    this.#watches = watchHostOf(replica, life, this.#single, this.#many, host.shown);
     this.logs = new Logs({
       submit: this.#calls.submit,
       clock,
-      closed: this.#closed.signal,
-      maxValueBytes: this.#maxValueBytes,
+      closed: life.closed,
+      maxValueBytes,
       changes: () => feed,
       pages: (prefix) => this.#many.pages(prefix),
-    });
-    setMaxListeners(0, this.#closed.signal);
-    void this.failed.then((failure) => {
-      this.#failure = failure;
     });
   }
 
@@ -171,7 +119,7 @@ export class PlogNode {
    * ```
    */
   get ready(): Promise<void> {
-    return this.#until(() => this.#replica.isReady(), READY_POLL_MS);
+    return this.#life.until(() => this.#replica.isReady(), READY_POLL_MS);
   }
 
   /**
@@ -183,16 +131,7 @@ export class PlogNode {
    * ```
    */
   get settled(): Promise<void> {
-    return this.#until(() => this.#replica.isReady() && this.#replica.isSettled(), SETTLED_POLL_MS);
-  }
-
-  async #until(holds: () => boolean, pollMs: number): Promise<void> {
-    for (;;) {
-      this.#closed.signal.throwIfAborted();
-      if (this.#failure !== null) throw this.#failure;
-      if (holds()) return;
-      await sleep(this.#replica.clock, pollMs);
-    }
+    return this.#life.until(() => this.#replica.isReady() && this.#replica.isSettled(), SETTLED_POLL_MS);
   }
 
   /**
@@ -204,7 +143,7 @@ export class PlogNode {
    * ```
    */
   get failed(): Promise<PlogError> {
-    return this.#replica.failed.then((error) => new PlogError(error.code, error.message, undefined, error));
+    return this.#life.failed;
   }
 
   /**
@@ -230,8 +169,7 @@ export class PlogNode {
    * ```
    */
   async getWithVersion(key: Bytes): Promise<Versioned | null> {
-    const inner = keyOf(key);
-    return this.#versionedOf(inner, await this.#read(inner));
+    return this.#single.get(keyOf(key));
   }
 
   /**
@@ -251,6 +189,7 @@ export class PlogNode {
       access: "read",
       run: (all) => inner.map((key) => all.string(key)),
     });
+    for (const [at, key] of inner.entries()) if (values[at] !== null) this.#calls.host.shown.note(key);
     return values.map((value) => value && new Uint8Array(value));
   }
 
@@ -263,7 +202,7 @@ export class PlogNode {
    * ```
    */
   async has(key: Bytes): Promise<boolean> {
-    return (await this.#read(keyOf(key))).found;
+    return this.#single.has(keyOf(key));
   }
 
   /**
@@ -277,7 +216,7 @@ export class PlogNode {
    */
   async set(key: Bytes, value: Bytes, options: SetOptions = {}): Promise<number | null> {
     const { condition, expiry } = setOptionsOf(options);
-    return this.#set(key, value, condition, expiry);
+    return this.#single.set(key, value, condition, expiry);
   }
 
   /**
@@ -293,24 +232,7 @@ export class PlogNode {
    */
   async compareAndSet(key: Bytes, value: Bytes, version: number, options?: NodeExpiry): Promise<number | null> {
     warnOfUnknownOptions<NodeExpiry>("compareAndSet", options ?? {}, EXPIRY_NAMES);
-    return this.#set(key, value, { kind: "version", version: versionOf(version) }, expiryOf(options ?? {}));
-  }
-
-  async #set(key: Bytes, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {
-    const bytes = valueOf(value, this.#maxValueBytes());
-    const outcome = await this.#write(
-      key,
-      () => ({
-        kind: "set",
-        value: bytes,
-        expiryMs: expiry(this.#nowMs),
-        ttlMs: expiry.ttlMs,
-        condition,
-        returnOld: false,
-      }),
-      bytes.length,
-    );
-    return outcome.status === "ok" ? outcome.version : null;
+    return this.#single.set(key, value, { kind: "version", version: versionOf(version) }, expiryOf(options ?? {}));
   }
 
   /**
@@ -323,7 +245,7 @@ export class PlogNode {
    * ```
    */
   async delete(key: Bytes): Promise<boolean> {
-    return (await this.#write(key, { kind: "delete" })).status === "ok";
+    return (await this.#single.write(key, { kind: "delete" })).status === "ok";
   }
 
   /**
@@ -335,7 +257,7 @@ export class PlogNode {
    * ```
    */
   async increment(key: Bytes, by: bigint | number = 1n): Promise<bigint> {
-    const { result } = await this.#write(key, { kind: "add", delta: String(deltaOf(by)) });
+    const { result } = await this.#single.write(key, { kind: "add", delta: String(deltaOf(by)) });
     return BigInt(typeof result === "string" ? result : 0);
   }
 
@@ -349,10 +271,10 @@ export class PlogNode {
    * ```
    */
   async append(key: Bytes, value: Bytes): Promise<number> {
-    const maxBytes = this.#maxValueBytes();
-    const { result } = await this.#write(key, {
+    const maxBytes = this.#replica.maxValueBytes();
+    const { result } = await this.#single.write(key, {
       kind: "append",
-      value: valueOf(value, this.#maxValueBytes()),
+      value: valueOf(value, this.#replica.maxValueBytes()),
       maxBytes,
     });
     return Number(result);
@@ -368,7 +290,7 @@ export class PlogNode {
    * ```
    */
   now(): number {
-    const { wallMs, refusal } = this.#service.now();
+    const { wallMs, refusal } = this.#replica.service.now();
     if (refusal !== null) throw new PlogError("NOQUORUM", refusal, "not-applied");
     return wallMs;
   }
@@ -386,10 +308,10 @@ export class PlogNode {
   async expire(key: Bytes, when: ExpiresAt): Promise<boolean> {
     const expiry = newExpiryOf(when);
     const operation = (): Operation => {
-      const expiryMs = expiry(this.#nowMs);
+      const expiryMs = expiry(this.#calls.host.nowMs);
       return expiryMs === NO_EXPIRY ? { kind: "persist" } : { kind: "expire", expiryMs, ttlMs: expiry.ttlMs };
     };
-    return (await this.#write(key, operation)).status === "ok";
+    return (await this.#single.write(key, operation)).status === "ok";
   }
 
   /**
@@ -490,9 +412,7 @@ export class PlogNode {
     if (typeof body !== "function") throw new TypeError("a transaction is a function: async (tx) => ...");
     if (timeoutMs !== undefined && (typeof timeoutMs !== "number" || !(timeoutMs >= 0)))
       throw new RangeError("`timeoutMs` is a number from 0");
-    this.#admit("not-applied");
-    this.#transactions++;
-    return transact(this.#transactionCalls, body, timeoutMs).finally(() => this.#transactions--);
+    return this.#life.runTransaction(() => transact(this.#transactionCalls, body, timeoutMs));
   }
 
   /**
@@ -535,30 +455,13 @@ export class PlogNode {
   ): Promise<Versioned | null> {
     const [inner, seen] = [keyOf(key), versionOf(version)];
     if (!options || !isOptions(options) || "aborted" in options)
-      return this.#waitForChange(inner, seen, signalOf(options));
+      return this.#single.waitForChange(inner, seen, signalOf(options));
     // With a mere warning, a call with `timeoutMs` might never end.
     if (Object.keys(options).some((name) => name !== "signal")) throw new TypeError("the only option is `signal`");
     const signal = signalOf(options.signal);
-    return this.#waitForChange(inner, seen, signal).catch((error: unknown) => {
+    return this.#single.waitForChange(inner, seen, signal).catch((error: unknown) => {
       throw signal?.aborted === true ? signal.reason : error;
     });
-  }
-
-  async #waitForChange(inner: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
-    this.#admit(undefined);
-    if (!this.#gate.isOpen) await this.#count(this.#gate.pass(() => Promise.resolve()));
-    const { waits } = this.#replica.feed;
-    if (waits === null) throw closedError();
-    for (;;) {
-      if (signal?.aborted === true)
-        throw new PlogError("INVALID", "the wait was aborted", "not-applied", signal.reason);
-      if (waits.isFull) throw new PlogError("BUSY", "too many calls wait for changes");
-      const outcome = await waits.changed(inner, version, signal);
-      if (this.#closing !== null) throw closedError();
-      if (outcome === null) continue;
-      if (outcome.status === "refused") throw readError(outcome);
-      return this.#versionedOf(inner, outcome);
-    }
   }
 
   /**
@@ -575,7 +478,7 @@ export class PlogNode {
    */
   keys(options: KeysOptions = {}): KeyList {
     checkOptions("keys", options, { prefix: true, limit: true });
-    const checkOpen = (): void => this.#closed.signal.throwIfAborted();
+    const checkOpen = (): void => this.#life.closed.throwIfAborted();
     return keyList(this.#many.pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
   }
 
@@ -654,26 +557,13 @@ export class PlogNode {
   watch(options: WatchOptions): KeysWatch;
   watch(target: Bytes | WatchOptions, keyOptions: Pick<WatchOptions, "signal"> = {}): Watch {
     checkOptions("watch", keyOptions, { signal: true });
-    this.#closed.signal.throwIfAborted();
+    this.#life.closed.throwIfAborted();
     // isOptions tells the two forms apart, and keyOf refuses all that is no key.
-    if (!isOptions(target)) return watchKey(this.#watchHost(), keyOf(target as Bytes), signalOf(keyOptions.signal));
+    if (!isOptions(target)) return watchKey(this.#watches, keyOf(target as Bytes), signalOf(keyOptions.signal));
     const options = { ...keyOptions, ...(target as WatchOptions) };
     checkOptions("watch", options, { prefix: true, initial: true, signal: true });
     const [prefix, initial] = [userKey(prefixOf(options.prefix)), flagOf("initial", options.initial)];
-    return watchPrefix(this.#watchHost(), prefix, initial, signalOf(options.signal));
-  }
-
-  #watchHost(): WatchHost {
-    return {
-      feed: this.#replica.feed,
-      clock: this.#replica.clock,
-      closed: this.#closed.signal,
-      whyUninformed: () => this.#failure ?? (this.#gate.isOpen ? whyUninformed(this.#replica) : null),
-      partsOf: (prefix) => this.#many.watchParts(prefix),
-      complete: (found) => this.#many.complete(found),
-      read: (key) => this.#read(key).then((outcome) => this.#versionedOf(key, outcome)),
-      waitForChange: (key, version, signal) => this.#waitForChange(key, version, signal),
-    };
+    return watchPrefix(this.#watches, prefix, initial, signalOf(options.signal));
   }
 
   /**
@@ -686,7 +576,7 @@ export class PlogNode {
    * ```
    */
   status(): Promise<NodeStatus> {
-    return this.#runLong("status", undefined, statusOfCluster);
+    return this.#life.runLong("status", undefined, statusOfCluster);
   }
 
   /**
@@ -704,7 +594,7 @@ export class PlogNode {
    */
   async backup(directory: string, options: NodeBackupOptions = {}): Promise<NodeBackupResult> {
     checkOptions("backup", options, { since: true, rate: true, signal: true });
-    return this.#runLong("backup", signalOf(options.signal), (services, signal) =>
+    return this.#life.runLong("backup", signalOf(options.signal), (services, signal) =>
       backUp(services, directory, options, signal),
     );
   }
@@ -723,8 +613,8 @@ export class PlogNode {
   async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
     checkOptions("restore", options, { replace: true, signal: true });
     const [from, replace] = [resolvePath(pathOf("directory", directory)), flagOf("replace", options.replace)];
-    return this.#runLong("restore", signalOf(options.signal), (services, signal) =>
-      restore({ services, signal, maxValueBytes: this.#maxValueBytes() }, from, { replace }),
+    return this.#life.runLong("restore", signalOf(options.signal), (services, signal) =>
+      restore({ services, signal, maxValueBytes: this.#replica.maxValueBytes() }, from, { replace }),
     );
   }
 
@@ -771,32 +661,10 @@ export class PlogNode {
   #order(call: string, command: MoveCommand, options: MoveOptions): Promise<void> {
     checkOptions(call, options, { wait: true, signal: true });
     const waits = flagOf("wait", options.wait);
-    return this.#runLong(call, signalOf(options.signal), async (services, signal) => {
+    return this.#life.runLong(call, signalOf(options.signal), async (services, signal) => {
       const version = await giveOrder(services, command);
       if (waits) await awaitOrder(services, command, version, signal);
     });
-  }
-
-  /** Runs a call of many steps. Its signal is aborted by `given` and by `close`, which waits for the call's end. */
-  async #runLong<T>(
-    call: string,
-    given: AbortSignal | undefined,
-    run: (services: Services, signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
-    this.#admit(undefined);
-    given?.throwIfAborted();
-    const ended = abortedBy(this.#closed.signal, given);
-    try {
-      const begin = (): Promise<T> => {
-        ended.signal.throwIfAborted();
-        return this.#replica.withServices(call, (services) => run(services, ended.signal));
-      };
-      return await this.#count(call === "status" ? begin() : this.#gate.pass(begin));
-    } catch (error) {
-      throw ended.signal.aborted ? ended.signal.reason : error;
-    } finally {
-      ended.abort();
-    }
   }
 
   /**
@@ -809,8 +677,8 @@ export class PlogNode {
    */
   inspect(key: Bytes): Promise<readonly PLogView[]> {
     const inner = keyOf(key);
-    const views = new Promise<readonly PLogView[]>((resolve) => this.#service.inspect(inner, resolve));
-    return this.#count(views);
+    const views = new Promise<readonly PLogView[]>((resolve) => this.#replica.service.inspect(inner, resolve));
+    return this.#life.count(views);
   }
 
   /**
@@ -822,7 +690,7 @@ export class PlogNode {
    * ```
    */
   stats(): NodeStats {
-    return this.#service.stats();
+    return this.#replica.service.stats();
   }
 
   /**
@@ -838,20 +706,7 @@ export class PlogNode {
    * ```
    */
   close(): Promise<void> {
-    if (this.#closing === null) {
-      this.#closing = this.#end();
-      this.#closed.abort(closedError());
-      this.#replica.feed.close();
-    }
-    return this.#closing;
-  }
-
-  async #end(): Promise<void> {
-    const { clock, requestMs } = this.#replica;
-    await waitUntil(clock, clock.tick() + requestMs, () => this.#transactions === 0);
-    this.#endsTransactions = true;
-    await this.#idle();
-    await this.#replica.close();
+    return this.#life.close();
   }
 
   /**
@@ -864,77 +719,6 @@ export class PlogNode {
    */
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  readonly #onEnded = (): void => {
-    if (--this.#pending === 0) this.#onIdle?.();
-  };
-
-  /** Resolves when no call is unanswered. Each call has a time limit, so this does not take forever. */
-  #idle(): Promise<void> {
-    if (this.#pending === 0) return Promise.resolve();
-    return new Promise((resolve) => {
-      this.#onIdle = resolve;
-    });
-  }
-
-  #count<T>(call: Promise<T>): Promise<T> {
-    this.#pending++;
-    call.then(this.#onEnded, this.#onEnded);
-    return call;
-  }
-
-  #run<T>(doubt: "not-applied" | undefined, bytes: number, run: () => Promise<T>): Promise<T> {
-    this.#admit(doubt);
-    return this.#count(this.#enqueue(doubt, bytes, run));
-  }
-
-  #enqueue<T>(doubt: "not-applied" | undefined, bytes: number, run: () => Promise<T>): Promise<T> {
-    return this.#replica.queue.pass(doubt, bytes, this.#gate.isOpen ? run : () => this.#gate.pass(run));
-  }
-
-  #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {
-    if (read.kind === "paged") return readPaged(this.#calls.onKey, key);
-    const copy = read.found ? versionedOf(read, read.version) : null;
-    endLoan(read);
-    return copy;
-  }
-
-  async #read(key: Key): Promise<ReadAnswer> {
-    this.#replica.hotKeys?.note(key);
-    return this.#run(undefined, key.length, async () => {
-      const outcome = await runAdmitted(this.#replica.admission, 0, () => readKey(this.#service, key));
-      if (outcome === null || outcome.status === "refused")
-        throw readError(outcome ?? { status: "refused", ...NO_TURN });
-      return outcome;
-    });
-  }
-
-  /** An operation that needs the cluster's time is made when the node has started. */
-  async #write(
-    key: Bytes,
-    given: (Operation & Step) | (() => Operation),
-    bytes = typeof given === "function" ? 0 : valueBytes(given),
-  ): Promise<WriteAnswer> {
-    const inner = keyOf(key);
-    this.#replica.hotKeys?.note(inner);
-    let outcome = await this.#run("not-applied", inner.length + bytes, async () => {
-      const operation = typeof given === "function" ? given() : given;
-      return answerOf(
-        await runAdmitted(this.#replica.admission, bytes, () => writeKey(this.#service, inner, operation)),
-      );
-    });
-    if (typeof given !== "function" && needsPages(given, outcome))
-      outcome = answerOf(
-        await this.#calls.onKey(inner, "write", (keyspace) => writeOutcomeOf(keyspace.apply(inner, given), 0)),
-      );
-    const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
-    if (error !== null) throw error;
-    return outcome;
-  }
-
-  #admit(outcome: "not-applied" | undefined): void {
-    if (this.#closing !== null) throw closedError(outcome);
   }
 }
 
@@ -973,15 +757,3 @@ warnOfSurplusOptions(PlogNode.prototype, {
   stats: 0,
   close: 0,
 });
-
-/** Null: the write got no turn. */
-function answerOf(outcome: WriteOutcome | null): WriteAnswer {
-  if (outcome?.status === "ok" || outcome?.status === "failed") return outcome;
-  throw writeError(outcome ?? { status: "not-applied", ...NO_TURN });
-}
-
-/** Why the node learns of no changes now, or null. */
-function whyUninformed(node: ServingNode): PlogError | null {
-  if (node.service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
-  return node.holdsKeys() ? null : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
-}

@@ -3,7 +3,7 @@
 /** An async generator with `toArray`. */
 export interface Listing<Item> extends AsyncGenerator<Item> {
   /**
-   * All remaining items.
+   * All remaining items. After a rejection, the listing keeps rejecting.
    *
    * @example
    * ```js
@@ -14,10 +14,20 @@ export interface Listing<Item> extends AsyncGenerator<Item> {
 }
 
 export function listingOf<Item>(items: AsyncGenerator<Item>): Listing<Item> {
+  /** A generator that has thrown would look like one that has yielded everything. */
+  let failure: { readonly error: unknown } | undefined;
+  const step = items.next.bind(items);
+  const fail = (error: unknown): never => {
+    failure ??= { error };
+    throw failure.error;
+  };
+  const unlessFailed = (result: IteratorResult<Item>): IteratorResult<Item> =>
+    result.done === true && failure !== undefined ? fail(failure.error) : result;
+  const next = (): Promise<IteratorResult<Item>> => step().then(unlessFailed, fail);
   const toArray = async (): Promise<Item[]> => {
     const all: Item[] = [];
     for await (const item of items) all.push(item);
     return all;
   };
-  return Object.assign(items, { toArray });
+  return Object.assign(items, { next, toArray });
 }

@@ -1,5 +1,5 @@
 // The watch of a prefix, on virtual time. The profile "ranges" of `npm run sim` adds several groups, moves and flushes.
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { type KeyState, type PlogNode, type Simulation, simulate, type Watch } from "../../src/api/simulation.js";
 import { userKey } from "../../src/base/key.js";
 import { PrefixWatch } from "../../src/services/keys/prefix-watch.js";
@@ -35,6 +35,55 @@ it.each([false, true])("yields what it has missed while its node was down (initi
     // A restarted replica learns its last entries again, and reports them. The watch drops only what it has yielded.
     const news = lines.filter((line) => initial || line !== "3=k3");
     expect([...new Set(news)].sort()).toEqual(["0=null", "1=new", "2=null", "9=new"]);
+  });
+});
+
+const SHOWING: Readonly<Record<string, (node: PlogNode, key: string) => Promise<unknown>>> = {
+  get: (node, key) => node.get(key),
+  has: (node, key) => node.has(key),
+  getMany: (node, key) => node.getMany([key]),
+  keys: (node, key) => node.keys({ prefix: key }).toArray(),
+  range: (node, key) => node.range({ prefix: key }).toArray(),
+  transaction: (node, key) => node.transaction((tx) => tx.get(key)),
+  set: (node, key) => node.set(key, "own"),
+  batch: (node, key) => node.batch([{ type: "put", key, value: "own" }]),
+};
+
+it("yields the deletion of a key that came and went in a gap, if a call of its node has shown the key", async () => {
+  await simulate({ faults: [] }, async (sim) => {
+    const { writer, view } = partsOf(sim);
+    const watch = view.watch({});
+    await watch.ready;
+    const reports = vi.spyOn(PrefixWatch.prototype, "onChange").mockReturnValue();
+    onTestFinished(() => reports.mockRestore());
+    for (const [call, show] of Object.entries({ ...SHOWING, none: () => Promise.resolve() })) {
+      await writer.set(`k${call}`, "v");
+      await show(sim.nodes[1] as PlogNode, `k${call}`);
+      await writer.delete(`k${call}`);
+    }
+    await writer.hash("khash").set("f", "v");
+    await sim.nodes[1]?.keys().toArray();
+    const lines = linesOf(watch);
+    sim.kill(1);
+    sim.start(1);
+    await sim.sleep(2000);
+    expect(lines.sort()).toEqual(
+      Object.keys(SHOWING)
+        .map((call) => `${call}=null`)
+        .sort(),
+    );
+  });
+});
+
+it("keeps a listing rejecting after its first rejection", async () => {
+  await simulate({ faults: [] }, async (sim) => {
+    const { writer } = partsOf(sim);
+    await writer.set("k", "v");
+    for (const node of [1, 2]) sim.kill(node);
+    for (const listing of [writer.keys(), writer.range(), writer.hash("h").scan()]) {
+      for (const again of [() => listing.toArray(), () => listing.toArray(), () => listing.next()])
+        await expect(again()).rejects.toMatchObject({ retryable: true });
+    }
   });
 });
 
@@ -74,21 +123,21 @@ it.each([false, true])("says that it must begin anew if it could not keep the ve
 });
 
 /** A watch without `initial` that has noted the key "a". */
-function plainWatch({ isOvertaken = false, freeBytes = Infinity }) {
+function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0 }) {
   const time = new VirtualTime();
   const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
   const content = { kind: "string", value: Uint8Array.of(1), expiryMs: 0 } as const;
   const entries = [{ key: userKey("a"), version: 1, content }];
+  for (let at = 0; at < more; at++) entries.push({ key: userKey(`b${1e7 + at}`), version: 1, content });
   const events: string[] = [];
+  const contentOfA = () => (entries[0]?.key === userKey("a") ? content : null);
   const watch = new PrefixWatch(
     {
       ...{ clock, memory: { freeBytes }, onBegun: () => undefined, onReady: () => undefined },
       isOvertaken: () => isOvertaken,
       list: (_query, done) => clock.defer(() => done({ entries, rest: null })),
       read: (_keys, done) =>
-        clock.defer(() =>
-          done([{ status: "ok", isStrong: true, content: entries[0]?.content ?? null, stamp: 1, position: 1 }]),
-        ),
+        clock.defer(() => done([{ status: "ok", isStrong: true, content: contentOfA(), stamp: 1, position: 1 }])),
       onFailed: ({ code }) => events.push(code),
     },
     userKey(""),
@@ -105,6 +154,14 @@ it.each([false, true])("trusts a noted version unless a listing came first (over
   watch.onGap();
   time.runUntil(2e6);
   expect(events).toEqual(isOvertaken ? ["version 1"] : []);
+});
+
+it("catches up with more than a million keys if it has the memory", { tags: "slow" }, () => {
+  const { time, watch, entries, events } = plainWatch({ more: 1_000_001 });
+  entries.shift();
+  watch.onGap();
+  time.runUntil(2e6);
+  expect(events).toEqual(["version 0"]);
 });
 
 it.each([0, 1000])("takes a burst of deletions for a gap if it has the versions (%i bytes)", (freeBytes) => {

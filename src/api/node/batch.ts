@@ -1,6 +1,7 @@
 /** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
 import type { Key } from "../../base/key.js";
 import type { Bytes } from "../../kv/bytes.js";
+import type { Keyspace } from "../../values/keyspace.js";
 import { runWriteBatch, type WriteType } from "../../values/write-batch.js";
 import {
   checkArray,
@@ -53,7 +54,7 @@ const FIELDS: Readonly<Record<NodeBatchOperation["type"], readonly string[]>> = 
   "stream.add": ["fields"],
 };
 
-export function writeBatch(calls: ExecutorCalls, operations: readonly NodeBatchOperation[]): Promise<boolean> {
+export async function writeBatch(calls: ExecutorCalls, operations: readonly NodeBatchOperation[]): Promise<boolean> {
   checkArray("operations", operations);
   const batch = { checks: [] as [Key, number][], writes: [] as [WriteType, Key, string[]][] };
   const timed: [words: string[], expiry: Expiry][] = [];
@@ -72,7 +73,10 @@ export function writeBatch(calls: ExecutorCalls, operations: readonly NodeBatchO
     for (const [words, expiry] of timed) words.push(String(expiry(calls.host.nowMs)));
   };
   const header = { keys: [...keys], hasDistinctKeys: true, access: "write", bytes } as const;
-  return calls.run({ ...header, run: (keyspace) => runWriteBatch(batch, keyspace), pack: () => batch }, addTimes);
+  const run = (keyspace: Keyspace): boolean => runWriteBatch(batch, keyspace);
+  if (!(await calls.run({ ...header, run, pack: () => batch }, addTimes))) return false;
+  for (const [type, key] of batch.writes) if (type === "put" || type === "increment") calls.host.shown.note(key);
+  return true;
 }
 
 /** A condition such as `when` or `version` must not be dropped with a mere warning. */

@@ -9,7 +9,7 @@ import { MAX_CALL_BYTES, tooManyBytes } from "../../executor/limits.js";
 import type { LoadedPage } from "../../executor/pages/pages.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
 import { Workspace } from "../../executor/workspace.js";
-import type { KeyState } from "../../values/content.js";
+import { type KeyState, shownKind } from "../../values/content.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.js";
 import { thrownError } from "../errors.js";
@@ -36,6 +36,7 @@ export class KeyDraft {
   #workspace: Workspace | null = null;
   /** They lead from the base to the present value, and do not depend on the time. */
   #changes: KeyStep[] = [];
+  #setsString = false;
   #expiryMs = 0;
   /** The expiry was given as a duration at this time. The commit counts it again from its own. */
   #durationSinceMs: number | undefined;
@@ -49,6 +50,12 @@ export class KeyDraft {
   /** Before the changes; 0 = absent. The stamp of a present key is its version (C1). */
   get version(): number {
     return this.base?.content ? this.base.stamp : 0;
+  }
+
+  /** Before or after the changes. */
+  get hasHeldString(): boolean {
+    const before = this.base?.content;
+    return (!!before && shownKind(before.kind) === "string") || this.#setsString;
   }
 
   /** Steps run in the order of their calls. */
@@ -104,6 +111,7 @@ export class KeyDraft {
     const { key } = this;
     const kind = workspace.kindOf(key);
     this.isChanged = true;
+    this.#setsString = kind === "string";
     this.#expiryMs = workspace.expiryOf(key);
     if (kind === null || (kind === "string" && workspace.parts(key).plain !== null)) {
       const value = workspace.string(key);

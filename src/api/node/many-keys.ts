@@ -54,11 +54,18 @@ export class ManyKeys implements RangeSource {
   /** Begins a listing without an order. */
   pages(prefix: string): Pages {
     const [span, filter] = [spanOfPrefix(userKey(prefix)), { database: 0, pattern: patternOfPrefix(prefix) }];
-    return (cursor) => this.#call(span, ({ clusterKeys }) => clusterKeys.page(filter, cursor, KEYS_PER_PAGE));
+    return async (cursor) => {
+      const page = await this.#call(span, ({ clusterKeys }) => clusterKeys.page(filter, cursor, KEYS_PER_PAGE));
+      for (const key of page.keys) this.#calls.host.shown.note(key, 0);
+      return page;
+    };
   }
 
-  page(query: PageQuery): Promise<RangePage> {
-    return this.#call(query.span, (services) => readRange(services, query));
+  async page(query: PageQuery): Promise<RangePage> {
+    const page = await this.#call(query.span, (services) => readRange(services, query));
+    for (const { key, version } of page.entries)
+      this.#calls.host.shown.note(key, query.wants === "names" ? 0 : version);
+    return page;
   }
 
   complete({ key, version, content }: KeyVersion): Promise<Versioned | null> | Versioned | null {

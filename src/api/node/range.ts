@@ -80,24 +80,13 @@ export function rangeOf<Entry>(
     }
   }
   const entries = listingOf(generate());
-  /** A generator that has thrown would look like one that has yielded everything. */
-  let failure: { readonly error: unknown } | undefined;
-  async function unlessFailed<Result>(step: () => Promise<Result>): Promise<Result> {
-    if (failure !== undefined) throw failure.error;
-    try {
-      return await step();
-    } catch (error) {
-      failure = { error };
-      throw error;
-    }
-  }
   const range: NodeRange<Entry> = {
     [Symbol.asyncIterator]: () => range,
-    next: () => unlessFailed(() => entries.next()),
+    next: () => entries.next(),
     return: () => entries.return(undefined),
     toArray: () => {
       const before = rest;
-      return unlessFailed(() => entries.toArray()).catch((error: unknown) => {
+      return entries.toArray().catch((error: unknown) => {
         rest = before;
         throw error;
       });

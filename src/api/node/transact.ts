@@ -96,6 +96,7 @@ class Run implements RunState {
     try {
       const lost = await this.#confirm(settled.status === "fulfilled" && this.failure === null);
       if (lost.length > 0) return { lost };
+      for (const draft of this.#drafts.values()) if (draft.hasHeldString) this.calls.host.shown.note(draft.key);
       if (this.failure === null && settled.status === "fulfilled") return { result: settled.value };
       const error: unknown = this.failure ?? (settled.status === "rejected" ? settled.reason : null);
       throw error;

@@ -5,6 +5,7 @@ import { PlogError } from "../../base/plog-error.js";
 import type { ChangeFeed } from "../../services/notifications/change-feed.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { nameOf } from "./keys.js";
+import type { ShownKeys } from "./shown-keys.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.js";
 import type { KeyVersion } from "../../services/keys/ranges.js";
@@ -64,6 +65,7 @@ export interface WatchHost {
   /** Why the node learns of no changes now, or null. */
   whyUninformed(): PlogError | null;
   partsOf(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed">;
+  readonly shown: ShownKeys;
   complete(found: KeyVersion): Promise<Found> | Found;
   read(key: Key): Promise<Found>;
   waitForChange(key: Key, version: number, signal: AbortSignal): Promise<Found>;
@@ -174,12 +176,14 @@ class PrefixStates {
     this.#host = host;
     this.#watch = new PrefixWatch({ ...host.partsOf(prefix), onReady, onFailed }, prefix, options);
     const unwatch = host.feed.watch(this.#watch);
+    host.shown.watches.add(this.#watch);
     let timer: TimerHandle | undefined;
     const stop = (failure: PlogError): void => {
       this.#failure ??= failure;
       this.#states = [];
       this.#watch.close();
       unwatch();
+      host.shown.watches.delete(this.#watch);
       timer?.cancel();
       onNever(failure);
       this.#wake?.();

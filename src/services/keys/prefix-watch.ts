@@ -14,12 +14,12 @@ import { type KeyVersion, type PageQuery, problemAt, type RangePage, spanOfPrefi
 
 /** More reported keys than this, or more bytes of their names, do not wait for the caller. */
 const [MAX_UNREAD_KEYS, MAX_UNREAD_BYTES] = [100_000, 16 << 20];
-/** A watch without `initial` remembers no more versions, because its caller may keep nothing. */
-const MAX_PLAIN_KEYS = 1_000_000;
 /** What a remembered version takes besides the name. */
 const KNOWN_BYTES = 64;
 /** Noted for a key of which the caller may have an older state. It equals no version. */
 const UNSURE = -Infinity;
+/** Noted for a key of which the caller has only the name. It may hold no string. */
+const NAMED = Infinity;
 const READ_KEYS = 512;
 /** Before a further attempt, and before a listing, because gaps come in groups. */
 const PAUSE_MS = 100;
@@ -107,6 +107,21 @@ export class PrefixWatch {
     }
   }
 
+  /**
+   * Another call has told the caller that the key exists. Without a note, no listing could show that the key was deleted
+   * in a gap. `version` is that of a string, Infinity if it is unknown, or 0 if the type is unknown too.
+   */
+  onShown(key: Key, version: number): void {
+    if (this.#hasInitial || this.#known === null || !key.startsWith(this.#span.low)) return;
+    if (this.#known.get(key) !== undefined) return;
+    const willBeListed = this.#unlisted.some(({ low, high }) => low <= key && key < high);
+    if (version === 0) this.#remember(key, NAMED);
+    else this.#remember(key, willBeListed && this.#isNoting ? -version : UNSURE);
+    if (willBeListed) return;
+    this.#suspects.add(key); // the answer may be older than the last listing
+    this.#schedule();
+  }
+
   onGap(): void {
     if (this.#isClosed) return;
     this.#hasGap = true;
@@ -143,7 +158,7 @@ export class PrefixWatch {
       this.#isScheduled = false;
       if (!this.#isNoting) this.#host.onBegun();
       if (!this.#isClosed && this.#taker !== null && this.#reading === null) this.#read();
-      // The caller may be waiting for `onBegun`. Until then, only keys that were read become suspects.
+      // The caller may be waiting for `onBegun`. Until then, only keys that were read or shown become suspects.
       const hasRoom = this.#isNoting || this.#suspects.size < MOST_NAMES;
       if (!this.#isClosed && !this.#isListing && hasRoom) this.#list();
     });
@@ -205,6 +220,7 @@ export class PrefixWatch {
     for (const { key, version } of entries) {
       const known = this.#known?.get(key);
       if (known === undefined && this.#isNoting) this.#remember(key, isOvertaken ? UNSURE : -version);
+      else if (known === NAMED && this.#isNoting) this.#remember(key, UNSURE);
       else if (known === undefined || Math.abs(known) !== version) this.#suspects.add(key);
     }
     for (const key of this.missingIn({ ...span, high: rest?.low ?? span.high }, entries)) this.#suspects.add(key);
@@ -231,7 +247,7 @@ export class PrefixWatch {
   #remember(key: Key, version: number): void {
     if (this.#known?.set(key, version) !== true) return;
     this.#count(key.length + KNOWN_BYTES);
-    if (this.#host.memory.freeBytes < 0 || (!this.#hasInitial && this.#known.size > MAX_PLAIN_KEYS)) this.#forgetAll();
+    if (this.#host.memory.freeBytes < 0) this.#forgetAll();
   }
 
   #forgetAll(): void {
@@ -303,6 +319,7 @@ export class PrefixWatch {
       this.#remember(key, stamp);
       return [{ key, version: stamp, content }];
     }
+    if (known === NAMED && content !== null) return [];
     if (this.#known?.delete(key) === true) this.#count(-key.length - KNOWN_BYTES);
     const mayBeKnown = known !== undefined || (this.#known === null && (content === null || this.#hasInitial));
     return mayBeKnown || (isReported && content === null && !this.#hasInitial)

@@ -1,0 +1,146 @@
+/** Which calls a node takes between its start and its end. It counts them, so that `close` can wait for their answers. */
+import { setMaxListeners } from "node:events";
+import { PlogError } from "../../base/plog-error.js";
+import { sleep, waitUntil } from "../../services/common/timers.js";
+import type { Services } from "../../services/services.js";
+import { closedError } from "../errors.js";
+import type { CallsHost } from "./calls.js";
+import type { ServingNode } from "./serving.js";
+import { StartGate } from "./start-gate.js";
+import { abortedBy } from "./watch.js";
+
+/** What the error of a refused call says about its outcome. A read has none. */
+type Doubt = "not-applied" | undefined;
+
+export class Lifetime {
+  readonly gate: StartGate;
+  readonly #node: ServingNode;
+  readonly #closed = new AbortController();
+  /** Ends the calls that have no time limit. */
+  readonly closed: AbortSignal = this.#closed.signal;
+  /** Number of unanswered calls. */
+  #pending = 0;
+  #onIdle: (() => void) | null = null;
+  #transactions = 0;
+  #endsTransactions = false;
+  #failure: PlogError | null = null;
+  #closing: Promise<void> | null = null;
+
+  constructor(node: ServingNode) {
+    this.#node = node;
+    this.gate = new StartGate(node);
+    setMaxListeners(0, this.closed);
+    void this.failed.then((failure) => {
+      this.#failure = failure;
+    });
+  }
+
+  get failed(): Promise<PlogError> {
+    return this.#node.failed.then((error) => new PlogError(error.code, error.message, undefined, error));
+  }
+
+  get failure(): PlogError | null {
+    return this.#failure;
+  }
+
+  /** Rejects if the node is closed or fails before. */
+  async until(holds: () => boolean, pollMs: number): Promise<void> {
+    for (;;) {
+      this.closed.throwIfAborted();
+      if (this.#failure !== null) throw this.#failure;
+      if (holds()) return;
+      await sleep(this.#node.clock, pollMs);
+    }
+  }
+
+  /** Throws if the node takes no more calls. */
+  admit(doubt?: Doubt): void {
+    if (this.#closing !== null) throw closedError(doubt);
+  }
+
+  /** The node stays open until the call ends. */
+  count<T>(call: Promise<T>): Promise<T> {
+    this.#pending++;
+    call.then(this.#onEnded, this.#onEnded);
+    return call;
+  }
+
+  /** Runs a call behind all earlier ones. */
+  run<T>(doubt: Doubt, bytes: number, run: () => Promise<T>): Promise<T> {
+    this.admit(doubt);
+    return this.count(this.#enqueue(doubt, bytes, run));
+  }
+
+  /** For calls of the executor. Those of running transactions are taken for a while after `close`. */
+  entranceOf(users: "calls" | "transactions"): Pick<CallsHost, "closed" | "admit" | "enqueue"> {
+    return {
+      closed: this.closed,
+      admit: async (access, run) => {
+        if (users === "calls" || this.#endsTransactions) this.admit(access === "write" ? "not-applied" : undefined);
+        return this.count(run());
+      },
+      enqueue: (access, bytes, run) => this.#enqueue(access === "write" ? "not-applied" : undefined, bytes, run),
+    };
+  }
+
+  runTransaction<T>(run: () => Promise<T>): Promise<T> {
+    this.admit("not-applied");
+    this.#transactions++;
+    return run().finally(() => this.#transactions--);
+  }
+
+  /** Runs a call of many steps. Its signal is aborted by `given` and by `close`, which waits for the call's end. */
+  async runLong<T>(
+    call: string,
+    given: AbortSignal | undefined,
+    run: (services: Services, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    this.admit();
+    given?.throwIfAborted();
+    const ended = abortedBy(this.closed, given);
+    try {
+      const begin = (): Promise<T> => {
+        ended.signal.throwIfAborted();
+        return this.#node.withServices(call, (services) => run(services, ended.signal));
+      };
+      return await this.count(call === "status" ? begin() : this.gate.pass(begin));
+    } catch (error) {
+      throw ended.signal.aborted ? ended.signal.reason : error;
+    } finally {
+      ended.abort();
+    }
+  }
+
+  close(): Promise<void> {
+    if (this.#closing === null) {
+      this.#closing = this.#end();
+      this.#closed.abort(closedError());
+      this.#node.feed.close();
+    }
+    return this.#closing;
+  }
+
+  async #end(): Promise<void> {
+    const { clock, requestMs } = this.#node;
+    await waitUntil(clock, clock.tick() + requestMs, () => this.#transactions === 0);
+    this.#endsTransactions = true;
+    await this.#idle();
+    await this.#node.close();
+  }
+
+  readonly #onEnded = (): void => {
+    if (--this.#pending === 0) this.#onIdle?.();
+  };
+
+  /** Resolves when no call is unanswered. Each call has a time limit, so this does not take forever. */
+  #idle(): Promise<void> {
+    if (this.#pending === 0) return Promise.resolve();
+    return new Promise((resolve) => {
+      this.#onIdle = resolve;
+    });
+  }
+
+  #enqueue<T>(doubt: Doubt, bytes: number, run: () => Promise<T>): Promise<T> {
+    return this.#node.queue.pass(doubt, bytes, this.gate.isOpen ? run : () => this.gate.pass(run));
+  }
+}
