@@ -190,7 +190,10 @@ function startWrite(context: Context, instance: KeyInstance, effects: Effects): 
   }
   // A busy leader leaves no position untouched, so the wait for other proposers must end (P12).
   const mustInterrupt = leader !== context.self && hasWaitedLong(instance);
-  if (mustInterrupt || !isLeftToItsProposer(context, instance)) startTwoPhases(context, instance, effects);
+  if (!mustInterrupt && isLeftToItsProposer(context, instance)) return;
+  // Two phases decide a no-op for a failed condition. While in doubt, no fast round follows that would confirm it (P21).
+  if (context.doubtsMajority) propose(context, instance, () => startTwoPhases(context, instance, effects), effects);
+  else startTwoPhases(context, instance, effects);
 }
 
 /**
@@ -307,6 +310,10 @@ function nextWake(context: Context, instance: KeyInstance, latest: number): numb
   if (read !== null) wake = Math.min(wake, read.retryTick, read.refreshTick > 0 ? read.refreshTick : wake);
   if (instance.nextReads.length + instance.expiredReads.length + (read?.readers.length ?? 0) > 0) {
     wake = Math.min(wake, instance.nextReadDeadlineTick);
+  }
+  if (instance.expiredReads.length > 0 && (context.isNeeded || context.needsLackingPeer)) {
+    const { tick, retryTimeoutTicks } = context;
+    wake = Math.min(wake, instance.expiredUntilTick > tick ? instance.expiredUntilTick : tick + retryTimeoutTicks);
   }
   if (instance.restore?.sequence === 0) wake = Math.min(wake, instance.restore.untilTick);
   if (wake === NEVER) return 0;

@@ -6,8 +6,8 @@ import { isBallot } from "./ballot.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
 import { type Entry, isExpired, requestsOf } from "./entry.js";
-import { type KeyInstance, newPending } from "./key-instance.js";
-import { persistChosen, persistPosition } from "./learner.js";
+import { type KeyInstance, newPending, type PendingRead } from "./key-instance.js";
+import { hasSpaceToPromise, persistChosen, persistPosition } from "./learner.js";
 import { NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
 import { addOperation, refusal } from "./outcome.js";
 import { isOutline } from "./outline.js";
@@ -42,6 +42,28 @@ export function proposeTombstone(context: Context, instance: KeyInstance): void 
   const { self, incarnation, lastRequest: counter } = context;
   const request = { replica: self, incarnation, counter };
   addOperation(instance, newPending(-1, self, request, { kind: "expire-due" }, first.deadlineTick));
+}
+
+/** The reads have found an expired value. They wait for its tombstone. */
+export function awaitTombstone(context: Context, instance: KeyInstance, reads: readonly PendingRead[]): void {
+  const { tick, recoverTicks } = context;
+  // Each new attempt gets its time, because space may have returned.
+  if (instance.expiredReads.length + instance.operations.length + instance.forwarded.length === 0)
+    instance.expiredUntilTick = 0;
+  for (const read of reads) {
+    instance.expiredReads.push(read);
+    const untilTick = tick + Math.ceil(Math.min(recoverTicks, read.deadlineTick - tick) / 2);
+    instance.expiredUntilTick = Math.min(instance.expiredUntilTick || Infinity, untilTick);
+  }
+}
+
+/**
+ * True if the tombstone needs a replica without space, and was not begun in time. Reads then get the value, as they
+ * would from a replica whose clock is behind. Nobody has seen the key absent, because that takes a chosen entry (P25).
+ */
+export function outlivesExpiry(context: Context, instance: KeyInstance): boolean {
+  if (context.tick < instance.expiredUntilTick || isBallot(instance.plog.accepted)) return false;
+  return context.needsLackingPeer || (context.isNeeded && !hasSpaceToPromise(context, instance));
 }
 
 /**

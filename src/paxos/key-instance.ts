@@ -271,6 +271,8 @@ export interface KeyInstance {
   nextConfirms: PendingOperation[];
   /** Reads that found an expired value and wait for its tombstone (P25). */
   expiredReads: PendingRead[];
+  /** From this tick on, they do not wait for a tombstone that no majority can store. 0 = no read has found the value. */
+  expiredUntilTick: number;
   /** At or before the earliest deadline of all reads here. */
   nextReadDeadlineTick: number;
 
@@ -345,6 +347,7 @@ export function newKeyInstance(key: Key, plog: PLog, damaged = false): KeyInstan
     nextReads: [],
     nextConfirms: [],
     expiredReads: [],
+    expiredUntilTick: 0,
     nextReadDeadlineTick: Number.MAX_SAFE_INTEGER,
     undecidedSinceTick: 0,
     foundOnDisk: false,

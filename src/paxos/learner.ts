@@ -186,6 +186,7 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
   plog.acceptedProposer = 0;
   instance.baseUnsaved = false;
   instance.undecidedSinceTick = 0;
+  instance.expiredUntilTick = 0;
   instance.foundOnDisk = false;
   instance.nextCheckTick = 0;
   instance.undecidedChecks = 0;

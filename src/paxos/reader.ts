@@ -9,6 +9,7 @@ import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBal
 import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
 import type { Effects } from "./effects.js";
 import { type Entry, isExpired } from "./entry.js";
+import { awaitTombstone, outlivesExpiry } from "./expiry.js";
 import {
   durablyAccepted,
   type KeyInstance,
@@ -421,8 +422,7 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
     pending.confirmedAt = instance.plog.chosen.position;
   }
   if (isExpired(instance.plog.chosen, context.wallMs)) {
-    // Answer after the tombstone is chosen (P25).
-    instance.expiredReads.push(...round.readers);
+    awaitTombstone(context, instance, round.readers);
     return;
   }
   if (round.readers.length === 0) return;
@@ -430,9 +430,10 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
   for (const reader of round.readers) effects.readReplies.push({ client: reader.client, outcome });
 }
 
-/** Answers the reads that found an expired value, once its tombstone or a newer entry is chosen (P25). */
+/** Answers the reads that found an expired value, once a newer entry is chosen or none can be (P25). */
 function answerExpired(context: Context, instance: KeyInstance, effects: Effects): void {
-  if (instance.expiredReads.length === 0 || isExpired(instance.plog.chosen, context.wallMs)) return;
+  if (instance.expiredReads.length === 0) return;
+  if (isExpired(instance.plog.chosen, context.wallMs) && !outlivesExpiry(context, instance)) return;
   if (mustRead(instance.plog.chosen, effects)) return;
   const outcome = readOutcome(instance.plog.chosen);
   for (const reader of instance.expiredReads) effects.readReplies.push({ client: reader.client, outcome });

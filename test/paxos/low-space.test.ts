@@ -1,6 +1,6 @@
 // Goal: a replica without free space refuses values, and still deletes. Method: scripted scenarios on the model network.
 import { describe, expect, it } from "vitest";
-import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, RECOVER_TICKS, set, Scenario, WALL_MS } from "../verification/model/scenario.js";
 import { PURPOSE } from "../../src/values/purpose.js";
 
 describe("a replica", () => {
@@ -47,6 +47,35 @@ describe("a replica", () => {
     const deleted = scenario.invoke(0, { kind: "delete" });
     scenario.advance(RETRY_TIMEOUT * 50);
     expect(scenario.answers.get(deleted)).toBe("OK at 2 (1)");
+  });
+
+  it("confirms a failed condition by a read, also if writes need two phases (P21)", () => {
+    const scenario = new Scenario();
+    Object.assign(scenario.replica(0).context, { needsLackingPeer: true, doubtsMajority: true });
+    const deleted = scenario.invoke(0, { kind: "delete" });
+    scenario.advanceSlowly(RETRY_TIMEOUT, 1);
+    expect(scenario.answers.get(deleted)).toMatch(/^FAILED/);
+    expect(scenario.count().messages["prepare"]).toBeUndefined();
+  });
+
+  it.each([0, 2])("reads an expired value while no majority can store its tombstone (P25, at replica %i)", (reader) => {
+    const scenario = new Scenario();
+    const [roomy, full] = [scenario.replica(0).context, scenario.replica(2).context];
+    full.diskFull = true;
+    scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
+    scenario.run();
+    Object.assign(roomy, { groupSpace: "full", needsLackingPeer: true, doubtsMajority: true });
+    full.isNeeded = roomy.suspected[1] = full.suspected[1] = true;
+    const read = (): string | undefined => {
+      const client = scenario.invokeFor(reader, RECOVER_TICKS * 2, null);
+      scenario.advance(RECOVER_TICKS, [1]);
+      return scenario.answers.get(client);
+    };
+    scenario.advance(10, [1]);
+    expect([read(), read()]).toEqual(['"a" at 1', '"a" at 1']);
+    full.diskFull = false; // the peer still counts as one that may lack keys
+    scenario.advance(RECOVER_TICKS * 3, [1]);
+    expect(read()).toMatch(/^absent/);
   });
 
   it.each([

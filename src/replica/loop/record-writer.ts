@@ -18,6 +18,7 @@ import type { LoadedKey, Store } from "../../storage/store.js";
 import type { FlightRecord } from "../fast/output.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
+import { MemoryReserve } from "./memory-reserve.js";
 import { keptBytesOf, mostReserveBytesOf, usedDiskReserve, windowFor } from "./proposal-window.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 
@@ -43,6 +44,7 @@ export class RecordWriter {
   readonly #mostReserveBytes: number;
   /** After a shortage of this length, writes no longer wait for merge. They would only keep reads and deletions out. */
   readonly #mergeTicks: number;
+  readonly #memoryReserve = new MemoryReserve();
   #lowSinceTick = 0;
   /** What `updateFreeSpace` has seen last. */
   #headroomBytes = 0;
@@ -215,8 +217,9 @@ export class RecordWriter {
     const isFull = this.#store.isOutOfSpace();
     const headroomBytes = (this.#headroomBytes = this.#store.headroomBytes());
     const lacksDisk = isFull || headroomBytes === 0 || this.#store.isLowOnSpace();
-    if (this.#store.memory !== this.#memory) this.#onMeasured(this.#store.memory);
-    const { level, openShare, usedReserve: memory } = (this.#memory = this.#store.memory);
+    if (this.#store.memory !== this.#memory) this.#memoryReserve.onMeasured(context, this.#store);
+    const { level, openShare } = (this.#memory = this.#store.memory);
+    const memory = this.#memoryReserve.used;
     const disk = lacksDisk ? usedDiskReserve(headroomBytes, this.#keptBytes) : 0;
     if (disk !== context.usedReserve.disk || memory !== context.usedReserve.memory)
       context.usedReserve = { disk, memory };
@@ -224,21 +227,14 @@ export class RecordWriter {
     context.lacksMemory = level === "full" && !lacksDisk;
     context.openRanges = Math.ceil(openShare * HASH_RANGES);
     context.diskFull = lacksDisk || context.lacksMemory;
-    context.hasReserve = context.diskFull && headroomBytes > 0;
+    // Peers that decide without this replica must leave it the margin, for removals after one of them has failed.
+    context.hasReserve = context.diskFull && headroomBytes > (context.isNeeded ? 0 : 2 * this.#keptBytes);
     context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
     const free = headroomBytes - this.#keptBytes;
     const aboveReserve = Math.max(free - this.#mostReserveBytes, Math.min(free, this.#keptBytes));
     context.ownWindowBytes = windowFor(lacksDisk ? free : aboveReserve, context.replicas * (this.#store.sharers ?? 1));
     // The end of a transaction gives merge something to free, so one entry at a time goes on.
     if (isFull) context.ownWindowBytes ||= 1;
-  }
-
-  /** The least spare memory is given once for each time that the replica is needed (D37). */
-  #onMeasured({ reserveBytes, leastSpareBytes }: Store["memory"]): void {
-    const context = this.#context;
-    const sharers = this.#store.sharers ?? 1;
-    const [reserve, least] = [reserveBytes / sharers, leastSpareBytes / sharers];
-    context.spareKeyBytes = Math.max(reserve, context.isNeeded ? Math.min(least, context.spareKeyBytes) : least);
   }
 }
 

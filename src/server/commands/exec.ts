@@ -129,6 +129,8 @@ class Execution {
     const version = watch?.keys.get(key)?.version;
     // Only its stamp shows whether an absent key was created and deleted again (C1).
     if (steps.length > MAX_STEPS || (version === 0 && node?.executor.isEnabled === true)) return null;
+    // As an operation, reads of an expired value would need its tombstone, which a full node may not store (P25).
+    if (node?.executor.isEnabled === true && steps.every(({ kind }) => kind === "read")) return null;
     const condition: Condition = version === undefined ? { kind: "none" } : { kind: "version", version };
     const operation = { kind: "steps", condition, steps, maxBytes: 2 * limits.maxValueBytes } as const;
     return {

@@ -175,8 +175,9 @@ export class KeyWaits implements ReplySink {
     const nowMs = this.#clock.microseconds() / 1000;
     let delayMs = this.#service.holds(watched.key) ? POLL_MS : POLL_ELSEWHERE_MS;
     for (const { untilMs } of watched.waits) delayMs = Math.min(delayMs, untilMs - nowMs);
+    // A value can outlive its time for long (P25). Its reads then become rarer.
     if (found && expiryMs !== NO_EXPIRY)
-      delayMs = Math.min(delayMs, expiryMs - this.#service.now().wallMs + EXPIRY_SLACK_MS);
+      delayMs = Math.min(delayMs, Math.abs(expiryMs - this.#service.now().wallMs + EXPIRY_SLACK_MS));
     watched.timer = this.#clock.after(Math.max(1, delayMs), () => {
       watched.timer = null;
       for (const wait of [...watched.waits]) if (!wait.isWanted()) this.#end(wait);

@@ -391,7 +391,9 @@ export class Oracle implements Observer {
       ? value.text === text(outcome.value) && value.version === outcome.version && value.expiryMs === outcome.expiryMs
       : value.text === null;
     if (!same) this.#fail(`READ of position ${position} returned something else than the entry there`);
-    if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= replica.context.wallMs) {
+    const { needsLackingPeer, isNeeded, diskFull, wallMs } = replica.context;
+    const mayOutlive = needsLackingPeer || (isNeeded && diskFull);
+    if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= wallMs && !mayOutlive) {
       this.#fail(`P25: a read returned a value that has expired by the clock of its replica`);
     }
     facts.acked = Math.max(facts.acked, position);

@@ -4,6 +4,8 @@ import { FILLING } from "./filling.js";
 import { backlogIn, MEMORY } from "./memory.js";
 import { runNodes } from "./run.js";
 
+const CONSUMED = { "job taken beside a dead node": expect.any(Number) };
+
 it("drains a queue that has filled a store", { tags: "slow" }, () => {
   const plan = { hasBacklog: true, nodes: 1, capacityBytes: 16 << 20, firstCapacities: [] };
   expect(runNodes(FILLING, 1, plan)).toMatchObject({
@@ -12,9 +14,19 @@ it("drains a queue that has filled a store", { tags: "slow" }, () => {
   });
 });
 
-it("deletes or refuses beside a dead node, and then catches up", { tags: "slow" }, () => {
+it("consumes, reads, and deletes or refuses beside a dead node, and then catches up", { tags: "slow" }, () => {
   expect(runNodes(MEMORY, 4, { ...backlogIn(1), nodes: 3 })).toMatchObject({
     violations: [],
-    counts: { "deletion beside a dead node": 8, "refusal beside a dead node": expect.any(Number) },
+    counts: {
+      "deletion beside a dead node": 8,
+      "refusal beside a dead node": expect.any(Number),
+      "expired key beside a dead node": expect.any(Number),
+      ...CONSUMED,
+    },
   });
+});
+
+it("consumes beside a dead node with a full store too", { tags: "slow" }, () => {
+  const plan = { hasBacklog: true, nodes: 3, capacityBytes: 16 << 20, firstCapacities: [64 << 20, 64 << 20] };
+  expect(runNodes(FILLING, 1, plan)).toMatchObject({ violations: [], counts: CONSUMED });
 });

@@ -1,7 +1,8 @@
 /**
  * A workload of the profiles "filling" and "memory": a queue in a large structure fills the nodes. Consumers then drain it
  * while a producer keeps trying, and must get each acknowledged job once. If only one node is full, another one dies first:
- * each deletion must then be applied or refused. At last every node takes writes and has all keys, without an operator.
+ * each deletion must then be applied or refused, expired keys must be readable, and consumers must get jobs. At last
+ * every node takes writes and has all keys, without an operator.
  */
 import { runTask, type Task, waitFor, waitForAll } from "../../../src/base/task.js";
 import type { Host } from "../../../src/sim/nodes.js";
@@ -38,6 +39,10 @@ const QUEUES: readonly Queue[] = [
 const JOB_BYTES = 9000;
 /** Strings fill a node quickly, until only so much is left for the queue. */
 const LEFT = { diskBytes: 5 << 20, memoryBytes: 500 << 10 };
+const JOBS_BESIDE_DEAD = 6;
+const TTL_MS = 3000;
+/** Their names are more than the reserve of memory. */
+const EXPIRING = Array.from({ length: 12 }, (_, at) => `token:${at}:`.padEnd(16_000, "k"));
 const SESSIONS = Array.from({ length: 8 }, (_, at) => `session:${at}:`.padEnd(6000, "k"));
 
 /** Pages take little memory. So there each job also has a key with a long name, which its consumer deletes. */
@@ -45,7 +50,11 @@ const keyOf = (job: string): string => job.padEnd(3800, "k");
 const isFull = (reply: unknown): boolean => /"(DISKFULL|OOM) /.test(JSON.stringify(reply));
 const isError = (reply: unknown): boolean => [reply].flat().some((one) => one instanceof RespFailure);
 
-export const BACKLOG_COUNTS = ["job taken at a full node", "deletion beside a dead node"];
+export const BACKLOG_COUNTS = [
+  "job taken at a full node",
+  "job taken beside a dead node",
+  "deletion beside a dead node",
+];
 
 export class BacklogWorkload implements Workload {
   readonly #world: World;
@@ -85,6 +94,9 @@ export class BacklogWorkload implements Workload {
       hosts.length === 3 && roomy().length === 2 && hosts.some((host) => isFullHost(host) && lacksKeys(host));
     for (let refusals = 0; refusals < 10 && !isUnequal(); )
       refusals = (yield* this.#produce(roomy()[0])) ? 0 : refusals + 1;
+    // Until the full node takes nothing more from its peers.
+    const further = isUnequal() ? oneOf(this.#world.random, [0, 25]) : 0;
+    for (let count = 0; count < further; count++) yield* this.#produce(roomy()[0]);
     const [survivor, victim] = roomy();
     if (isUnequal() && survivor !== undefined && victim !== undefined) yield* this.#deleteWithout(victim, survivor);
     this.#waitsFor = "the consumers do not drain the queue";
@@ -149,28 +161,40 @@ export class BacklogWorkload implements Workload {
 
   *#consume(): Task<void> {
     while (this.#jobs.size > 0) {
-      const reply = yield* this.#ask(this.#queue.take);
-      const jobs = JSON.stringify(reply).match(/job:\d+:/g) ?? [];
-      if (isError(reply)) this.#world.count("consumer refused");
-      for (const job of jobs)
-        if (!this.#jobs.delete(job)) this.#world.report("backlog", `${job} was refused, or taken twice`);
+      const jobs = yield* this.#take();
       if (this.#fillsMemory && jobs.length > 0) yield* this.#ask([["DEL", ...jobs.map(keyOf)]]);
       if (jobs.length === 0) yield* this.#pause(50);
       else if (this.#world.cluster.hosts.some(isFullHost)) this.#world.count("job taken at a full node");
     }
   }
 
-  /** The full node lacks some of these keys, and becomes part of every majority. */
-  *#deleteWithout(victim: Host, survivor: Host): Task<void> {
-    const { cluster, random } = this.#world;
-    this.#waitsFor = "deletions beside a dead node do not end";
-    const value = "v".repeat(20_000);
-    const stored: string[] = [];
-    for (const key of SESSIONS) if ((yield* this.#ask([["SET", key, value]], survivor)) === "OK") stored.push(key);
-    cluster.kill(victim);
-    yield* this.#pause(200);
-    const living = cluster.hosts.filter((host) => host !== victim);
-    for (const key of stored) {
+  *#take(host?: Host): Task<readonly string[]> {
+    const reply = yield* this.#ask(this.#queue.take, host);
+    const jobs = JSON.stringify(reply).match(/job:\d+:/g) ?? [];
+    if (isError(reply)) this.#world.count("consumer refused");
+    for (const job of jobs)
+      if (!this.#jobs.delete(job)) this.#world.report("backlog", `${job} was refused, or taken twice`);
+    return jobs;
+  }
+
+  /** Enough to write new pages, and little enough for the reserve. Returns the jobs. */
+  *#takeAt(living: readonly Host[]): Task<readonly string[]> {
+    const taken: string[] = [];
+    while (taken.length < JOBS_BESIDE_DEAD && this.#jobs.size > 0) {
+      const jobs = yield* this.#take(oneOf(this.#world.random, living));
+      if (jobs.length === 0) {
+        this.#world.report("backlog", `a consumer beside a dead node is refused after ${taken.length} jobs`);
+        break;
+      }
+      this.#world.count("job taken beside a dead node");
+      taken.push(...jobs);
+    }
+    return taken;
+  }
+
+  *#deleteAt(living: readonly Host[], keys: readonly string[]): Task<void> {
+    const { random } = this.#world;
+    for (const key of keys) {
       const isRefused = isError(
         yield* this.#ask(
           [
@@ -187,11 +211,46 @@ export class BacklogWorkload implements Workload {
       if ((yield* this.#ask([["EXISTS", key]], oneOf(random, living))) !== Number(isRefused))
         this.#world.report("backlog", `a read of ${key.slice(0, 10)} contradicts its deletion`);
     }
+  }
+
+  /** A value may outlive its time, but it must not return. */
+  *#readExpired(living: readonly Host[]): Task<void> {
+    for (const key of EXPIRING) {
+      const replies: RespValue[] = [];
+      for (const host of living)
+        replies.push(
+          yield* this.#ask([["MULTI"], ["EXISTS", key], ["EXEC"]], host),
+          yield* this.#ask([["EXISTS", key]], host),
+        );
+      const seen = replies.flat().join("");
+      if (!/^1*0*$/.test(seen)) this.#world.report("backlog", `the expired ${key.slice(0, 10)} is read as ${seen}`);
+      if (seen.startsWith("1")) this.#world.count("expired key beside a dead node");
+    }
+  }
+
+  /** The full node lacks some of these keys, and becomes part of every majority. */
+  *#deleteWithout(victim: Host, survivor: Host): Task<void> {
+    const { cluster } = this.#world;
+    this.#waitsFor = "deletions beside a dead node do not end";
+    const value = "v".repeat(20_000);
+    const stored: string[] = [];
+    for (const key of SESSIONS) if ((yield* this.#ask([["SET", key, value]], survivor)) === "OK") stored.push(key);
+    for (const key of EXPIRING) yield* this.#ask([["SET", key, value, "PX", String(TTL_MS)]], survivor);
+    cluster.kill(victim);
+    yield* this.#pause(200);
+    const living = cluster.hosts.filter((host) => host !== victim);
+    const taken = yield* this.#takeAt(living);
+    yield* this.#deleteAt(living, stored.slice(0, 4));
+    yield* this.#pause(TTL_MS);
+    yield* this.#readExpired(living);
+    yield* this.#deleteAt(living, stored.slice(4));
     if (isError(yield* this.#ask([["DBSIZE"]], survivor))) this.#world.report("backlog", "DBSIZE is refused");
     cluster.start(victim);
     yield* this.#serve(victim);
     yield* this.#pause(1000);
-    for (const key of stored) yield* this.#ask([["DEL", key]], survivor);
+    for (const key of [...stored, ...taken.map(keyOf)]) yield* this.#ask([["DEL", key]], survivor);
+    for (const key of EXPIRING)
+      if ((yield* this.#ask([["EXISTS", key]])) !== 0) this.#world.report("backlog", "an expired key stays");
   }
 
   waitsFor(): string | null {

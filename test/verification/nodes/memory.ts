@@ -140,7 +140,14 @@ export const MEMORY: Profile = {
     };
   },
   workload: (world) => new (world.plan.hasBacklog === true ? BacklogWorkload : MemoryWorkload)(world),
-  mustOccur: ["OOM", "OOM at peers", "write beside a full node", "closed hash ranges", ...BACKLOG_COUNTS],
+  mustOccur: [
+    "OOM",
+    "OOM at peers",
+    "write beside a full node",
+    "closed hash ranges",
+    "expired key beside a dead node",
+    ...BACKLOG_COUNTS,
+  ],
   mutants: [
     {
       name: "full-node-takes-all-keys",
