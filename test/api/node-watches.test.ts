@@ -56,7 +56,10 @@ it("yields the deletion of a key that came and went in a gap, if a call of its n
     await watch.ready;
     const reports = vi.spyOn(PrefixWatch.prototype, "onChange").mockReturnValue();
     onTestFinished(() => reports.mockRestore());
-    for (const [call, show] of Object.entries({ ...SHOWING, none: () => Promise.resolve() })) {
+    for (const [call, show] of Object.entries<(typeof SHOWING)[string]>({
+      ...SHOWING,
+      none: () => Promise.resolve(),
+    })) {
       await writer.set(`k${call}`, "v");
       await show(sim.nodes[1] as PlogNode, `k${call}`);
       await writer.delete(`k${call}`);
