@@ -65,6 +65,8 @@ export class BacklogWorkload implements Workload {
   /** Acknowledged or under way, and not taken yet. */
   readonly #jobs = new Set<string>();
   #numbers = 0;
+  /** The full node then finds no majority for a deletion that it cannot store itself. */
+  #deletesBesideDead = false;
   #waitsFor: string | null = "the nodes do not fill up";
 
   constructor(world: World) {
@@ -124,7 +126,8 @@ export class BacklogWorkload implements Workload {
   *#ask(commands: readonly Words[], host = oneOf(this.#world.random, this.#world.cluster.hosts)): Task<RespValue> {
     const replies = yield* waitFor<readonly RespValue[]>((done) => this.#servers.get(host)?.talk([commands], done));
     const reply = replies.at(-1) ?? null;
-    if (isError(reply) && !isFull(reply) && !JSON.stringify(reply).includes("waited for space"))
+    const isUnstored = this.#deletesBesideDead && /"NOQUORUM .* never will be/.test(JSON.stringify(reply));
+    if (isError(reply) && !isFull(reply) && !isUnstored && !JSON.stringify(reply).includes("waited for space"))
       this.#world.report("backlog", `${commands[0]?.[0]} at ${host.id}: ${JSON.stringify(reply)}`);
     return reply;
   }
@@ -150,6 +153,7 @@ export class BacklogWorkload implements Workload {
     const hasKey = !this.#fillsMemory || !isError(yield* this.#ask([["SET", keyOf(job), "v"]], host));
     if (hasKey && !isError(yield* this.#ask([this.#queue.add(job.padEnd(JOB_BYTES, "j"))], host))) return true;
     if (!this.#jobs.delete(job)) this.#world.report("backlog", `the refused ${job} was taken`);
+    if (hasKey && this.#fillsMemory) yield* this.#ask([["DEL", keyOf(job)]], host); // no consumer would delete it
     yield* this.#pause(50);
     return false;
   }
@@ -195,6 +199,7 @@ export class BacklogWorkload implements Workload {
   *#deleteAt(living: readonly Host[], keys: readonly string[]): Task<void> {
     const { random } = this.#world;
     for (const key of keys) {
+      this.#deletesBesideDead = true;
       const isRefused = isError(
         yield* this.#ask(
           [
@@ -206,6 +211,7 @@ export class BacklogWorkload implements Workload {
           oneOf(random, living),
         ),
       );
+      this.#deletesBesideDead = false;
       this.#world.count("deletion beside a dead node");
       if (isRefused) this.#world.count("refusal beside a dead node");
       if ((yield* this.#ask([["EXISTS", key]], oneOf(random, living))) !== Number(isRefused))
