@@ -193,9 +193,19 @@ export async function releaseSet(seed) {
   const { RELEASES } = await import("../../dist/base/levels.js");
   const earlier = RELEASES.slice(0, -1).map(({ version }) => version);
   const upgrade = "test/compatibility/upgrade.test.ts";
+  const interrupted = "test/compatibility/interrupted.test.ts";
   const { parts } = await import("../../test/suites/redis/run.mjs");
   const units = [
-    { step: "upgrades", name: "stored data and names", ...vitest("test/compatibility", `--exclude=${upgrade}`) },
+    {
+      step: "upgrades",
+      name: "stored data and names",
+      ...vitest("test/compatibility", `--exclude=${upgrade}`, `--exclude=${interrupted}`),
+    },
+    ...["a move", "the repair"].map((work) => ({
+      step: "upgrades",
+      name: `upgrade in the middle of ${work}`,
+      ...vitest(interrupted, "-t", `in the middle of ${work}`),
+    })),
     ...earlier.map((version) => ({
       step: "upgrades",
       name: `upgrade from ${version}`,
