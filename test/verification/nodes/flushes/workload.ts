@@ -8,6 +8,7 @@ import type { Client, Workload, World } from "../profile.js";
 import { type Append, type Change, type Flush, type History, judgeFlushes } from "./history.js";
 
 const WATCH_US = 5000;
+const DEATH_US = 10;
 const KEYS = Array.from({ length: 10 }, (_, at) => `k${at}`);
 /** Only FLUSHALL empties the last one. */
 const DATABASES = [0, 1, 2] as const;
@@ -30,6 +31,8 @@ export class FlushWorkload implements Workload {
   /** Flushes whose node has given up or died. The next decision of the register ends their chance. */
   readonly #abandoned = new Set<Flush>();
   #writes = 0;
+  /** A transaction over this database and another one may have left its intents behind. */
+  #cut: Database | null = null;
 
   constructor(world: World) {
     this.#world = world;
@@ -57,7 +60,11 @@ export class FlushWorkload implements Workload {
     const { random } = this.#world;
     const [database, draw] = [oneOf(random, DATABASES), random.below(100)];
     const junk = `junk${random.below(50)}`;
-    if (draw < 8) this.#flush(client, oneOf(random, [0, 1] as const));
+    const cut = this.#cut;
+    if (cut !== null && this.#world.cluster.host(client.nodeId).process?.opened?.node.isJoined === true) {
+      this.#cut = null;
+      this.#flush(client, cut, "ASYNC");
+    } else if (draw < 8) this.#flush(client, oneOf(random, [0, 1] as const));
     else if (draw < 50) this.#append(client, database);
     else if (draw < 58)
       this.#send(
@@ -114,14 +121,30 @@ export class FlushWorkload implements Workload {
     for (const one of databases) this.#histories[one].appends.set(write.number, write);
     const appends = keys.map((key) => ["APPEND", key, `${write.number} `]);
     const inAll = databases.flatMap((one) => [["SELECT", String(one)], ...appends]);
-    this.#send(client, database, inAll.length === 2 ? appends : [["MULTI"], ...inAll, ["EXEC"]], (reply) =>
-      this.#end(write, reply),
-    );
+    this.#send(client, database, inAll.length === 2 ? appends : [["MULTI"], ...inAll, ["EXEC"]], (reply) => {
+      this.#end(write, reply);
+      if (databases.length > 1 && !(reply instanceof RespFailure)) this.#mayDieAfterCommit(client, databases);
+    });
   }
 
-  #flush(client: Client, database: Database): void {
+  /** Only a flush right after such a death meets intents, because a living node resolves its own first (E2). */
+  #mayDieAfterCommit({ nodeId }: Client, databases: readonly Database[]): void {
     const world = this.#world;
-    const how = oneOf(world.random, ["FLUSHDB", "FLUSHDB", "ASYNC", "ASYNC", "FLUSHALL", "MULTI", "script"] as const);
+    const areAllUp = world.cluster.hosts.every(({ process }) => process !== null);
+    if (!world.plan.faults.includes("kill") || !areAllUp || !world.random.chance(0.3)) return;
+    world.crash(nodeId);
+    world.cluster.time.after(DEATH_US, () => {
+      this.#cut = oneOf(
+        world.random,
+        databases.filter((one) => one < 2),
+      );
+    });
+  }
+
+  #flush(client: Client, database: Database, given?: keyof typeof FLUSHES): void {
+    const world = this.#world;
+    const how =
+      given ?? oneOf(world.random, ["FLUSHDB", "FLUSHDB", "ASYNC", "ASYNC", "FLUSHALL", "MULTI", "script"] as const);
     const usesRegister = how !== "MULTI" && how !== "script" && world.older === undefined;
     const [flush, earlier] = [this.#begin(), [...this.#abandoned]];
     for (const one of how === "FLUSHALL" ? DATABASES : [database]) this.#histories[one].flushes.push(flush);
