@@ -5,6 +5,7 @@
 import type { Key } from "./key.js";
 
 const TWO_32 = 0x1_0000_0000;
+const WORDS = new Int32Array(5);
 
 /**
  * Adds a hash of key, position and entry to each sum. Each sum gets a different hash, and all hashes depend on `seed`.
@@ -22,20 +23,19 @@ export function addEntry(
 ): void {
   let a = 0x243f6a88 ^ seed;
   let b = 0x85a308d3 ^ Math.floor(seed / TWO_32);
-  const mix = (word: number): void => {
+  WORDS[0] = key.length * 2 + (isOver ? 1 : 0);
+  WORDS[1] = position;
+  WORDS[2] = Math.floor(position / TWO_32);
+  WORDS[3] = hash;
+  WORDS[4] = Math.floor(hash / TWO_32);
+  // The words are the characters of the key, WORDS, and the index of each sum.
+  for (let at = -key.length - WORDS.length; at < sums.length; at++) {
+    const place = at + WORDS.length;
+    const word = at >= 0 ? at : place >= 0 ? (WORDS[place] ?? 0) : key.charCodeAt(place + key.length);
     a = Math.imul(a ^ word, 0x9e3779b1);
     a ^= a >>> 15;
     b = Math.imul(b + word, 0x85ebca77) ^ a;
     b = (b << 13) | (b >>> 19);
-  };
-  for (let i = 0; i < key.length; i++) mix(key.charCodeAt(i));
-  mix(key.length * 2 + (isOver ? 1 : 0));
-  mix(position);
-  mix(Math.floor(position / TWO_32));
-  mix(hash);
-  mix(Math.floor(hash / TWO_32));
-  for (let i = 0; i < sums.length; i++) {
-    mix(i);
-    sums[i] = (sums[i] ?? 0) + (a ^ b);
+    if (at >= 0) sums[at] = (sums[at] ?? 0) + (a ^ b);
   }
 }

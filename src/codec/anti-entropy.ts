@@ -93,6 +93,13 @@ export interface StatesQuery {
   readonly keys: readonly Key[];
 }
 
+/** Like StatesQuery. The answer may leave out the keys for which its sender votes, and holds nothing above the named position. */
+export interface PollQuery extends Omit<StatesQuery, "type"> {
+  readonly type: "poll-query";
+  /** One for each key. */
+  readonly positions: readonly number[];
+}
+
 /** Asks for the next page of chosen entries, in the order of the receiver's disk. A new number begins a new stream. */
 export interface PageQuery {
   readonly type: "page-query";
@@ -197,7 +204,8 @@ export type AntiEntropyMessage =
   | PartsQuery
   | LackingSample
   | PageQuery
-  | PageReply;
+  | PageReply
+  | PollQuery;
 
 const MAX_BUCKETS = 65_536;
 const MAX_NAMES = 4096;
@@ -370,6 +378,10 @@ const FORMAT = messages<AntiEntropyMessage>({
     entries: entryPage(sharedKey.read, MAX_NAMES),
     unsettled: list(sharedKey, MAX_NAMES),
   }),
+  "poll-query": checked(
+    record({ loss: varint, query: varint, keys: list(sharedKey, MAX_NAMES), positions: list(varint, MAX_NAMES) }),
+    ({ keys, positions }) => keys.length === positions.length,
+  ),
 });
 
 export const encodeAntiEntropy = FORMAT.write;

@@ -118,7 +118,11 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     this.#inspections = new Inspections(context, clock, identity);
     const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
     followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
-    this.moves = new RangeMoves({ parts, channel, turns, repair: this.#repair, isServing: () => this.isServing });
+    this.moves = new RangeMoves({
+      ...{ parts, channel, turns, repair: this.#repair },
+      isServing: () => this.isServing,
+      beatSoon: () => (this.isServing ? this.#pulse.beatSoon(clock.tick()) : undefined),
+    });
     const workers = { turns, repair: this.#repair, expiry: this.#expiry, collection: this.#collection };
     this.#pulse = connectPulse({ ...workers, node: this, clock, stall, sessions: this.#sessions, beat: this.#beat });
     this.#input = this.#newInput();

@@ -36,6 +36,26 @@ export function loadKey(store: Pick<Store, "load">, key: Key): LoadedKey {
   return resultAt(results, 0);
 }
 
+/** So few results stay in the processor's cache from one load to the next. */
+const KEYS_PER_LOAD = 64;
+const spareResults: LoadedKey[][] = [];
+
+/** Calls `visit` with the records of each key, without values. They are valid only during the call. */
+export function visitLoaded(
+  store: Pick<Store, "load">,
+  keys: readonly Key[],
+  visit: (key: Key, records: LoadedKey, at: number) => void,
+): void {
+  const results = spareResults.pop() ?? [];
+  let at = 0;
+  while (at < keys.length) {
+    const some = keys.slice(at, at + KEYS_PER_LOAD);
+    store.load(some, results, 0);
+    for (const key of some) visit(key, resultAt(results, at % KEYS_PER_LOAD), at++);
+  }
+  spareResults.push(results);
+}
+
 /** The record with the highest position. It has no meaning if the key has no record. */
 export function newestRecord({ slots, slot }: LoadedKey): SlotView {
   return slot[slots === 2 ? 1 : 0];

@@ -314,6 +314,14 @@ export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
     entries: keys.chain((all) => fc.tuple(...all.map(({ key, top }) => entryAt(top).map((entry) => ({ key, entry }))))),
     unsettled: names,
   }),
+  "poll-query": keys.chain((all) =>
+    fc.record({
+      loss: wide,
+      query: wide,
+      keys: fc.constant(all.map(({ key }) => key)),
+      positions: fc.constant(all.map(({ top }) => top)),
+    }),
+  ),
 });
 
 export const anyAntiEntropyMessage = fc.oneof(...Object.values(ANTI_ENTROPY_MESSAGES));

@@ -8,7 +8,7 @@ import { loadPLog } from "../../codec/key-records.js";
 import type { Context } from "../../paxos/context.js";
 import { type Entry, isAbsent } from "../../paxos/entry.js";
 import type { PLog } from "../../paxos/plog.js";
-import { loadKey, newestRecord } from "../../storage/loaded-key.js";
+import { loadKey, newestRecord, visitLoaded } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import { isPinning } from "../../values/transaction-fields.js";
 import type { OpenSlots } from "../gate/open-slots.js";
@@ -52,7 +52,6 @@ interface Batch {
 
 export class CopiedKeys {
   readonly #parts: CopiedKeysParts;
-  readonly #loaded: LoadedKey[] = [];
   readonly #writing = new Set<Key>();
   /** By token. */
   readonly #batches = new Map<number, Batch>();
@@ -81,17 +80,20 @@ export class CopiedKeys {
     if (!this.isOpen) return { stored: 0, singles: items };
     records.updateFreeSpace();
     const keys = items.map(({ key }) => key);
-    store.load(keys, this.#loaded, 0);
     const before = this.#writing.size;
-    const singles = items.filter((item, at) => this.#put(item, this.#loaded[at]) === "instance");
+    const singles: ChosenKey[] = [];
+    visitLoaded(store, keys, (_key, found, at) => {
+      const item = items[at];
+      if (item !== undefined && this.#put(item, found) === "instance") singles.push(item);
+    });
     return { stored: this.#writing.size - before, singles };
   }
 
-  #put(item: ChosenKey, found: LoadedKey | undefined): Verdict {
+  #put(item: ChosenKey, found: LoadedKey): Verdict {
     const { slots, ranges, isInUse } = this.#parts;
     const { key, entry } = item;
     if (!slots.isOpen(key) || ranges.databases.isFlushed(key, entry.position)) return "skip";
-    if (found === undefined || this.has(key) || isInUse(key)) return "instance";
+    if (this.has(key) || isInUse(key)) return "instance";
     const plog = this.#plogOf(key, found);
     if (plog === null) return "instance";
     const verdict = this.judge(item, plog, found.slots === 0 ? 0 : newestRecord(found).position);

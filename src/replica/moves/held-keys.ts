@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.js";
 import { heldState } from "../../codec/key-records.js";
 import type { Context } from "../../paxos/context.js";
-import { newestRecord } from "../../storage/loaded-key.js";
+import { newestRecord, visitLoaded } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
 import { newestOf, rangeOfBucket } from "../gate/survey.js";
@@ -13,7 +13,6 @@ export class HeldKeys implements RecordReader {
   readonly #store: Store;
   readonly #context: Context;
   readonly #ranges: HashRanges;
-  readonly #results: LoadedKey[] = [];
 
   constructor(store: Store, context: Context, ranges: HashRanges) {
     this.#store = store;
@@ -22,12 +21,7 @@ export class HeldKeys implements RecordReader {
   }
 
   visit(keys: readonly Key[], each: (key: Key, records: LoadedKey, at: number) => void): void {
-    this.#store.load(keys, this.#results, 0);
-    for (const [at, key] of keys.entries()) {
-      const records = this.#results[at];
-      if (records === undefined) continue;
-      each(key, records, at);
-    }
+    visitLoaded(this.#store, keys, each);
   }
 
   stateOf(key: Key, records: LoadedKey, wanted: Wanted): HeldKey | null {

@@ -7,8 +7,8 @@ import type { Key } from "../../base/key.js";
 import type { KeyEntry } from "../../codec/entry-page.js";
 import { RECORD_HEADER_BYTES } from "../../codec/record.js";
 import type { Context } from "../../paxos/context.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
+import { newestRecord, visitLoaded } from "../../storage/loaded-key.js";
+import type { Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
 import type { RecordWriter } from "../loop/record-writer.js";
 import type { TurnLoop } from "../loop/turn.js";
@@ -29,7 +29,6 @@ export interface ImportWriterParts {
 
 export class ImportWriter {
   readonly #parts: ImportWriterParts;
-  readonly #results: LoadedKey[] = [];
   /** Number of batches that are not durable yet. */
   #batches = 0;
 
@@ -46,7 +45,7 @@ export class ImportWriter {
   }
 
   /** See CopyHost in replica/moves/slot-copy.ts. */
-  write(given: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean {
+  write(given: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew = false): boolean {
     const { store, turns, context, index, ranges } = this.#parts;
     const entries = given.filter(({ key, entry }) => !ranges.databases.isFlushed(key, entry.position));
     // Another node's store may take larger values than this one.
@@ -66,7 +65,7 @@ export class ImportWriter {
       while (to < entries.length && (to === from || bytes < turns.maxBatchBytes)) bytes += sizeOf(entries[to++]);
       if (to > from + 1 && bytes > turns.maxBatchBytes) to--;
       const some = entries.slice(from, to);
-      submit((records) => this.#put(some, records));
+      submit((records) => this.#put(some, records, areNew));
       from = to;
     }
     if (dropped.length > 0) {
@@ -91,21 +90,17 @@ export class ImportWriter {
     });
   }
 
-  #put(entries: readonly KeyEntry[], records: Records): void {
-    const { store, turns, context, index: known } = this.#parts;
-    store.load(
-      entries.map(({ key }) => key),
-      this.#results,
-      0,
-    );
+  #put(entries: readonly KeyEntry[], records: Records, areNew: boolean): void {
+    const { store, turns, context, index } = this.#parts;
+    // A copy that was given up can have left a record at this position or a higher one.
+    visitLoaded(store, areNew ? [] : entries.map(({ key }) => key), (key, held, at) => {
+      const top = held.slots === 0 ? 0 : newestRecord(held).position;
+      if (held.corrupt || top >= (entries[at]?.entry.position ?? 0)) store.drop(key);
+    });
     const rights = { learner: false, votesFrom: 0, loss: context.lossAll };
-    for (const [at, { key, entry }] of entries.entries()) {
-      const held = this.#results[at];
-      const top = held === undefined || held.slots === 0 ? 0 : newestRecord(held).position;
-      // A copy that was given up can have left a record at this position or a higher one.
-      if (held?.corrupt === true || top >= entry.position) store.drop(key);
+    for (const { key, entry } of entries) {
       records.writeChosen(key, entry, rights);
-      known.note(key, turns.nextToken);
+      index.note(key, turns.nextToken);
     }
   }
 

@@ -57,6 +57,8 @@ export interface RangeMovesHost {
   readonly turns: TurnLoop;
   readonly repair: Repair;
   readonly isServing: () => boolean;
+  /** Ends the rest of the pulse. */
+  readonly beatSoon: () => void;
 }
 
 /** A range that this replica has frozen while the map says "close" (M5). */
@@ -168,7 +170,7 @@ export class RangeMoves implements MovingReplica {
   /** True if there is work that needs beats. */
   get isWorking(): boolean {
     if (!this.#open.isOn) return false;
-    if (this.#source.entries.isReadingAhead) return true;
+    if (this.#source.isWorking) return true;
     return (
       this.#copies.length > 0 || this.#host.turns.gate.waitsForSlots || this.#index.isWorking || this.#dropper.isWorking
     );
@@ -215,6 +217,11 @@ export class RangeMoves implements MovingReplica {
     this.#followCopies(map);
     this.#dropGone(map);
     this.#source.answerWaiting();
+    this.#wake();
+  }
+
+  #wake(): void {
+    if (this.isWorking) this.#host.beatSoon();
   }
 
   #rangesOf({ ranges }: ClusterMap): string {
@@ -304,11 +311,12 @@ export class RangeMoves implements MovingReplica {
         held: (keys) => this.#held.of(keys, "newest"),
         prepare: (some) => void this.#index.has(some),
         keysOf: (some) => (this.#index.has(some) ? this.#index.all(some) : null),
+        isEmpty: (some) => this.#index.has(some) && this.#index.count(some) === 0,
         digestOf: this.#index.digestOf.bind(this.#index),
-        write: (entries, dropped, done) => {
+        write: (entries, dropped, done, areNew) => {
           this.#pace.takeBulk(entries.length);
           this.#pace.takeBytes(bytesOfPage(entries));
-          return this.#writer.write(entries, dropped, done);
+          return this.#writer.write(entries, dropped, done, areNew);
         },
         isWriting: () => this.#writer.isWriting || turns.endedThrough < earlier,
         hasOpenLoss: () => context.lossOpen,
@@ -394,12 +402,12 @@ export class RangeMoves implements MovingReplica {
   /** The nodes that copy a slot do not know the load of this one. In the later stages of a move, clients wait for the answer. */
   #answerInTurn(slot: number, answer: () => void): void {
     const map = this.#map();
-    if (map === null || rangeOfSlot(map, slot)?.stage !== "copy") answer();
-    else {
-      this.#pace.account.whenFree(MOST_QUERY_WAIT_TICKS, () => {
-        if (this.#host.isServing()) answer();
-      });
-    }
+    const run = (): void => {
+      if (this.#host.isServing()) answer();
+      this.#wake();
+    };
+    if (map === null || rangeOfSlot(map, slot)?.stage !== "copy") run();
+    else this.#pace.account.whenFree(MOST_QUERY_WAIT_TICKS, run);
   }
 
   #continueCopies(step: (copy: SlotCopy) => void): void {
@@ -440,6 +448,7 @@ export class RangeMoves implements MovingReplica {
     // Clients would wait for the rest of the digest.
     const lacksDigest = token > 0 && range?.stage === "copy" && !this.#index.prepareDigest(slots, token);
     const copy = this.#copies.find((one) => one.slots.first === slots.first && one.slots.last === slots.last);
+    this.#wake();
     return {
       isWhole,
       isIndexed: isIndexed && !lacksDigest,

@@ -11,6 +11,7 @@ import type { Key } from "../../base/key.js";
 import { bytesOfPage, type KeyEntry } from "../../codec/entry-page.js";
 import { PAGE } from "../common/page-reader.js";
 import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/cluster-map.js";
+import { matchEntries } from "./entry-match.js";
 import {
   type EntriesReply,
   FIRST_PAGE,
@@ -47,13 +48,15 @@ export interface CopyHost {
   prepare(slots: SlotInterval): void;
   /** All keys of the slots that may have a record here. Null if they are not known yet. */
   keysOf(slots: SlotInterval): readonly Key[] | null;
+  /** True if it is known that the slots have no record here. */
+  isEmpty(slots: SlotInterval): boolean;
   /** Digest of what is recorded in the slots, for the attempt `token` to close them. Null if it is not known yet. */
   digestOf(slots: SlotInterval, token: number): string | null;
   /**
    * Stores `entries` as chosen, in place of all records of their keys, and deletes the records of the keys in
-   * `dropped`. Calls `done` when that is durable. Returns false if there is no space.
+   * `dropped`. Calls `done` when that is durable. Returns false if there is no space. `areNew`: no entry's key has a record.
    */
-  write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void): boolean;
+  write(entries: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew: boolean): boolean;
   /** True if this replica has lost all state and was not restored yet (P31). */
   hasOpenLoss(): boolean;
   /** True while this replica has a write that is not durable yet, in any of the slots that it is importing. */
@@ -90,7 +93,14 @@ interface Round {
   repeats: number;
   /** How often in succession the query could not be sent. */
   unsent: number;
-  /** All keys that the source has listed. */
+  /**
+   * The slots had no record here when the first list came, and this is a list of all keys. So nothing is compared or
+   * deleted. Null before that list.
+   */
+  isFirstCopy: boolean | null;
+  /** A write was refused, perhaps in part. */
+  hasRewrites: boolean;
+  /** All keys that the source has listed, unless this is a first copy. */
   readonly seen: Set<Key>;
   /** Keys that the source does not hold any more. */
   readonly gone: Key[];
@@ -219,6 +229,8 @@ export class SlotCopy {
       againTick: 0,
       repeats: 0,
       unsent: 0,
+      isFirstCopy: null,
+      hasRewrites: false,
       seen: new Set(),
       gone: [],
       wanted: [],
@@ -318,9 +330,10 @@ export class SlotCopy {
     round.isFinal &&= isFinal;
     round.from = next;
     round.changes ??= changes;
-    const held = this.#host.held(keys.map(({ key }) => key));
+    const isFirstCopy = (round.isFirstCopy ??= round.isComplete && this.#host.isEmpty(this.slots));
+    const held = isFirstCopy ? [] : this.#host.held(keys.map(({ key }) => key));
     for (const [i, listed] of keys.entries()) {
-      if (round.isComplete) round.seen.add(listed.key);
+      if (round.isComplete && !isFirstCopy) round.seen.add(listed.key);
       const own = held[i] ?? null;
       if (listed.hash === 0) {
         if (own !== null) round.gone.push(listed.key);
@@ -338,41 +351,33 @@ export class SlotCopy {
     if (sent?.type !== "entries-query") return;
     const round = this.#roundOf(query);
     if (round === null) return;
-    const asked = new Map<Key, HeldKey>();
-    for (const listed of sent.keys) asked.set(listed.key, listed);
     if (entries.length > 0)
       this.#fittingKeys = Math.max(1, Math.floor((PAGE.bytes * entries.length) / bytesOfPage(entries)));
     const isOwn = this.#isOwn(round);
-    const usable = entries.filter(({ key, entry }) => {
-      const listed = asked.get(key);
-      return listed !== undefined && (!isOwn || entry.position >= listed.position);
-    });
+    const { usable, rest, isAsListed } = matchEntries(sent.keys, entries, isOwn);
     if (isOwn && usable.length === 0) {
       this.#giveUp(); // this source must send all that it has listed
       return;
     }
-    if (this.#tick < this.#waitTick || !this.#write(usable, [])) {
+    if (this.#tick < this.#waitTick || !this.#write(usable, [], round.isFirstCopy === true && !round.hasRewrites)) {
+      round.hasRewrites = true;
       round.wanted.unshift(...sent.keys);
       return;
     }
-    for (const { key, entry } of usable) {
-      const listed = asked.get(key);
-      if (listed?.position !== entry.position || listed.hash !== entry.hash) round.isFinal = false;
-      asked.delete(key);
-    }
+    round.isFinal &&= isAsListed;
     // A large answer comes in parts, and the rest is asked for again. An empty answer means that the source has changed
     // since it listed the keys.
     if (usable.length === 0) {
       round.isFinal = false;
       round.hasGaps = true;
-    } else round.wanted.unshift(...asked.values());
+    } else round.wanted.unshift(...rest);
     this.#ask(round);
   }
 
   /** The round continues when the records are durable. False: there is no space, and the round asks again later. */
-  #write(entries: readonly KeyEntry[], dropped: readonly Key[]): boolean {
+  #write(entries: readonly KeyEntry[], dropped: readonly Key[], areNew = false): boolean {
     if (entries.length === 0 && dropped.length === 0) return true;
-    const isWritten = this.#host.write(entries, dropped, () => this.beat(this.#tick));
+    const isWritten = this.#host.write(entries, dropped, () => this.beat(this.#tick), areNew);
     if (!isWritten) this.#waitTick = this.#tick + this.#fullTicks;
     this.#fullTicks = isWritten ? FIRST_FULL_TICKS : Math.min(MAX_FULL_TICKS, this.#fullTicks * 2);
     return isWritten;
@@ -412,6 +417,7 @@ export class SlotCopy {
 
   /** Deletes what the source does not hold. Returns true if there is nothing to delete. */
   #clean(round: Round): boolean {
+    if (round.isFirstCopy === true) return true;
     const keys = round.isComplete ? this.#host.keysOf(this.slots) : round.gone;
     if (keys === null) return false; // the next beat tries again
     const others = keys.filter((key) => !round.seen.has(key));

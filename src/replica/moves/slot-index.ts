@@ -38,8 +38,6 @@ const LEAST_READ = 1 / 4;
  * slots.
  */
 const MOST_UNREAD = 4096;
-/** Keys that are loaded from the store at a time. */
-const KEYS_PER_LOAD = 32;
 /** The value of `slot` in a PagePlace that is in the list of changes. */
 const CHANGES = SLOTS;
 
@@ -132,9 +130,10 @@ export class SlotIndex {
     return true;
   }
 
-  /** True if `step` has to be called: to find keys, or to drop lists that nobody uses any more. */
+  /** True if `step` has to be called often. Otherwise it only drops lists that nobody uses any more. */
   get isWorking(): boolean {
-    return this.#hasLists || this.#wanted.length > 0;
+    if (this.#wanted.length > 0 || this.#walk !== null || this.#handles.isWalking) return true;
+    return this.#unread.size > 0 || this.#digest?.isComplete === false;
   }
 
   /** Notes that the batch `token` changes or deletes the record of the key. */
@@ -203,12 +202,10 @@ export class SlotIndex {
       if (token > 0 && !this.#host.hasEnded(token)) isDurable = false;
       else if (keys.push(key) >= limit) break;
     }
-    for (let at = 0; at < keys.length; at += KEYS_PER_LOAD) {
-      this.#host.held.visit(keys.slice(at, at + KEYS_PER_LOAD), (key, records) => {
-        this.#unread.delete(key);
-        this.#set(key, this.#host.held.stateOf(key, records, "newest"));
-      });
-    }
+    this.#host.held.visit(keys, (key, records) => {
+      this.#unread.delete(key);
+      this.#set(key, this.#host.held.stateOf(key, records, "newest"));
+    });
     return isDurable;
   }
 

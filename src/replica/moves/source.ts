@@ -27,6 +27,10 @@ export class Source {
     this.entries = new EntrySource(host);
   }
 
+  get isWorking(): boolean {
+    return this.#waiting.length > 0 || this.entries.isReadingAhead;
+  }
+
   onKeysQuery(from: Member, query: KeysQuery): void {
     const { group, open, isWhole } = this.#host;
     if (from.group === group) {

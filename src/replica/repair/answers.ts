@@ -12,10 +12,12 @@ import type {
   ListReply,
   Parts,
   PartsQuery,
+  PollQuery,
   StatesQuery,
 } from "../../codec/anti-entropy.js";
 import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
-import { emptyLoadedKey, loadKey, newestRecord } from "../../storage/loaded-key.js";
+import { isChosen } from "../../codec/record.js";
+import { emptyLoadedKey, loadKey, newestRecord, visitLoaded } from "../../storage/loaded-key.js";
 import { type Span, spanOfPart } from "../../storage/parts.js";
 import type { KeyVisitor, LoadedKey, Store } from "../../storage/store.js";
 import type { OpenSlots } from "../gate/open-slots.js";
@@ -55,7 +57,7 @@ export function answerList(
   context: LoadContext,
   ranges: HashRanges,
   slots: OpenSlots,
-  query: ListQuery | PartsQuery | StatesQuery,
+  query: ListQuery | PartsQuery | PollQuery | StatesQuery,
   busy: boolean,
 ): ListReply {
   const keys: KeyState[] = [];
@@ -68,7 +70,7 @@ export function answerList(
     keys.push(stateOf(key, top, held));
   };
   let next = 0n;
-  if (query.type === "states-query") visitKeys(store, query.keys, add);
+  if ("keys" in query) visitKeys(store, context, query, add);
   else {
     for (const [from, until] of spansOf(store, query)) {
       if (until <= query.after || next !== 0n) continue;
@@ -86,18 +88,20 @@ export function spansOf(store: Store, keys: Parts | Pick<ListQuery, "first" | "e
   return [[store.placeOfBucket(keys.first), store.placeOfBucket(keys.end)]];
 }
 
-const loaded: LoadedKey[] = [];
-
-/** Like an iteration, over those of `keys` that the store holds. */
-function visitKeys(store: Store, keys: readonly Key[], visit: KeyVisitor): void {
-  store.load(keys, loaded, 0);
-  for (const [at, key] of keys.entries()) {
-    const records = loaded[at];
-    if (records === undefined || (records.slots === 0 && !records.corrupt)) continue;
+/** Like an iteration, over those of the named keys that the store holds and that belong into the answer. */
+function visitKeys(store: Store, context: LoadContext, query: PollQuery | StatesQuery, visit: KeyVisitor): void {
+  const positions = query.type === "poll-query" ? query.positions : [];
+  visitLoaded(store, query.keys, (key, records, at) => {
+    if (records.slots === 0 && !records.corrupt) return;
     const { position, header } = newestRecord(records);
-    if (records.slots > 0) visit(key, position, header);
-    else visit(key, 1, new Uint8Array(header.length));
-  }
+    if (records.slots === 0) visit(key, 1, new Uint8Array(header.length));
+    else if (records.corrupt || position > (positions[at] ?? 0) || !isChosenWithVote(position, header, context))
+      visit(key, position, header);
+  });
+}
+
+function isChosenWithVote(position: number, header: Uint8Array, context: LoadContext): boolean {
+  return isChosen(header) && heldState(position, header, context)?.votes === true;
 }
 
 /** A key with an unreadable header has a learner's state. This replica may have voted at positions up to `top`. */

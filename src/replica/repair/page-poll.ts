@@ -24,7 +24,7 @@ export class PagePoll {
     return this.#page.isPoll && this.#silent.size > 0;
   }
 
-  /** A list has the keys that its sender holds, in the order of the page. Any other list is no answer. */
+  /** A list has at least the keys that stand against a vote, in the order of the page. Any other list is no answer. */
   onList(peer: ReplicaId, { keys: states, open }: Pick<ListReply, "keys" | "open">): void {
     let at = 0;
     for (const { key, entry } of this.#page.entries) {

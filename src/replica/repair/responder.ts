@@ -4,6 +4,7 @@ import type {
   ListQuery,
   PageQuery,
   PartsQuery,
+  PollQuery,
   StatesQuery,
   SumsQuery,
 } from "../../codec/anti-entropy.js";
@@ -18,11 +19,11 @@ const ANSWER_TICKS = 2000;
 
 type Query = Extract<AntiEntropyMessage, { readonly type: `${string}-query` }>;
 /** The answer to such a query can be part of a poll (P31). */
-type PollQuery = ListQuery | PageQuery | PartsQuery | StatesQuery | SumsQuery;
+type Question = ListQuery | PageQuery | PartsQuery | PollQuery | StatesQuery | SumsQuery;
 
 interface Deferred {
   readonly peer: ReplicaId;
-  readonly message: PollQuery;
+  readonly message: Question;
   readonly boundLoss: number;
   readonly untilTick: number;
 }
@@ -54,6 +55,7 @@ export class Responder {
       case "list-query":
       case "page-query":
       case "parts-query":
+      case "poll-query":
       case "states-query":
       case "sums-query":
         if (message.loss !== boundLoss) return;
@@ -72,7 +74,7 @@ export class Responder {
     }
   }
 
-  #answer(message: Exclude<PollQuery, PageQuery>): AntiEntropyMessage {
+  #answer(message: Exclude<Question, PageQuery>): AntiEntropyMessage {
     const { store, context, ranges, slots } = this.#host;
     const busy = this.#host.hasPressure();
     if (message.type !== "sums-query") return answerList(store, context, ranges, slots, message, busy);
@@ -82,7 +84,7 @@ export class Responder {
   }
 
   /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
-  mustWait(peer: ReplicaId, query: PollQuery): boolean {
+  mustWait(peer: ReplicaId, query: Question): boolean {
     const { ranges, slots } = this.#host;
     const [first, end] = bucketsOf(query);
     return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
@@ -108,9 +110,9 @@ export class Responder {
   }
 }
 
-function bucketsOf(query: PollQuery): readonly [first: number, end: number] {
+function bucketsOf(query: Question): readonly [first: number, end: number] {
   if (query.type === "list-query") return [query.first, query.end];
-  if (query.type === "states-query" || query.type === "page-query") return [0, DIGEST_BUCKETS];
+  if ("keys" in query) return [0, DIGEST_BUCKETS];
   const [numbers, perBucket] = query.type === "sums-query" ? [query.buckets, 1] : [query.numbers, 2 ** query.bits];
   return [Math.floor((numbers[0] ?? 0) / perBucket), Math.floor((numbers.at(-1) ?? 0) / perBucket) + 1];
 }

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.js";
 import type { ListReply, PageReply } from "../../codec/anti-entropy.js";
-import { bytesOfPage } from "../../codec/entry-page.js";
+import { bytesOfPage, type KeyEntry } from "../../codec/entry-page.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { PAGE } from "../common/page-reader.js";
@@ -104,8 +104,7 @@ export class Stream {
     if (entries.length === 0) return;
     const query = this.#options.newQuery();
     const others = context.peerOrder.filter((peer) => peer !== from);
-    const keys = page.isPoll ? entries.map(({ key }) => key) : [];
-    if (page.isPoll) for (const peer of others) this.#host.send(peer, { type: "states-query", loss, query, keys });
+    if (page.isPoll) for (const peer of others) this.#poll(peer, query, entries);
     const [poll, untilTick] = [new PagePoll(page, others), context.tick + ANSWER_TICKS];
     this.#arrived.push({
       from,
@@ -117,6 +116,13 @@ export class Stream {
       items: null,
       singles: [],
     });
+  }
+
+  #poll(peer: ReplicaId, query: number, entries: readonly KeyEntry[]): void {
+    const question = { loss: this.#loss, query, keys: entries.map(({ key }) => key) };
+    const positions = entries.map(({ entry }) => entry.position);
+    if (this.#host.knowsStreams(peer)) this.#host.send(peer, { type: "poll-query", ...question, positions });
+    else this.#host.send(peer, { type: "states-query", ...question });
   }
 
   onList(peer: ReplicaId, reply: ListReply): void {

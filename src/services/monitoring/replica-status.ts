@@ -1,5 +1,6 @@
 /** The state of this node's replica, for people, tools and `plogdb cluster status`. */
-import { type GroupStats, needsDecision, type PeerView } from "../../node/index.js";
+import type { GroupStats, PeerView } from "../../node/index.js";
+import { needsDecision } from "../../replica/repair/findings.js";
 import type { ReplicaService } from "../../replica/service.js";
 import { hasMajority } from "../../replica/stats/peer-view.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";

@@ -2,6 +2,7 @@
  * An iteration over the keys of a native store. It holds the engine's cursor and decodes the keys from the buffer that
  * each native call returns.
  */
+import { shortText } from "../../base/cursor.js";
 import { rawKey } from "../../base/key.js";
 import type { OpenHandle } from "./addon.js";
 import { LAYOUT } from "./layout.js";
@@ -36,14 +37,15 @@ export class NativeCursor implements Cursor {
 }
 
 export function visitScanned(packed: ArrayBuffer, visit: KeyVisitor): void {
-  const scanned = Buffer.from(packed);
+  if (packed.byteLength === 0) return;
+  const [scanned, view] = [Buffer.from(packed), new DataView(packed)];
   let at = 0;
   while (at < scanned.length) {
-    const keyBytes = scanned.readUInt32LE(at + LAYOUT.scanKeyBytes);
     const keyAt = at + LAYOUT.scanFixedBytes;
-    const key = rawKey(scanned.toString("latin1", keyAt, keyAt + keyBytes));
-    const position = scanned.readDoubleLE(at + LAYOUT.scanPosition);
-    visit(key, position, scanned.subarray(at + LAYOUT.scanHeader, at + LAYOUT.scanHeader + HEADER_BYTES));
-    at = Math.ceil((keyAt + keyBytes) / 8) * 8;
+    const end = keyAt + view.getUint32(at + LAYOUT.scanKeyBytes, true);
+    const key = rawKey(shortText(scanned, keyAt, end) ?? scanned.toString("latin1", keyAt, end));
+    const header = new Uint8Array(packed, at + LAYOUT.scanHeader, HEADER_BYTES);
+    visit(key, view.getFloat64(at + LAYOUT.scanPosition, true), header);
+    at = Math.ceil(end / 8) * 8;
   }
 }

@@ -79,6 +79,7 @@ class Copier implements CopyHost {
 
   readonly held = (keys: readonly Key[]): (HeldKey | null)[] => keys.map((one) => held(this.records, one));
   readonly keysOf = (): Key[] => [...this.records.keys()];
+  readonly isEmpty = (): boolean => this.records.size === 0;
   readonly digestOf = (): string => digestOf(this.records);
   readonly hasOpenLoss = (): boolean => false;
   readonly isWriting = (): boolean => this.#unsaved.length > 0;

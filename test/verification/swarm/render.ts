@@ -104,6 +104,7 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
       return `digests from ${message.first} on`;
     case "list-query":
       return `asks for the keys of buckets ${message.first} to ${message.end}, loss ${message.loss}`;
+    case "poll-query":
     case "states-query":
       return `asks for the states of ${message.keys.length} keys, loss ${message.loss}`;
     case "sums-query":

@@ -71,12 +71,12 @@ export function judgeAvailability(node: Services, groups: readonly NodeStats[]):
   if (serving.length < groups.length) return "partial";
   if (map.isDrained(config.nodeId) || vitals.isOnSickLeave) return "drained";
   const isSlow = groups.some(
-    ({ peers, incarnation, diskRotates, cacheLoadRatio, hasCompared }) =>
+    ({ peers, diskRotates, cacheLoadRatio, hasCompared }) =>
       peers.some((peer) => peer.state === "self" && peer.isSlow) ||
-      (diskRotates === 1 && (cacheLoadRatio < 1 || (peers.length > 1 && !hasCompared))) ||
-      (incarnation > 1 && !settledCheck(node).ok),
+      (diskRotates === 1 && (cacheLoadRatio < 1 || (peers.length > 1 && !hasCompared))),
   );
-  return isSlow ? "slow" : "ready";
+  const hasRestarted = groups.some(({ incarnation }) => incarnation > 1);
+  return isSlow || (hasRestarted && !settledCheck(node).ok) ? "slow" : "ready";
 }
 
 interface Peer {
