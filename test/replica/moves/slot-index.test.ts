@@ -197,9 +197,10 @@ it("forgets everything when nobody has asked for a minute, and begins anew later
   const place = index.page(ALL, FIRST_PAGE, 10)?.next;
   index.step(100, 1000);
   index.step(100, 50_000);
-  expect(index.isWorking).toBe(true);
+  expect(index.isComplete(ALL)).toBe(true);
+  expect(index.isWorking, "complete lists let the replica rest").toBe(false);
   index.step(100, 70_000);
-  expect(index.isWorking).toBe(false);
+  expect(index.isComplete(ALL)).toBe(false);
   indexed.put(userKey("new"));
   expect(index.count(ALL)).toBe(0);
   indexed.runUntilComplete();
