@@ -21,9 +21,10 @@ import { Settler } from "./settler.js";
 import { Stream } from "./stream.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 
-/** A store with up to this many keys is compared in one chunk. */
+/** The default of `manyKeys`. */
 const SMALL_KEYS = 2000;
-const CHUNK_BUCKETS = 4096;
+/** Each chunk takes some round trips. Only filled buckets travel, so a chunk of a small store has more buckets. */
+const CHUNK = { leastBuckets: 4096, keys: 8192 } as const;
 const MAX_JOBS = 16;
 /** No further range is listed while this many keys wait for the pace. */
 const MAX_BACKLOG = 128;
@@ -396,9 +397,9 @@ export class AntiEntropy {
 
   #nextChunk(pass: Pass): void {
     const { context, store } = this.#host;
-    const isSmall = Math.max(store.stats().keys, this.#mostKeys) <= SMALL_KEYS;
+    const chunks = 2 ** Math.ceil(Math.log2(Math.max(store.stats().keys, this.#mostKeys, CHUNK.keys) / CHUNK.keys));
     pass.chunk = pass.chunkEnd;
-    pass.chunkEnd = isSmall ? DIGEST_BUCKETS : Math.min(DIGEST_BUCKETS, pass.chunk + CHUNK_BUCKETS);
+    pass.chunkEnd = Math.min(DIGEST_BUCKETS, pass.chunk + Math.max(CHUNK.leastBuckets, DIGEST_BUCKETS / chunks));
     pass.search = null;
     pass.ranges = pass.narrowing = null;
     pass.digests.clear();

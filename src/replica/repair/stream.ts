@@ -13,7 +13,9 @@ import type { AntiEntropyHost } from "./host.js";
 import { PagePoll } from "./page-poll.js";
 import { MAX_PAGES } from "./stream-source.js";
 
-/** Pages that one step asks for, and stores, if the budget allows. So the turns of both sides stay short. */
+/** Keys that one step stores, if the budget allows. So its turn stays short. */
+const STEP_KEYS = 2 * PAGE.keys;
+/** Pages that one step asks for. Beside clients it is one, so that the turns of the source stay short. */
 const STEP_PAGES = 2;
 /** Pages under way, unless nothing was stored for IDLE_TICKS. */
 const USUAL_PAGES = 6;
@@ -42,6 +44,7 @@ interface Arrived {
   readonly query: number;
   readonly poll: PagePoll;
   readonly untilTick: number;
+  readonly keys: number;
   readonly bytes: number;
   readonly progress: number;
   /** What is left to store. Null until the poll has ended. */
@@ -91,8 +94,7 @@ export class Stream {
   }
 
   onPage(from: ReplicaId, page: PageReply): void {
-    const { context } = this.#host;
-    const { loss, rest, entries, progress } = page;
+    const { loss, rest, entries } = page;
     if (from !== this.#sources[0] || page.stream !== this.#number || loss !== this.#loss) return;
     if (rest === "declined") {
       this.onGone(from);
@@ -101,7 +103,14 @@ export class Stream {
     this.#queries = Math.max(0, this.#queries - 1);
     this.#silentTick = null;
     if (this.#rest !== "none") this.#rest = rest;
-    if (entries.length === 0) return;
+    if (entries.length > 0) this.#take(from, page);
+    // A node with a long wait for its processor has few beats. So each page makes room for the next one.
+    if (this.#rest === "some" && !this.#host.isBusy()) this.#ask(from, 1);
+  }
+
+  #take(from: ReplicaId, page: PageReply): void {
+    const { context } = this.#host;
+    const { entries, progress } = page;
     const query = this.#options.newQuery();
     const others = context.peerOrder.filter((peer) => peer !== from);
     if (page.isPoll) for (const peer of others) this.#poll(peer, query, entries);
@@ -112,6 +121,7 @@ export class Stream {
       poll,
       untilTick,
       progress,
+      keys: entries.length,
       bytes: bytesOfPage(entries),
       items: null,
       singles: [],
@@ -141,16 +151,21 @@ export class Stream {
 
   drive(): void {
     if (this.isOver) return;
-    for (let pages = 0; pages < STEP_PAGES && this.#arrived[0] !== undefined && this.#store(this.#arrived[0]); pages++)
-      this.progress = this.#arrived.shift()?.progress ?? 0;
+    for (let keys = 0; keys < STEP_KEYS; ) {
+      const [page] = this.#arrived;
+      if (page === undefined || !this.#store(page)) break;
+      this.#arrived.shift();
+      this.progress = page.progress;
+      keys += page.keys;
+    }
     const [source] = this.#sources;
     if (source === undefined || this.#rest === "none") return;
     const isSilent = this.#silentTick !== null && this.#host.context.tick > this.#silentTick + SILENCE_TICKS;
     if (isSilent || !this.#host.isReady(source)) this.onGone(source);
-    else this.#ask(source);
+    else this.#ask(source, this.#host.pace.hasClients ? 1 : STEP_PAGES);
   }
 
-  #ask(source: ReplicaId): void {
+  #ask(source: ReplicaId, pages: number): void {
     const { context, pace } = this.#host;
     if (context.tick >= this.#askedTick + ANSWER_TICKS) this.#queries = 0;
     if (this.#arrived.reduce((sum, { bytes }) => sum + bytes, 0) > MAX_WAITING.bytes) return;
@@ -160,7 +175,7 @@ export class Stream {
     const free = (isFirst ? 1 : MAX_PAGES) - this.#queries - this.#arrived.length;
     const { lacking, sample } = this.#options;
     const query = { loss: this.#loss, stream: this.#number, lacking, sample: isFirst ? sample : [] };
-    for (let left = Math.min(free, pace.hasClients ? 1 : STEP_PAGES); left > 0 && pace.mayList; left--) {
+    for (let left = Math.min(free, pages); left > 0 && pace.mayList; left--) {
       const keys = pace.pageKeys;
       if (!this.#host.send(source, { type: "page-query", ...query, keys, isPoll: this.#options.isPoll() })) return;
       pace.takeListed(keys);
