@@ -126,7 +126,7 @@ it.each([false, true])("says that it must begin anew if it could not keep the ve
 });
 
 /** A watch without `initial` that has noted the key "a". */
-function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0 }) {
+function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0, before = (_: PrefixWatch): void => {} }) {
   const time = new VirtualTime();
   const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
   const content = { kind: "string", value: Uint8Array.of(1), expiryMs: 0 } as const;
@@ -147,6 +147,7 @@ function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0 }) {
     { initial: false },
   );
   watch.take((states) => events.push(...states.map(({ version }) => `version ${version}`)));
+  before(watch);
   time.runUntil(1e6);
   return { time, watch, entries, events };
 }
@@ -157,6 +158,19 @@ it.each([false, true])("trusts a noted version unless a listing came first (over
   watch.onGap();
   time.runUntil(2e6);
   expect(events).toEqual(isOvertaken ? ["version 1"] : []);
+});
+
+it.each([
+  ["a version, after a listing came first", true, 1],
+  ["no version", false, Infinity],
+])("yields a key that a call has shown with %s, but only after a gap", (_, isOvertaken, version) => {
+  const show = (watch: PrefixWatch): void => watch.onShown(userKey("a"), version);
+  const { time, watch, events } = plainWatch({ isOvertaken, before: show });
+  expect(events).toEqual([]);
+  watch.onGap();
+  time.runUntil(2e6);
+  expect(events).toEqual(["version 1"]);
+  expect(plainWatch({ isOvertaken, before: (early) => [show(early), early.onGap()] }).events).toEqual(["version 1"]);
 });
 
 it("catches up with more than a million keys if it has the memory", { tags: "slow" }, () => {

@@ -15,7 +15,8 @@ import { releases, unpackProgram } from "./programs.js";
 const RELEASE = releases.at(-1) ?? "";
 const STORAGE = "{ size: 64MiB }";
 const SLOWLY = "repair: { keys: 1 }";
-const KEYS = Array.from({ length: 1500 }, (_, at) => `key:${at}`);
+/** Enough for a stream (P37). */
+const KEYS = Array.from({ length: 2500 }, (_, at) => `key:${at}`);
 /** Too many for a list without pages. */
 const ELEMENTS = Array.from({ length: 300 }, (_, at) => String(at).padEnd(100));
 const LISTS = ["a", "b", "c", "d"];
@@ -131,7 +132,7 @@ describe.runIf(releases.length > 0)(`an upgrade from ${RELEASE}`, { tags: "long"
     }),
   );
 
-  it.each(["n1 n2 n3", "n3", "n1 n2"])("of %s in the middle of the repair of n3", (names) =>
+  it.each(["n1 n2 n3", "n3", "n1 n2", "n1 n3"])("of %s in the middle of the repair of n3", (names) =>
     withOldCluster(async (cluster, contents) => {
       const n3 = cluster.node(2);
       await n3.kill();

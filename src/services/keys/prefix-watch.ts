@@ -71,6 +71,8 @@ export class PrefixWatch {
   #unlisted: NameSpan[];
   #isListing = false;
   #hasGap = false;
+  /** Until the first gap, every change was reported. */
+  #hadGap = false;
   /** The first listing runs, and only notes versions. */
   #isNoting: boolean;
   #hasListedAll = false;
@@ -115,8 +117,9 @@ export class PrefixWatch {
     if (this.#hasInitial || this.#known === null || !key.startsWith(this.#span.low)) return;
     if (this.#known.get(key) !== undefined) return;
     const willBeListed = this.#unlisted.some(({ low, high }) => low <= key && key < high);
+    const isFromStart = willBeListed && this.#isNoting && this.#host.isOvertaken?.() !== true;
     if (version === 0) this.#remember(key, NAMED);
-    else this.#remember(key, willBeListed && this.#isNoting ? -version : UNSURE);
+    else this.#remember(key, isFromStart ? -version : UNSURE);
     if (willBeListed) return;
     this.#suspects.add(key); // the answer may be older than the last listing
     this.#schedule();
@@ -124,7 +127,7 @@ export class PrefixWatch {
 
   onGap(): void {
     if (this.#isClosed) return;
-    this.#hasGap = true;
+    this.#hasGap = this.#hadGap = true;
     if (this.#host.isOvertaken?.() === true) this.#isNoting = false; // the caller may lack what it finds from now on
     // Such a read can bring a state from before the gap, and after the listing has passed its key.
     for (const key of this.#reading?.keys() ?? []) this.#suspects.add(key);
@@ -221,6 +224,7 @@ export class PrefixWatch {
       const known = this.#known?.get(key);
       if (known === undefined && this.#isNoting) this.#remember(key, isOvertaken ? UNSURE : -version);
       else if (known === NAMED && this.#isNoting) this.#remember(key, UNSURE);
+      else if (known === UNSURE && this.#isNoting && !this.#hadGap) continue;
       else if (known === undefined || Math.abs(known) !== version) this.#suspects.add(key);
     }
     for (const key of this.missingIn({ ...span, high: rest?.low ?? span.high }, entries)) this.#suspects.add(key);

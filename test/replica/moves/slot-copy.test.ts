@@ -46,6 +46,8 @@ class Copier implements CopyHost {
   readonly #unsaved: (() => void)[] = [];
   /** The disk takes its time: writes do not become durable. */
   isSlow = false;
+  /** So many writes find space only for their first entry. */
+  refusals = 0;
   /** Replicas that no connection leads to. */
   readonly dead = new Set<number>();
   #numbers = 0;
@@ -88,8 +90,16 @@ class Copier implements CopyHost {
   readonly mayFetch = (): boolean => true;
   readonly newNumber = (): number => ++this.#numbers;
 
-  write(entries: readonly { key: Key; entry: Entry }[], dropped: readonly Key[], done: () => void): boolean {
-    for (const one of entries) this.records.set(one.key, one.entry);
+  write(
+    entries: readonly { key: Key; entry: Entry }[],
+    dropped: readonly Key[],
+    done: () => void,
+    areNew: boolean,
+  ): boolean {
+    if (areNew) expect(entries.filter((one) => this.records.has(one.key))).toEqual([]);
+    const fits = this.refusals-- <= 0;
+    for (const one of entries.slice(0, fits ? undefined : 1)) this.records.set(one.key, one.entry);
+    if (!fits) return false;
     for (const one of dropped) this.records.delete(one);
     this.#unsaved.push(done);
     return true;
@@ -130,6 +140,14 @@ describe("a range that stays closed", () => {
     copier.runUntil(() => copier.copy.digest === content.digest);
     copier.follow({ stage: "take", content });
     expect(copier.imported).toEqual([[{ ...SLOTS, horizon: 3 }]]);
+  });
+
+  it("is copied whole after a write that found space only for a part", () => {
+    const two: Records = new Map([...newest, [userKey("other"), entry(1, "v")]]);
+    const copier = new Copier([two, two, two]);
+    copier.refusals = 1;
+    copier.follow({});
+    copier.runUntil(() => copier.copy.digest === digestOf(two));
   });
 
   it("is copied with several pages on their way to the disk", () => {

@@ -3,7 +3,6 @@ import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.js";
 import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import type { Context } from "../../../src/paxos/context.js";
 import type { RecordWrite } from "../../../src/paxos/effects.js";
 import { makeEntry } from "../../../src/paxos/entry.js";
 import type { OpenSlots } from "../../../src/replica/gate/open-slots.js";
@@ -28,6 +27,7 @@ function chosenAt(position: number, more: Partial<RecordWrite> = {}): RecordWrit
   };
 }
 
+const DAMAGED = "has a damaged record";
 const promised = { round: 1, replica: 1, incarnation: 1 };
 const PROMISE = chosenAt(8, { floor: 7, entry: null, chosen: false, promised, baseHash: entryAt(7).hash });
 
@@ -40,11 +40,13 @@ it.each([
   ["is a learner for the key", [chosenAt(7, { learner: true })], false, 1, null],
   ["votes only from a later position on", [chosenAt(7, { votesFrom: 9 })], false, 1, null],
   ["has the record from before its loss", [chosenAt(7, { loss: 0 })], false, 1, null],
+  [DAMAGED, [chosenAt(7)], false, 1, null],
   ["may have lost the key", [], true, 0, null],
-])("a peer that %s", (_, records, lossOpen, listed, votesFrom) => {
+])("a peer that %s", (name, records, lossOpen, listed, votesFrom) => {
   const later: (() => void)[] = [];
+  const disk = new MemoryDisk("0".repeat(32));
   const store = openMemoryStore(
-    { disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: (run) => void later.push(run) },
+    { disk, nodeId: "n1", schedule: (run) => void later.push(run) },
     { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore },
   );
   for (const record of records) {
@@ -54,9 +56,10 @@ it.each([
   }
   store.submit();
   for (const run of later) run();
+  if (name === DAMAGED) expect(disk.corrupt(key, 7)).toBe(true);
   const answer = answerList(
     store,
-    { replicas: 3, loss: 1, lossAll: 1, lossOpen } as Context,
+    { replicas: 3, loss: 1, lossAll: 1, lossOpen },
     { horizonOf: () => 0 } as unknown as HashRanges,
     { isOpen: () => true } as unknown as OpenSlots,
     { type: "poll-query", loss: 1, query: 1, keys: [key], positions: [7] },

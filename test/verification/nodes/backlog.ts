@@ -228,7 +228,10 @@ export class BacklogWorkload implements Workload {
           yield* this.#ask([["MULTI"], ["EXISTS", key], ["EXEC"]], host),
           yield* this.#ask([["EXISTS", key]], host),
         );
-      const seen = replies.flat().join("");
+      const seen = replies
+        .flat()
+        .map((reply) => JSON.stringify(reply))
+        .join("");
       if (!/^1*0*$/.test(seen)) this.#world.report("backlog", `the expired ${key.slice(0, 10)} is read as ${seen}`);
       if (seen.startsWith("1")) this.#world.count("expired key beside a dead node");
     }
