@@ -11,7 +11,7 @@ import { databaseKey, type Key } from "../../base/key.js";
 import { isStructure, readKeyValues } from "../../codec/key-value.js";
 import type { LoadedPage, PageRefusal } from "../../executor/pages/pages.js";
 import type { ReachedParts } from "../../executor/reach.js";
-import type { CommitOutcome, Loaded } from "../../executor/transactions/commits.js";
+import type { CommitOutcome, Loaded, LoadKind } from "../../executor/transactions/commits.js";
 import type { Content, KeyState } from "../../values/content.js";
 import { LimitError } from "../../values/errors.js";
 import { decodePage, garbageOf, type Page, PAGE_MISS, type Sealed, Tree } from "../../values/structures/tree.js";
@@ -57,14 +57,14 @@ export class StructureWrites {
     this.#host = host;
   }
 
-  /** Writes structures of one part each. One round trip reads all their keys, and their commits share a flush. */
+  /** Writes structures of one part each. Their commits share a flush. */
   async writeAll({ replaces }: RequestOf<"write-all">, bytes: Uint8Array): Promise<ShortAnswer> {
     const all = readKeyValues(bytes);
     const items = (all ?? []).filter(isStructure).filter(({ value }) => isLastPart(value));
     const keys = items.map(({ database, key }) => databaseKey(database, key));
     if (new Set(keys).size !== all?.length || keys.length > MOST_NAMES)
       return { problem: `ERR these bytes are not up to ${MOST_NAMES} whole structures of different keys` };
-    const bases = keys.length === 0 ? [] : await this.#load(keys);
+    const bases = keys.length === 0 ? [] : await this.#basesOf(keys);
     const written = items.map(({ database, key: name, kind, expiryMs, value }, at) => {
       const key = keys[at] ?? databaseKey(database, name);
       return this.#write(
@@ -83,9 +83,15 @@ export class StructureWrites {
     return this.#write(request, bytes, this.#take(request.session));
   }
 
+  /** Usually the keys are new. That needs no strong read, because a commit checks its base. */
+  async #basesOf(keys: readonly Key[]): Promise<readonly Loaded[]> {
+    const past = await this.#load(keys, "past");
+    return past.every((one) => one.status === "ok" && one.content === null) ? past : this.#load(keys);
+  }
+
   /** The states of the first keys. */
-  #load(keys: readonly Key[]): Promise<readonly Loaded[]> {
-    return new Promise((resolve) => this.#host.commits.load(keys, "strong", resolve));
+  #load(keys: readonly Key[], how: LoadKind = "strong"): Promise<readonly Loaded[]> {
+    return new Promise((resolve) => this.#host.commits.load(keys, how, resolve));
   }
 
   async #write(request: RequestOf<"write">, bytes: Uint8Array, session?: Session, base?: Loaded): Promise<ShortAnswer> {

@@ -1,11 +1,14 @@
 /** Gathers the small structures that a restore or import writes at the same time, and sends many with one request. */
-import { MOST_NAMES, WRITTEN } from "../../../backup/cluster/calls.js";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { WRITTEN } from "../../../backup/cluster/calls.js";
 import { ByteWriter } from "../../../base/cursor.js";
-import { groupedBy } from "../../../base/lists.js";
 import { type KeyValue, writeKeyValue } from "../../../codec/key-value.js";
 
 /** A structure is small if it has one part of at most this size. */
 export const SMALL_PART_BYTES = 4 << 10;
+
+/** A node proposes all structures of a request at once. With more of them, its rounds would time out and be repeated. */
+const PER_WAY = { requests: 2, structuresEach: 96 } as const;
 
 type Written = (typeof WRITTEN)[number];
 
@@ -14,6 +17,11 @@ interface Waiting {
   readonly replaces: boolean;
   readonly resolve: (written: Written) => void;
   readonly reject: (error: unknown) => void;
+}
+
+interface Way {
+  readonly waiting: Waiting[];
+  requests: number;
 }
 
 export interface StructureSender {
@@ -25,7 +33,7 @@ export interface StructureSender {
 
 export class SmallStructures {
   readonly #sender: StructureSender;
-  readonly #waiting: Waiting[] = [];
+  readonly #ways = new Map<number, Way>();
 
   constructor(sender: StructureSender) {
     this.#sender = sender;
@@ -33,15 +41,20 @@ export class SmallStructures {
 
   /** After "again", the caller writes the structure alone. */
   write(item: KeyValue, replaces: boolean): Promise<Written> {
+    const number = 2 * this.#sender.wayOf(item) + Number(replaces);
+    const way = this.#ways.get(number) ?? { waiting: [], requests: 0 };
+    this.#ways.set(number, way);
     return new Promise((resolve, reject) => {
-      if (this.#waiting.push({ item, replaces, resolve, reject }) === 1) setImmediate(() => this.#flush());
+      way.waiting.push({ item, replaces, resolve, reject });
+      if (way.requests < PER_WAY.requests) void this.#drain(way);
     });
   }
 
-  #flush(): void {
-    const wayOf = ({ item, replaces }: Waiting): number => 2 * this.#sender.wayOf(item) + Number(replaces);
-    for (const all of groupedBy(this.#waiting.splice(0), wayOf).values())
-      while (all.length > 0) void this.#send(all.splice(0, MOST_NAMES));
+  async #drain(way: Way): Promise<void> {
+    way.requests++;
+    await nextTurn();
+    while (way.waiting.length > 0) await this.#send(way.waiting.splice(0, PER_WAY.structuresEach));
+    way.requests--;
   }
 
   async #send(some: readonly Waiting[]): Promise<void> {
