@@ -125,8 +125,16 @@ it.each([false, true])("says that it must begin anew if it could not keep the ve
   expect(failures.join()).toContain("begin a new watch");
 });
 
+interface PlainOptions {
+  readonly isOvertaken?: boolean;
+  readonly freeBytes?: number;
+  readonly more?: number;
+  /** Runs before the first listing. */
+  readonly before?: (watch: PrefixWatch) => unknown;
+}
+
 /** A watch without `initial` that has noted the key "a". */
-function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0, before = (_: PrefixWatch): void => {} }) {
+function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0, before }: PlainOptions) {
   const time = new VirtualTime();
   const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
   const content = { kind: "string", value: Uint8Array.of(1), expiryMs: 0 } as const;
@@ -147,7 +155,7 @@ function plainWatch({ isOvertaken = false, freeBytes = Infinity, more = 0, befor
     { initial: false },
   );
   watch.take((states) => events.push(...states.map(({ version }) => `version ${version}`)));
-  before(watch);
+  before?.(watch);
   time.runUntil(1e6);
   return { time, watch, entries, events };
 }
