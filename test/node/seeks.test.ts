@@ -104,6 +104,7 @@ describe("after a restart", () => {
 
   it.each([6000, 0])("a write reads only what its result depends on (%i ms before the crash)", (restMs) => {
     const scene = new Scene(SMALL_CACHE, restMs);
+    scene.run(1000); // the last undecided entries are settled
     const { seeks } = scene;
     const keys = (number: number): Key[] => KEYS.filter((_, at) => at % 80 === number && at > 400);
     expect(scene.all("n1", keys(1), set("second"))).toEqual(["ok"]);
