@@ -37,7 +37,7 @@ export function loadKey(store: Pick<Store, "load">, key: Key): LoadedKey {
 }
 
 /** So few results stay in the processor's cache from one load to the next. */
-const KEYS_PER_LOAD = 64;
+const KEYS_PER_LOAD = 128;
 const spareResults: LoadedKey[][] = [];
 
 /** Calls `visit` with the records of each key, without values. They are valid only during the call. */
