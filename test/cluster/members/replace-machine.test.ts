@@ -3,6 +3,7 @@
 // operator's command, and ioredis.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster, type ClusterNode } from "../../support/cluster.mjs";
+import { until } from "../../support/processes.mjs";
 import { startSpare } from "../../support/spare.mjs";
 import { Counters, ioredis } from "../loads/counters.js";
 import { order } from "../loads/orders.js";
@@ -14,6 +15,13 @@ let spare: ClusterNode;
 beforeAll(async () => {
   cluster = await Cluster.start({ nodes: 3, extra: PATIENT });
   spare = await startSpare(cluster, "n4", "c");
+  // ioredis keeps the master that it finds first. While n1 is still starting, that can be n3.
+  for (const node of cluster.nodes) {
+    await until("n1 is the master", async () => {
+      const [range] = (await node.ask(["CLUSTER", "SLOTS"])) as [number, number, [string, number]][];
+      return range?.[2][1] === cluster.node(0).plan.clientPort;
+    });
+  }
 });
 
 afterAll(async () => {
