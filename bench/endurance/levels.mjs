@@ -12,8 +12,7 @@ const quantile = (numbers, share) => numbers.toSorted((a, b) => a - b)[Math.floo
  */
 const FIGURES = {
   residentMib: { title: "resident memory, MiB", most: 1.1, noise: 0 },
-  // Compiled code and caches with limits take over an hour to fill. What they add does not depend on the size of the heap.
-  heapMib: { title: "JavaScript heap, MiB", most: 1, noise: 8, share: 0.1 },
+  heapMib: { title: "JavaScript heap, MiB", most: 1.1, noise: 1, share: 0.1 },
   descriptors: { title: "open descriptors", most: 1, noise: 4 },
   // Over half of it is constant: see ageing.mjs.
   liveKib: { title: "live data on disk, KiB", most: 1.12, noise: 64 },
