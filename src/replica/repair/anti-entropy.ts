@@ -267,6 +267,7 @@ export class AntiEntropy {
         this.#onList(peer, message);
         return;
       case "sums":
+        this.#host.answerTime.onAnswer(message.query, this.#host.context.tick);
         this.#pass?.narrowing?.onSums(peer, message);
         return;
       case "page":
@@ -291,6 +292,7 @@ export class AntiEntropy {
   }
 
   #onList(peer: ReplicaId, reply: ListReply): void {
+    this.#host.answerTime.onAnswer(reply.query, this.#host.context.tick);
     this.#stream?.onList(peer, reply);
     this.#jobs.find((job) => job.query === reply.query)?.onList(peer, reply);
   }
@@ -590,6 +592,7 @@ export class AntiEntropy {
     this.#passes++;
     this.#endedTick = context.tick;
     if (!pass.hasGap) this.#comparedTick = pass.startedTick;
+    if (pass.isComplete) this.#host.answerTime.reset();
     const { values } = pass.findings;
     values.behind += this.#streamed;
     this.#streamed = 0;
@@ -603,7 +606,7 @@ export class AntiEntropy {
       pass.followedAt = context.tick + CLOSED_TICKS;
     const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
-    const gapTicks = pass.hasGap && !this.hasCompared && storesAll(context) ? GAP_TICKS : jittered;
+    const gapTicks = !this.hasCompared && storesAll(context) ? GAP_TICKS : jittered;
     const pause = Math.min(isDone ? jittered : this.#retryTicks, jittered, gapTicks);
     this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;
     this.#nextPassTick = Math.min(context.tick + pause, Math.max(context.tick, pass.followedAt));

@@ -10,11 +10,13 @@ import type { Allowance } from "../common/allowance.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
 import type { ChosenKey, Copied } from "../loop/copied-keys.js";
+import type { AnswerTime } from "./answer-time.js";
 
 export interface AntiEntropyHost {
   readonly context: Context;
   readonly store: Store;
   readonly pace: Allowance;
+  readonly answerTime: AnswerTime;
   readonly counters: Counters;
   readonly ranges: HashRanges;
   readonly slots: OpenSlots;

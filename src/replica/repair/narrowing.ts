@@ -15,12 +15,11 @@ const MAX_QUERIES = 8;
 const MAX_QUERY_BUCKETS = 4096;
 /** Summing this many keys costs about as much as listing one. */
 const SUMMED_PER_LISTED = 64;
-const ANSWER_TICKS = 2000;
 
 interface Query {
   readonly buckets: readonly number[];
   readonly replies: Map<ReplicaId, SumsReply>;
-  readonly untilTick: number;
+  readonly askedTick: number;
 }
 
 export interface NarrowingOptions {
@@ -80,11 +79,11 @@ export class Narrowing {
 
   /** Compares the oldest answers, and asks for further sums. */
   step(): void {
-    const { context, pace } = this.#host;
+    const { context, pace, answerTime } = this.#host;
     let summed = 0;
     for (const [number, query] of this.#queries) {
       const isAnswered = query.replies.size === this.#options.peers.length;
-      if (!isAnswered && context.tick >= query.untilTick) this.#giveUp();
+      if (!isAnswered && answerTime.endsWait(number, query.askedTick, context.tick)) this.#giveUp();
       if (!isAnswered || summed > PARTS_KEYS) break;
       this.#queries.delete(number);
       this.#compare(query);
@@ -101,7 +100,7 @@ export class Narrowing {
     const { context, pace } = this.#host;
     const query = this.#options.newQuery();
     pace.takeListed((buckets.length * this.#bucketKeys) / SUMMED_PER_LISTED);
-    this.#queries.set(query, { buckets, replies: new Map(), untilTick: context.tick + ANSWER_TICKS });
+    this.#queries.set(query, { buckets, replies: new Map(), askedTick: context.tick });
     for (const peer of this.#options.peers) {
       const sent = this.#host.send(peer, { type: "sums-query", loss: this.#loss, query, bits: this.#bits, buckets });
       if (!sent) this.#giveUp();

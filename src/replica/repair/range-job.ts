@@ -18,8 +18,8 @@ import { rangeOfBucket } from "../gate/survey.js";
 /** Keys in flight have this long to complete before they count as different. */
 const IN_FLIGHT_TICKS = 20;
 const MAX_CHECKS = 6;
-/** The job gives up if a peer does not answer for this long. */
-const ANSWER_TICKS = 2000;
+/** The job gives up if its range stays frozen for this long. */
+const FROZEN_TICKS = 2000;
 const KEYS_PER_STEP = 256;
 
 interface Listed {
@@ -58,7 +58,9 @@ export class RangeJob {
   readonly #loss: number;
   readonly #lists: readonly Listed[];
   #phase: "listing" | "waiting" | "acting" | "over" = "listing";
-  #dueTick: number;
+  #dueTick = 0;
+  /** When the job began, or last got a part of a list. */
+  #askedTick: number;
   #isFrozen = false;
   /** Tick at which the last list was complete. */
   #listedTick = 0;
@@ -77,7 +79,7 @@ export class RangeJob {
     this.#findings = findings;
     this.#loss = host.context.loss;
     this.#lists = options.peers.map((replica) => ({ replica, states: new Map(), open: false, done: false }));
-    this.#dueTick = host.context.tick + ANSWER_TICKS;
+    this.#askedTick = host.context.tick;
     for (const list of this.#lists) this.#ask(list, 0n);
   }
 
@@ -142,7 +144,7 @@ export class RangeJob {
   onList(replica: ReplicaId, { loss, keys, open, next }: ListReply): void {
     const list = this.#lists.find((one) => one.replica === replica);
     if (list === undefined || list.done || this.#phase !== "listing" || loss !== this.#loss) return;
-    this.#dueTick = this.#host.context.tick + ANSWER_TICKS;
+    this.#askedTick = this.#host.context.tick;
     for (const state of keys) list.states.set(state.key, state);
     list.open ||= open;
     if (next !== 0n) {
@@ -169,9 +171,9 @@ export class RangeJob {
 
   /** Compares if that is due. Always called before `act`. */
   compare(): void {
-    const { context } = this.#host;
+    const { context, answerTime } = this.#host;
     if (this.#phase === "listing") {
-      if (context.tick >= this.#dueTick) this.#giveUp();
+      if (answerTime.endsWait(this.query, this.#askedTick, context.tick)) this.#giveUp();
       return;
     }
     if (context.loss !== this.#loss) {
@@ -191,7 +193,7 @@ export class RangeJob {
     this.#isFrozen = slots.isFrozen || ranges.isFrozenAmong(this.#options.first, this.#options.end);
     if (this.#isFrozen) {
       // This replica's state may be about to change (F15).
-      if (context.tick >= this.#listedTick + ANSWER_TICKS) this.#giveUp();
+      if (context.tick >= this.#listedTick + FROZEN_TICKS) this.#giveUp();
       else this.#dueTick = context.tick + IN_FLIGHT_TICKS;
       return;
     }

@@ -9,6 +9,7 @@ import type { ReplicaParts } from "../parts.js";
 import type { Losses } from "../peers/losses.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
 import { isReady } from "../peers/peers.js";
+import { AnswerTime } from "./answer-time.js";
 import { AntiEntropy, type AntiEntropyStats } from "./anti-entropy.js";
 import { LOAD_VERSION, PARTS_VERSION, STATES_VERSION, STREAM_VERSION } from "../../base/levels.js";
 import type { DebtReport } from "../../base/debt.js";
@@ -49,6 +50,7 @@ export class Repair {
       knowsSlots: (peer: ReplicaId) => !slots.isOn || sessions.peer(peer).mapVersion >= (parts.parts.map?.version ?? 0),
       store,
       pace: parts.parts.repairAllowance,
+      answerTime: new AnswerTime(),
       counters: parts.counters,
       send: (peer: ReplicaId, message: AntiEntropyMessage) => sessions.sendAntiEntropy(peer, message),
       isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),

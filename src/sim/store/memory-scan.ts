@@ -11,15 +11,37 @@ import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
 import { keyInNamespace, NAMESPACE_BITS, namespaceOf } from "../../storage/namespace.js";
 import { type Cursor, PLACE_UNIT } from "../../storage/store.js";
 
+/** The keys of a disk with their places. A comparison begins thousands of short iterations, so these are kept until a write. */
+export class KeyPlaces {
+  readonly #disk: MemoryDisk;
+  #lsn = -1;
+  #keys: readonly Key[] = [];
+  #places = new Uint32Array(0);
+
+  constructor(disk: MemoryDisk) {
+    this.#disk = disk;
+  }
+
+  /** The keys from `from` to `until`, and perhaps their neighbours. */
+  near(from: bigint, until: bigint): Key[] {
+    const { keys, lastLsn } = this.#disk;
+    if (lastLsn !== this.#lsn || keys.size !== this.#keys.length) {
+      this.#lsn = lastLsn;
+      this.#keys = [...keys.keys()];
+      this.#places = new Uint32Array(this.#keys.map(placeOf));
+    }
+    const [low, high, places] = [Number(from >> 32n), Number(until >> 32n), this.#places];
+    return this.#keys.filter((_, at) => (places[at] ?? 0) >= low && (places[at] ?? 0) <= high);
+  }
+}
+
 export class MemoryCursor implements Cursor {
   readonly #keys: readonly (readonly [hash: bigint, key: Key])[];
   #next = 0;
 
-  constructor(keys: readonly Key[], from: bigint, until: bigint) {
-    const [low, high] = [Number(from >> 32n), Number(until >> 32n)];
-    const isNear = (place: number): boolean => place >= low && place <= high; // saves most of the big integers
-    this.#keys = keys
-      .filter((key) => isNear(placeOf(key)))
+  constructor(places: KeyPlaces, from: bigint, until: bigint) {
+    this.#keys = places
+      .near(from, until)
       .map((key) => [placeOfKey(key), key] as const)
       .filter(([hash]) => hash >= from && hash < until)
       .toSorted(([a], [b]) => (a < b ? -1 : a > b ? 1 : 0));

@@ -10,7 +10,7 @@ import { MemoryArm } from "./memory-arm.js";
 import { MemoryBulk } from "./memory-bulk.js";
 import type { Batch, Change, HeaderUpdate, Read } from "./memory-batch.js";
 import { type MemoryDisk, type MemoryRecord, recordBytes } from "./memory-disk.js";
-import { bucketOf, countLive, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.js";
+import { bucketOf, countLive, KeyPlaces, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.js";
 import { StoreOpenError } from "../../storage/errors.js";
 import { checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/native/request-writer.js";
 import {
@@ -91,6 +91,7 @@ export class MemoryStore implements Store {
   readonly #arm: MemoryArm | null;
   #loadProgress = 1;
   readonly #disk: MemoryDisk;
+  readonly #places: KeyPlaces;
   readonly #schedule: Schedule;
   readonly #sink: StoreSink;
   readonly #cacheBudget: number;
@@ -123,6 +124,7 @@ export class MemoryStore implements Store {
     const disk = options.disk;
     assert(!disk.locked, "a disk has one open store (D9)");
     this.#disk = disk;
+    this.#places = new KeyPlaces(this.#disk);
     this.#sink = sink;
     this.#schedule = options.schedule;
     this.#cacheBudget = options.cacheBytes ?? Number.POSITIVE_INFINITY;
@@ -493,7 +495,7 @@ export class MemoryStore implements Store {
   }
 
   beginIteration(from = 0n, until = END): Cursor {
-    return new MemoryCursor([...this.#disk.keys.keys()], from, until);
+    return new MemoryCursor(this.#places, from, until);
   }
 
   placeOfBucket(bucket: number): bigint {

@@ -8,9 +8,11 @@ import { STATES_VERSION } from "../../../src/base/levels.js";
 import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
 import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
 import { Outbox } from "../../../src/replica/peers/outbox.js";
+import { AntiEntropy } from "../../../src/replica/repair/anti-entropy.js";
 import { loadKey, newestRecord } from "../../../src/storage/loaded-key.js";
 import type { ClusterOptions, SimulatedCluster } from "../../verification/group/cluster.js";
 import { MEDIA } from "../../verification/swarm/engine-medium.js";
+import { replaced } from "../../verification/swarm/mutants/replaced.js";
 import { rewritten } from "../../verification/swarm/mutants/tampered-frames.js";
 import {
   startedWithOldReplica,
@@ -93,6 +95,25 @@ describe("a replica that has missed some writes", () => {
     expect(third.filter((key) => positionAt(cluster, 2, key) < 2)).toEqual([]);
     expect(streamed).toBeGreaterThan(0.9 * third.length);
     expect(streamed).toBeLessThan(1.5 * third.length);
+  });
+
+  it.each(["sums", "list"])("catches up although each answer with %s takes five seconds", (slow) => {
+    const cluster = missing(1);
+    const late: { readonly dueMs: number; readonly deliver: () => void }[] = [];
+    let nowMs = 0;
+    const delayed = (onMessage: AntiEntropy["onMessage"]): AntiEntropy["onMessage"] =>
+      function (this: AntiEntropy, peer, message, loss) {
+        const deliver = (): void => onMessage.call(this, peer, message, loss);
+        if (message.type === slow && peer !== 2) late.push({ dueMs: nowMs + 5000, deliver });
+        else deliver();
+      };
+    onTestFinished(replaced(AntiEntropy.prototype, "onMessage", delayed));
+    restart(cluster, 2);
+    for (; nowMs < 30_000 && !isUpToDate(cluster); nowMs += 100) {
+      cluster.run(100);
+      while ((late[0]?.dueMs ?? Infinity) <= nowMs) late.shift()?.deliver();
+    }
+    expect([isUpToDate(cluster), hasAll(cluster)]).toEqual([true, true]);
   });
 
   it("asks a peer of an earlier release for whole buckets", () => {
