@@ -251,15 +251,24 @@ export async function clusterAcceptLoss(options: AdminOptions, id: string, outpu
   return accepted ? EXIT.ok : EXIT.failed;
 }
 
+/** A comparison ends early if a peer restarts, or is slower than before. */
+const VERIFY_REPEATS = 3;
+
+function isUnfinished(findings: string): boolean {
+  return "unfinished" in (JSON.parse(findings) as Findings);
+}
+
 /**
- * Runs a full comparison at one node after the other. Exit code 1 if a node cannot be reached, or if a problem needs an
- * operator.
+ * Runs a full comparison at one node after the other. Exit code 1 if a node cannot be reached or cannot compare all keys,
+ * or if a problem needs an operator.
  */
 export async function verifyNow(options: AdminOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
   let clean = true;
   for (const { id, client } of await clusterNodes(options, access)) {
-    const answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
+    let answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
+    for (let left = VERIFY_REPEATS; left > 0 && answer.kind === "text" && isUnfinished(answer.text); left--)
+      answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
     if (answer.kind !== "text") {
       clean = false;
       output.event("verified", { node: id, reached: false, why: answer.text });
@@ -271,6 +280,9 @@ export async function verifyNow(options: AdminOptions, output: Output): Promise<
     output.event("verified", { node: id, reached: true, ...found });
     const counts = Object.entries(found).map(([what, count]) => `${what} ${String(count)}`);
     output.line(`${id}: ${counts.join(", ")}`);
+    if (!isUnfinished(answer.text)) continue;
+    clean = false;
+    output.line(`${id} could not compare all keys. Run plogdb cluster wait, then repeat this command.`);
   }
   return clean ? EXIT.ok : EXIT.failed;
 }

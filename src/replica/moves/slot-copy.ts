@@ -34,6 +34,8 @@ const ANSWER_TICKS = 250;
 const MAX_REPEATS = 3;
 /** Limit for repeated queries of entries. It is higher, because a large value can take long on a busy network. */
 const MAX_ENTRY_REPEATS = 40;
+/** Each silent source doubles these limits, up to this factor. Otherwise no copy would end while all sources are slow. */
+const MOST_PATIENCE = 32;
 /** Pause after a source could not answer. */
 const RETRY_TICKS = 20;
 /** Pauses while the store is out of space. They double, because the entries are fetched again after each pause. */
@@ -132,6 +134,7 @@ export class SlotCopy {
   #tick = 0;
   /** The next round, or the next query, does not begin before this tick. */
   #waitTick = 0;
+  #patience = 1;
   #fullTicks = FIRST_FULL_TICKS;
   /** The entries that probably fit into an answer. With more, the queries would advance at distant slots. 0 = not known. */
   #fittingKeys = 0;
@@ -204,7 +207,10 @@ export class SlotCopy {
     if (oldest === undefined || tick < round.againTick) this.#ask(round);
     else {
       const most = oldest.type === "entries-query" ? MAX_ENTRY_REPEATS : MAX_REPEATS;
-      if (++round.repeats > most || round.unsent > MAX_REPEATS) this.#giveUp();
+      const isAwaited = this.#range.stage === "close" || this.#range.stage === "take";
+      const isSilent = ++round.repeats > most * (isAwaited ? 1 : this.#patience);
+      if (isSilent && round.unsent === 0) this.#patience = Math.min(MOST_PATIENCE, 2 * this.#patience);
+      if (isSilent || round.unsent > MAX_REPEATS) this.#giveUp();
       else this.#send(round, oldest);
     }
   }

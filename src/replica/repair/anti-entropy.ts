@@ -28,7 +28,6 @@ const CHUNK = { leastBuckets: 4096, keys: 8192 } as const;
 const MAX_JOBS = 16;
 /** No further range is listed while this many keys wait for the pace. */
 const MAX_BACKLOG = 128;
-const ANSWER_TICKS = 2000;
 /** Pause after a pass that was given up or left keys unrestored. It doubles after each pass of the second kind. */
 const RETRY_TICKS = 500;
 /** Pause after the pass that has restored all keys. */
@@ -117,6 +116,11 @@ interface Pass {
 /** Until then, an early pass would only find the same keys lacking. */
 function storesAll({ diskFull, hasReserve, openRanges }: AntiEntropyHost["context"]): boolean {
   return !diskFull || (hasReserve && openRanges >= HASH_RANGES);
+}
+
+/** A query of digests has no number of its own. */
+function queryOfChunk(firstBucket: number): number {
+  return -1 - firstBucket;
 }
 
 export class AntiEntropy {
@@ -267,7 +271,7 @@ export class AntiEntropy {
         this.#onList(peer, message);
         return;
       case "sums":
-        this.#host.answerTime.onAnswer(message.query, this.#host.context.tick);
+        this.#host.answerTime.onAnswer(message.query);
         this.#pass?.narrowing?.onSums(peer, message);
         return;
       case "page":
@@ -284,15 +288,18 @@ export class AntiEntropy {
 
   #onDigests(peer: ReplicaId, reply: DigestsReply): void {
     const pass = this.#pass;
-    if (pass === null || pass.search !== null || pass.ranges !== null || !pass.asked.has(peer)) return;
+    if (pass?.chunk !== reply.first || pass.search !== null || pass.ranges !== null) {
+      this.#host.answerTime.onAnswer(queryOfChunk(reply.first));
+      return;
+    }
     const buckets = reply.digests.length / DIGEST_BYTES;
-    if (reply.loss !== pass.loss || reply.first !== pass.chunk || reply.first + buckets !== pass.chunkEnd) return;
+    if (!pass.asked.has(peer) || reply.loss !== pass.loss || reply.first + buckets !== pass.chunkEnd) return;
     pass.digests.set(peer, reply);
     if (pass.digests.size === pass.asked.size) this.#divide(pass);
   }
 
   #onList(peer: ReplicaId, reply: ListReply): void {
-    this.#host.answerTime.onAnswer(reply.query, this.#host.context.tick);
+    this.#host.answerTime.onAnswer(reply.query);
     this.#stream?.onList(peer, reply);
     this.#jobs.find((job) => job.query === reply.query)?.onList(peer, reply);
   }
@@ -478,7 +485,7 @@ export class AntiEntropy {
       pass.search = null;
     }
     if (pass.ranges === null) {
-      if (context.tick < pass.askedTick + ANSWER_TICKS) return;
+      if (!this.#host.answerTime.endsWait(queryOfChunk(pass.chunk), pass.askedTick, context.tick)) return;
       // A peer without an answer is left out of this chunk.
       pass.isComplete = false;
       if (pass.digests.size === 0) this.#endPass(false);
@@ -592,7 +599,7 @@ export class AntiEntropy {
     this.#passes++;
     this.#endedTick = context.tick;
     if (!pass.hasGap) this.#comparedTick = pass.startedTick;
-    if (pass.isComplete) this.#host.answerTime.reset();
+    if (pass.isComplete) this.#host.answerTime.shorten();
     const { values } = pass.findings;
     values.behind += this.#streamed;
     this.#streamed = 0;

@@ -20,7 +20,7 @@ const STEP_PAGES = 2;
 /** Pages under way, unless nothing was stored for IDLE_TICKS. */
 const USUAL_PAGES = 6;
 const IDLE_TICKS = 30;
-/** After this time, queries count as lost, and a page waits no longer for its poll or for a freeze. */
+/** After this time, queries count as lost, and a page waits no longer for a freeze. */
 const ANSWER_TICKS = 2000;
 /** A source that sends nothing for this long is given up. Its bulk reads wait behind those of clients. */
 const SILENCE_TICKS = 30_000;
@@ -43,7 +43,7 @@ interface Arrived {
   readonly from: ReplicaId;
   readonly query: number;
   readonly poll: PagePoll;
-  readonly untilTick: number;
+  readonly arrivedTick: number;
   readonly keys: number;
   readonly bytes: number;
   readonly progress: number;
@@ -103,7 +103,8 @@ export class Stream {
     this.#queries = Math.max(0, this.#queries - 1);
     this.#silentTick = null;
     if (this.#rest !== "none") this.#rest = rest;
-    if (entries.length > 0) this.#take(from, page);
+    if (entries.length === 0) return;
+    this.#take(from, page);
     // A node with a long wait for its processor has few beats. So each page makes room for the next one.
     if (this.#rest === "some" && !this.#host.isBusy()) this.#ask(from, 1);
   }
@@ -114,12 +115,11 @@ export class Stream {
     const query = this.#options.newQuery();
     const others = context.peerOrder.filter((peer) => peer !== from);
     if (page.isPoll) for (const peer of others) this.#poll(peer, query, entries);
-    const [poll, untilTick] = [new PagePoll(page, others), context.tick + ANSWER_TICKS];
     this.#arrived.push({
       from,
       query,
-      poll,
-      untilTick,
+      poll: new PagePoll(page, others),
+      arrivedTick: context.tick,
       progress,
       keys: entries.length,
       bytes: bytesOfPage(entries),
@@ -193,11 +193,11 @@ export class Stream {
 
   /** Returns true when the page is done. */
   #store(page: Arrived): boolean {
-    const { pace, context, counters } = this.#host;
-    const mayWait = context.tick < page.untilTick;
-    this.waitsForRanges = mayWait && !this.#host.takesCopies();
-    if ((mayWait && page.poll.isWaiting) || this.waitsForRanges || context.mergeFreesSpace || !pace.hasPortion)
-      return false;
+    const { pace, context, counters, answerTime } = this.#host;
+    const { poll, query, arrivedTick } = page;
+    const awaitsPoll = page.items === null && poll.isWaiting && !answerTime.endsWait(query, arrivedTick, context.tick);
+    this.waitsForRanges = context.tick < arrivedTick + ANSWER_TICKS && !this.#host.takesCopies();
+    if (awaitsPoll || this.waitsForRanges || context.mergeFreesSpace || !pace.hasPortion) return false;
     page.items ??= page.poll.result();
     const items = page.items.splice(0, Math.min(PAGE.keys, pace.bulkKeys));
     if (items.length > 0) {

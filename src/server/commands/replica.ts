@@ -94,7 +94,10 @@ const verify = ask((answer, { service }) => {
     timer = setInterval(() => {
       if (isAlone()) resolve(refusal);
     }, VERIFY_CHECK_MS);
-    service.verifyNow((found) => resolve(JSON.stringify(found)));
+    const hasPeers = service.groupStats().some(({ stats }) => stats.peers.length > 1);
+    service.verifyNow((found, isWhole) =>
+      resolve(JSON.stringify(isWhole || !hasPeers ? found : { ...found, unfinished: 1 })),
+    );
   }).then((text) => {
     clearInterval(timer);
     answer(text);

@@ -42,7 +42,7 @@ class Copier implements CopyHost {
   readonly imported: (readonly SlotHorizon[])[] = [];
   readonly copy: SlotCopy;
   readonly #sources: readonly Records[];
-  readonly #later: (() => void)[] = [];
+  readonly #later: { readonly tick: number; readonly answer: () => void }[] = [];
   readonly #unsaved: (() => void)[] = [];
   /** The disk takes its time: writes do not become durable. */
   isSlow = false;
@@ -50,6 +50,8 @@ class Copier implements CopyHost {
   refusals = 0;
   /** Replicas that no connection leads to. */
   readonly dead = new Set<number>();
+  /** Answers arrive this much later. */
+  answerTicks = 0;
   #numbers = 0;
   tick = 0;
 
@@ -75,7 +77,7 @@ class Copier implements CopyHost {
   }
 
   #settle(): void {
-    for (let run = this.#later.shift(); run !== undefined; run = this.#later.shift()) run();
+    while ((this.#later[0]?.tick ?? Infinity) <= this.tick) this.#later.shift()?.answer();
     if (!this.isSlow) for (const done of this.#unsaved.splice(0)) done();
   }
 
@@ -112,7 +114,7 @@ class Copier implements CopyHost {
   send(to: Member, message: MoveMessage): boolean {
     if (this.dead.has(to.replica)) return false;
     const records = this.#sources[to.replica] ?? new Map<Key, Entry>();
-    this.#later.push(() => {
+    const answer = (): void => {
       if (message.type === "keys-query") {
         const keys = [...records.keys()].flatMap((one) => held(records, one) ?? []);
         const all = { keys, next: null, changes: null };
@@ -124,10 +126,19 @@ class Copier implements CopyHost {
         });
         this.copy.onEntries({ type: "entries", query: message.query, entries });
       }
-    });
+    };
+    this.#later.push({ tick: this.tick + this.answerTicks, answer });
     return true;
   }
 }
+
+it("copies a range although every source needs over a second for each answer", () => {
+  const records: Records = new Map([[key, entry(5, "chosen")]]);
+  const copier = new Copier([records, records, records]);
+  copier.answerTicks = 1300;
+  copier.follow({ stage: "copy" });
+  copier.runUntil(() => copier.records.has(key));
+});
 
 describe("a range that stays closed", () => {
   const newest: Records = new Map([[key, entry(5, "chosen")]]);

@@ -97,23 +97,31 @@ describe("a replica that has missed some writes", () => {
     expect(streamed).toBeLessThan(1.5 * third.length);
   });
 
-  it.each(["sums", "list"])("catches up although each answer with %s takes five seconds", (slow) => {
+  it.each([
+    ["sums", "kept"],
+    ["list", "kept"],
+    ["digests", "lost"],
+    ["list", "lost"],
+  ])("catches up although each answer with %s takes five seconds (disk %s)", (slow, disk) => {
     const cluster = missing(1);
+    if (disk === "lost") cluster.wipe(2);
+    const isDone = (): boolean => isUpToDate(cluster) && !statsOf(cluster, 2).restoring;
+    const slowPeers = disk === "lost" ? [0] : [0, 1];
     const late: { readonly dueMs: number; readonly deliver: () => void }[] = [];
     let nowMs = 0;
     const delayed = (onMessage: AntiEntropy["onMessage"]): AntiEntropy["onMessage"] =>
       function (this: AntiEntropy, peer, message, loss) {
         const deliver = (): void => onMessage.call(this, peer, message, loss);
-        if (message.type === slow && peer !== 2) late.push({ dueMs: nowMs + 5000, deliver });
+        if (message.type === slow && slowPeers.includes(peer)) late.push({ dueMs: nowMs + 5000, deliver });
         else deliver();
       };
     onTestFinished(replaced(AntiEntropy.prototype, "onMessage", delayed));
     restart(cluster, 2);
-    for (; nowMs < 30_000 && !isUpToDate(cluster); nowMs += 100) {
+    for (; nowMs < 60_000 && !isDone(); nowMs += 100) {
       cluster.run(100);
       while ((late[0]?.dueMs ?? Infinity) <= nowMs) late.shift()?.deliver();
     }
-    expect([isUpToDate(cluster), hasAll(cluster)]).toEqual([true, true]);
+    expect([isDone(), hasAll(cluster)]).toEqual([true, true]);
   });
 
   it("asks a peer of an earlier release for whole buckets", () => {
