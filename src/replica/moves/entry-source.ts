@@ -6,7 +6,7 @@ import { type BulkValues, needsSeeks, type RecordName } from "../../storage/bulk
 import { addEntry, completePage, draftPage, type PageDraft } from "../common/page-reader.js";
 import type { EntriesQuery, HeldKey, Member } from "./exchange.js";
 import { UNUSABLE_HASH } from "./parts.js";
-import { ReadAhead } from "./read-ahead.js";
+import { isWorthItsWalk, ReadAhead } from "./read-ahead.js";
 import type { SourceHost } from "./source-host.js";
 
 /** Estimated speed of an answer. While an answer is on its way, a repeated query gets no second one. */
@@ -95,7 +95,7 @@ export class EntrySource {
     this.#seeks += uncovered.length;
     if (this.#seeks < MANY_SEEKS) return false;
     this.#seeks = 0;
-    if (!needsSeeks(store.stats())) return false;
+    if (!needsSeeks(store.stats()) || !isWorthItsWalk(store)) return false;
     const isWanted = new Uint8Array(SLOTS).fill(from.group === group ? 1 : 0);
     const map = this.#host.map();
     const moving = map === null ? [] : [...plannedMoves(map), ...map.ranges.filter(({ stage }) => stage === "copy")];

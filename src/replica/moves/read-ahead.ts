@@ -16,6 +16,17 @@ const LEAST_BYTES = 32 << 20;
 const CACHE_SHARE = 1 / 4;
 const STEP_BYTES = 1 << 20;
 const MAX_READS = 16;
+/** The index walks over this many keys in the time of a short seek. */
+const WALKED_PER_SEEK = 8192;
+
+function mostBytesOf(store: Store): number {
+  return Math.max(LEAST_BYTES, store.stats().cache.limitBytes * CACHE_SHARE);
+}
+
+/** Each read-ahead walks the whole index. If few values fit, a seek for each costs less, and does not grow with the store. */
+export function isWorthItsWalk(store: Store): boolean {
+  return store.stats().keys <= WALKED_PER_SEEK * keysIn(store, mostBytesOf(store), Number.POSITIVE_INFINITY);
+}
 
 export class ReadAhead {
   readonly #store: Store;
@@ -36,7 +47,7 @@ export class ReadAhead {
     this.#store = store;
     this.first = first;
     this.#isWanted = isWanted;
-    this.#mostBytes = Math.max(LEAST_BYTES, store.stats().cache.limitBytes * CACHE_SHARE);
+    this.#mostBytes = mostBytesOf(store);
     this.#stepKeys = keysIn(store, STEP_BYTES, Number.POSITIVE_INFINITY);
     // The walk selects little more than what fits, so the other keys of the store cost next to nothing.
     const counts = countsIn(store, { first, last: SLOTS - 1 });
