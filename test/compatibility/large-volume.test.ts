@@ -19,7 +19,9 @@ const WRITER = `
   for (let i = 0; i < ${KEYS}; i++) await store.put("key" + i, Buffer.alloc(${VALUE_BYTES}, i));
   await store.close();`;
 
-it.each(releases.filter((_, at) => LONG || at === 0 || at === releases.length - 1))(
+const withoutReach = releases.filter((name) => /^0\.[1-7]\./.test(name));
+
+it.each(withoutReach.filter((_, at) => LONG || at === 0 || at === withoutReach.length - 1))(
   "%s removes the reach before it writes, and the next opening finds a new one",
   { tags: "slow" },
   async (release) => {

@@ -25,6 +25,8 @@ import { HASH_RANGES } from "../../codec/collection.js";
 const SMALL_KEYS = 2000;
 /** Each chunk takes some round trips. Only filled buckets travel, so a chunk of a small store has more buckets. */
 const CHUNK = { leastBuckets: 4096, keys: 8192 } as const;
+/** Digests name no query. After unanswered ones, the first chunk gets another size, so that late answers do not fit. */
+const SHORTER = { buckets: 256, sizes: 16 } as const;
 const MAX_JOBS = 16;
 /** No further range is listed while this many keys wait for the pace. */
 const MAX_BACKLOG = 128;
@@ -140,6 +142,8 @@ export class AntiEntropy {
   #nextPassTick = 0;
   #retryTicks = RETRY_TICKS;
   #query = 0;
+  /** Passes that may have left queries of digests unanswered, since the last pass that got all answers. */
+  #unanswered = 0;
   /** The highest number of keys that any replica reported. */
   #mostKeys = 0;
   #busySinceTick = 0;
@@ -288,12 +292,12 @@ export class AntiEntropy {
 
   #onDigests(peer: ReplicaId, reply: DigestsReply): void {
     const pass = this.#pass;
-    if (pass?.chunk !== reply.first || pass.search !== null || pass.ranges !== null) {
+    const end = reply.first + reply.digests.length / DIGEST_BYTES;
+    if (pass?.chunk !== reply.first || pass.chunkEnd !== end || pass.search !== null || pass.ranges !== null) {
       this.#host.answerTime.onAnswer(queryOfChunk(reply.first));
       return;
     }
-    const buckets = reply.digests.length / DIGEST_BYTES;
-    if (!pass.asked.has(peer) || reply.loss !== pass.loss || reply.first + buckets !== pass.chunkEnd) return;
+    if (!pass.asked.has(peer) || reply.loss !== pass.loss) return;
     pass.digests.set(peer, reply);
     if (pass.digests.size === pass.asked.size) this.#divide(pass);
   }
@@ -369,7 +373,8 @@ export class AntiEntropy {
   #begin(): void {
     const { context, store, slots } = this.#host;
     const ready = this.#readyPeers();
-    if (this.#peers.length === 0) this.end(); // a group of one has no peers to compare with
+    // A group of one has nothing to compare.
+    if (this.#peers.length === 0) for (const done of this.#waiting.splice(0)) done(this.#found, true);
     if (ready.length === 0) {
       this.#nextPassTick = context.tick + RETRY_TICKS;
       return;
@@ -409,6 +414,7 @@ export class AntiEntropy {
     const chunks = 2 ** Math.ceil(Math.log2(Math.max(store.stats().keys, this.#mostKeys, CHUNK.keys) / CHUNK.keys));
     pass.chunk = pass.chunkEnd;
     pass.chunkEnd = Math.min(DIGEST_BUCKETS, pass.chunk + Math.max(CHUNK.leastBuckets, DIGEST_BUCKETS / chunks));
+    if (pass.chunk === 0) pass.chunkEnd -= SHORTER.buckets * (this.#unanswered % SHORTER.sizes);
     pass.search = null;
     pass.ranges = pass.narrowing = null;
     pass.digests.clear();
@@ -591,6 +597,7 @@ export class AntiEntropy {
     const { context } = this.#host;
     this.#pass = null;
     this.#jobs.length = 0;
+    this.#unanswered = pass.isComplete && pass.digests.size === pass.asked.size ? 0 : this.#unanswered + 1;
     if (!isComplete) {
       this.#nextPassTick = context.tick + this.#retryTicks;
       return;

@@ -94,10 +94,7 @@ const verify = ask((answer, { service }) => {
     timer = setInterval(() => {
       if (isAlone()) resolve(refusal);
     }, VERIFY_CHECK_MS);
-    const hasPeers = service.groupStats().some(({ stats }) => stats.peers.length > 1);
-    service.verifyNow((found, isWhole) =>
-      resolve(JSON.stringify(isWhole || !hasPeers ? found : { ...found, unfinished: 1 })),
-    );
+    service.verifyNow((found, isWhole) => resolve(JSON.stringify(isWhole ? found : { ...found, unfinished: 1 })));
   }).then((text) => {
     clearInterval(timer);
     answer(text);

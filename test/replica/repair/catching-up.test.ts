@@ -124,6 +124,30 @@ describe("a replica that has missed some writes", () => {
     expect([isDone(), hasAll(cluster)]).toEqual([true, true]);
   });
 
+  it("ends no verification with digests that an earlier pass has asked for", () => {
+    const cluster = filled(1);
+    const held: (() => void)[] = [];
+    const holding = (onMessage: AntiEntropy["onMessage"]): AntiEntropy["onMessage"] =>
+      function (this: AntiEntropy, peer, message, loss) {
+        const deliver = (): void => onMessage.call(this, peer, message, loss);
+        if (message.type === "digests") held.push(deliver);
+        else deliver();
+      };
+    onTestFinished(replaced(AntiEntropy.prototype, "onMessage", holding));
+    cluster.node(2)?.verifyNow(() => undefined);
+    cluster.run(100);
+    const earlier = held.splice(0);
+    expect(earlier).toHaveLength(2);
+    const results: boolean[] = [];
+    cluster.node(2)?.verifyNow((_, isWhole) => results.push(isWhole));
+    cluster.run(100);
+    for (const deliver of earlier) deliver();
+    cluster.run(100);
+    expect(results).toEqual([]);
+    for (; held.length > 0; cluster.run(100)) held.shift()?.();
+    expect(results).toEqual([true]);
+  });
+
   it("asks a peer of an earlier release for whole buckets", () => {
     const cluster = missing(1, NATIVE, (seed, options) => startedWithOldReplica(seed, options, [0, STATES_VERSION]));
     cluster.kill(1);
