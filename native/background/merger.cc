@@ -18,8 +18,9 @@ constexpr uint64_t kChunkBytes = 256 << 10;
 // space, merge reads up to kMostSeekingChunkBytes at a time to save seeks.
 constexpr uint64_t kSeekingChunkBytes = 384 << 10;
 constexpr uint64_t kMostSeekingChunkBytes = uint64_t{8} << 20;
-// Each walk visits all keys of the volume for one extent. With more extents, reading is cheaper.
+// Each walk visits all keys of the store for one extent. With more extents or records, reading is cheaper.
 constexpr uint32_t kMaxWalkedExtents = 512;
+constexpr uint64_t kMaxWalkedRecords = 1'000'000;
 constexpr uint64_t kWalkEntries = 4096;    // visited in one step
 constexpr uint64_t kWalkUnits = 128;       // a step also ends with so many units
 constexpr uint32_t kReadsBeforeWalk = 16;  // extents to read after a walk found too many uncached values
@@ -154,7 +155,8 @@ void Merger::TakeFromIndex(const KeyEntry& entry) {
 }
 
 bool Merger::ShouldWalk() const {
-  return seeks_ && volume_.geometry.extents() <= kMaxWalkedExtents && reads_before_walk_ == 0;
+  return seeks_ && volume_.geometry.extents() <= kMaxWalkedExtents && reads_before_walk_ == 0 &&
+         volume_.extents->LiveRecords() * volume_.count <= kMaxWalkedRecords;
 }
 
 void Merger::WalkIndex() {

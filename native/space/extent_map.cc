@@ -337,6 +337,11 @@ uint32_t ExtentMap::LiveRecords(uint32_t extent) const {
   return extents_[extent].live_records;
 }
 
+uint64_t ExtentMap::LiveRecords() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return live_records_;
+}
+
 std::vector<uint32_t> ExtentMap::LiveByAge() const {
   const std::lock_guard<std::mutex> lock(mutex_);
   std::vector<uint32_t> live;

@@ -179,6 +179,7 @@ class ExtentMap {
   void NoteRejected();
 
   uint32_t LiveRecords(uint32_t extent) const;
+  uint64_t LiveRecords() const;
   // The extents with live records, the oldest first.
   std::vector<uint32_t> LiveByAge() const;
   // True when the extent has live records. Scrub then counts as a reader of the extent until EndScrub, but merge may

@@ -270,6 +270,36 @@ SLOW_CASE("on a disk with long seeks, merge keeps pace with large runs (D11, D12
   CHECK(seen.low_on_space * 50 < seen.steps);
 }
 
+// What merge reads from a disk with long seeks until it has copied some records. All values are cached.
+uint64_t BytesReadBesideCachedKeys(uint64_t keys) {
+  DiskModel model({});
+  Fixture fixture(1, uint64_t{256} << 20);
+  const auto disk = std::make_shared<SimDisk>(fixture.options.volumes[0].bytes);
+  disk->SetModel(&model, DiskPlacement::Over(disk->bytes(), disk->bytes() / 64, model.options().disk_bytes, 0.25));
+  fixture.factory->Put(fixture.options.volumes[0].path, disk);
+  fixture.clock = &model;
+  fixture.options.cache_bytes = uint64_t{1} << 30;
+  CHECK(fixture.Open().ok());
+  for (uint64_t key = 0; fixture.Stats().merge_records_copied < 100 && key < keys + 10'000;) {
+    std::vector<PutSpec> puts{{OpKind::kPut, "garbage", 0, 0, 0, MakeValue(key, key < keys ? 1 : 100'000)}};
+    for (const uint64_t end = key + (key < keys ? 1000 : 1); key < end; ++key)
+      puts.push_back({OpKind::kPut, KeyOf(key), 0, 0, 0, MakeValue(key, 8)});
+    (void)fixture.Submit(puts);
+    for (uint64_t due = 0; fixture.store->Step(&due);) fixture.clock_us += 50;
+    fixture.Drain();
+  }
+  const StoreStats stats = fixture.Stats();
+  CHECK(stats.merge_records_copied >= 100 && stats.keys > keys);
+  fixture.Close();
+  disk->SetModel(nullptr, {});
+  return stats.merge_bytes_read;
+}
+
+SLOW_CASE("merge walks the index for each extent only while the store has few keys (D11)") {
+  CHECK(BytesReadBesideCachedKeys(1000) == 0);
+  CHECK(BytesReadBesideCachedKeys(1'001'000) > 0);
+}
+
 CASE("paused merge resumes only when callers would otherwise be refused (D11)") {
   UncachedFixture fixture;
   fixture.options.merge.paused = true;
