@@ -142,7 +142,7 @@ export class AntiEntropy {
   #nextPassTick = 0;
   #retryTicks = RETRY_TICKS;
   #query = 0;
-  /** Passes that may have left queries of digests unanswered, since the last pass that got all answers. */
+  /** Passes that may have left queries of digests unanswered, since the last pass that all peers have answered. */
   #unanswered = 0;
   /** The highest number of keys that any replica reported. */
   #mostKeys = 0;
@@ -597,7 +597,8 @@ export class AntiEntropy {
     const { context } = this.#host;
     this.#pass = null;
     this.#jobs.length = 0;
-    this.#unanswered = pass.isComplete && pass.digests.size === pass.asked.size ? 0 : this.#unanswered + 1;
+    if (!pass.isComplete || pass.digests.size !== pass.asked.size) this.#unanswered++;
+    else if (pass.digests.size === this.#peers.length) this.#unanswered = 0;
     if (!isComplete) {
       this.#nextPassTick = context.tick + this.#retryTicks;
       return;

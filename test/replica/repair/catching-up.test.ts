@@ -124,7 +124,7 @@ describe("a replica that has missed some writes", () => {
     expect([isDone(), hasAll(cluster)]).toEqual([true, true]);
   });
 
-  it("ends no verification with digests that an earlier pass has asked for", () => {
+  it.each([0, 1])("ends no verification with the digests of an earlier pass, %i passes between", (between) => {
     const cluster = filled(1);
     const held: (() => void)[] = [];
     const holding = (onMessage: AntiEntropy["onMessage"]): AntiEntropy["onMessage"] =>
@@ -138,6 +138,12 @@ describe("a replica that has missed some writes", () => {
     cluster.run(100);
     const earlier = held.splice(0);
     expect(earlier).toHaveLength(2);
+    if (between > 0) {
+      const congested = vi.spyOn(Outbox.prototype, "antiEntropy").mockReturnValue(false);
+      cluster.node(2)?.verifyNow(() => undefined);
+      cluster.run(100);
+      congested.mockRestore();
+    }
     const results: boolean[] = [];
     cluster.node(2)?.verifyNow((_, isWhole) => results.push(isWhole));
     cluster.run(100);
