@@ -18,6 +18,17 @@ it("`verify --now` repeats a comparison that was given up, and fails if none is 
   expect(output.lines.join()).toContain("n2 could not compare all keys");
 });
 
+it("`verify --now` neither repeats nor advises to wait after two lost disks", async () => {
+  const cluster = await TestCluster.start(3);
+  const pass = vi
+    .spyOn(cluster.node(1).service, "verifyNow")
+    .mockImplementation((done) => done({ ...noFindings(), lostDisks: 1 }, false));
+  const output = new Printed();
+  expect(await verifyNow({ config: cluster.config }, output)).toBe(1);
+  expect(pass).toHaveBeenCalledOnce();
+  expect(output.lines.join()).toContain("n2 could not compare all keys. Two nodes have lost the same data");
+});
+
 it("`verify --now` passes at a single node", async () => {
   const { config } = await TestCluster.start(1);
   expect(await verifyNow({ config }, new Printed())).toBe(0);

@@ -3,6 +3,7 @@
  * They find the nodes of a running cluster in the configuration of any one node.
  */
 import { formatAddress, hasClientPort, formatSize, type NodeEntry } from "../../config/index.js";
+import { needsDecision } from "../../replica/repair/findings.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
 import { type JudgedStatus, problemsOfCluster, versionOf } from "../../services/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
@@ -254,8 +255,10 @@ export async function clusterAcceptLoss(options: AdminOptions, id: string, outpu
 /** A comparison ends early if a peer restarts, or is slower than before. */
 const VERIFY_REPEATS = 3;
 
-function isUnfinished(findings: string): boolean {
-  return "unfinished" in (JSON.parse(findings) as Findings);
+/** After a double loss, no comparison can finish until an operator has decided. */
+function canFinishLater(findings: string): boolean {
+  const found = JSON.parse(findings) as Findings;
+  return "unfinished" in found && !needsDecision(found);
 }
 
 /**
@@ -267,7 +270,7 @@ export async function verifyNow(options: AdminOptions, output: Output): Promise<
   let clean = true;
   for (const { id, client } of await clusterNodes(options, access)) {
     let answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
-    for (let left = VERIFY_REPEATS; left > 0 && answer.kind === "text" && isUnfinished(answer.text); left--)
+    for (let left = VERIFY_REPEATS; left > 0 && answer.kind === "text" && canFinishLater(answer.text); left--)
       answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
     if (answer.kind !== "text") {
       clean = false;
@@ -276,13 +279,16 @@ export async function verifyNow(options: AdminOptions, output: Output): Promise<
       continue;
     }
     const found = JSON.parse(answer.text) as Findings; // the format of our own server
-    if (found.diverged > 0 || found.lostTwice > 0 || found.lostDisks > 0) clean = false;
+    if (found.diverged > 0 || needsDecision(found)) clean = false;
     output.event("verified", { node: id, reached: true, ...found });
     const counts = Object.entries(found).map(([what, count]) => `${what} ${String(count)}`);
     output.line(`${id}: ${counts.join(", ")}`);
-    if (!isUnfinished(answer.text)) continue;
+    if (!("unfinished" in found)) continue;
     clean = false;
-    output.line(`${id} could not compare all keys. Run plogdb cluster wait, then repeat this command.`);
+    const remedy = needsDecision(found)
+      ? "Two nodes have lost the same data: plogdb cluster status says what to do."
+      : "Run plogdb cluster wait, then repeat this command.";
+    output.line(`${id} could not compare all keys. ${remedy}`);
   }
   return clean ? EXIT.ok : EXIT.failed;
 }
