@@ -120,6 +120,12 @@ function benchmarks() {
   });
 }
 
+/** @returns {Promise<Part[]>} */
+async function quickSuiteOfRedis() {
+  const { quickParts } = await import("../../test/suites/redis/run.mjs");
+  return quickParts.map((part) => ({ part, argv: npm("test:suites redis --quick", part) }));
+}
+
 /**
  * The units of each step. Some lists take seconds, so they are made on demand.
  * @param {number} scale
@@ -141,11 +147,9 @@ export function stepsOfUnits(scale, seed) {
       inputs,
       argv: npm(`${line} --scope`, part),
     }));
-  /** @type {(name: string, options?: string) => () => Promise<Part[]>} */
-  const suite =
-    (name, options = "") =>
-    async () =>
-      each((await import(`../../test/suites/${name}/run.mjs`)).parts, `test:suites ${name} ${options}`);
+  /** @type {(name: string) => () => Promise<Part[]>} */
+  const suite = (name) => async () =>
+    each((await import(`../../test/suites/${name}/run.mjs`)).parts, `test:suites ${name}`);
   const removeDebugAddon = () => rmSync(join(root, "build/Debug"), { recursive: true, force: true });
   return {
     "long tests": () => [...longTests(), { part: "native", argv: npm(`test:native --seed ${seed}`), minutes: 5 }],
@@ -158,7 +162,7 @@ export function stepsOfUnits(scale, seed) {
     "model mutants": models("model --mutants"),
     benchmarks,
     packages: suite("apps"),
-    "suite of Redis": suite("redis", scale < 1 ? "--quick" : ""),
+    "suite of Redis": scale < 1 ? quickSuiteOfRedis : suite("redis"),
     "suites of PHP": suite("php"),
     clients: () =>
       ["restart", "kill", "freeze", "cut"].map((part) => ({
@@ -185,16 +189,17 @@ export function stepsOfUnits(scale, seed) {
  */
 export async function releaseSet(seed) {
   /** @type {Record<string, number>} */
-  const counts = { "crash images": 5000, sim: 100, "sim of nodes": 6 };
+  const counts = { "crash images": 100_000, sim: 100, "sim of nodes": 6 };
   const searches = (await listSearches(1)).flatMap(({ step, name, argvOf }) => {
     const count = counts[step];
-    return count === undefined ? [] : { step, name, argv: argvOf(count, seed) };
+    // The first thousands of crash images come from sequences that are too short for merge.
+    const more = step === "crash images" ? { evidence: /"extentsReused":[1-9]\d*,"recordsMerged":[1-9]/ } : {};
+    return count === undefined ? [] : { step, name, argv: argvOf(count, seed), ...more };
   });
   const { RELEASES } = await import("../../dist/base/levels.js");
   const earlier = RELEASES.slice(0, -1).map(({ version }) => version);
   const upgrade = "test/compatibility/upgrade.test.ts";
   const interrupted = "test/compatibility/interrupted.test.ts";
-  const { parts } = await import("../../test/suites/redis/run.mjs");
   const units = [
     {
       step: "upgrades",
@@ -213,10 +218,10 @@ export async function releaseSet(seed) {
       ...vitest(upgrade, "-t", `a cluster of ${version}${version === earlier.at(-1) ? "" : " with 3 nodes"}`),
     })),
     ...searches,
-    ...parts.map((part) => ({
+    ...(await quickSuiteOfRedis()).map(({ part, argv }) => ({
       step: "suite of Redis",
       name: `suite of Redis: ${part}`,
-      argv: npm("test:suites redis --quick", part),
+      argv,
     })),
   ];
   return units.map((unit) => ({ ...unit, name: `release: ${unit.name}` }));

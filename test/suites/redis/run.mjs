@@ -15,8 +15,10 @@ export const parts = [
   "dump",
   ...TYPES,
   ..."multi scripting keyspace expire scan pubsub pubsubshard bitops bitfield sort hyperloglog geo".split(" "),
-  ..."introspection protocol other auth info acl acl-v2 tracking pause wait functions".split(" "),
+  ..."introspection protocol other auth info acl acl-v2 tracking pause functions".split(" "),
 ];
+/** Each test of list-2 sends more than QUICK_REQUESTS, so its quick form checks nothing. */
+export const quickParts = parts.filter((part) => part !== "list-2");
 
 export const prepare = () => join(sourceOf("redis", "*/tests"), "tests");
 const fileOf = (part) => (TYPES.includes(part) ? `unit/type/${part}` : `unit/${part}`);
@@ -72,8 +74,7 @@ async function runFile(part, withServer, quick, redisCommands = []) {
 /** The commands of Redis, and the tests that pass against it in one of two runs. */
 async function runOnRedis(part, quick) {
   const all = [...(await runFile(part, withRedis, quick)).results];
-  // Each test of wait needs a replica of Redis.
-  if (all.length === 0 && part !== "wait") throw new Error(`${fileOf(part)} ran no test against redis-server`);
+  if (all.length === 0) throw new Error(`${fileOf(part)} ran no test against redis-server`);
   if (all.some(([, { status }]) => status === "fail" || status === "hang")) {
     all.push(...(await runFile(part, withRedis, quick)).results);
   }
