@@ -8,6 +8,8 @@ import { printTable, requireLinux, root } from "./steps.mjs";
 
 /** Each other one has a file of its name in bench/. @type {Record<string, string[]>} */
 const PROGRAMS = {
+  copies: ["bench/copies/copies.mjs"],
+  moves: ["bench/copies/moves.mjs"],
   curve: ["bench/curve/curve.mjs"],
   disk: ["dist/cli/main.js", "bench", "disk"],
   endurance: ["bench/endurance/endurance.mjs"],

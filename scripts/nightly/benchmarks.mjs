@@ -9,6 +9,7 @@ export const TINY = {
   backup: "--keys 1000 --seconds 1 --runs 1 --clients 4",
   boundary: "--ms 10",
   cluster: "--clients 4 --seconds 0.5 --keys 500 --size 64MiB",
+  copies: "--keys 2000 --runs 1",
   curve: "--keys 1000 --seconds 1 --stall-seconds 1 --load 0.2 --unlimited --skip-comparison",
   disk: "--seconds 1 --size 64MiB --keys 1000 --dir $TMPDIR",
   distance: "--round-trips 20 --requests 3",

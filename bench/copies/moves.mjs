@@ -7,22 +7,21 @@
 import { appendFileSync } from "node:fs";
 import { cpus, tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { wholeNumber } from "../scripts/options.mjs";
-import { Cluster, runCommand } from "../test/support/cluster.mjs";
-import { until } from "../test/support/processes.mjs";
-import { startSpare } from "../test/support/spare.mjs";
-import { withHome } from "./lib/home.mjs";
-import { fillSystem } from "./lib/load-job.mjs";
-import { liveKey } from "./lib/live-key.mjs";
-import { readBenchOptions } from "./lib/options.mjs";
-import { connectRedisClients } from "./lib/redis-clients.mjs";
-import { useSlowClock } from "./lib/slow-clock.mjs";
-import { printResult, quantile } from "./lib/table.mjs";
+import { wholeNumber } from "../../scripts/options.mjs";
+import { Cluster } from "../../test/support/cluster.mjs";
+import { startSpare } from "../../test/support/spare.mjs";
+import { withHome } from "../lib/home.mjs";
+import { fillSystem } from "../lib/load-job.mjs";
+import { liveKey } from "../lib/live-key.mjs";
+import { readBenchOptions } from "../lib/options.mjs";
+import { connectRedisClients } from "../lib/redis-clients.mjs";
+import { resize } from "./resize.mjs";
+import { useSlowClock } from "../lib/slow-clock.mjs";
+import { printResult, quantile } from "../lib/table.mjs";
 
 const VALUE_BYTES = 120;
 const WARMUP_MS = 3000;
 const LONG_MS = 50;
-const MOVED_WITHIN_MS = 600_000;
 
 const { nodes, rate, keys, seconds, runs, size, dir, slowClock, json } = readBenchOptions(
   "bench:moves",
@@ -121,17 +120,6 @@ function busyShare(before, after) {
   return Number(((after.busyMs - before.busyMs) / (after.ms - before.ms)).toFixed(2));
 }
 
-/** Runs `plogdb cluster add` or `remove` to its end. Repeats the command until the new nodes are connected. */
-async function order(cluster, action, ids) {
-  const words = ["cluster", action, ...ids, "--wait", "--config", cluster.node(0).plan.configFile];
-  const isDone = async () => {
-    const { exitCode, stderr } = await runCommand(words, cluster.dir, MOVED_WITHIN_MS);
-    if (exitCode !== 0 && !stderr.includes("not connected")) throw new Error(stderr);
-    return exitCode === 0;
-  };
-  await until(`plogdb cluster ${action} ends`, isDone, MOVED_WITHIN_MS);
-}
-
 /** Starts the nodes that will be added. They have no keys until then. */
 async function startSpares(cluster, storage) {
   const peers = [];
@@ -161,7 +149,7 @@ async function once(home, report) {
     const before = nodes[i - 1] ?? count;
     const ids = Array.from({ length: Math.abs(count - before) }, (_, n) => `n${Math.min(count, before) + n + 1}`);
     if (ids.length > 0)
-      await phase(`${before} to ${count}`, () => order(cluster, count > before ? "add" : "remove", ids));
+      await phase(`${before} to ${count}`, () => resize(cluster, count > before ? "add" : "remove", ids));
     await phase(count === 1 ? "1 node" : `${count} nodes`, () => sleep(seconds * 1000));
   }
   load.end();
