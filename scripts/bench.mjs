@@ -6,19 +6,8 @@ import { join } from "node:path";
 import { npmScript } from "./options.mjs";
 import { printTable, requireLinux, root } from "./steps.mjs";
 
-/** Each other one has a file of its name in bench/. @type {Record<string, string[]>} */
-const PROGRAMS = {
-  copies: ["bench/copies/copies.mjs"],
-  moves: ["bench/copies/moves.mjs"],
-  curve: ["bench/curve/curve.mjs"],
-  disk: ["dist/cli/main.js", "bench", "disk"],
-  endurance: ["bench/endurance/endurance.mjs"],
-  fio: ["bench/fio-agreement.mjs"],
-  applications: ["bench/calls/applications.mjs"],
-  drain: ["bench/calls/drain.mjs"],
-  size: ["bench/hdd/size.mjs"],
-  sequence: ["bench/calls/sequence.mjs"],
-};
+/** Each `bench:NAME` is `node`, followed by a file and its words. @type {{ scripts: Record<string, string> }} */
+const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 const rows = readFileSync(join(root, "bench/README.md"), "utf8").matchAll(/^\| \[?`bench:([\w-]+)`\S* \| (.+) \|$/gm);
 const benchmarks = new Map([...rows].map(([, name = "", question = ""]) => [name, question]));
@@ -34,7 +23,7 @@ if (name !== undefined) {
   if (!benchmarks.has(name))
     command.error(`error: there is no ${name}; choose from ${[...benchmarks.keys()].join(", ")}`);
   requireLinux("bench");
-  const program = PROGRAMS[name] ?? [`bench/${name}.mjs`];
+  const [, ...program] = scripts[`bench:${name}`]?.split(" ") ?? command.error(`error: no script bench:${name}`);
   process.on("SIGINT", () => undefined); // Ctrl-C reaches the benchmark too, which first removes its data
   process.exitCode = spawnSync(process.execPath, [...program, ...words], { cwd: root, stdio: "inherit" }).status ?? 1;
 } else if (command.opts()["json"]) {
