@@ -5,6 +5,7 @@
 import { setFlagsFromString } from "node:v8";
 import { every, type TimerHandle } from "../../base/clock.js";
 import { GROWTH_LEVEL } from "../../base/levels.js";
+import { MOST_WAIT_US as PRESSURE_US } from "../../base/load-signal.js";
 import type { Services } from "../../services/services.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PeerLoad } from "./peer-load.js";
@@ -15,11 +16,16 @@ const REQUESTS = 8000;
 const LOOK_MS = 250;
 /** Within so many looks, the heartbeats tell whether the peers have any clients. */
 const IDLE_LOOKS = 2;
-/** The load of all other nodes together that is worth a warm-up. A follower may never get it, so it lets bursts pass. */
+/**
+ * The load of all other nodes together that is worth a warm-up. A follower may never get it, so it lets bursts pass. Under
+ * pressure (B1) its warm-up would take its time from clients, so it waits longer.
+ */
 const WORTH = {
-  restarted: { perSecond: 150, windowMs: 750, windows: 1 },
-  follower: { perSecond: 500, windowMs: 5000, windows: 2 },
+  restarted: { perSecond: 150, windowMs: 750, windows: 1, windowsUnderPressure: 1 },
+  follower: { perSecond: 500, windowMs: 5000, windows: 2, windowsUnderPressure: 12 },
 } as const;
+/** The weight of one look in the mean wait, which so covers about two seconds. */
+const LOOK_WEIGHT = 1 / 8;
 /** Requests per step. A long warm-up would disturb for longer, because V8 compiles until its end. */
 const STEP = { ms: 10, usual: 32, yielding: 1 } as const;
 /** With a longer wait for an event loop of the group, the warm-up yields to clients (B1). */
@@ -47,6 +53,7 @@ export class WarmUp {
   /** Looks since the node has joined. */
   #looks = 0;
   #busyWindows = 0;
+  #meanWaitUs = 0;
   #caughtUpTick: number | null = null;
   /** The requests of clients until the last step, and those of them that came during the rehearsal. */
   #served = 0;
@@ -89,12 +96,14 @@ export class WarmUp {
       vitals.isWarming &&= this.#looks < IDLE_LOOKS;
       return;
     }
+    this.#meanWaitUs += LOOK_WEIGHT * (service.budget.signal.waitUs - this.#meanWaitUs);
     const worth = vitals.isWarming ? WORTH.restarted : WORTH.follower;
     const rates = this.#load.measure(clock.tick(), worth.windowMs);
     if (rates === null) return;
     const isUnused = vitals.isWarming || rates.own < 1000 / PAUSE.msPerRequest;
     this.#busyWindows = isUnused && rates.others >= worth.perSecond ? this.#busyWindows + 1 : 0;
-    if (this.#busyWindows >= worth.windows) this.#begin();
+    const windows = this.#meanWaitUs > PRESSURE_US ? worth.windowsUnderPressure : worth.windows;
+    if (this.#busyWindows >= windows) this.#begin();
     else vitals.isWarming = false;
   }
 

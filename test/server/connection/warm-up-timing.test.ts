@@ -71,11 +71,11 @@ it("it yields to clients, pauses while it is sick, ends at a failure, and delays
 
 it("a follower warms up beside a lasting load, only while its own clients send little, and ends when they have warmed it", async () => {
   const { run, vitals, signal, rehearsal } = start(1);
-  signal.waitUs = 11_000;
   expect(await run(20_500, { others: 400 })).toBe(0);
   expect((await run(4000, { others: 5000 })) + (await run(11_000)), "it lets a burst pass").toBe(0);
   expect(await run(20_000, { others: 600, own: 30 })).toBe(0);
-  expect(await run(16_000, { others: 600 })).toBeGreaterThan(0);
+  expect(await run(11_000, { others: 600 })).toBeGreaterThan(0);
+  signal.waitUs = 11_000;
   expect([await run(1000), vitals.isWarming]).toEqual([100, false]);
   expect(await run(2000, { own: 100 })).toBe(0);
   await run(1000);
@@ -84,4 +84,16 @@ it("a follower warms up beside a lasting load, only while its own clients send l
   expect(rehearsal.isClean).toBe(false);
   await run(1000, { own: 8000 });
   expect(rehearsal.isClean).toBe(true);
+});
+
+it("a follower waits for the end of pressure, but not for much longer than a minute", async () => {
+  const [relieved, pressed] = [start(1), start(1)];
+  for (const { run, signal } of [relieved, pressed]) {
+    signal.waitUs = 3000;
+    expect(await run(40_000, { others: 5000 })).toBe(0);
+  }
+  relieved.signal.waitUs = 500;
+  expect(await relieved.run(7000, { others: 600 })).toBeGreaterThan(0);
+  expect(await pressed.run(15_000, { others: 5000 })).toBe(0);
+  expect(await pressed.run(12_000, { others: 5000 })).toBeGreaterThan(0);
 });
