@@ -5,7 +5,7 @@
 import { setFlagsFromString } from "node:v8";
 import { every, type TimerHandle } from "../../base/clock.js";
 import { GROWTH_LEVEL } from "../../base/levels.js";
-import { MOST_WAIT_US as PRESSURE_US } from "../../base/load-signal.js";
+import { MOST_WAIT_US } from "../../base/load-signal.js";
 import type { Services } from "../../services/services.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PeerLoad } from "./peer-load.js";
@@ -29,7 +29,7 @@ const LOOK_WEIGHT = 1 / 8;
 /** Requests per step. A long warm-up would disturb for longer, because V8 compiles until its end. */
 const STEP = { ms: 10, usual: 32, yielding: 1 } as const;
 /** With a longer wait for an event loop of the group, the warm-up yields to clients (B1). */
-const MOST_WAIT_US = 10_000;
+const YIELD_WAIT_US = 10_000;
 /** Each request of its own clients delays a follower's rehearsal. So a busy node pauses, and a rare request hardly matters. */
 const PAUSE = { msPerRequest: 50, mostMs: 1000 } as const;
 /** Clients return after this time even if the node is not warm. */
@@ -102,7 +102,7 @@ export class WarmUp {
     if (rates === null) return;
     const isUnused = vitals.isWarming || rates.own < 1000 / PAUSE.msPerRequest;
     this.#busyWindows = isUnused && rates.others >= worth.perSecond ? this.#busyWindows + 1 : 0;
-    const windows = this.#meanWaitUs > PRESSURE_US ? worth.windowsUnderPressure : worth.windows;
+    const windows = this.#meanWaitUs > MOST_WAIT_US ? worth.windowsUnderPressure : worth.windows;
     if (this.#busyWindows >= windows) this.#begin();
     else vitals.isWarming = false;
   }
@@ -134,7 +134,7 @@ export class WarmUp {
     // Its own clients warm a node as well, and would only lose the time that the rehearsal takes.
     const pauses = this.#hasOwnClients(clock.tick()) && !vitals.isWarming;
     if (pauses || service.health.of(config.nodeId) !== undefined || this.#context.restoreHold.isHeld) return;
-    rehearsal.send(service.budget.signal.waitUs > MOST_WAIT_US ? STEP.yielding : STEP.usual);
+    rehearsal.send(service.budget.signal.waitUs > YIELD_WAIT_US ? STEP.yielding : STEP.usual);
   }
 
   /** The load signal cannot tell, because it counts the rehearsal too. */

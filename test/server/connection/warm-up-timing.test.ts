@@ -94,6 +94,9 @@ it("a follower waits for the end of pressure, but not for much longer than a min
   }
   relieved.signal.waitUs = 500;
   expect(await relieved.run(7000, { others: 600 })).toBeGreaterThan(0);
-  expect(await pressed.run(15_000, { others: 5000 })).toBe(0);
+  for (let look = 0; look < 60; look++) {
+    pressed.signal.waitUs = look % 3 === 0 ? 500 : 4000;
+    expect(await pressed.run(250, { others: 5000 }), "a calm moment is no end of pressure").toBe(0);
+  }
   expect(await pressed.run(12_000, { others: 5000 })).toBeGreaterThan(0);
 });
