@@ -72,7 +72,9 @@ export class OldRecords implements HiddenRecords {
 
   onHidden(key: Key, header: Uint8Array, value: Uint8Array | null): void {
     const { store, turns, databases, context } = this.#parts;
-    if (this.#dropping.has(key)) return;
+    // After its batch has ended, the record is a newer one, which a further flush has outdated.
+    const earlier = this.#dropping.get(key);
+    if (earlier !== undefined && !turns.hasEnded(earlier)) return;
     store.drop(key);
     this.#dropping.set(key, turns.nextToken);
     if (turns.slots.isOn) turns.slots.onRecorded(key, turns.nextToken);
