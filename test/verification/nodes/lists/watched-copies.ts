@@ -40,6 +40,8 @@ class Copy {
       isListed = true;
       runTask(clock, readRange(node, { span, limit, wants: "values" }), (page) => {
         if ("code" in page) return this.#end();
+        // As the library does. No later listing could show a key that came and went within a gap (L8).
+        for (const { key, version } of page.entries) this.#watch.onShown(key, version);
         this.#apply(page.entries);
         if (page.rest === null) this.#take();
         else list(page.rest);
