@@ -43,7 +43,8 @@ export class TransactionWorkload implements Workload {
   readonly #world: World;
   readonly #names: readonly string[];
   readonly #disturbance: Disturbance;
-  readonly #history: HistoryCall[] = [];
+  /** Evaluated at the end, because a host can still run a call whose origin has died or given up. */
+  readonly #history: (() => HistoryCall)[] = [];
   /** A call travels as its index. */
   readonly #guests: Call[] = [];
   readonly #travelChance: number;
@@ -97,9 +98,10 @@ export class TransactionWorkload implements Workload {
     const world = this.#world;
     const start = world.nowUs();
     const end = (ending: Ending): void => {
-      const call = { ...effect(), start, end: ending === "ok" ? world.nowUs() : Infinity };
-      world.log(`${client.nodeId}: ${ending}: ${described(call)}`);
-      world.count(ending === "ok" && call.writes.size > 1 ? "several keys changed" : ending);
+      const endUs = ending === "ok" ? world.nowUs() : Infinity;
+      const call = (): HistoryCall => ({ ...effect(), start, end: endUs });
+      world.log(`${client.nodeId}: ${ending}: ${described(call())}`);
+      world.count(ending === "ok" && effect().writes.size > 1 ? "several keys changed" : ending);
       if (ending !== "not-applied") this.#history.push(call);
       client.done(ending === "ok");
     };
@@ -184,8 +186,9 @@ export class TransactionWorkload implements Workload {
         this.#world.count(name, commits.figures[name]);
     }
     const aheadUs = 1000 * Math.max(SKEW_MS, this.#world.clocks.latestWallMs() - wallMsAt(this.#world.nowUs()));
+    const history = this.#history.map((call) => call());
     const judgement = judgeSerializability(
-      this.#history.map((call) => (call.expiry === undefined ? call : { ...call, expiry: call.expiry - aheadUs })),
+      history.map((call) => (call.expiry === undefined ? call : { ...call, expiry: call.expiry - aheadUs })),
     );
     if (judgement.verdict !== "ok")
       this.#world.report(judgement.verdict === "wrong" ? "serializability" : UNDECIDED, judgement.text);
