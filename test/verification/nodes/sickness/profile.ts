@@ -1,9 +1,10 @@
 /** The profiles of `npm run sim` for docs/internals/health.md: "sickness" has true verdicts, and "verdicts" has wrong ones. */
 import { Health } from "../../../../src/base/health.js";
 import { Routes } from "../../../../src/executor/hosts/routes.js";
+import { PeerSessions } from "../../../../src/replica/peers/peer-sessions.js";
 import { REQUEST_MS } from "../../../../src/sim/nodes.js";
 import { oneOf } from "../../draw.js";
-import { replaced } from "../../swarm/mutants/replaced.js";
+import { around, replaced } from "../../swarm/mutants/replaced.js";
 import { KeyWorkload } from "../keys.js";
 import type { Profile, World } from "../profile.js";
 import { TRANSACTIONS } from "../transactions/profile.js";
@@ -24,6 +25,14 @@ export function sicknessProfile(event?: SicknessEvent): Profile {
         name: "nobody-reports-health",
         rule: "S2: a node keeps what it sees to itself",
         apply: () => replaced(Health.prototype, "onReport", () => () => undefined),
+      },
+      {
+        name: "stall-ignores-peers",
+        rule: "S1: a node judges its disk without the open flushes of its peers",
+        apply: around(PeerSessions, "judge", (judge, all, { peers }) => {
+          for (const peer of peers) peer.flushUs = Math.min(peer.flushUs, 1000);
+          return judge(...all);
+        }),
       },
       {
         name: "host-waits-for-late-origin",

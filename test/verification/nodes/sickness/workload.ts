@@ -17,7 +17,7 @@ const MS_OF = {
   "lasting stall": 6000,
   "no processor": 2500,
   "beside a dead node": 4000,
-  "all disks stall": 1200,
+  "all disks stall": 2000,
 } as const;
 export type SicknessEvent = keyof typeof MS_OF;
 export const SICKNESS_EVENTS = Object.keys(MS_OF) as SicknessEvent[];
@@ -140,13 +140,20 @@ export class SicknessWorkload implements Workload {
     else for (const host of event === "all disks stall" ? cluster.hosts : [victim]) host.stalledUntilUs = untilUs;
     yield* this.#sleep(NOTICE_MS);
     const aside = this.#asideAt(victim).length;
-    if (event === "all disks stall") this.#expect("a node has stepped aside", !this.#asideAt(victim).includes(victim));
+    if (event === "all disks stall") yield* this.#expectNobodySick();
     else this.#expect(`only ${aside} nodes step around ${victim.id}`, aside === cluster.hosts.length);
     if (event === "beside a dead node") yield* this.#killPeerOf(victim, untilUs);
     yield* this.#sleep((untilUs - nowUs()) / 1000);
     yield* this.#until("all nodes have returned", () => cluster.hosts.every((one) => this.#asideAt(one).length === 0));
     if (event !== "all disks stall" && event !== "beside a dead node") this.#judgeWaits(victim, sinceUs, untilUs);
     this.#awaited = null;
+  }
+
+  /** The first node to flush can complain before the others report their stalls. That verdict ends a second later (S2). */
+  *#expectNobodySick(): Task<void> {
+    yield* this.#sleep(NOTICE_MS / 2);
+    for (const { id, process } of this.#world.cluster.hosts)
+      this.#expect(`${id} counts as sick`, process?.opened?.node.health.of(id) === undefined);
   }
 
   *#killPeerOf(victim: Host, untilUs: number): Task<void> {
