@@ -21,7 +21,7 @@ import { Rate } from "./rate.js";
 import { planReading } from "./read-plan.js";
 import { NotServed } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
-import { flushesOf, sharedPartsOf } from "./shared-parts.js";
+import { sharedPartsOf } from "./shared-parts.js";
 import { sleep } from "../../storage/real-timers.js";
 
 const STEP_BYTES = 8 << 20;
@@ -100,11 +100,8 @@ export class ClusterBackup {
     };
     this.#unreadable = 0;
     try {
-      const before = await flushesOf(this.#nodes);
       await this.#nodes.whileSlotsStay(() => read().finally(() => corrections.release()));
-      const flushes = await flushesOf(this.#nodes);
-      if (flushes.some((version, database) => version > (before[database] ?? 0)))
-        await corrections.applyFlushes(flushes, this.writer);
+      await corrections.applyFlushes(this.writer);
       if (corrections.size > 0) await this.#saveCorrections(corrections);
       return await this.writer.finish({
         ...(await sharedPartsOf(this.#nodes)),

@@ -2,6 +2,9 @@
  * Keeps half transactions out of a backup (C28). After the copy of all keys, it reads again those that transactions have
  * changed meanwhile, round after round. When a round finds no new stamp, the backup has exactly the transactions that
  * committed before that round began. The keys that were read again are the backup's *corrections*.
+ *
+ * Each round first reads the register of flushes. In the last round, that read is the *moment* of the backup (E7): all saved
+ * values are older, and no transaction has committed since they were read. So flushes cannot keep the rounds from ending.
  */
 import { databaseKey, type Key } from "../../base/key.js";
 import type { KeyValue } from "../../codec/key-value.js";
@@ -13,6 +16,7 @@ import { KeyCopies, readKeys } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 import { Outpaced } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
+import { flushesOf } from "./shared-parts.js";
 import { clearTimeout, elapsedMs, setTimeout } from "../../storage/real-timers.js";
 
 const POLL_MS = 500;
@@ -23,6 +27,7 @@ const WORKERS = 8;
 const KEYS_PER_TASK = 512;
 
 interface Group {
+  readonly nodes: MemberGroup;
   readonly reports: IntentReports;
   readonly ask: AskGroup;
   readonly copies: KeyCopies;
@@ -41,6 +46,9 @@ export class Corrections {
   readonly #keys = new Map<Key, Correction>();
   #timer: NodeJS.Timeout | undefined;
   #pausedMs = Number.NEGATIVE_INFINITY;
+  /** By database, the version up to which all values are flushed: before the first key was read, and in the latest round. */
+  #flushedBefore: readonly number[] = [];
+  #flushed: readonly number[] = [];
   /** Structures that lack pages. They are saved as absent. */
   readonly damaged = new Set<Key>();
 
@@ -49,7 +57,7 @@ export class Corrections {
     this.#spool = new Spool(directory);
     this.#groups = groups.map((group) => {
       const ask = askerOf(nodes, group, "corrections");
-      return { reports: new IntentReports(nodes, group), ask, copies: new KeyCopies(ask, this.#spool) };
+      return { nodes: group, reports: new IntentReports(nodes, group), ask, copies: new KeyCopies(ask, this.#spool) };
     });
   }
 
@@ -63,6 +71,8 @@ export class Corrections {
 
   /** Call it before the first key is read. */
   async begin(): Promise<void> {
+    await this.readFlushes();
+    this.#flushedBefore = this.#flushed;
     await this.#eachGroup((reports) => reports.begin());
     // Regular reports keep the members' notes small, and give a restarted member a new session. A failure that lasts
     // occurs again in `settle`.
@@ -85,8 +95,16 @@ export class Corrections {
     }
   }
 
-  /** Makes all keys absent that flushes up to these versions, by database, have removed (E7). Throws TooManyFlushed. */
-  async applyFlushes(versions: readonly number[], saved: Pick<BackupWriter, "visitKeys">): Promise<void> {
+  /** Throws NotServed. */
+  async readFlushes(): Promise<void> {
+    const [group] = this.#groups;
+    if (group !== undefined) this.#flushed = await flushesOf(group.nodes, group.ask);
+  }
+
+  /** Makes all keys absent that flushes before the moment of the backup have removed (E7). Throws TooManyFlushed. */
+  async applyFlushes(saved: Pick<BackupWriter, "visitKeys">): Promise<void> {
+    const versions = this.#flushed;
+    if (!versions.some((version, database) => version > (this.#flushedBefore[database] ?? 0))) return;
     const [group] = this.#groups;
     const [value, most] = [this.#spool.put(new Uint8Array(0)), this.size + MOST_FLUSHED];
     const apply = ({ database, key, version }: Omit<KeyValue, "value">): void => {
@@ -133,6 +151,7 @@ export class Corrections {
 
   /** Returns the number of keys with a new stamp. */
   async #round(): Promise<number> {
+    await this.readFlushes();
     await this.#eachGroup((reports) => reports.cover());
     const tasks = this.#groups.flatMap((group) => {
       const keys = group.reports.take();

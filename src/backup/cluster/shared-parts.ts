@@ -1,5 +1,6 @@
 /** Reads what a cluster holds beside its keys: the code of all libraries of functions, the users, and its flushes. */
 import { FORMAT, type Manifest } from "../manifest.js";
+import type { AskGroup } from "./calls.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 
 type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
@@ -10,10 +11,8 @@ const digestOf = (group: MemberGroup) =>
   ({ call: "buckets", format: FORMAT, group: group.number, first: 0, end: 1, page: null }) as const;
 
 /** By database, the version up to which all values are flushed. Throws NotServed. */
-export async function flushesOf(nodes: Cluster): Promise<readonly number[]> {
-  const [group] = nodes.groups;
-  if (group === undefined) return [];
-  return (await askerOf(nodes, group, "libraries", 0)({ ...digestOf(group), withFlushes: true })).flushes;
+export async function flushesOf(group: MemberGroup, ask: AskGroup): Promise<readonly number[]> {
+  return (await ask({ ...digestOf(group), withFlushes: true })).flushes;
 }
 
 /** The question is one for a digest, which every release answers. Throws NotServed. */

@@ -95,18 +95,17 @@ async function write(nodes: Nodes, options: BackupOptions, output: Output): Prom
   const progress = new Progress(output);
   const workers = workerCount(nodes.entries.length);
   const backup = await ClusterBackup.create(nodes, { ...options, workers, onProblem: progress.onProblem });
-  const { writer } = backup;
-  if (options.since !== undefined && writer.earlier === null) {
+  if (options.since !== undefined && backup.writer.earlier === null) {
     output.line("the nodes of the cluster have changed since the earlier backup, so this one reads all keys");
   }
   const all = nodes.groups.length * DIGEST_BUCKETS;
   const done = () => ({
-    share: writer.soFar("buckets") / all,
-    keys: writer.soFar("items"),
-    bytes: writer.soFar("bytes"),
+    share: backup.writer.soFar("buckets") / all,
+    keys: backup.writer.soFar("items"),
+    bytes: backup.writer.soFar("bytes"),
   });
   const manifest = await progress.during("backup", done, () => backup.run());
-  return { manifest, writer, seconds: Number(progress.seconds.toFixed(1)) };
+  return { manifest, writer: backup.writer, seconds: Number(progress.seconds.toFixed(1)) };
 }
 
 function report({ manifest, writer, seconds }: Written, output: Output): ExitCode {
