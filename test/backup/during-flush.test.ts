@@ -1,12 +1,33 @@
-// Goal: a backup has all of a flush or nothing of it (E7). Method: the flush comes when the first keys are saved.
+// Goal: a backup has all of a flush or nothing of it (E7). Method: the flush comes at a chosen request of the backup.
+// The profile "backups" of the simulator has the races.
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
+import type { BackupRequest } from "../../src/backup/cluster/calls.js";
 import { BackupCalls } from "../../src/services/backup/calls.js";
 import { OK } from "../server/sessions.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { backup, restore } from "./commands.js";
 import { contentsOf } from "./contents.js";
 import { TestCluster } from "./nodes.js";
+
+interface Interruption {
+  readonly isDue: (request: BackupRequest, answer: Buffer) => boolean;
+  readonly act: () => Promise<unknown>;
+}
+
+/** Each acts once, and holds back the answers at which it is due meanwhile. Their results arrive in the returned list. */
+function interrupt(...interruptions: readonly Interruption[]): readonly Promise<unknown>[] {
+  const results: Promise<unknown>[] = [];
+  const serve: BackupCalls["serve"] = Reflect.get(BackupCalls.prototype, "serve");
+  const spy = vi.spyOn(BackupCalls.prototype, "serve").mockImplementation(async function (this: BackupCalls, ...all) {
+    const answer = await serve.apply(this, all);
+    for (const [at, { isDue, act }] of interruptions.entries())
+      if (isDue(all[0], answer)) await (results[at] ??= act());
+    return answer;
+  });
+  onTestFinished(() => spy.mockRestore());
+  return results;
+}
 
 it("has no key from before a flush", { tags: "slow" }, async () => {
   const cluster = await TestCluster.start(3);
@@ -18,17 +39,30 @@ it("has no key from before a flush", { tags: "slow" }, async () => {
     await cluster.ask(1, "FLUSHDB"),
     await cluster.ask(1, "MSET", "k1", "new", "k2", "new"),
   ];
-  let replies: Promise<unknown[]> | undefined;
-  const serve: BackupCalls["serve"] = Reflect.get(BackupCalls.prototype, "serve");
-  const spy = vi.spyOn(BackupCalls.prototype, "serve").mockImplementation(async function (this: BackupCalls, ...all) {
-    const answer = await serve.apply(this, all);
-    if (answer.includes("old")) await (replies ??= flush());
-    return answer;
-  });
-  onTestFinished(() => spy.mockRestore());
+  const replies = interrupt({ isDue: (_request, answer) => answer.includes("old"), act: flush });
   const [target, to] = [await TestCluster.start(1), join(temporaryDirectory(), "backup")];
   expect(await backup(cluster, to)).toMatchObject({ keys: 2, unreadable: 0 });
-  expect(await replies).toEqual([OK, OK]);
+  expect(await Promise.all(replies)).toEqual([[OK, OK]]);
   expect(await restore(target, to)).toMatchObject({ code: 0, written: 2 });
+  expect(await contentsOf(target.connect(0))).toEqual(await contentsOf(cluster.connect(0)));
+});
+
+it("has a large copy whose original is flushed", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(1);
+  const value = "v".repeat(100_000);
+  await cluster.fill(0, [["orders", value]]);
+  const copyAndFlush = async (): Promise<unknown[]> => [
+    await cluster.ask(0, "COPY", "orders", "orders", "DB", "1"),
+    await cluster.ask(0, "FLUSHDB"),
+  ];
+  // A key of another transaction makes the backup take a second round.
+  const replies = interrupt(
+    { isDue: ({ call }) => call === "intents", act: () => cluster.ask(0, "MSET", "a", "1", "b", "2") },
+    { isDue: ({ call }) => call === "read", act: copyAndFlush },
+  );
+  const [target, to] = [await TestCluster.start(1), join(temporaryDirectory(), "backup")];
+  expect(await backup(cluster, to)).toMatchObject({ keys: 1, unreadable: 0 });
+  expect(await Promise.all(replies)).toEqual([OK, [1, OK]]);
+  expect(await restore(target, to)).toMatchObject({ code: 0, written: 1 });
   expect(await contentsOf(target.connect(0))).toEqual(await contentsOf(cluster.connect(0)));
 });

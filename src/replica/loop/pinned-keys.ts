@@ -32,7 +32,10 @@ export class PinnedKeys {
     return keys;
   }
 
-  /** Calls the listener in each step of a pinned key, before any vote leaves. Returns what ends that. */
+  /**
+   * Calls the listener in each step of a pinned key, before any vote leaves. It also gets the primary keys of the intents: a
+   * transaction that changes only its primary key, such as a COPY, need not pin it (T3). Returns what ends that.
+   */
   watch(listener: (key: Key) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -40,7 +43,11 @@ export class PinnedKeys {
 
   /** Call it before and after each step. */
   report(key: Key, entries: Entries): void {
-    if (this.#listeners.size > 0 && hasPin(entries)) for (const listener of this.#listeners) listener(key);
+    if (this.#listeners.size === 0 || !hasPin(entries)) return;
+    for (const listener of this.#listeners) {
+      listener(key);
+      for (const { transaction } of entries.chosen.transactions.intents) listener(transaction.primary);
+    }
   }
 }
 
