@@ -2,7 +2,7 @@
  * A profile of `npm run sim` says what clients do on simulated nodes, and how their answers are checked. The run adds
  * the rest: machines, faults, and an operator who changes the cluster. profiles.ts lists all profiles.
  *
- * A run has no promises and no real timers, and `World.random` is its only source of chance.
+ * A run has no real timers, and no promises but those of backups/realm.ts, and `World.random` is its only source of chance.
  */
 import type { Random } from "../../../src/base/random.js";
 import type { Node } from "../../../src/node/node.js";

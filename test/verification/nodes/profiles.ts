@@ -1,6 +1,7 @@
 /** The profiles of `npm run sim` that run whole nodes. */
 import { oneOf } from "../draw.js";
 import { FEATURES } from "../model/operations.js";
+import { BACKUPS } from "./backups/profile.js";
 import { CONNECTIONS } from "./connections/profile.js";
 import { COPIES } from "./copies.js";
 import { FILLING } from "./filling.js";
@@ -93,6 +94,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   LISTS,
   RANGES,
   FLUSHES,
+  BACKUPS,
   FILLING,
   MEMORY,
   overloadProfile(),

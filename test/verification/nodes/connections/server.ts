@@ -26,6 +26,7 @@ import { PLAIN_BYTES } from "../../../../src/values/structures/tree-split.js";
 import type { RespValue } from "../../../support/reply.js";
 import { decodeReply, encodeCommand, plainValue, ReplySplitter } from "../../../support/resp.mjs";
 import { oneOf } from "../../draw.js";
+import { NodeBackups } from "../backups/node-backups.js";
 import type { World } from "../profile.js";
 
 export type Words = readonly string[];
@@ -99,6 +100,7 @@ export class SimulatedServer {
   readonly #random: Random;
   readonly #code: typeof OWN;
   #connections = 0;
+  #backups: NodeBackups | null = null;
 
   /** For a moment it answers as during recovery. Then `onAttached` is called. */
   constructor(
@@ -161,6 +163,7 @@ export class SimulatedServer {
       context.node = code.connectNode(context, { ...opened, service: opened.node }, log);
       context.node.executor.unpack = code.guestCalls(context);
       opened.map.whyNeeded = whyNeeded;
+      if (code === OWN) this.#backups = new NodeBackups(world, process, context.node, context.admission);
       onAttached();
     });
   }
@@ -173,6 +176,11 @@ export class SimulatedServer {
   /** Null for a short time after the start. */
   get services(): ServerContext["node"] {
     return this.#context.node;
+  }
+
+  /** Null for a short time after the start, and at a node of an earlier release. */
+  get backups(): NodeBackups | null {
+    return this.#backups;
   }
 
   get counters(): ServerContext["counters"] {

@@ -17,7 +17,7 @@ export interface Read extends Span {
 
 export interface History {
   readonly appends: Map<number, Append>;
-  readonly flushes: Change[];
+  readonly flushes: Flush[];
   readonly reads: Read[];
 }
 
@@ -51,9 +51,11 @@ export function judgeFlushes(history: History, isAtomic: boolean): string | null
 export interface Flush extends Change {
   /** Of a flush with an unknown outcome: a later one has succeeded by this time. */
   closedUs?: number;
+  /** In a transaction or script, which deletes the keys that it lists (E9). */
+  isCall?: boolean;
 }
 
-function lastChanceOf({ endUs, closedUs }: Flush): number {
+export function lastChanceOf({ endUs, closedUs }: Flush): number {
   return closedUs ?? endUs;
 }
 

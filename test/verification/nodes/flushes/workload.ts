@@ -3,6 +3,8 @@ import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
 import { RespFailure } from "../../../support/resp.mjs";
 import { oneOf } from "../../draw.js";
+import { Backups } from "../backups/backups.js";
+import { judgeBackup } from "../backups/history.js";
 import { SimulatedServer, type Words } from "../connections/server.js";
 import type { Client, Workload, World } from "../profile.js";
 import { type Append, type Change, type Flush, type History, judgeFlushes } from "./history.js";
@@ -30,12 +32,17 @@ export class FlushWorkload implements Workload {
   readonly #histories = [newHistory(), newHistory(), newHistory()] as const;
   /** Flushes whose node has given up or died. The next decision of the register ends their chance. */
   readonly #abandoned = new Set<Flush>();
+  readonly #backupChance: number;
+  readonly #backups: Backups;
   #writes = 0;
   /** A transaction over this database and another one may have left its intents behind. */
   #cut: Database | null = null;
 
-  constructor(world: World) {
+  /** `backupChance`: the share of operations that are backups. */
+  constructor(world: World, backupChance = 0) {
     this.#world = world;
+    this.#backupChance = world.older === undefined ? backupChance : 0;
+    this.#backups = new Backups(world);
     this.#watch();
   }
 
@@ -64,7 +71,9 @@ export class FlushWorkload implements Workload {
     if (cut !== null && this.#world.cluster.host(client.nodeId).process?.opened?.node.isJoined === true) {
       this.#cut = null;
       this.#flush(client, cut, "ASYNC");
-    } else if (draw < 8) this.#flush(client, oneOf(random, [0, 1] as const));
+    } else if (this.#backupChance > 0 && random.chance(this.#backupChance))
+      this.#backups.take(client, this.#serverOf(this.#world.cluster.host(client.nodeId)));
+    else if (draw < 8) this.#flush(client, oneOf(random, [0, 1] as const));
     else if (draw < 50) this.#append(client, database);
     else if (draw < 58)
       this.#send(
@@ -146,7 +155,8 @@ export class FlushWorkload implements Workload {
     const how =
       given ?? oneOf(world.random, ["FLUSHDB", "FLUSHDB", "ASYNC", "ASYNC", "FLUSHALL", "MULTI", "script"] as const);
     const usesRegister = how !== "MULTI" && how !== "script" && world.older === undefined;
-    const [flush, earlier] = [this.#begin(), [...this.#abandoned]];
+    const flush: Flush = { ...this.#begin(), isCall: !usesRegister };
+    const earlier = [...this.#abandoned];
     for (const one of how === "FLUSHALL" ? DATABASES : [database]) this.#histories[one].flushes.push(flush);
     if (usesRegister) client.onLost(() => this.#abandoned.add(flush));
     this.#send(client, database, FLUSHES[how], (reply) => {
@@ -177,6 +187,10 @@ export class FlushWorkload implements Workload {
   }
 
   check(): void {
+    for (const backup of this.#backups.taken) {
+      const violation = judgeBackup(backup, this.#histories);
+      if (violation !== null) this.#world.report("backups", violation);
+    }
     for (const database of DATABASES) {
       const violation = judgeFlushes(this.#histories[database], this.#world.older === undefined);
       if (violation !== null) this.#world.report("flushes", `database ${database}: ${violation}`);

@@ -1,0 +1,41 @@
+// Goal: a run with backups repeats itself, and their checker can fail. Method: one short seed, and small histories.
+import { expect, it } from "vitest";
+import type { KeyValue } from "../../../../src/codec/key-value.js";
+import type { Append, Flush, History } from "../flushes/history.js";
+import { HEALTHY } from "../profile.js";
+import { runNodes } from "../run.js";
+import { judgeBackup } from "./history.js";
+import { BACKUPS } from "./profile.js";
+
+it("has the same trace for the same seed", { tags: "slow" }, () => {
+  const run = () => runNodes(BACKUPS, 2, { ...HEALTHY, nodes: 3, thinkMs: 10, faultyMs: 300 });
+  const first = run();
+  expect(first.violations).toEqual([]);
+  expect(first.counts["backup"]).toBeGreaterThan(0);
+  expect(run().traceHash).toBe(first.traceHash);
+});
+
+const at = (startUs: number) => ({ startUs, endUs: startUs + 1, isRefused: false });
+const OLD: Append = { ...at(1), number: 1, keys: ["k"] };
+const BOTH: Append = { ...at(20), number: 2, keys: ["k"] };
+const historyOf = (appends: readonly Append[], ...flushes: Flush[]): History => ({
+  appends: new Map(appends.map((one) => [one.number, one])),
+  flushes,
+  reads: [],
+});
+
+// During the backup, a transaction writes both databases. Then the first one is flushed.
+it.each([
+  ["the state before the transaction", "1 ", "", null],
+  ["the state before the flush", "1 2 ", "2 ", null],
+  ["the state after the flush", "", "2 ", null],
+  ["the flush without the transaction", "", "", /is no moment/],
+  ["half of the transaction", "1 ", "2 ", /is no moment/],
+  ["a write that nobody has sent", "1 3 ", "", /refused write 3/],
+])("judges a backup with %s", (_, first, second, violation) => {
+  const databases = [first, second].map(
+    (text) => new Map([["k", { value: Buffer.from(text) } as Partial<KeyValue> as KeyValue]]),
+  );
+  const found = judgeBackup({ startUs: 10, endUs: 40, databases }, [historyOf([OLD, BOTH], at(30)), historyOf([BOTH])]);
+  expect(found).toEqual(violation === null ? null : expect.stringMatching(violation));
+});

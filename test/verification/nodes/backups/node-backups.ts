@@ -1,0 +1,82 @@
+/** The part of a simulated server in backups: the product's code that answers them, and that of `node.backup`. */
+import type * as Library from "../../../../src/api/node/backup.js";
+import { type BackupRequest, requestShape } from "../../../../src/backup/cluster/calls.js";
+import type { Account } from "../../../../src/base/budget.js";
+import { Random } from "../../../../src/base/random.js";
+import { waitFor } from "../../../../src/base/task.js";
+import type * as Calls from "../../../../src/services/backup/calls.js";
+import type { Admission } from "../../../../src/services/common/admission.js";
+import type { Services } from "../../../../src/services/services.js";
+import type { NodeProcess } from "../../../../src/sim/nodes.js";
+import type { World } from "../profile.js";
+import { type Owner, realm } from "./realm.js";
+
+export class NodeBackups {
+  readonly #world: World;
+  readonly #process: NodeProcess;
+  readonly #services: Services;
+  readonly #admission: Admission;
+  /** Made on first use, so that runs without backups neither load the code nor draw a number. */
+  #parts: { readonly owner: Owner; readonly backups: Calls.BackupCalls } | null = null;
+
+  /** Takes over the requests of other nodes. */
+  constructor(world: World, process: NodeProcess, services: Services, admission: Admission) {
+    this.#world = world;
+    this.#process = process;
+    this.#services = services;
+    this.#admission = admission;
+    services.calls.serveTask("backup", requestShape, (request) => waitFor((done) => this.#serve(request, done)));
+  }
+
+  /** Nothing is called if the process dies. */
+  backUp(
+    directory: string,
+    options: Library.NodeBackupOptions,
+    done: (result: Library.NodeBackupResult) => void,
+    fail: (error: unknown) => void,
+  ): void {
+    const { owner, backups } = this.#open();
+    const { backUp } = realm.load<typeof Library>("api/node/backup.js");
+    const { signal } = new AbortController();
+    realm.run(owner, () => backUp({ ...this.#services, backups }, directory, options, signal), done, fail);
+  }
+
+  #serve(request: BackupRequest, done: (answer: Buffer) => void): void {
+    const { owner, backups } = this.#open();
+    const fail = (error: unknown): void => this.#world.report("assertion", `a request of a backup: ${String(error)}`);
+    realm.run(owner, () => backups.serve(request), done, fail);
+  }
+
+  #open(): { readonly owner: Owner; readonly backups: Calls.BackupCalls } {
+    if (this.#parts !== null) return this.#parts;
+    const { cluster, random } = this.#world;
+    const services = this.#services;
+    const { BackupCalls } = realm.load<typeof Calls>("services/backup/calls.js");
+    const owner = { process: this.#process, time: cluster.time, random: new Random(random.next32()) };
+    // The budget and the admission call code that makes promises.
+    const account = services.service.budget.account("backup");
+    const whenFree: Account["whenFree"] = (ms, run) => account.whenFree(ms, () => realm.enter(owner, run));
+    const budget = overlaid(services.service.budget, { account: () => overlaid(account, { whenFree }) });
+    const admits: Admission["admits"] = (waiter, bytes) =>
+      this.#admission.admits({ ...waiter, onAdmitted: () => realm.enter(owner, () => waiter.onAdmitted()) }, bytes);
+    const host = {
+      ...services,
+      nodeId: services.config.nodeId,
+      service: overlaid(services.service, { budget }),
+      admission: overlaid(this.#admission, { admits }),
+      calls: overlaid(services.calls, { serve: () => undefined }),
+    };
+    this.#parts = { owner, backups: realm.enter(owner, () => new BackupCalls(host)) };
+    return this.#parts;
+  }
+}
+
+/** A view of `target` in which some members are others. */
+function overlaid<T extends object>(target: T, members: Partial<T>): T {
+  return new Proxy(target, {
+    get: (_, name): unknown => {
+      const member: unknown = Reflect.get(name in members ? members : target, name);
+      return typeof member === "function" ? member.bind(target) : member;
+    },
+  });
+}

@@ -1,0 +1,48 @@
+/** The profile "backups" of `npm run sim`: the workload of "flushes" with backups, and mutants of C28 and E7. */
+import type * as Module from "../../../../src/backup/cluster/corrections.js";
+import { oneOf } from "../../draw.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import { FlushWorkload } from "../flushes/workload.js";
+import { HEALTHY, type NodesMutant, type Profile } from "../profile.js";
+import { realm } from "./realm.js";
+
+const BACKUP_CHANCE = 0.03;
+
+const corrections = () => realm.load<typeof Module>("backup/cluster/corrections.js").Corrections;
+
+export const BACKUP_MUTANTS: readonly NodesMutant[] = [
+  {
+    name: "backup-applies-later-flushes",
+    rule: "E7",
+    apply: () =>
+      around(corrections(), "applyFlushes", (apply, all, self) =>
+        realm.after(self.readFlushes(), () => apply(...all)),
+      )(),
+  },
+  {
+    name: "backup-ignores-flushes",
+    rule: "E7",
+    apply: () => around(corrections(), "applyFlushes", (_apply, _all, self) => self.readFlushes())(),
+  },
+  {
+    name: "backup-ignores-transactions",
+    rule: "C28",
+    apply: () => around(corrections(), "settle", (_settle, _all, self) => self.readFlushes())(),
+  },
+];
+
+export const BACKUPS: Profile = {
+  name: "backups",
+  plan: (random) =>
+    oneOf(random, [
+      { nodes: 3, changes: [], thinkMs: 30, faultyMs: 4000, faultEveryMs: 300 },
+      { nodes: 3, changes: [], thinkMs: 20, faultyMs: 3000, faultEveryMs: 200, faults: ["pause", "clog", "slow-disk"] },
+      { ...HEALTHY, nodes: 3, thinkMs: 5, faultyMs: 1000 },
+      { nodes: 5, changes: [], thinkMs: 40, faultyMs: 3000 },
+      { nodes: 6, groups: "separate", changes: [], thinkMs: 30, faultyMs: 2000 },
+      { nodes: 3, changes: ["grow"], thinkMs: 100, faultyMs: 500 },
+    ] as const),
+  workload: (world) => new FlushWorkload(world, BACKUP_CHANCE),
+  mustOccur: ["backup", "incremental backup", "corrected backup", "FLUSHDB", "FLUSHALL", "grow"],
+  mutants: BACKUP_MUTANTS,
+};
