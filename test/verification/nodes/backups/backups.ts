@@ -77,7 +77,7 @@ export class Backups {
 
   /** Follows docs/internals/backup-format.md. */
   #read(directory: string): Map<string, KeyValue>[] {
-    const { manifest, table } = realm.load<typeof Directory>("backup/directory.js").openBackup(directory);
+    const { manifest, table } = (realm.load("backup/directory.js") as typeof Directory).openBackup(directory);
     const itemsOf = (name: string): readonly KeyValue[] => {
       const items = readKeyValues(realm.files.read(join(directory, name)));
       assert(items !== null, "a data file consists of items");

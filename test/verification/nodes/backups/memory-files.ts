@@ -3,7 +3,7 @@ import { constants } from "node:fs";
 import { basename, dirname } from "node:path";
 
 /** Returns the result of `make` as a promise of the caller's realm. */
-type Promising = <T>(make: () => T) => Promise<T>;
+export type Promising = <T>(make: () => T) => Promise<T>;
 
 export class MemoryFiles {
   readonly sync: object;

@@ -36,7 +36,7 @@ export class NodeBackups {
     fail: (error: unknown) => void,
   ): void {
     const { owner, backups } = this.#open();
-    const { backUp } = realm.load<typeof Library>("api/node/backup.js");
+    const { backUp } = realm.load("api/node/backup.js") as typeof Library;
     const { signal } = new AbortController();
     realm.run(owner, () => backUp({ ...this.#services, backups }, directory, options, signal), done, fail);
   }
@@ -51,7 +51,7 @@ export class NodeBackups {
     if (this.#parts !== null) return this.#parts;
     const { cluster, random } = this.#world;
     const services = this.#services;
-    const { BackupCalls } = realm.load<typeof Calls>("services/backup/calls.js");
+    const { BackupCalls } = realm.load("services/backup/calls.js") as typeof Calls;
     const owner = { process: this.#process, time: cluster.time, random: new Random(random.next32()) };
     // The budget and the admission call code that makes promises.
     const account = services.service.budget.account("backup");

@@ -8,7 +8,7 @@ import { realm } from "./realm.js";
 
 const BACKUP_CHANCE = 0.03;
 
-const corrections = () => realm.load<typeof Module>("backup/cluster/corrections.js").Corrections;
+const corrections = () => (realm.load("backup/cluster/corrections.js") as typeof Module).Corrections;
 
 export const BACKUP_MUTANTS: readonly NodesMutant[] = [
   {

@@ -17,7 +17,7 @@ import type { TimerHandle } from "../../../../src/base/clock.js";
 import type { Random } from "../../../../src/base/random.js";
 import type { NodeProcess } from "../../../../src/sim/nodes.js";
 import type { VirtualTime } from "../../../../src/sim/virtual-time.js";
-import { MemoryFiles } from "./memory-files.js";
+import { MemoryFiles, type Promising } from "./memory-files.js";
 
 /** The modules with promises, timers or files. */
 const INSIDE =
@@ -30,6 +30,7 @@ export interface Owner {
 }
 
 type Exports = Record<string, unknown>;
+type Adopt = <In, Out>(run: (value: In) => Out) => (value: In) => Out;
 type Settle = (value: unknown) => void;
 type Executor = (resolve: Settle, reject: Settle) => void;
 
@@ -55,10 +56,8 @@ class Realm {
   readonly #context = createContext({}, { microtaskMode: "afterEvaluate" });
   readonly #nothing = new Script("");
   /** Wraps a function in one of the realm. A microtask joins the queue of the realm to which its function belongs. */
-  readonly #adopted = this.#evaluate<<In, Out>(run: (value: In) => Out) => (value: In) => Out>(
-    "(run) => (value) => run(value)",
-  );
-  readonly files = new MemoryFiles(this.#evaluate("async (make) => make()"));
+  readonly #adopted = this.#evaluate("(run) => (value) => run(value)") as Adopt;
+  readonly files = new MemoryFiles(this.#evaluate("async (make) => make()") as Promising);
   readonly #modules = new Map<string, Exports>();
   /** Instances of these cross between the realms. */
   readonly #globals = {
@@ -79,12 +78,12 @@ class Realm {
   #running: Owner | null = null;
 
   /** `name`: a path below src/, such as "backup/writer.js". */
-  load<Module>(name: string): Module {
+  load(name: string): unknown {
     const known = this.#replacements[name] ?? this.#modules.get(name);
-    if (known !== undefined) return known as Module;
+    if (known !== undefined) return known;
     const path = join(COMPILED, name);
     const outside = createRequire(path);
-    if (!INSIDE.test(name)) return outside(path) as Module;
+    if (!INSIDE.test(name)) return outside(path);
     const require = (id: string): unknown =>
       id.startsWith(".")
         ? this.load(relative(COMPILED, join(dirname(path), id)).replaceAll(sep, "/"))
@@ -94,7 +93,7 @@ class Realm {
     const define = compileFunction(asFunctionBody(readFileSync(path, "utf8")), Object.keys(given), options);
     const exports = (define as (...all: unknown[]) => Exports)(...Object.values(given));
     this.#modules.set(name, exports);
-    return exports as Module;
+    return exports;
   }
 
   /** Call it in an event of the owner's process. */
@@ -107,8 +106,8 @@ class Realm {
     return first.then(this.#adopted(next));
   }
 
-  #evaluate<T>(source: string): T {
-    return runInContext(source, this.#context) as T;
+  #evaluate(source: string): unknown {
+    return runInContext(source, this.#context);
   }
 
   get #owner(): Owner {
@@ -137,7 +136,7 @@ class Realm {
         if (this.#running === owner) settle(value);
         else owner.time.after(0, () => owner.process.events.enter(() => this.enter(owner, () => settle(value))));
       });
-    return new Proxy(this.#evaluate<PromiseConstructor>("Promise"), {
+    return new Proxy(this.#evaluate("Promise") as PromiseConstructor, {
       construct: (Original, [executor]: Executor[]) => {
         const owner = this.#owner;
         return new Original((resolve, reject) => executor?.(owned(owner, resolve), owned(owner, reject)));
