@@ -36,6 +36,7 @@ enum class Mutant : uint8_t {
   kReachNotFlushed,         // D38
   kGuardIgnored,            // D38: a stale reach is trusted
   kDamagedReachIgnored,     // D38: the remaining copies of the superblock are trusted
+  kLateDeletionPerformed,   // D41
 };
 
 #ifdef PLOGDB_MUTANTS

@@ -94,6 +94,9 @@ const char* DecodeRequest(std::span<const uint8_t> buffer, Request* out) {
       case kOpDrop:
         out->ops.push_back({OpKind::kDrop, key, 0, 0, {}, {}});
         break;
+      case kOpDropThrough:
+        out->ops.push_back({OpKind::kDropThrough, key, position, 0, {}, {}});
+        break;
       case kOpRead:
         out->reads.push_back({key, position, lowest_retained});
         break;

@@ -12,6 +12,7 @@ constexpr Constant kConstants[] = {
     {"opMark", kOpMark},
     {"opRead", kOpRead},
     {"opDrop", kOpDrop},
+    {"opDropThrough", kOpDropThrough},
     {"opKind", kOpKind},
     {"opKeyBytes", kOpKeyBytes},
     {"opPosition", kOpPosition},

@@ -18,7 +18,7 @@ namespace plogdb::layout {
 inline constexpr uint64_t kMaxSafeInteger = (uint64_t{1} << 53) - 1;
 
 // Raised with every change of these buffers or of the store object's methods.
-inline constexpr uint32_t kVersion = 8;
+inline constexpr uint32_t kVersion = 9;
 
 // Request of submit: a sequence of operations, each aligned to 8 bytes. Key and value follow the fixed part, in this
 // order and unaligned.
@@ -26,9 +26,10 @@ inline constexpr uint32_t kOpPut = 0;
 inline constexpr uint32_t kOpMark = 1;
 inline constexpr uint32_t kOpRead = 2;
 inline constexpr uint32_t kOpDrop = 3;
+inline constexpr uint32_t kOpDropThrough = 4;
 inline constexpr size_t kOpKind = 0;      // u32
 inline constexpr size_t kOpKeyBytes = 4;  // u32
-inline constexpr size_t kOpPosition = 8;  // f64: 0 for a drop
+inline constexpr size_t kOpPosition = 8;  // f64: 0 for kOpDrop
 // f64: the lowest retained position of a put or header update, the tag of a read, 0 for a drop
 inline constexpr size_t kOpFloor = 16;
 inline constexpr size_t kOpValueBytes = 24;  // u32: 0 except for a put

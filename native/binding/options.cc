@@ -113,7 +113,7 @@ bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
   if (!ReadDigestOffset(object, &out->digest_offset)) return false;
   out->echoes = out->is_replica();  // a loss of unknown keys costs a replica all its votes
   out->hides_superseded = out->is_replica();
-  return true;
+  return ReadFlag(object, "guardsVotes", &out->guards_votes);
 }
 
 Napi::Object OpenResult(Napi::Env env, const Status& status, const OpenReport& report) {

@@ -113,6 +113,7 @@ struct StoreOptions {
   bool is_replica() const { return digest_offset != kNoDigestOffset; }
   bool echoes = false;                      // later runs repeat the keys of each run (D27)
   bool hides_superseded = false;            // Load leaves out a superseded record below a chosen one (D36)
+  bool guards_votes = false;                // the headers are a replica's, and no put may take a vote back (D40)
   DeviceFactory* device_factory = nullptr;  // null = files and block devices; must outlive the store
   uint64_t seed = 0;                        // tests: makes the storage id reproducible; 0 = random
   // Monotonic microseconds. Null = the system's steady clock.
@@ -160,9 +161,10 @@ struct OpenReport {
   bool had_stale_reach = false;     // extents beyond the stated reach were in use, so all were read (D38)
 };
 
-enum class OpKind : uint8_t { kPut = 0, kUpdateHeader = 1, kDrop = 2 };
+enum class OpKind : uint8_t { kPut = 0, kUpdateHeader = 1, kDrop = 2, kDropThrough = 3 };
 
-// SubmitBatch copies everything before it returns. A deletion (kDrop) has only a key, and only a put has a value.
+// SubmitBatch copies everything before it returns. Only a put has a value, and a deletion has no header. kDrop deletes
+// all records of the key. kDropThrough does so only if none is above `position` when its turn comes (D41).
 struct BatchOp {
   OpKind kind = OpKind::kPut;
   std::span<const uint8_t> key;  // 1 to kMaxKeyBytes bytes
@@ -339,7 +341,8 @@ class Store {
   // batch was ignored and has no completion.
   //
   // Operations on one key become durable in the order of submission, and those of one batch together (D6). A put below
-  // the key's lowest retained position is skipped.
+  // the key's lowest retained position is skipped. With `guards_votes`, a put that would take a vote back is not
+  // written, and the store fails as after an error of the disk (D40).
   //
   // Batches complete in the order of their tokens, with two exceptions (D14). First, large batches complete in order
   // only among themselves. A batch is large if it has a large value, or writes to a key of a large batch in progress.

@@ -130,7 +130,7 @@ void KeyIndex::SetHeader(std::span<const uint8_t> key, uint64_t hash, uint64_t p
   if (!shard->Begin(AsText(key), hash, &edit)) return;
   const Superseded before = edit.entry.superseded();
   Slot* slot = edit.entry.Find(position);
-  if (slot != nullptr && !slot->corrupt && !slot->hidden) {
+  if (slot != nullptr && !slot->corrupt && !slot->hidden && (!guards_votes_ || Confirms(header, slot->header))) {
     std::copy(header.begin(), header.end(), slot->header.begin());
     slot->decided |= decided;
   }
@@ -159,7 +159,13 @@ KeyState KeyIndex::StateOf(std::span<const uint8_t> key, uint64_t hash) const {
   const Locked shard = Lock(hash);
   KeyShard::Edit edit;
   if (!shard->Get(AsText(key), hash, &edit)) return {};
-  return {true, edit.entry.lowest_retained(), edit.entry.erased_below, edit.entry.slots == 0, 0};
+  const KeyEntry& entry = edit.entry;
+  KeyState state{true, entry.lowest_retained(), entry.erased_below, entry.slots == 0};
+  if (entry.slots == 0) return state;
+  const Slot& top = entry.slot[entry.slots - 1];
+  state.top = top.position;
+  if (guards_votes_ && !top.corrupt) state.votes = VotesOf(top.header);
+  return state;
 }
 
 void KeyIndex::Load(std::span<const uint8_t> key, uint64_t hash, LoadedKey* out, uint32_t values, ValueSpace* space) {

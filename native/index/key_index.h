@@ -15,6 +15,7 @@
 #include "index/key_entry.h"
 #include "index/key_shard.h"
 #include "index/slot_counts.h"
+#include "index/votes.h"
 #include "space/extent_map.h"
 
 namespace plogdb {
@@ -26,6 +27,8 @@ struct KeyState {
   uint64_t erased_below = 0;
   bool tombstone_only = false;
   uint32_t erased_in_run = 0;  // set by the writer: 1 + index of a deletion in the run being composed
+  uint64_t top = 0;            // position of the highest record, also of a damaged one
+  Votes votes{};               // of that record, if the index guards votes
 };
 
 struct ReadPlan : StoredRecord {
@@ -69,6 +72,10 @@ class KeyIndex {
 
   // From now on, superseded records below chosen ones are hidden (D36). Only before the first change.
   void HideSuperseded() { hides_superseded_ = true; }
+
+  // From now on, states of keys have their votes, and header updates only confirm entries (D40).
+  void GuardVotes() { guards_votes_ = true; }
+  bool guards_votes() const { return guards_votes_; }
 
   void Reserve(uint64_t keys);  // reserves memory for about this many keys
   void Fit();                   // frees reserved memory that was not used
@@ -248,6 +255,7 @@ class KeyIndex {
   const uint64_t most_cache_bytes_;
   const uint64_t least_cache_bytes_;
   bool hides_superseded_ = false;
+  bool guards_votes_ = false;
   std::atomic<uint64_t> most_total_bytes_{UINT64_MAX};
   std::atomic<uint32_t> values_seen_{0};
   CacheBudget budget_;

@@ -80,6 +80,7 @@ StoreImpl::StoreImpl(const StoreOptions& options)
       completions_(options.wake, options.wake_context),
       index_(options.cache_bytes, UsableDigestOffset(options), options.least_cache_bytes) {
   if (options.hides_superseded) index_.HideSuperseded();
+  if (options.guards_votes) index_.GuardVotes();
   shared_.durability = options.durability;
   shared_.echoes = options.echoes;
   shared_.index = &index_;

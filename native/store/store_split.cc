@@ -26,7 +26,7 @@ uint64_t StoreImpl::MaxValueBytes(uint32_t volume) const {
 Status StoreImpl::CheckOp(const BatchOp& op) const {
   const auto refuse = [](const char* why) { return Status(StatusCode::kInvalidArgument, why); };
   if (op.key.empty() || op.key.size() > kMaxKeyBytes) return refuse("a key has 1 to 65535 bytes");
-  if (op.kind == OpKind::kDrop) return Status::Ok();
+  if (op.kind == OpKind::kDrop || op.kind == OpKind::kDropThrough) return Status::Ok();
   if (op.header.size() != kHeaderBytes) return refuse("a record header has 64 bytes");
   if (op.kind == OpKind::kUpdateHeader) return Status::Ok();
   if (op.kind != OpKind::kPut) return refuse("unknown operation");
@@ -48,6 +48,7 @@ void StoreImpl::AddToUnit(const BatchOp& op, uint64_t hash, BatchUnit* unit) {
       return;
     case UnitOpKind::kDrop:
       copy->record = RecordKind::kDrop;
+      if (op.kind == OpKind::kDropThrough) copy->through = op.position;
       break;
     default:
       copy->position = op.position;

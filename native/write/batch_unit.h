@@ -33,7 +33,8 @@ struct UnitOp : StoredRecord {
   uint32_t key_bytes = 0;
   // If the same run deletes the key: 1 + the index of that deletion among the run's new LSNs. Otherwise 0.
   uint32_t erased_in_run = 0;
-  RecordPlace from;  // kCopy, kRewrite: the old place
+  uint64_t through = UINT64_MAX;  // kDrop: it has no effect if the key has a record above this position (D41)
+  RecordPlace from;               // kCopy, kRewrite: the old place
   uint64_t hash = 0;
   uint64_t erased_below = 0;
   uint64_t replaces = 0;  // kRewrite: the old LSN

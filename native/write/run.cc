@@ -18,6 +18,20 @@ Record RecordOf(const BatchUnit& unit, const UnitOp& op) {
 
 namespace {
 
+// Keys are the users' bytes, so the message names a key in hex digits.
+std::string RefusalOf(const BatchUnit& unit, const UnitOp& op, const char* undone, uint64_t top) {
+  constexpr size_t kShownKeyBytes = 64;
+  constexpr char kDigits[] = "0123456789abcdef";
+  std::string key;
+  for (const uint8_t byte : unit.KeyOf(op).first(std::min<size_t>(op.key_bytes, kShownKeyBytes))) {
+    key += kDigits[byte >> 4];
+    key += kDigits[byte & 15];
+  }
+  return "a record at position " + std::to_string(op.position) + " would undo " + undone + " of key 0x" + key +
+         ", which is at position " + std::to_string(top) +
+         "; it was not written, and nothing is lost; start the node again, and report this, it is a bug";
+}
+
 class Resolver {
  public:
   Resolver(const KeyIndex& index, bool has_hidden, Run* previous, Run* run)
@@ -30,7 +44,7 @@ class Resolver {
       case UnitOpKind::kDrop:
         return ResolveDrop(op, StateOf(unit, *op));
       case UnitOpKind::kPut:
-        return ResolvePut(op, StateOf(unit, *op));
+        return ResolvePut(unit, op, StateOf(unit, *op));
       case UnitOpKind::kCopy:
         return ResolveCopy(unit, op);
       case UnitOpKind::kRewrite:
@@ -51,7 +65,8 @@ class Resolver {
   }
 
   void ResolveDrop(UnitOp* op, KeyState* state) {
-    op->written = state->present ? !state->tombstone_only : has_hidden_;
+    const bool is_late = state->top > op->through && !MutantOn(Mutant::kLateDeletionPerformed);
+    op->written = state->present ? !state->tombstone_only && !is_late : has_hidden_;
     if (!op->written) return;
     *state = KeyState{true, 0, 0, true, 0};
     ++run_->records;
@@ -59,7 +74,8 @@ class Resolver {
   }
 
   // The lowest retained position of a key never decreases (D5), and later records repeat the LSN of a deletion (D13).
-  void ResolvePut(UnitOp* op, KeyState* state) {
+  void ResolvePut(const BatchUnit& unit, UnitOp* op, KeyState* state) {
+    if (index_.guards_votes()) Guard(unit, *op, state);
     op->lowest_retained = std::max(op->lowest_retained, state->lowest_retained);
     op->written = op->position >= op->lowest_retained;
     if (!op->written) return;
@@ -70,6 +86,14 @@ class Resolver {
     state->present = true;
     state->tombstone_only = false;
     state->lowest_retained = op->lowest_retained;
+    state->top = std::max(state->top, op->position);
+  }
+
+  void Guard(const BatchUnit& unit, const UnitOp& op, KeyState* state) {
+    const Votes next = VotesOf(op.header);
+    const char* undone = StepBack(state->votes, state->top, next, op.position);
+    if (undone != nullptr && run_->refusal.empty()) run_->refusal = RefusalOf(unit, op, undone, state->top);
+    if (op.position >= state->top) state->votes = next;
   }
 
   // A record is copied if it is still live in its old place.
@@ -222,6 +246,7 @@ void Run::Resolve(const KeyIndex& index, bool has_hidden, Run* previous) {
   records = 0;
   lsns = 0;
   filling_records = 0;
+  refusal.clear();
   size_t ops = 0;
   for (const BatchUnit& unit : units) ops += unit.ops.size();
   keys.Clear(ops);
@@ -232,6 +257,7 @@ void Run::Resolve(const KeyIndex& index, bool has_hidden, Run* previous) {
       resolver.Resolve(unit, &unit.ops[i]);
     }
   }
+  if (!refusal.empty()) records = 0;
 }
 
 void Run::AddFilling(BatchUnit copies, const KeyIndex& index, Run* previous) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "format/extent_history.h"
@@ -39,6 +40,7 @@ struct Run {
   std::span<const uint8_t> bytes;
   uint64_t offset = 0;  // in the volume
   uint64_t started_us = 0;
+  std::string refusal;  // why the run must not be written, or empty (D40)
 
   // Decides which operations are written, in order, and counts them. `previous` is the run that is still being written,
   // or null: the index does not show its changes yet. `has_hidden`: the volume can hold records that the index does not

@@ -209,6 +209,7 @@ void VolumeWriter::Compose(RunKind kind, Run* run) {
 
 // Writes run_, or applies it at once if it consists of header updates and skipped operations.
 void VolumeWriter::StartRun() {
+  if (!run_->refusal.empty()) return (void)Succeeded(Status(StatusCode::kFailed, run_->refusal));
   if (run_->records > 0) return Write(run_);
   run_->Apply(shared_->index, volume_, &summaries_);
   EndUnits(run_, StatusCode::kOk);

@@ -25,7 +25,7 @@ import {
 import type { MapNode } from "../map/cluster-map.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
 import type { Node } from "../node/node.js";
-import { openNativeStore } from "../storage/native/open-native.js";
+import { GUARDS_VOTES, openNativeStore } from "../storage/native/open-native.js";
 import { callLimitsOf } from "../executor/limits.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./common/open-error.js";
@@ -159,6 +159,7 @@ function storeOpener({ nodeId, data, storage }: NodeSettings): Machine["openStor
   const options = {
     nodeId,
     digestOffset: RECORD_HASH_OFFSET,
+    [GUARDS_VOTES]: true,
     volumes: data,
     sizeBytes: storage.sizeBytes,
     keepsSize: storage.keepsSize ?? false,

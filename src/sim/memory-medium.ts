@@ -17,7 +17,8 @@ export function memoryMedium(faultsOf: (replica: ReplicaId) => MemoryFaults = ()
     openStore: (disk, { replica, nodeId, cacheBytes, schedule, after }, sink) => {
       assert(disk instanceof MemoryDisk, "the disk is of this medium");
       const seek = (run: () => void): void => after(SEEK_US, () => schedule(run));
-      return openMemoryStore({ disk, nodeId, cacheBytes, schedule, seek, faults: faultsOf(replica) }, sink);
+      const faults = faultsOf(replica);
+      return openMemoryStore({ disk, nodeId, cacheBytes, schedule, seek, faults, guardsVotes: true }, sink);
     },
   };
 }

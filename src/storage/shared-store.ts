@@ -278,8 +278,8 @@ class NamespacedStore implements Store {
     this.#isChanged = true;
   }
 
-  drop(key: Key): void {
-    if (this.#phase === "open") this.#store.drop(this.#inStore(key));
+  drop(key: Key, through?: number): void {
+    if (this.#phase === "open") this.#store.drop(this.#inStore(key), through);
     this.#isChanged = true;
   }
 

@@ -30,7 +30,7 @@ export type StoreStatus =
   | "disk-full"
   /**
    * A write or flush failed, so it is unknown whether the batch is durable. The store rejects all writes until it is
-   * opened again (D8).
+   * opened again (D8). The store of a node also fails if a put would take a vote back (D40).
    */
   | "failed"
   /** A record has a wrong checksum, address, id or key (D16). */
@@ -345,13 +345,16 @@ export interface Store {
   /**
    * Adds a deletion to the current batch. Once it is durable, the key has no record at any position (D13).
    *
+   * With `through`, the deletion has no effect if the key has a record above that position. The store judges this after
+   * all earlier puts of the key, also those that are not durable yet. So such a deletion cannot come too late (D41).
+   *
    * @example
    * ```js
-   * engine.drop(rawKey("k"));
+   * engine.drop(rawKey("k"), 7); // only if no position above 7 was written
    * engine.submit();
    * ```
    */
-  drop(key: Key): void;
+  drop(key: Key, through?: number): void;
 
   /**
    * Submits the batch and all reads, in one native call. Returns the batch's token, or 0 if the batch is empty. Tokens

@@ -39,6 +39,21 @@ export function recordsContract(scene: () => Scene): void {
       expect(load(session.store, userKey("a")).slots).toBe(1);
     });
 
+    it("deletes a key up to a position only if no higher one was put before, durable or not (D41)", async () => {
+      const session = await scene().start();
+      const { store, sink } = session;
+      for (const name of ["outdated", "newer", "written again"]) await put(session, userKey(name), 5, 5, bytes(10, 1));
+      store.put(userKey("written again"), 8, 7, header(2), bytes(10, 2));
+      store.submit();
+      store.drop(userKey("outdated"), 5);
+      store.drop(userKey("newer"), 4);
+      store.drop(userKey("written again"), 7);
+      expect(await sink.ended(store.submit())).toBe("ok");
+      expect(load(store, userKey("outdated")).slots).toBe(0);
+      expect(load(store, userKey("newer")).slots).toBe(1);
+      expect(shape(load(store, userKey("written again")))).toEqual(["8/7:2"]);
+    });
+
     it("copies header and value at once", async () => {
       const { store, sink } = await scene().start();
       const theirs = header(7);

@@ -229,7 +229,7 @@ std::vector<uint8_t> MakeRequest(SimRandom* random) {
   using namespace layout;
   std::vector<uint8_t> bytes;
   for (uint64_t ops = random->Below(5); ops > 0; --ops) {
-    const uint32_t kind = static_cast<uint32_t>(random->Below(3));
+    const uint32_t kind = static_cast<uint32_t>(random->Below(kOpDropThrough + 1));
     const uint32_t key_bytes = static_cast<uint32_t>(1 + random->Below(20));
     const uint32_t value_bytes = kind == kOpPut ? static_cast<uint32_t>(random->Below(300)) : 0;
     const double position = static_cast<double>(1 + random->Below(1'000));

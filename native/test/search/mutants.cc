@@ -113,6 +113,7 @@ constexpr MutantCheck kChecks[] = {
     {Mutant::kFreeCountedTwice, "free_counted_twice", CaughtByCrashes, 40},
     {Mutant::kObsoleteValueLoaded, "obsolete_value_loaded", CaughtByCrashes, 40},
     {Mutant::kSupersededFreedEarly, "superseded_freed_early", CaughtByCrashes, 60},
+    {Mutant::kLateDeletionPerformed, "late_deletion_performed", CaughtByCrashes, 40},
     {Mutant::kLargeKeyPassed, "large_key_passed", CaughtByPassing, 20},
     {Mutant::kReferencesIgnored, "references_ignored", CaughtByFlips, 100},
     {Mutant::kEchoOmitsDeletions, "echo_omits_deletions", CaughtByBoundaries, 40},

@@ -21,6 +21,8 @@ void Oracle::Apply(const std::vector<PutSpec>& batch) {
     ExpectedKey& key = state[op.key];
     if (op.kind == OpKind::kDrop) {
       key.clear();
+    } else if (op.kind == OpKind::kDropThrough) {
+      if (key.upper_bound(op.position) == key.end()) key.clear();
     } else if (op.kind == OpKind::kUpdateHeader) {
       const auto record = key.find(op.position);
       if (record == key.end()) continue;

@@ -2,6 +2,7 @@
 #include "test/search/script.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "format/record.h"
 
@@ -54,9 +55,15 @@ class Author {
     return {OpKind::kUpdateHeader,          script_->keys[key], reached.position,
             decided ? reached.position : 0, random_.Next(),     ""};
   }
+  // Half of the deletions name a position.
   PutSpec Drop(size_t key) {
-    reached_[key] = first_;
-    return {OpKind::kDrop, script_->keys[key]};
+    const uint64_t position = std::exchange(reached_[key], first_).position;
+    if (random_.Chance(50)) return {OpKind::kDrop, script_->keys[key]};
+    return {OpKind::kDropThrough, script_->keys[key], position + random_.Below(2)};
+  }
+  // A deletion of the positions below the newest one, as if it had been decided before that was written (D41).
+  PutSpec LateDrop(size_t key) {
+    return {OpKind::kDropThrough, script_->keys[key], std::max<uint64_t>(reached_[key].position, 1) - 1};
   }
 
  private:
@@ -119,8 +126,9 @@ PutSpec RandomOp(Author* author, const Script& script, size_t key) {
   SimRandom& random = author->random();
   const size_t bytes = ValueBytes(&random, script);
   if (key + 1 == script.keys.size()) return random.Chance(15) ? author->Drop(key) : author->Plain(key, bytes);
-  const uint64_t kind = random.Below(20);
+  const uint64_t kind = random.Below(22);
   if (kind == 0) return author->Drop(key);
+  if (kind >= 20) return author->LateDrop(key);
   if (kind < 4) return author->UpdateHeader(key, random.Chance(60));
   if (kind < 14) return author->Next(key, random.Chance(70), bytes);
   return author->Replace(key, bytes);
@@ -169,6 +177,7 @@ void WriteNearlyFull(Author* author, Script* script) {
       const bool drop = random.Chance(12);
       batch.push_back(drop ? author->Drop(key) : author->Next(key, random.Chance(20), random.Below(2 * bytes)));
       if (random.Chance(15)) batch.push_back(author->UpdateHeader(key, true));
+      if (random.Chance(10)) batch.push_back(author->LateDrop(key));
     }
     author->Submit(std::move(batch));
     author->Do(ActionKind::kAdvance, random.Below(5'000));

@@ -22,6 +22,8 @@ export interface HeaderUpdate {
 export interface Drop {
   readonly kind: "drop";
   readonly key: Key;
+  /** It has no effect if the key has a record above this position (D41). */
+  readonly through: number;
 }
 
 export type Change = Put | HeaderUpdate | Drop;

@@ -92,6 +92,11 @@ export class MemoryDisk implements SimulatedDisk {
     return record;
   }
 
+  /** The record with the highest position. */
+  topOf(key: Key): MemoryRecord | undefined {
+    return this.keys.get(key)?.at(-1);
+  }
+
   /** Deletes all records of the key. */
   drop(key: Key, dead: MemoryRecord[]): void {
     for (const record of this.keys.get(key) ?? []) this.#kill(key, record, dead);

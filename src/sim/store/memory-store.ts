@@ -11,8 +11,9 @@ import { MemoryBulk } from "./memory-bulk.js";
 import type { Batch, Change, HeaderUpdate, Read } from "./memory-batch.js";
 import { type MemoryDisk, type MemoryRecord, recordBytes } from "./memory-disk.js";
 import { bucketOf, countLive, KeyPlaces, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.js";
+import { confirms, findStepBack } from "./memory-votes.js";
 import { StoreOpenError } from "../../storage/errors.js";
-import { checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/native/request-writer.js";
+import { checkDrop, checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/native/request-writer.js";
 import {
   type Cursor,
   DEFAULT_MERGE,
@@ -52,6 +53,8 @@ export interface MemoryStoreOptions {
   readonly maxValueBytes?: number;
   readonly faults?: MemoryFaults;
   readonly merge?: MergeOptions;
+  /** The headers are those of a replica, and no put may take a vote back (D40). */
+  readonly guardsVotes?: boolean;
 }
 
 const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
@@ -97,6 +100,7 @@ export class MemoryStore implements Store {
   readonly #cacheBudget: number;
   readonly #maxValueBytes: number;
   readonly #faults: MemoryFaults;
+  readonly #guardsVotes: boolean;
   readonly #pending: Batch[] = [];
   readonly #closing: (() => void)[] = [];
   /** Damaged records that were reported (D19). */
@@ -130,6 +134,7 @@ export class MemoryStore implements Store {
     this.#cacheBudget = options.cacheBytes ?? Number.POSITIVE_INFINITY;
     this.#maxValueBytes = options.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES;
     this.#faults = options.faults ?? {};
+    this.#guardsVotes = options.guardsVotes ?? false;
     this.#merge = options.merge ?? DEFAULT_MERGE;
     this.#arm = options.seek === undefined ? null : new MemoryArm(options.seek);
     this.bulk = new MemoryBulk({
@@ -216,9 +221,9 @@ export class MemoryStore implements Store {
     this.#nextChanges.push({ kind: "header", key, position, floor, header: header.slice() });
   }
 
-  drop(key: Key): void {
-    checkKey(key);
-    this.#nextChanges.push({ kind: "drop", key });
+  drop(key: Key, through?: number): void {
+    checkDrop(key, through);
+    this.#nextChanges.push({ kind: "drop", key, through: through ?? Infinity });
   }
 
   submit(): number {
@@ -276,14 +281,20 @@ export class MemoryStore implements Store {
     let status = batch.status;
     if (status === "ok" && this.#state === "failed") status = "failed";
     if (status === "ok") status = this.#faults.batch?.(batch.token) ?? "ok";
+    const refusal = status === "ok" ? this.#refusalOf(batch) : null;
+    if (refusal !== null) status = "failed";
     if (status === "ok") this.#apply(batch.changes);
     if (status === "failed" && this.#state === "open") {
       this.#state = "failed";
-      this.#sink.onFailed("a write failed by injection");
+      this.#sink.onFailed(refusal ?? "a write failed by injection");
     }
     this.#sink.onDurable(batch.token, status);
     this.#finishClose();
   };
+
+  #refusalOf({ changes }: Batch): string | null {
+    return this.#guardsVotes ? findStepBack(this.#disk, changes) : null;
+  }
 
   #apply(changes: readonly Change[]): void {
     const before = this.#recordsWritten;
@@ -291,6 +302,7 @@ export class MemoryStore implements Store {
     for (const change of changes) {
       if (change.kind === "header") this.#applyHeaderUpdate(change);
       else if (change.kind === "drop") {
+        if ((this.#disk.topOf(change.key)?.position ?? 0) > change.through) continue;
         this.#disk.drop(change.key, dead);
         this.#recordsWritten++;
         this.#bytesWritten += DROP_BYTES + change.key.length;
@@ -309,6 +321,7 @@ export class MemoryStore implements Store {
   #applyHeaderUpdate(update: HeaderUpdate): void {
     const record = this.#disk.find(update.key, update.position);
     if (record === null || record.corrupt) return;
+    if (this.#guardsVotes && !confirms(update.header, record.current)) return;
     record.current = update.header;
     if (update.floor === update.position) record.updatedFloor = update.floor;
   }
@@ -557,7 +570,9 @@ export class MemoryStore implements Store {
   crash(unreported = 0): void {
     assert(this.#state !== "closed", "crash after close");
     for (const batch of this.#pending.splice(0).slice(0, unreported)) {
-      if (batch.status === "ok" && this.#state === "open") this.#apply(batch.changes);
+      if (batch.status !== "ok" || this.#state !== "open") continue;
+      if (this.#refusalOf(batch) !== null) break;
+      this.#apply(batch.changes);
     }
     this.#nextChanges = [];
     this.#nextReads.length = 0;

@@ -30,6 +30,7 @@ export interface AddonOptions {
   readonly scrub: ScrubOptions;
   /** Offset of the caller's record hash in the header, for digests. Below 0: the header has no such hash. */
   readonly digestOffset: number;
+  readonly guardsVotes?: boolean;
 }
 
 export interface AddonFacts {

@@ -8,11 +8,12 @@
 import { HEADER_BYTES } from "../store.js";
 
 export const LAYOUT = {
-  version: 8,
+  version: 9,
   opPut: 0,
   opMark: 1,
   opRead: 2,
   opDrop: 3,
+  opDropThrough: 4,
   opKind: 0,
   opKeyBytes: 4,
   opPosition: 8,

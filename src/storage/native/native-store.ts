@@ -17,7 +17,15 @@ import { NativeBulk } from "./native-bulk.js";
 import { NativeCursor } from "./native-cursor.js";
 import { readStats } from "./native-stats.js";
 import { endOfPrefix, type KeySpan, OrderedPages, spanAfter, type Page, type PageFilter } from "./ordered-pages.js";
-import { checkDue, checkKey, checkHeaderUpdate, checkPut, RequestWriter, writeKey } from "./request-writer.js";
+import {
+  checkDrop,
+  checkDue,
+  checkKey,
+  checkHeaderUpdate,
+  checkPut,
+  RequestWriter,
+  writeKey,
+} from "./request-writer.js";
 import {
   type Cursor,
   DIGEST_BUCKETS,
@@ -257,9 +265,9 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     if (this.#admitChange()) this.#batch.updateHeader(key, position, floor, header);
   }
 
-  drop(key: Key): void {
-    checkKey(key);
-    if (this.#admitChange()) this.#batch.drop(key);
+  drop(key: Key, through?: number): void {
+    checkDrop(key, through);
+    if (this.#admitChange()) this.#batch.drop(key, through);
   }
 
   read(tag: number, key: Key, position: number): void {

@@ -26,6 +26,9 @@ import { existingAbove, realPlaceOf } from "../places/mounts.js";
 import { checkNewPlace, contentOf, mistakeAt } from "../places/place.js";
 import { setImmediate } from "../real-timers.js";
 
+/** The headers are those of a replica, and no put may take a vote back (D40). Programs cannot set this. */
+export const GUARDS_VOTES = Symbol("guards votes");
+
 export interface NativeStoreOptions {
   /**
    * Directories, files or block devices. A directory is created if it is missing, and its volume is the file
@@ -62,6 +65,8 @@ export interface NativeStoreOptions {
    * checksums (D20).
    */
   readonly digestOffset?: number;
+  /** @internal */
+  readonly [GUARDS_VOTES]?: boolean;
   readonly [MEDIUM]?: Medium | undefined;
 }
 
@@ -151,6 +156,7 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
     merge: options.merge ?? DEFAULT_MERGE,
     scrub: options.scrub ?? NO_SCRUB,
     digestOffset: options.digestOffset ?? -1,
+    guardsVotes: options[GUARDS_VOTES] ?? false,
   };
 }
 

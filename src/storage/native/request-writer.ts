@@ -69,8 +69,8 @@ export class RequestWriter {
     this.#end(0);
   }
 
-  drop(key: Key): void {
-    this.#operation(LAYOUT.opDrop, key, 0, 0, null, 0);
+  drop(key: Key, through?: number): void {
+    this.#operation(through === undefined ? LAYOUT.opDrop : LAYOUT.opDropThrough, key, through ?? 0, 0, null, 0);
     this.#end(0);
   }
 
@@ -148,6 +148,11 @@ export function checkPut(key: Key, position: number, floor: number, header: Uint
     floor >= 0 && floor <= position && position - floor <= 1,
     "the lowest retained position is the position or one below (D5)",
   );
+}
+
+export function checkDrop(key: Key, through = 0): void {
+  checkKey(key);
+  assert(Number.isSafeInteger(through) && through >= 0, "a position is an integer below 2^53");
 }
 
 export function checkHeaderUpdate(key: Key, position: number, floor: number, header: Uint8Array): void {

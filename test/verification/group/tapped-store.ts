@@ -21,8 +21,8 @@ import type { Trace } from "../../../src/sim/trace.js";
 export interface StoreWatch {
   onPut(replica: ReplicaId, key: Key, position: number, header: Uint8Array, value: Uint8Array): void;
   onHeaderUpdate(replica: ReplicaId, key: Key, position: number, header: Uint8Array): void;
-  /** All records of the key are deleted. */
-  onDrop(replica: ReplicaId, key: Key): void;
+  /** All records of the key are deleted, unless one is above `through`. */
+  onDrop(replica: ReplicaId, key: Key, through: number): void;
   /** All calls since the last `onSubmit` belong to the batch `token`. */
   onSubmit(replica: ReplicaId, token: number): void;
   /** Called when a batch completes, before the node gets the completion. */
@@ -92,11 +92,11 @@ export class TappedStore implements Store {
     this.#store.updateHeader(key, position, floor, header);
   }
 
-  drop(key: Key): void {
-    this.#tap.watch?.onDrop?.(this.#tap.replica, key);
+  drop(key: Key, through?: number): void {
+    this.#tap.watch?.onDrop?.(this.#tap.replica, key, through ?? Infinity);
     if (!key.startsWith(NODE_NAMESPACE))
       this.#tap.trace.log(`n${this.#tap.replica + 1} drops ${JSON.stringify(key.slice(1))}`);
-    this.#store.drop(key);
+    this.#store.drop(key, through);
   }
 
   submit(): number {

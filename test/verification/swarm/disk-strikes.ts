@@ -138,6 +138,7 @@ export class DiskStrikes {
 
   /** True if the node failed because of an injected disk fault. */
   isExpected(replica: ReplicaId, error: NodeError): boolean {
+    if (error.message.includes("would undo")) return false; // no fault of a disk excuses a step back (D40)
     if (error.code === "io") return this.mayBeBroken(replica);
     return error.code === "damaged" && this.#losses.has(replica);
   }

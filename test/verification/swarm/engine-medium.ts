@@ -31,7 +31,8 @@ export function engineMedium(options: EngineMediumOptions = {}): Medium {
       }),
     openStore: (disk, host, sink) => {
       assert(disk instanceof EngineDisk, "the disk is of this medium");
-      const opened = openEngineStore({ ...host, disk, largeValueBytes, digestOffset: RECORD_HASH_OFFSET }, sink);
+      const ofReplica = { digestOffset: RECORD_HASH_OFFSET, guardsVotes: true };
+      const opened = openEngineStore({ ...host, ...ofReplica, disk, largeValueBytes }, sink);
       if (!(opened instanceof StoreOpenError)) return opened;
       if (!disk.powerIsOff) throw opened;
       return null;

@@ -42,6 +42,7 @@ export interface EngineStoreOptions {
   readonly scrub?: ScrubOptions;
   /** As in NativeStoreOptions. */
   readonly digestOffset?: number;
+  readonly guardsVotes?: boolean;
 }
 
 const DEFAULT_CACHE_BYTES = 64 << 20;
@@ -69,6 +70,7 @@ export function openEngineStore(options: EngineStoreOptions, sink: StoreSink): E
     merge: options.merge ?? DEFAULT_MERGE,
     scrub: options.scrub ?? NO_SCRUB,
     digestOffset: options.digestOffset ?? -1,
+    guardsVotes: options.guardsVotes ?? false,
   };
   const answer = handle.open(addonOptions, disk.handle, disk.seed, options.nowUs());
   if (isFailure(answer)) return toError(answer, addonOptions);

@@ -8,19 +8,11 @@
 import type { Key } from "../../../src/base/key.js";
 import { NODE_NAMESPACE } from "../../../src/base/key.js";
 import { type Head, headOf } from "../../../src/codec/record.js";
-import {
-  type Ballot,
-  compareBallots,
-  isBallot,
-  isFastBallot,
-  NO_BALLOT,
-  sameBallot,
-  type ReplicaId,
-} from "../../../src/paxos/ballot.js";
+import { type Ballot, isBallot, isFastBallot, sameBallot, type ReplicaId } from "../../../src/paxos/ballot.js";
 import { absentEntry, decodeEntry, type Entry, GENESIS } from "../../../src/paxos/entry.js";
 import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
 import type { LoadedKey, Store, StoreStatus } from "../../../src/storage/store.js";
-import { renderBallot } from "./render.js";
+import { describe, isAtLeast, NOTHING, type Standing, standingOf } from "./standing.js";
 import type { StoreWatch } from "../group/tapped-store.js";
 
 /** Reports a violation. */
@@ -39,16 +31,6 @@ interface Vote {
   mask: number;
 }
 
-/** The state of one key at one replica. */
-export interface Standing {
-  readonly chosenPosition: number;
-  /** The state of the position chosenPosition + 1. */
-  readonly promised: Ballot;
-  readonly accepted: Ballot;
-  /** Number of the loss after which the key was restored (P31). */
-  readonly loss: number;
-}
-
 export interface KeyFacts {
   readonly key: Key;
   /** Hash of the chosen entry, by index. */
@@ -62,8 +44,6 @@ export interface KeyFacts {
   /** The highest horizon in `absentAt`. */
   horizon: number;
 }
-
-const NOTHING: Standing = { chosenPosition: 0, promised: NO_BALLOT, accepted: NO_BALLOT, loss: 0 };
 
 export class Oracle implements StoreWatch {
   readonly #replicas: number;
@@ -206,8 +186,9 @@ export class Oracle implements StoreWatch {
   }
 
   /** From here on the key counts as deleted, whether or not the batch becomes durable. */
-  onDrop(replica: ReplicaId, key: Key): void {
-    const { chosenPosition, accepted } = this.#present[replica]?.get(key) ?? NOTHING;
+  onDrop(replica: ReplicaId, key: Key, through: number): void {
+    const { chosenPosition, promised, accepted } = this.#present[replica]?.get(key) ?? NOTHING;
+    if (chosenPosition + Number(isBallot(promised)) > through) return;
     const held = this.chosenAt(key, isBallot(accepted) ? chosenPosition + 1 : chosenPosition);
     this.#present[replica]?.delete(key);
     this.#durable[replica]?.delete(key);
@@ -411,21 +392,6 @@ export class Oracle implements StoreWatch {
     const text = `${name(replica)} goes back ${when} at ${quote(key)}: ${describe(before)}, then ${describe(after)}`;
     this.#report("regression", text);
   }
-}
-
-function standingOf(position: number, head: Head): Standing {
-  const { promised, accepted, loss } = head;
-  if (head.chosen) return { chosenPosition: position, promised: NO_BALLOT, accepted: NO_BALLOT, loss };
-  return { chosenPosition: position - 1, promised, accepted, loss };
-}
-
-function isAtLeast(after: Standing, before: Standing): boolean {
-  if (after.chosenPosition !== before.chosenPosition) return after.chosenPosition > before.chosenPosition;
-  return compareBallots(after.promised, before.promised) >= 0 && compareBallots(after.accepted, before.accepted) >= 0;
-}
-
-function describe({ chosenPosition, promised, accepted }: Standing): string {
-  return `chosen ${chosenPosition}, promised ${renderBallot(promised)}, accepted ${renderBallot(accepted)}`;
 }
 
 function countBits(mask: number): number {
