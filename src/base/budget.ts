@@ -6,6 +6,7 @@ import type { Clock } from "./clock.js";
 import { Debt } from "./debt.js";
 import { LoadSignal } from "./load-signal.js";
 import { assert } from "./assert.js";
+import { type Sizes, USUAL_SIZES } from "./sizes.js";
 
 /** The kinds that want time divide it by these weights (B3). */
 const WEIGHTS = { repair: 8, moves: 2, backup: 2, flush: 2, collection: 2, expiry: 1, pages: 1 } as const;
@@ -74,10 +75,20 @@ export class Account {
     return !this.#budget.signal.isIdle;
   }
 
+  get sizes(): Sizes {
+    return this.#budget.sizes;
+  }
+
+  /** The items of a step that usually has `usual`. */
+  stepOf(usual: number): number {
+    return Math.min(usual, this.sizes.stepKeys);
+  }
+
   /** How many items of this cost to begin now. A portion shares frames and flushes, so it may overdraw the account. */
   portion(itemUs: number, least: number, most: number): number {
     if (most <= 0 || !this.mayWork()) return 0;
-    return this.#budget.signal.isIdle ? most : Math.min(most, Math.max(least, Math.ceil(this.balanceUs / itemUs)));
+    const affordable = this.#budget.signal.isIdle ? most : Math.max(least, Math.ceil(this.balanceUs / itemUs));
+    return this.stepOf(Math.min(most, affordable));
   }
 
   /** Pays the estimate for work that happens in later turns, or at peers. */
@@ -120,6 +131,7 @@ export class Account {
 
 export class Budget {
   readonly clock: Clock;
+  readonly sizes: Sizes;
   readonly signal = new LoadSignal();
   /** Background work is running now. */
   isWorking = false;
@@ -132,8 +144,9 @@ export class Budget {
   #windowTick: number;
   #judgedTick: number;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, sizes = USUAL_SIZES) {
     this.clock = clock;
+    this.sizes = sizes;
     this.#tick = this.#windowTick = this.#judgedTick = clock.tick();
   }
 

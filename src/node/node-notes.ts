@@ -69,12 +69,18 @@ export class NodeNotes implements StoreSink {
 
   /** `done` is called when the note is durable, or was rejected. */
   save(name: string, value: Uint8Array, done: (status: StoreStatus) => void): void {
-    const position = (this.#notes.get(name)?.position ?? 0) + 1;
+    const position = (this.#notes.get(name)?.position ?? this.#storedPosition(name)) + 1;
     this.#notes.set(name, { position, value });
     this.#put(nodeKey(name), position, value, (status) => {
       if (status === "ok") this.#put(copyKey(name), position, value, done);
       else done(status);
     });
+  }
+
+  /** Of a note that was not read yet. The store would skip a record below it. */
+  #storedPosition(name: string): number {
+    const records = this.#isClosed ? [] : [nodeKey(name), copyKey(name)].map((key) => loadKey(this.#store, key));
+    return Math.max(0, ...records.filter(({ slots }) => slots > 0).map((found) => newestRecord(found).position));
   }
 
   #put(key: Key, position: number, value: Uint8Array, done: (status: StoreStatus) => void): void {

@@ -10,6 +10,7 @@ import { assert } from "../base/assert.js";
 import type { Clock } from "../base/clock.js";
 import { SLOTS } from "../base/hash-slot.js";
 import { Random } from "../base/random.js";
+import type { Sizes } from "../base/sizes.js";
 import type { Placement } from "../map/index.js";
 import { BOOTSTRAP_GROUP, fixedMap, type MapNode } from "../map/cluster-map.js";
 import type { TcpLimits } from "../net/options.js";
@@ -68,6 +69,7 @@ export interface GroupsOptions
   readonly join: readonly DialledAddress[];
   readonly log: Log;
   readonly slotsPerMove?: number;
+  readonly sizes?: Sizes;
   readonly linkLimits?: Partial<TcpLimits>;
 }
 

@@ -257,6 +257,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     return new TurnLoop({
       fastPath: this.#parts.fastPath,
       requestTicks: this.#parts.requestTicks,
+      sizes: this.#parts.budget.sizes,
       ranges,
       slotNotes,
       clock,

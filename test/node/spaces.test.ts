@@ -25,6 +25,7 @@ class Process {
   readonly #steps: (() => void)[] = [];
   readonly #store: MemoryStore;
   readonly shared: SharedStore;
+  readonly notes: NodeNotes;
   readonly spaces: Spaces;
 
   constructor(disk: MemoryDisk, faults: MemoryFaults = {}) {
@@ -37,7 +38,8 @@ class Process {
       return { cancel: () => undefined };
     };
     const clock = { after } as Clock; // Spaces uses nothing else
-    this.spaces = new Spaces(this.shared, new NodeNotes(this.shared), clock);
+    this.notes = new NodeNotes(this.shared);
+    this.spaces = new Spaces(this.shared, this.notes, clock);
   }
 
   /** Returns false if there is nothing left to do. */
@@ -161,4 +163,19 @@ describe("a namespace", () => {
     expect(problem).toBeNull();
     expect(process.count(SPACE)).toBe(0);
   });
+});
+
+it("stores a note that is saved before it was read", () => {
+  const disk = filledDisk();
+  for (const value of [1, 2, 3]) {
+    const process = new Process(disk);
+    for (let saves = value; saves < 4; saves++) process.notes.save("note", Uint8Array.of(value), () => undefined);
+    process.runAll();
+    process.crash();
+  }
+  const process = new Process(disk);
+  const read: unknown[] = [];
+  process.notes.read("note", (note) => read.push(note));
+  process.runAll();
+  expect(read).toEqual([Uint8Array.of(3)]);
 });

@@ -187,3 +187,14 @@ function find(pattern: RegExp, fix: string): readonly string[] {
         : [`${file.path}:${lineOf(file, at)}: ${file.text.slice(at, at + 30).split("\n")[0] ?? ""}: ${fix}`];
     });
 }
+
+it("only the RecordWriter and the owners of notes write to a replica's store (M16)", () => {
+  const writes = /\b[sS]tore\.(put|drop|updateHeader)\(/;
+  const writers = sources.filter((file) => file.path.startsWith("src/replica/") && writes.test(file.text));
+  expect(writers.map(({ path }) => path).sort(), "use TurnLoop.records for the records of keys").toEqual([
+    "src/replica/common/local-records.ts",
+    "src/replica/gate/ranges.ts",
+    "src/replica/loop/record-writer.ts",
+    "src/replica/peers/identity-record.ts",
+  ]);
+});

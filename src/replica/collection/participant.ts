@@ -204,21 +204,18 @@ export class Participant {
   /** Adds the deletions to the current batch, and returns their number. */
   deleteDead(host: CollectionHost, { number, cutoff }: HashRange, horizon: number): number {
     const { store, slots } = host;
-    const dead: Key[] = [];
+    const dead = new Map<Key, number>();
     const expired: Key[] = [];
-    visitRange(store, slots, number, (key, _position, header) => {
+    visitRange(store, slots, number, (key, position, header) => {
       if (!isDead(header, cutoff)) return;
-      dead.push(key);
+      dead.set(key, position);
       if (!isDead(header, 0)) expired.push(key);
     });
-    for (const key of dead) {
-      store.drop(key);
-      slots.onRecorded(key, host.turns.nextToken);
-    }
-    this.keysCollected += dead.length;
+    for (const [key, position] of dead) host.turns.records.dropThrough(key, position);
+    this.keysCollected += dead.size;
     const { version } = absentEntry(horizon);
     for (const key of expired) host.turns.reportExpired(key, version);
-    return dead.length;
+    return dead.size;
   }
 
   #resume(range: HashRange): void {

@@ -6,6 +6,7 @@
 import { type Account, Budget } from "../../base/budget.js";
 import type { Clock } from "../../base/clock.js";
 import { Health } from "../../base/health.js";
+import type { Sizes } from "../../base/sizes.js";
 import { DEFAULT_REPAIR } from "./options.js";
 import { PAGE } from "./page-reader.js";
 
@@ -97,7 +98,8 @@ export class Allowance {
 
   /** The keys to ask a peer for at once. Its clients wait while it makes the page. */
   get pageKeys(): number {
-    return Math.min(this.hasClients ? PORTION_BULK_KEYS : PAGE.keys, Math.ceil(this.#keys.most * this.#bulkGain));
+    const usual = this.hasClients ? PORTION_BULK_KEYS : PAGE.keys;
+    return Math.min(usual, this.account.sizes.pageKeys, Math.ceil(this.#keys.most * this.#bulkGain));
   }
 
   takeListed(keys: number): void {
@@ -129,13 +131,14 @@ export interface Background {
 interface BackgroundOptions {
   readonly nodeId: string;
   readonly repair?: Partial<RateLimits> | undefined;
+  readonly sizes?: Sizes;
   /** See Health. */
   readonly processorMs?: () => number;
 }
 
 /** All replicas of a node share these, as they share its event loop and its disk. */
-export function newBackground({ nodeId, repair, processorMs }: BackgroundOptions, clock: Clock): Background {
-  const budget = new Budget(clock);
+export function newBackground({ nodeId, repair, sizes, processorMs }: BackgroundOptions, clock: Clock): Background {
+  const budget = new Budget(clock, sizes);
   return {
     budget,
     health: new Health(nodeId, clock, processorMs),

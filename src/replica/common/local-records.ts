@@ -53,6 +53,8 @@ export class LocalRecords<Field extends string> {
     const view = new DataView(header.buffer);
     header[1] = FORMAT;
     for (const [at, field] of this.#fields.entries()) view.setFloat64(offsetOf(at), record[field], true);
+    // The store would skip a record below one that it has.
+    if (!this.#positions.has(key)) this.load([key], () => undefined);
     if (this.damaged.delete(key)) this.#store.drop(key);
     const position = (this.#positions.get(key) ?? 0) + 1;
     this.#positions.set(key, position);

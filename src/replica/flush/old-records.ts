@@ -1,6 +1,6 @@
 /**
  * Deletes the records that a flush has outdated, without any message (E6). The store hides them, and the first load of
- * such a key deletes it. So a deletion always precedes the key's new records, and the walks here only have to load keys.
+ * such a key deletes it, so the walks here only have to load keys. A deletion names the horizon, and spares newer records.
  */
 import type { Account } from "../../base/budget.js";
 import { databaseNamespace, type Key } from "../../base/key.js";
@@ -32,7 +32,7 @@ type Walk = Generator<void, void, undefined>;
 export class OldRecords implements HiddenRecords {
   readonly #parts: OldRecordsParts;
   readonly #loaded: LoadedKey[] = [];
-  /** Keys whose deletion is not durable yet, with its batch. The store still shows their old records. */
+  /** Keys whose deletion is not durable yet, with its batch. The store still shows them, but listeners were told. */
   readonly #dropping = new Map<Key, number>();
   /** By database, the horizon up to which no outdated key is among the names of the store. */
   readonly #unnamed = new Map<Database, number>();
@@ -71,13 +71,12 @@ export class OldRecords implements HiddenRecords {
   }
 
   onHidden(key: Key, header: Uint8Array, value: Uint8Array | null): void {
-    const { store, turns, databases, context } = this.#parts;
+    const { turns, databases, context } = this.#parts;
     // After its batch has ended, the record is a newer one, which a further flush has outdated.
     const earlier = this.#dropping.get(key);
     if (earlier !== undefined && !turns.hasEnded(earlier)) return;
-    store.drop(key);
+    turns.records.dropThrough(key, databases.absentAs(key).position);
     this.#dropping.set(key, turns.nextToken);
-    if (turns.slots.isOn) turns.slots.onRecorded(key, turns.nextToken);
     turns.schedule();
     if (isChosenTombstone(header)) return;
     // The sweep finds the pages of the other roots.
@@ -148,6 +147,6 @@ export class OldRecords implements HiddenRecords {
   }
 
   #mostKeys(): number {
-    return this.#parts.store.isOutOfSpace() ? LEAST_KEYS : MOST_KEYS;
+    return this.#parts.account.stepOf(this.#parts.store.isOutOfSpace() ? LEAST_KEYS : MOST_KEYS);
   }
 }

@@ -18,7 +18,7 @@ export class OpenSlots {
   /** How often the open slots have changed. A comparison with other replicas is valid only while they stay the same. */
   changes = 0;
   readonly group: number;
-  /** Must be called for each record of a key that enters the batch `token`, and for each deletion. */
+  /** The RecordWriter calls it for each record and each deletion that enters the batch `token`. */
   onRecorded: (key: Key, token: number) => void = () => undefined;
 
   constructor(own: OwnSlots) {

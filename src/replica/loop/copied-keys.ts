@@ -130,7 +130,7 @@ export class CopiedKeys {
   }
 
   #write(item: ChosenKey, plog: PLog): void {
-    const { context, slots, records, held } = this.#parts;
+    const { context, records, held } = this.#parts;
     const { key, entry, votesFrom } = item;
     const token = held.nextToken;
     const batch = this.#batches.get(token) ?? { keys: [], restored: 0 };
@@ -140,7 +140,6 @@ export class CopiedKeys {
       batch.restored++;
       records.writeChosen(key, entry, { learner: false, votesFrom, loss: context.loss });
     } else records.writeChosen(key, entry, plog);
-    if (slots.isOn) slots.onRecorded(key, token);
     records.submitIfLarge();
     if (entry.version !== plog.chosen.version) this.#parts.onChange(key, plog.chosen, entry);
   }

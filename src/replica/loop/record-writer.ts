@@ -1,10 +1,12 @@
 /**
- * Writes the records of key instances to the store. The records of a turn go into one batch, except that a large batch
- * is submitted early, and a large value separately. held-messages.ts has the messages that wait for a batch, and
- * batch-delay.ts decides whether a batch stays open for further turns.
+ * Writes and deletes the records of replicated keys. Nothing else in a replica does, so the index of slots learns of every
+ * change (M16). The records of a turn go into one batch, except that a large batch is submitted early, and a large value
+ * separately. held-messages.ts has the messages that wait for a batch, and batch-delay.ts decides whether a batch stays
+ * open for further turns.
  */
 import { EXPIRY_LEVEL } from "../../base/levels.js";
 import { isDataKey, type Key } from "../../base/key.js";
+import type { Sizes } from "../../base/sizes.js";
 import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../codec/record.js";
 import { type Ballot, NO_BALLOT } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
@@ -16,6 +18,7 @@ import { SHARE_FOR_MERGE } from "../../paxos/space.js";
 import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { FlightRecord } from "../fast/output.js";
+import type { OpenSlots } from "../gate/open-slots.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
 import { MemoryReserve } from "./memory-reserve.js";
@@ -33,13 +36,24 @@ const MAX_BATCH_SHARE = 1 / 16;
 
 type Writable<T> = { -readonly [Field in keyof T]: T[Field] };
 
+export interface RecordWriterParts {
+  readonly context: Context;
+  readonly store: Store;
+  readonly held: HeldMessages;
+  readonly slots: Pick<OpenSlots, "isOn" | "onRecorded">;
+  readonly requestTicks: number;
+  readonly sizes: Sizes;
+}
+
 export class RecordWriter {
   readonly #context: Context;
   readonly #store: Store;
   readonly #held: HeldMessages;
+  readonly #slots: RecordWriterParts["slots"];
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   readonly #loaded: LoadedKey[] = [];
   readonly maxBatchBytes: number;
+  readonly #mostWindowBytes: number;
   readonly #keptBytes: number;
   readonly #mostReserveBytes: number;
   /** After a shortage of this length, writes no longer wait for merge. They would only keep reads and deletions out. */
@@ -70,13 +84,15 @@ export class RecordWriter {
   };
   #batchBytes = 0;
 
-  constructor(context: Context, store: Store, held: HeldMessages, requestTicks: number) {
+  constructor({ context, store, held, slots, requestTicks, sizes }: RecordWriterParts) {
     this.#mergeTicks = requestTicks * SHARE_FOR_MERGE;
     this.#context = context;
     this.#store = store;
     this.#held = held;
+    this.#slots = slots;
     const extents = store.facts.volumes.map(({ extentBytes }) => extentBytes * MAX_BATCH_SHARE);
-    this.maxBatchBytes = Math.min(MAX_BATCH_BYTES, ...extents);
+    this.maxBatchBytes = Math.min(MAX_BATCH_BYTES, sizes.batchBytes, ...extents);
+    this.#mostWindowBytes = sizes.windowBytes;
     this.#keptBytes = keptBytesOf(store.facts);
     this.#mostReserveBytes = mostReserveBytesOf(store.facts);
   }
@@ -118,13 +134,11 @@ export class RecordWriter {
       encodeHeader(record, this.#header, this.#namesExpiry(open), key);
       store.updateHeader(key, record.position, record.position, this.#header); // the entry is chosen: no older one is needed
     }
-    if (erase) store.drop(key); // in one run with the records that follow (D6)
+    if (erase) this.erase(key); // in one run with the records that follow (D6)
     if (persist.length > 0) open.namesExpiry = this.#writesExpiry();
     for (const write of persist) {
       encodeHeader(write, this.#header, this.#writesExpiry(), key);
-      const value = recordValue(write);
-      store.put(key, write.position, write.floor, this.#header, value);
-      this.#batchBytes += key.length + RECORD_HEADER_BYTES + value.length;
+      this.#put(key, write.position, write.floor, this.#header, recordValue(write));
     }
     this.#held.addInstance(open, open.instance.writes);
     if (isApart) this.submit();
@@ -147,10 +161,8 @@ export class RecordWriter {
     const { position } = record;
     const bytes = recordValue(record);
     const isApart = this.#setApart(record.flight, isNew && bytes.length >= this.#store.facts.largeValueBytes);
-    if (isNew) {
-      this.#store.put(key, position, floor, header, bytes);
-      this.#batchBytes += key.length + RECORD_HEADER_BYTES + bytes.length;
-    } else this.#store.updateHeader(key, position, floor, header);
+    if (isNew) this.#put(key, position, floor, header, bytes);
+    else this.#store.updateHeader(key, position, floor, header);
     this.#held.addFlight(record);
     if (isApart) this.submit();
   }
@@ -158,8 +170,29 @@ export class RecordWriter {
   /** Puts the chosen entry of a key without an instance into the batch. */
   writeChosen(key: Key, entry: Entry, rights: VotingRights): void {
     encodeHeader(this.#chosenRecord(key, entry, NO_BALLOT, rights), this.#header, this.#writesExpiry(), key);
-    this.#store.put(key, entry.position, entry.position, this.#header, entry.bytes);
-    this.#batchBytes += key.length + RECORD_HEADER_BYTES + entry.bytes.length;
+    this.#put(key, entry.position, entry.position, this.#header, entry.bytes);
+  }
+
+  /** Deletes the records of a key, unless it has got one above `position` meanwhile (D41). */
+  dropThrough(key: Key, position: number): void {
+    this.#store.drop(key, position);
+    this.#note(key);
+  }
+
+  /** Deletes all records of a key whose votes count nowhere: they are damaged, or the replica has no part in its slot. */
+  erase(key: Key): void {
+    this.#store.drop(key);
+    this.#note(key);
+  }
+
+  #put(key: Key, position: number, floor: number, header: Uint8Array, value: Uint8Array): void {
+    this.#store.put(key, position, floor, header, value);
+    this.#batchBytes += key.length + RECORD_HEADER_BYTES + value.length;
+    this.#note(key);
+  }
+
+  #note(key: Key): void {
+    if (this.#slots.isOn) this.#slots.onRecorded(key, this.#held.nextToken);
   }
 
   /** The record that holds the chosen entry (P13). It is valid until the next call. */
@@ -232,7 +265,8 @@ export class RecordWriter {
     context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
     const free = headroomBytes - this.#keptBytes;
     const aboveReserve = Math.max(free - this.#mostReserveBytes, Math.min(free, this.#keptBytes));
-    context.ownWindowBytes = windowFor(lacksDisk ? free : aboveReserve, context.replicas * (this.#store.sharers ?? 1));
+    const window = windowFor(lacksDisk ? free : aboveReserve, context.replicas * (this.#store.sharers ?? 1));
+    context.ownWindowBytes = Math.min(window, this.#mostWindowBytes);
     // The end of a transaction gives merge something to free, so one entry at a time goes on.
     if (isFull) context.ownWindowBytes ||= 1;
   }

@@ -7,6 +7,7 @@
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { ByteReader } from "../../base/cursor.js";
 import { isPageKey, isUserKey, type Key } from "../../base/key.js";
+import type { Sizes } from "../../base/sizes.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { type Context, isAside } from "../../paxos/context.js";
@@ -72,6 +73,7 @@ export interface TurnHost extends BatchDelayHost {
   readonly slotNotes: SlotNotes;
   readonly fastPath: boolean;
   readonly requestTicks: number;
+  readonly sizes: Sizes;
   /** A turn has input about keys. */
   onInput(tick: number): void;
   /** An answer of this replica to itself. Returns true if it belonged to an inspection. */
@@ -142,7 +144,8 @@ export class TurnLoop {
     this.#host = host;
     this.#wheel = new TimingWheel<OpenInstance>(host.clock.tick());
     this.#watermark = host.store.watermark();
-    this.#records = new RecordWriter(host.context, host.store, this.#held, host.requestTicks);
+    const slots = (this.slots = new OpenSlots(host.slotNotes));
+    this.#records = new RecordWriter({ ...host, held: this.#held, slots });
     this.#window = new ProposalWindow(host.context, this.#instances, (open) => {
       if (!this.gate.stops(open.instance.key, TICK, open.range)) this.#step(open, TICK);
     });
@@ -158,7 +161,6 @@ export class TurnLoop {
       },
     });
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
-    const slots = (this.slots = new OpenSlots(host.slotNotes));
     const { ranges, context } = host;
     const copiedKeys = (this.#copiedKeys = new CopiedKeys({
       ...{ context, store: host.store, ranges, slots, records: this.#records, held: this.#held },
@@ -199,7 +201,6 @@ export class TurnLoop {
       },
       record: (record, header, isNew) => {
         this.#records.writeFlight(record, header, isNew);
-        if (isNew && slots.isOn) slots.onRecorded(record.flight.key, record.flight.lastToken);
         this.#records.submitIfLarge();
       },
       isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key) || this.#copiedKeys.has(key),
@@ -391,10 +392,15 @@ export class TurnLoop {
     return this.#records.maxBatchBytes;
   }
 
+  /** For work without key instances. It adds to the open batch, which `schedule` has submitted. */
+  get records(): Pick<RecordWriter, "writeChosen" | "dropThrough" | "erase"> {
+    return this.#records;
+  }
+
   /** Submits what `put` adds to the store as a batch of its own, and returns its token. */
-  putApart(put: (records: Pick<RecordWriter, "writeChosen">) => void): number {
+  putApart(put: () => void): number {
     this.#records.submit();
-    put(this.#records);
+    put();
     const token = this.#held.nextToken;
     this.#records.submit();
     return token;
@@ -586,7 +592,6 @@ export class TurnLoop {
     this.#records.write(open, effects);
     if (effects.persist.length > 0) this.#host.ranges.databases.onRecord(open.instance.key);
     if (open.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
-    if (this.slots.isOn && effects.persist.length > 0) this.slots.onRecorded(open.instance.key, open.lastToken);
     const token =
       open.instance.durable === open.instance.writes || this.#held.hasEnded(open.lastToken) ? 0 : open.lastToken;
     for (const envelope of effects.send) this.#dispatch(envelope.to, envelope.message);

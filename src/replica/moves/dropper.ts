@@ -9,6 +9,7 @@ import type { Context } from "../../paxos/context.js";
 import { nextSelected } from "../../storage/bulk.js";
 import type { Cursor, Store } from "../../storage/store.js";
 import type { Account } from "../../base/budget.js";
+import type { TurnLoop } from "../loop/turn.js";
 import type { SlotIndex } from "./slot-index.js";
 
 const DROP_US = 5;
@@ -24,7 +25,7 @@ export interface DropperHost {
   readonly account: Account;
   /** True if this group has no part in the slot any more. */
   readonly isGone: (slot: number) => boolean;
-  readonly schedule: () => void;
+  readonly turns: Pick<TurnLoop, "records" | "schedule">;
 }
 
 export class Dropper {
@@ -37,7 +38,7 @@ export class Dropper {
 
   constructor(host: DropperHost) {
     this.#host = host;
-    this.#walkTick = host.context.tick + FIRST_WALK_TICKS;
+    this.#walkTick = host.context.tick + Math.min(FIRST_WALK_TICKS, host.account.sizes.delayTicks);
   }
 
   get waiting(): number {
@@ -58,13 +59,13 @@ export class Dropper {
   }
 
   beat(): void {
-    const { account, store, isGone, schedule } = this.#host;
+    const { account, isGone, turns } = this.#host;
     if (this.#keys.length === 0 && this.isWorking && account.mayWork()) account.run(() => this.#walk());
     const count = account.portion(DROP_US, LEAST_DROPS, Math.min(this.#keys.length, KEYS_PER_BEAT));
     if (count === 0) return;
     account.spend(count * DROP_US);
-    for (const key of this.#keys.splice(-count)) if (isGone(slotOfName(key))) store.drop(key);
-    schedule();
+    for (const key of this.#keys.splice(-count)) if (isGone(slotOfName(key))) turns.records.erase(key);
+    turns.schedule();
   }
 
   #walk(): void {

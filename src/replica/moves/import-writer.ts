@@ -7,14 +7,9 @@ import type { Key } from "../../base/key.js";
 import type { KeyEntry } from "../../codec/entry-page.js";
 import { RECORD_HEADER_BYTES } from "../../codec/record.js";
 import type { Context } from "../../paxos/context.js";
-import { newestRecord, visitLoaded } from "../../storage/loaded-key.js";
 import type { Store } from "../../storage/store.js";
 import type { HashRanges } from "../gate/ranges.js";
-import type { RecordWriter } from "../loop/record-writer.js";
 import type { TurnLoop } from "../loop/turn.js";
-import type { SlotIndex } from "./slot-index.js";
-
-type Records = Pick<RecordWriter, "writeChosen">;
 
 /** No more entries are fetched while this many batches are on their way to the disk. */
 const MAX_BATCHES = 8;
@@ -24,7 +19,6 @@ export interface ImportWriterParts {
   readonly context: Context;
   readonly ranges: HashRanges;
   readonly turns: TurnLoop;
-  readonly index: SlotIndex;
 }
 
 export class ImportWriter {
@@ -46,7 +40,7 @@ export class ImportWriter {
 
   /** See CopyHost in replica/moves/slot-copy.ts. */
   write(given: readonly KeyEntry[], dropped: readonly Key[], done: () => void, areNew = false): boolean {
-    const { store, turns, context, index, ranges } = this.#parts;
+    const { store, turns, context, ranges } = this.#parts;
     const entries = given.filter(({ key, entry }) => !ranges.databases.isFlushed(key, entry.position));
     // Another node's store may take larger values than this one.
     if (entries.some(({ entry }) => entry.bytes.length > context.maxEntryBytes)) return false;
@@ -54,7 +48,7 @@ export class ImportWriter {
     const end = (): void => {
       if (--left === 0) done();
     };
-    const submit = (put: (records: Records) => void): void => {
+    const submit = (put: () => void): void => {
       left++;
       this.#submit(put, end);
     };
@@ -65,15 +59,12 @@ export class ImportWriter {
       while (to < entries.length && (to === from || bytes < turns.maxBatchBytes)) bytes += sizeOf(entries[to++]);
       if (to > from + 1 && bytes > turns.maxBatchBytes) to--;
       const some = entries.slice(from, to);
-      submit((records) => this.#put(some, records, areNew));
+      submit(() => this.#put(some, areNew));
       from = to;
     }
     if (dropped.length > 0) {
       submit(() => {
-        for (const key of dropped) {
-          store.drop(key);
-          index.note(key, turns.nextToken);
-        }
+        for (const key of dropped) turns.records.erase(key);
       });
     }
     // `done` must not be called during this call, even if there is nothing to wait for.
@@ -81,7 +72,7 @@ export class ImportWriter {
     return true;
   }
 
-  #submit(put: (records: Records) => void, done: () => void): void {
+  #submit(put: () => void, done: () => void): void {
     const { ranges, turns } = this.#parts;
     this.#batches++;
     ranges.saves.add(turns.putApart(put), () => {
@@ -90,17 +81,13 @@ export class ImportWriter {
     });
   }
 
-  #put(entries: readonly KeyEntry[], records: Records, areNew: boolean): void {
-    const { store, turns, context, index } = this.#parts;
-    // A copy that was given up can have left a record at this position or a higher one.
-    visitLoaded(store, areNew ? [] : entries.map(({ key }) => key), (key, held, at) => {
-      const top = held.slots === 0 ? 0 : newestRecord(held).position;
-      if (held.corrupt || top >= (entries[at]?.entry.position ?? 0)) store.drop(key);
-    });
+  #put(entries: readonly KeyEntry[], areNew: boolean): void {
+    const { turns, context } = this.#parts;
     const rights = { learner: false, votesFrom: 0, loss: context.lossAll };
     for (const { key, entry } of entries) {
-      records.writeChosen(key, entry, rights);
-      index.note(key, turns.nextToken);
+      // An earlier page can have brought another entry at this position, or one above it. It need not be durable yet.
+      if (!areNew) turns.records.erase(key);
+      turns.records.writeChosen(key, entry, rights);
     }
   }
 

@@ -123,15 +123,16 @@ export class RangeMoves implements MovingReplica {
     open.onRecorded = index.note.bind(index);
     this.#pace = new Allowance(parts.budget.account("moves"), repair);
     this.reads = new ValueReads(store);
-    this.#writer = new ImportWriter({ store, context, ranges, turns, index });
+    this.#writer = new ImportWriter({ store, context, ranges, turns });
     const schedule = turns.schedule.bind(turns);
     const isGone = (slot: number): boolean =>
       this.#own?.every(({ first, last }) => slot < first || slot > last) === true;
-    this.#dropper = new Dropper({ store, context, index, isGone, schedule, account: this.#pace.account });
+    this.#dropper = new Dropper({ store, context, index, isGone, turns, account: this.#pace.account });
     this.#source = new Source({
       ...{ group, open, index, notes, schedule },
       held: this.#held,
       store,
+      mostPageKeys: parts.budget.sizes.pageKeys,
       reads: this.reads,
       map: () => this.#map(),
       isFrozen: ({ first, last }) => this.#digestOfFrozen({ first, last }) !== null,
@@ -305,6 +306,7 @@ export class RangeMoves implements MovingReplica {
     const { context, group } = parts;
     // Deletions after an earlier copy may still be on their way to the disk.
     const earlier = turns.putApart(() => undefined) - 1;
+    const leastPageKeys = Math.min(LEAST_PAGE_KEYS, parts.budget.sizes.pageKeys);
     const copy: SlotCopy = new SlotCopy(
       {
         self: { group, replica: context.self },
@@ -321,7 +323,7 @@ export class RangeMoves implements MovingReplica {
         isWriting: () => this.#writer.isWriting || turns.endedThrough < earlier,
         hasOpenLoss: () => context.lossOpen,
         mayFetch: () => this.#pace.bulkKeys > 0,
-        pageKeys: () => (this.#writer.isBusy ? 0 : Math.max(LEAST_PAGE_KEYS, this.#pace.pageKeys)),
+        pageKeys: () => (this.#writer.isBusy ? 0 : Math.max(leastPageKeys, this.#pace.pageKeys)),
         import: (horizons) => {
           this.#imports.push({ copy, horizons, isWritten: false });
           this.#writeImports();

@@ -11,6 +11,8 @@ import type { ValueReads } from "./value-reads.js";
 export interface SourceHost {
   readonly group: number;
   readonly store: Store;
+  /** See Sizes. */
+  readonly mostPageKeys: number;
   readonly open: OpenSlots;
   readonly index: SlotIndex;
   readonly notes: SlotNotes;

@@ -78,7 +78,7 @@ export class Source {
   #page(slots: SlotInterval, from: PagePlace, wanted: Wanted): KeyPage | null {
     const { index } = this.#host;
     index.settle(slots);
-    const page = index.page(slots, from, KEYS_PER_PAGE);
+    const page = index.page(slots, from, Math.min(KEYS_PER_PAGE, this.#host.mostPageKeys));
     if (page === null || wanted === "newest") return page;
     const names = page.keys.map(({ key }) => key);
     return { keys: this.#host.held.of(names, wanted).filter((one) => one !== null), next: page.next };

@@ -23,27 +23,26 @@ export class IdentityRecord {
   #position: number;
   /** Position of the second record. */
   #copied = 0;
-  /** One of the records is damaged. The next save deletes both before it writes. */
-  #isDamaged: boolean;
+  /** These may be damaged. Each is deleted only with its own next record, so that a crash never leaves neither. */
+  readonly #damaged: Set<Key>;
 
   /** `position`: of the newest readable record on disk, 0 = none. */
   constructor(store: Store, identity: Identity, position: number, isDamaged: boolean) {
     this.#store = store;
     this.#identity = identity;
     this.#position = position;
-    this.#isDamaged = isDamaged;
+    this.#damaged = new Set(isDamaged ? IDENTITY_KEYS : []);
   }
 
   /** Adds the identity to the batch that will have `token`. `done` is called when the record is durable, or never. */
   put(token: number, done: () => void): void {
     this.#position++;
-    if (this.#isDamaged) for (const key of IDENTITY_KEYS) this.#store.drop(key);
-    this.#isDamaged = false;
     this.#write(IDENTITY_KEYS[0]);
     this.#saves.add(token, done);
   }
 
   #write(key: Key): void {
+    if (this.#damaged.delete(key)) this.#store.drop(key);
     this.#store.put(key, this.#position, this.#position, HEADER, encodeIdentity(this.#identity));
   }
 

@@ -50,7 +50,7 @@ export type Action =
   /** This replica votes again from this position on (P31). */
   | { readonly kind: "restore"; readonly votesFrom: number; readonly from: ReplicaId; readonly position: number }
   /** The key was collected, so its record from before the loss is deleted (F14). */
-  | { readonly kind: "drop" }
+  | { readonly kind: "drop"; readonly position: number }
   /** The key was lost again before the first loss was repaired. An operator decides (P31). */
   | { readonly kind: "refused" }
   /** This replica cannot be restored for the key yet. */
@@ -79,7 +79,7 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
     const isLostTwice = peers.some(({ state, open }) => (state === null ? open : !state.votes));
     // A key that no peer lists counts as chosen at the horizon.
     const horizon = own === null || top > 0 ? 0 : (standing.horizonOf?.(own.key) ?? 0);
-    if (!isLostTwice && horizon > 0 && own !== null && own.top <= horizon) return { kind: "drop" };
+    if (!isLostTwice && horizon > 0 && own !== null && own.top <= horizon) return { kind: "drop", position: own.top };
     if (!isLostTwice) return { kind: "restore", votesFrom: Math.max(top, horizon) + 1, from, position };
     // The remaining voters are no majority. The position above the newest chosen entry is decided anew, or never.
     return standing.acceptsLoss ? { kind: "restore", votesFrom: position + 1, from, position } : { kind: "refused" };

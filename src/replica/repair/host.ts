@@ -43,8 +43,8 @@ export interface AntiEntropyHost {
   takesCopies(): boolean;
   /** Number of keys in flight. */
   instances(): number;
-  /** Deletes the records of the key. */
-  drop(key: Key): void;
+  /** Deletes the records of the key, unless it has got one above `through` meanwhile. */
+  drop(key: Key, through: number): void;
   /** An instance exists: something about the key is in flight. */
   hasInstance(key: Key): boolean;
   /** False if a key in memory still lacks its vote, and perhaps no record says so. */

@@ -252,7 +252,7 @@ export class RangeJob {
       const held = own.get(key) ?? null;
       const found = compare(held, peers, standing);
       const isGone = found.kind === "restore" && found.from < 0 && ranges.databases.isFlushed(key, held?.top ?? 0);
-      const action: Action = isGone ? { kind: "drop" } : found;
+      const action: Action = isGone ? { kind: "drop", position: held?.top ?? 0 } : found;
       if (action.kind !== "none") steps.push({ key, action, isMissed: isMissed(held, peers) });
     }
     this.#awaitsVotes = steps.some(({ key }) => own.get(key)?.votes === false);
@@ -343,7 +343,7 @@ export class RangeJob {
         this.#host.enqueue(key, { type: "restore", loss: NOT_POLLED, votesFrom: 0, from: -1, position: 0 });
         return;
       case "drop":
-        if (!this.#host.hasInstance(key)) this.#host.drop(key);
+        if (!this.#host.hasInstance(key)) this.#host.drop(key, action.position);
         return;
       case "restore": {
         const { from, position } = action;

@@ -65,10 +65,9 @@ export class Repair {
       putCopies: turns.putCopies.bind(turns),
       takesCopies: () => turns.takesCopies,
       instances: () => turns.instances,
-      drop: (key: Key) => {
+      drop: (key: Key, through: number) => {
         if (!slots.isOpen(key)) return;
-        store.drop(key);
-        slots.onRecorded(key, turns.nextToken);
+        turns.records.dropThrough(key, through);
         turns.schedule();
       },
       hasInstance: turns.hasInstance.bind(turns),

@@ -40,6 +40,13 @@ it("a hash range is stored as horizon, attempt, loss and cutoff, one position hi
   expect(recordOf("range-300")).toEqual({ position: 2, header: header(11, 0, 13, 0) });
 });
 
+it("a note is written above its stored record, also if the start has not read that", () => {
+  const { store, recordOf } = headerStore();
+  for (const horizon of [1, 2, 3])
+    new HashRanges(store, new SlotNotes(store, 0)).save({ ...newHashRange(7), horizon }, 0, 1, () => undefined);
+  expect(recordOf("range-7")).toEqual({ position: 3, header: header(3, 0, 0, 0) });
+});
+
 it("slots are stored as first, last, token or horizon, loss and version of the map", () => {
   const { store, recordOf } = headerStore();
   new SlotNotes(store, 0).freeze({ first: 1, last: 2, token: 3 }, 5, 4);

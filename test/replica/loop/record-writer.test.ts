@@ -2,10 +2,12 @@
 // that replaces records of the old form would leave this one out. Method: a store in memory with a record in the old form.
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
+import { USUAL_SIZES } from "../../../src/base/sizes.js";
 import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
 import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
+import type { Context } from "../../../src/paxos/context.js";
 import { Effects, type RecordWrite } from "../../../src/paxos/effects.js";
 import { makeEntry } from "../../../src/paxos/entry.js";
 import { newKeyInstance } from "../../../src/paxos/key-instance.js";
@@ -13,8 +15,14 @@ import { emptyPLog } from "../../../src/paxos/plog.js";
 import { NO_BALLOT } from "../../../src/paxos/ballot.js";
 import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
+import type { Store } from "../../../src/storage/store.js";
 
 const ignore = (): void => undefined;
+
+function writerOf(context: Context, store: Store): RecordWriter {
+  const slots = { isOn: false, onRecorded: ignore };
+  return new RecordWriter({ context, store, held: new HeldMessages(), slots, requestTicks: 3000, sizes: USUAL_SIZES });
+}
 
 it("a header update keeps the form of the record on the disk, and a new record changes it", () => {
   const later: (() => void)[] = [];
@@ -48,12 +56,7 @@ it("a header update keeps the form of the record on the disk, and a new record c
   };
   store.put(key, 1, 1, header, entry.bytes);
   expect(deadline()).toBeNull();
-  const writer = new RecordWriter(
-    { level: 8 } as ConstructorParameters<typeof RecordWriter>[0],
-    store,
-    new HeldMessages(),
-    3000,
-  );
+  const writer = writerOf({ level: 8 } as Context, store);
   const slot = new InstanceTable().add(newKeyInstance(key, { ...emptyPLog(), chosen: entry }));
   const effects = new Effects();
   effects.updateHeaderAt = 1;
@@ -69,9 +72,7 @@ it("the groups of a store divide its reserve of memory", () => {
   const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
   const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, sink);
   Object.defineProperties(store, { sharers: { value: 4 }, memory: { value: { ...store.memory, reserveBytes: 1000 } } });
-  const context = { tick: 0, replicas: 3, usedReserve: { disk: 0, memory: 0 } } as ConstructorParameters<
-    typeof RecordWriter
-  >[0];
-  new RecordWriter(context, store, new HeldMessages(), 3000).updateFreeSpace();
+  const context = { tick: 0, replicas: 3, usedReserve: { disk: 0, memory: 0 } } as Context;
+  writerOf(context, store).updateFreeSpace();
   expect(context.spareKeyBytes).toBe(250);
 });
