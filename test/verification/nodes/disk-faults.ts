@@ -61,7 +61,7 @@ export class DiskFaults {
       },
       isLost: () => !cluster.members.includes(this.expendable),
       replace: () => this.#replaceDisk(),
-      // Whole nodes are judged by their answers. No oracle looks at their votes.
+      // The check of replicas asks `mayHaveLost` instead.
       allowLoss: () => undefined,
       distrust: () => undefined,
       missingVotes: () => new Set(),

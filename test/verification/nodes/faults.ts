@@ -71,6 +71,10 @@ export class Faults {
     );
   }
 
+  mayHaveLost(host: Host): boolean {
+    return this.#disks?.strikes.mayHaveLost(this.#cluster.hosts.indexOf(host)) === true;
+  }
+
   /** Returns true if an injected fault explains the error. */
   onFatal(host: Host, error: Error): boolean {
     return this.#disks?.onFatal(host, error) === true;

@@ -6,6 +6,7 @@ import { SLOTS } from "../../../src/base/hash-slot.js";
 import { Random } from "../../../src/base/random.js";
 import { type ClusterMap, mapText } from "../../../src/map/index.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
+import { memoryMedium } from "../../../src/sim/memory-medium.js";
 import { VirtualTime } from "../../../src/sim/virtual-time.js";
 import { oneOf } from "../draw.js";
 import { WallClocks } from "../group/wall-clocks.js";
@@ -14,12 +15,13 @@ import type { EngineName } from "../swarm/plan.js";
 import { RENDERER } from "../swarm/render.js";
 import type { SeedResult } from "../swarm/run.js";
 import { Clients } from "./clients.js";
-import { type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
+import { type Host, type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
 import { compareFastSteps } from "../fast/compare.js";
 import { Faults, NODE_FAULTS } from "./faults.js";
 import { OlderRelease } from "./older.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
+import { checkedMedium } from "./replicas/checked-medium.js";
 
 export interface NodesRunOptions extends Partial<NodesPlan> {
   readonly engine?: EngineName;
@@ -123,6 +125,7 @@ class Run implements World {
       ...(options.withLog === true ? { renderer: RENDERER } : {}),
       ...this.plan,
       tuning: { ...(this.plan.isCoarse ? { slotsPerMove: SLOTS / 2 } : {}), ...this.plan.tuning },
+      medium: checkedMedium(hardware.medium ?? memoryMedium(), this),
       seed,
       older: this.older,
       watch: this.#watch(),
@@ -138,6 +141,7 @@ class Run implements World {
   readonly log = (text: string): void => this.cluster.trace.log(text);
   readonly crash = (nodeId: string): void => this.#faults.crash(this.cluster.host(nodeId));
   readonly wipe = (nodeId: string): void => this.#faults.wipe(this.cluster.host(nodeId));
+  readonly mayHaveLost = (host: Host): boolean => this.#faults.mayHaveLost(host);
 
   readonly count = (name: string, times = 1): void => {
     this.#counts[name] = (this.#counts[name] ?? 0) + times;

@@ -1,0 +1,76 @@
+/** A medium whose stores report all their changes to the check of their disk (disk-check.ts). Every run of whole nodes has it. */
+import type { Medium, SimulatedDisk, SimulatedStore } from "../../../../src/sim/medium.js";
+import type { Host } from "../../../../src/sim/nodes.js";
+import type { StoreSink } from "../../../../src/storage/store.js";
+import { replaced } from "../../swarm/mutants/replaced.js";
+import type { World } from "../profile.js";
+import { DiskCheck } from "./disk-check.js";
+import { HeldSlots } from "./held-slots.js";
+import { LiveKeys } from "./live-keys.js";
+
+export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report" | "count"> {
+  /** An injected fault may have taken records from the machine's disk. */
+  mayHaveLost(host: Host): boolean;
+}
+
+/** `world.cluster` is read only after the first stores have opened. */
+export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
+  const checks = new WeakMap<SimulatedDisk, DiskCheck>();
+  const live = new LiveKeys();
+  const newCheck = (nodeId: string): DiskCheck =>
+    new DiskCheck({
+      slots: new HeldSlots(() => world.cluster.map, nodeId),
+      live,
+      count: world.count,
+      // An earlier release has known faults of this kind.
+      report: (text) => world.older?.has(nodeId) !== true && world.report("replica", `${nodeId}, ${text}`),
+      mayHaveLost: () => world.mayHaveLost(world.cluster.host(nodeId)),
+    });
+  return {
+    newDisk: (options) => medium.newDisk(options),
+    openStore: (disk, host, sink) => {
+      const check = checks.get(disk) ?? newCheck(host.nodeId);
+      checks.set(disk, check);
+      const store: SimulatedStore | null = medium.openStore(
+        disk,
+        host,
+        sinkBehind(sink, (token, status) => store !== null && check.onDurable(store, token, status)),
+      );
+      if (store !== null) watch(store, check);
+      return store;
+    },
+  };
+}
+
+function sinkBehind(sink: StoreSink, onDurable: StoreSink["onDurable"]): StoreSink {
+  return {
+    onDurable: (token, status) => {
+      onDurable(token, status);
+      sink.onDurable(token, status);
+    },
+    onRead: sink.onRead.bind(sink),
+    onFailed: sink.onFailed.bind(sink),
+    onDamaged: sink.onDamaged.bind(sink),
+  };
+}
+
+function watch(store: SimulatedStore, check: DiskCheck): void {
+  check.onOpened(store);
+  replaced(store, "put", (put) => (key, position, floor, header, value) => {
+    check.onPut(key, position, header, value);
+    put.call(store, key, position, floor, header, value);
+  });
+  replaced(store, "updateHeader", (update) => (key, position, floor, header) => {
+    check.onHeaderUpdate(key, position, header);
+    update.call(store, key, position, floor, header);
+  });
+  replaced(store, "drop", (drop) => (key, through) => {
+    check.onDrop(key, through);
+    drop.call(store, key, through);
+  });
+  replaced(store, "submit", (submit) => () => {
+    const token = submit.call(store);
+    check.onSubmit(token);
+    return token;
+  });
+}
