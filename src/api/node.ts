@@ -8,7 +8,7 @@ import { resolve as resolvePath } from "node:path";
 import { userKey } from "../base/key.js";
 import { PlogError } from "../base/plog-error.js";
 import type { NodeStats, PLogView } from "../node/index.js";
-import { NO_EXPIRY, type Operation } from "../values/operation.js";
+import { NO_EXPIRY, type Operation, type Step } from "../values/operation.js";
 import type { ShownKind as Kind } from "../values/content.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
 import type { Bytes } from "../kv/bytes.js";
@@ -307,7 +307,7 @@ export class PlogNode {
    */
   async expire(key: Bytes, when: ExpiresAt): Promise<boolean> {
     const expiry = newExpiryOf(when);
-    const operation = (): Operation => {
+    const operation = (): Operation & Step => {
       const expiryMs = expiry(this.#calls.host.nowMs);
       return expiryMs === NO_EXPIRY ? { kind: "persist" } : { kind: "expire", expiryMs, ttlMs: expiry.ttlMs };
     };

@@ -1,4 +1,5 @@
 /** Validates transactions, and makes their writes durable. Transactions that are ready together share their flushes. */
+import { timedNow } from "./expiry.js";
 import { writeAtomically } from "./journal.js";
 import type { Write } from "./values.js";
 import type { PresentView } from "./views.js";
@@ -64,7 +65,7 @@ export class Commits {
       valid.add(commit);
       for (const write of commit.writes) {
         history.keep(write.key); // the following commits of this group see the key as written
-        writes.push(write);
+        writes.push(timedNow(write));
       }
     }
     if (writes.length > 0) await this.#write(writes);

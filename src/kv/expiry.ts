@@ -4,12 +4,12 @@
  */
 import { type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
 import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../storage/store.js";
-import { NO_HEADER } from "./values.js";
+import { NO_HEADER, type Write } from "./values.js";
 import { EARLIEST_EXPIRY_MS, EXPIRY_ADVICE, whyTooEarly } from "../base/expiry-time.js";
 
 /** When a value expires. Give at most one of the two. */
 export interface ExpiryOptions {
-  /** Milliseconds from now. */
+  /** Milliseconds from the moment at which the write takes effect. */
   readonly ttlMs?: number;
   /** Milliseconds since 1970, as from `Date.now()`. */
   readonly expiresAtMs?: number;
@@ -68,4 +68,9 @@ export function headerWithExpiry(expiresAtMs = NEVER): Uint8Array {
 export function expiryOf(header: Uint8Array): number {
   if (header[0] !== EXPIRING_CLASS || MARK.some((byte, at) => header[at] !== byte)) return NEVER;
   return new DataView(header.buffer, header.byteOffset).getFloat64(EXACT_AT, true);
+}
+
+/** The write with its duration counted from now. */
+export function timedNow(write: Write): Write {
+  return write.ttlMs === undefined ? write : { ...write, header: headerWithExpiry(Date.now() + write.ttlMs) };
 }

@@ -244,7 +244,8 @@ export class KvStore {
    * ```
    */
   put(key: Bytes, value: Bytes, options?: ExpiryOptions): Promise<void> {
-    return this.#writer.write([putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options)))]);
+    const write = putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options)), options?.ttlMs);
+    return this.#writer.write([write]);
   }
 
   /**
@@ -339,6 +340,7 @@ export class KvStore {
     options?: ExpiryOptions,
   ): Promise<Uint8Array | null> {
     const [inner, expiresAtMs] = [keyOf(key), expiryOption("update", options)];
+    const ttlMs = options?.ttlMs;
     requireFunction("change", change);
     return this.#transactions.run(async (attempt) => {
       const changed = await copied(change(await attempt.get(inner)));
@@ -346,7 +348,7 @@ export class KvStore {
       else if (changed !== undefined) {
         const value = copied(valueOf(changed));
         const header = headerWithExpiry(expiresAtMs ?? (await attempt.expiresAt(inner)) ?? undefined);
-        attempt.write(putOf(inner, value, header));
+        attempt.write(putOf(inner, value, header, ttlMs));
       }
       return attempt.get(inner);
     });
@@ -788,7 +790,7 @@ function check(operation: BatchOperation): Write {
   const key = keyOf(operation.key);
   switch (operation.type) {
     case "put":
-      return putOf(key, valueOf(operation.value), headerWithExpiry(expiryFrom(operation)));
+      return putOf(key, valueOf(operation.value), headerWithExpiry(expiryFrom(operation)), operation.ttlMs);
     case "delete":
       return deletionOf(key);
     case "record": {

@@ -60,8 +60,8 @@ export class Attempt implements StableView, Commit {
     return (this.#moment ??= new MomentView(this.#present, "at-rest"));
   }
 
-  #exists({ value, header }: Write): boolean {
-    return value !== null && expiryOf(header) > this.#nowMs;
+  #exists({ value, header, ttlMs }: Write): boolean {
+    return value !== null && (ttlMs !== undefined || expiryOf(header) > this.#nowMs);
   }
 
   prepare(): Promise<unknown> | null {
@@ -143,7 +143,9 @@ export class Transaction extends Reader {
    * ```
    */
   put(key: Bytes, value: Bytes, options?: ExpiryOptions): void {
-    this.#attempt.write(putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options))));
+    this.#attempt.write(
+      putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options)), options?.ttlMs),
+    );
   }
 
   /**

@@ -77,14 +77,16 @@ export interface Write {
   readonly header: Uint8Array;
   /** Null unless it is a put. */
   readonly value: Uint8Array | null;
+  /** The caller has given this duration. A write that has waited counts it again. */
+  readonly ttlMs?: number | undefined;
 }
 
-export function putOf(key: Key, value: Uint8Array, header: Uint8Array): Write {
-  return { kind: "put", key, position: 0, floor: 0, header, value };
+export function putOf(key: Key, value: Uint8Array, header: Uint8Array, ttlMs?: number): Write {
+  return { kind: "put", key, position: 0, floor: 0, header, value, ttlMs };
 }
 
 export function deletionOf(key: Key): Write {
-  return { kind: "delete", key, position: 0, floor: 0, header: NO_HEADER, value: null };
+  return { kind: "delete", key, position: 0, floor: 0, header: NO_HEADER, value: null, ttlMs: undefined };
 }
 
 /**

@@ -2,7 +2,7 @@
 import { StoreError } from "../storage/errors.js";
 import type { NativeStore } from "../storage/native/native-store.js";
 import type { Store } from "../storage/store.js";
-import { EXPIRING_CLASS } from "./expiry.js";
+import { EXPIRING_CLASS, timedNow } from "./expiry.js";
 import { History } from "./history.js";
 import { CallBatch } from "./call-batch.js";
 import { isJournalKey, keyBytes, keyTooLong, type Write } from "./values.js";
@@ -82,7 +82,7 @@ export class Writer {
     if (!this.gate.isShut) return this.apply(writes);
     const copies = writes.map(copyOf);
     const { done, release } = this.turn.hold(bytes);
-    this.gate.hold(() => release(this.apply(copies)));
+    this.gate.hold(() => release(this.apply(copies.map(timedNow))));
     return done;
   }
 

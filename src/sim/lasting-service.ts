@@ -16,7 +16,7 @@ import { wallMsAt } from "./virtual-time.js";
 import type { GroupNames } from "../replica/group-names.js";
 
 export class LastingService implements ReplicaService {
-  readonly holds = (): boolean => true;
+  readonly holds = (key: Key): boolean => this.#node()?.holds(key) ?? true;
   readonly #cluster: SimulatedNodes;
   readonly #host: Host;
   /** Called after every answer, so that the simulation lets the waiting caller continue. */

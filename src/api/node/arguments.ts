@@ -11,7 +11,7 @@ export const MAX_KEY_BYTES = 16 * 1024;
 
 /** When a key expires. Give at most one of the two. Default: never. */
 export interface NodeExpiry {
-  /** Milliseconds from now, by the cluster's time. */
+  /** Milliseconds from the moment at which the write takes effect, by the cluster's time. */
   readonly ttlMs?: number | undefined;
   /** Milliseconds since 1970. Count them from `node.now()`. "keep" leaves the key's expiry time unchanged. */
   readonly expiresAtMs?: number | "keep" | undefined;

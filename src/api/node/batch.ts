@@ -54,6 +54,9 @@ const FIELDS: Readonly<Record<NodeBatchOperation["type"], readonly string[]>> = 
   "stream.add": ["fields"],
 };
 
+/** After these writes, the key holds a string. */
+const STORING: readonly WriteType[] = ["put", "put-for", "increment"];
+
 export async function writeBatch(calls: ExecutorCalls, operations: readonly NodeBatchOperation[]): Promise<boolean> {
   checkArray("operations", operations);
   const batch = { checks: [] as [Key, number][], writes: [] as [WriteType, Key, string[]][] };
@@ -66,16 +69,22 @@ export async function writeBatch(calls: ExecutorCalls, operations: readonly Node
     keys.add(key);
     bytes = words.reduce((sum, word) => sum + word.length, bytes + key.length + operation.type.length);
     if (operation.type === "check") batch.checks.push([key, versionOf(operation.version)]);
-    else batch.writes.push([operation.type, key, words]);
-    if (operation.type === "put") timed.push([words, expiryOf(operation)]);
+    else if (operation.type === "put") {
+      const expiry = expiryOf(operation);
+      batch.writes.push([expiry.ttlMs === undefined ? "put" : "put-for", key, words]);
+      timed.push([words, expiry]);
+    } else batch.writes.push([operation.type, key, words]);
   }
   const addTimes = (): void => {
-    for (const [words, expiry] of timed) words.push(String(expiry(calls.host.nowMs)));
+    for (const [words, expiry] of timed) {
+      words.push(String(expiry(calls.host.nowMs)));
+      if (expiry.ttlMs !== undefined) words.push(String(expiry.ttlMs));
+    }
   };
   const header = { keys: [...keys], hasDistinctKeys: true, access: "write", bytes } as const;
   const run = (keyspace: Keyspace): boolean => runWriteBatch(batch, keyspace);
   if (!(await calls.run({ ...header, run, pack: () => batch }, addTimes))) return false;
-  for (const [type, key] of batch.writes) if (type === "put" || type === "increment") calls.host.shown.note(key);
+  for (const [type, key] of batch.writes) if (STORING.includes(type)) calls.host.shown.note(key);
   return true;
 }
 

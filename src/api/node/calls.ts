@@ -110,9 +110,14 @@ export class ExecutorCalls {
   }
 
   async #resultOf<Result>(call: Call<Result>): Promise<Result> {
-    const outcome = await this.#outcomeOf(call, () => undefined);
+    const outcome = await this.runNow(call);
     if (outcome.status === "ok") return outcome.result;
     throw callError(outcome, call.access);
+  }
+
+  /** For a caller that has its turn already. */
+  runNow<Result>(call: Call<Result>): Promise<CallOutcome<Result>> {
+    return this.#outcomeOf(call, () => undefined);
   }
 
   #outcomeOf<Result>(call: Call<Result>, onBegun: (handle: CallHandle) => unknown): Promise<CallOutcome<Result>> {

@@ -20,6 +20,7 @@ import { type Expiry, keyOf, valueOf } from "./arguments.js";
 import type { ExecutorCalls } from "./calls.js";
 import type { Lifetime } from "./lifetime.js";
 import type { ServingNode } from "./serving.js";
+import { ShortLives } from "./short-lives.js";
 import { readPaged, type Versioned, versionedOf } from "./versioned.js";
 
 const NO_TURN = { code: "BUSY", message: "the node has too many requests under way" } as const;
@@ -33,11 +34,13 @@ export class SingleKeys {
   readonly #node: ServingNode;
   readonly #life: Lifetime;
   readonly #calls: ExecutorCalls;
+  readonly #shortLives: ShortLives;
 
   constructor(node: ServingNode, life: Lifetime, calls: ExecutorCalls) {
     this.#node = node;
     this.#life = life;
     this.#calls = calls;
+    this.#shortLives = new ShortLives(node, calls);
   }
 
   async get(key: Key): Promise<Versioned | null> {
@@ -53,7 +56,7 @@ export class SingleKeys {
   /** Returns the new version. Null: the condition did not hold. */
   async set(key: Bytes, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {
     const bytes = valueOf(value, this.#node.maxValueBytes());
-    const operation = (): Operation => ({
+    const operation = (): Operation & Step => ({
       kind: "set",
       value: bytes,
       expiryMs: expiry(this.#calls.host.nowMs),
@@ -68,16 +71,16 @@ export class SingleKeys {
   /** An operation that needs the cluster's time is made when the node has started. */
   async write(
     key: Bytes,
-    given: (Operation & Step) | (() => Operation),
+    given: (Operation & Step) | (() => Operation & Step),
     bytes = typeof given === "function" ? 0 : valueBytes(given),
   ): Promise<WriteAnswer> {
-    const [inner, { admission, service, hotKeys }] = [keyOf(key), this.#node];
+    const [inner, { admission, hotKeys }] = [keyOf(key), this.#node];
     hotKeys?.note(inner);
     let stores = false;
     let outcome = await this.#life.run("not-applied", inner.length + bytes, async () => {
       const operation = typeof given === "function" ? given() : given;
       stores = STORING.includes(operation.kind);
-      return answerOf(await runAdmitted(admission, bytes, () => writeKey(service, inner, operation)));
+      return answerOf(await runAdmitted(admission, bytes, () => this.#send(inner, operation)));
     });
     if (typeof given !== "function" && needsPages(given, outcome))
       outcome = answerOf(
@@ -87,6 +90,11 @@ export class SingleKeys {
     if (error !== null) throw error;
     if (stores && outcome.status === "ok") this.#calls.host.shown.note(inner, outcome.version);
     return outcome;
+  }
+
+  #send(key: Key, operation: Operation & Step): Promise<WriteOutcome> {
+    if (this.#shortLives.takes(key, operation)) return this.#shortLives.write(key, operation);
+    return this.#shortLives.after(key, () => writeKey(this.#node.service, key, operation));
   }
 
   async waitForChange(key: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
@@ -119,7 +127,7 @@ export class SingleKeys {
     const { admission, service, hotKeys } = this.#node;
     hotKeys?.note(key);
     return this.#life.run(undefined, key.length, async () => {
-      const outcome = await runAdmitted(admission, 0, () => readKey(service, key));
+      const outcome = await runAdmitted(admission, 0, () => this.#shortLives.after(key, () => readKey(service, key)));
       if (outcome === null || outcome.status === "refused")
         throw readError(outcome ?? { status: "refused", ...NO_TURN });
       return outcome;
