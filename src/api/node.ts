@@ -50,7 +50,15 @@ import { NodeSet } from "./node/structures/set.js";
 import { NodeSortedSet } from "./node/structures/sorted-set.js";
 import { transact } from "./node/transact.js";
 import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
-import { type KeysWatch, type Watch, type WatchHost, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
+import {
+  type KeysWatch,
+  type Watch,
+  WATCH_NAMES,
+  type WatchHost,
+  watchKey,
+  type WatchOptions,
+  watchPrefix,
+} from "./node/watch.js";
 import { NodeStream } from "./node/structures/stream.js";
 import { READY_POLL_MS } from "./node/start-gate.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
@@ -477,7 +485,7 @@ export class PlogNode {
    * ```
    */
   keys(options: KeysOptions = {}): KeyList {
-    checkOptions("keys", options, { prefix: true, limit: true });
+    checkOptions("keys", options, { prefix: true, limit: true }, ["prefix"]);
     const checkOpen = (): void => this.#life.closed.throwIfAborted();
     return keyList(this.#many.pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
   }
@@ -494,7 +502,9 @@ export class PlogNode {
    * (await node.range({ prefix: "user:", cursor: page.cursor }).toArray()).length; // => 1
    * ```
    */
-  range<const Options extends NodeRangeOptions>(options?: Options): NodeRange<NodeEntry<Options>>;
+  range<const Values extends boolean | undefined = true>(
+    options?: NodeRangeOptions & { readonly values?: Values },
+  ): NodeRange<NodeEntry<{ values: Values }>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
     return rangeOf(this.#many, options, (key, found) => ({ key, value: undefined, ...found }));
   }
@@ -561,7 +571,7 @@ export class PlogNode {
     // isOptions tells the two forms apart, and keyOf refuses all that is no key.
     if (!isOptions(target)) return watchKey(this.#watches, keyOf(target as Bytes), signalOf(keyOptions.signal));
     const options = { ...keyOptions, ...(target as WatchOptions) };
-    checkOptions("watch", options, { prefix: true, initial: true, signal: true });
+    checkOptions("watch", options, WATCH_NAMES, ["prefix"]);
     const [prefix, initial] = [userKey(prefixOf(options.prefix)), flagOf("initial", options.initial)];
     return watchPrefix(this.#watches, prefix, initial, signalOf(options.signal));
   }
@@ -611,7 +621,7 @@ export class PlogNode {
    * ```
    */
   async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
-    checkOptions("restore", options, { replace: true, signal: true });
+    checkOptions("restore", options, { replace: true, signal: true }, []);
     const [from, replace] = [resolvePath(pathOf("directory", directory)), flagOf("replace", options.replace)];
     return this.#life.runLong("restore", signalOf(options.signal), (services, signal) =>
       restore({ services, signal, maxValueBytes: this.#replica.maxValueBytes() }, from, { replace }),

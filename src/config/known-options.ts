@@ -1,7 +1,7 @@
 /**
  * Warns of options that do not exist. A JavaScript caller can misspell an option, and the default would then apply
  * silently. An unknown option causes a process warning and not an error, because a program may pass an object that it
- * also uses for other things.
+ * also uses for other things. Only an option whose loss would widen a result is an error.
  */
 import { nearest } from "./units.js";
 import type { Doubt } from "./doubts.js";
@@ -63,4 +63,39 @@ export function warnOnce(mistake: string, advice = ""): void {
 function isPartOf(known: string, name: string): boolean {
   const [one, other] = [known.toLowerCase(), name.toLowerCase()];
   return one.includes(other) || other.includes(one);
+}
+
+/** What other libraries, and other calls of this one, call the bounds of a range. */
+const BOUND_NAMES =
+  /^(start|end|begin|stop|from|to|after|before|min|max|since|until|gte?|lte?|prefix|match|pattern)(At|After|Before|Key|sWith)?$/;
+/** Their misspellings are recognized. Shorter names are close to too many words. */
+const NARROWING = ["prefix", "limit", "cursor"];
+
+/**
+ * Like `warnOfUnknownOptions`, for a call that returns more without some option. It throws a TypeError for an unknown option
+ * that may have been meant to narrow the result. If none of `bounds` is given, that is any option with data as its value.
+ */
+export function checkBounds<T>(call: string, options: T, known: OptionNames<T>, bounds: readonly (keyof T)[]): void {
+  const names = Object.keys(known);
+  for (const [name, value] of typeof options === "object" && options !== null ? Object.entries(options) : []) {
+    if (names.includes(name) || !isData(value)) continue;
+    const meant = nearest(
+      name,
+      names.filter((one) => NARROWING.includes(one)),
+    );
+    const isBounded = bounds.some((bound) => options[bound] !== undefined);
+    if (isBounded && !BOUND_NAMES.test(name) && meant === undefined) continue;
+    const hint = meant === undefined ? `the options are ${names.join(", ")}` : `did you mean ${meant}?`;
+    throw new TypeError(`${call} has no option \`${name}\`, and would take more than you may have meant; ${hint}`);
+  }
+  warnOfUnknownOptions(call, options, known);
+}
+
+/** False for what can be no bound: flags, functions, and objects of classes, such as a signal or a logger. */
+function isData(value: unknown): boolean {
+  if (typeof value !== "object") return ["string", "number", "bigint"].includes(typeof value);
+  if (value === null) return false;
+  const isBuiltIn =
+    Array.isArray(value) || ArrayBuffer.isView(value) || value instanceof RegExp || value instanceof Date;
+  return isBuiltIn || Object.getPrototypeOf(value) === Object.prototype;
 }

@@ -1,6 +1,6 @@
 /** Ranges of keys in byte order: their options, and an iterator that reads them from a view, page by page. */
 import { rawKey } from "../base/key.js";
-import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
+import { checkBounds, type OptionNames } from "../config/known-options.js";
 import { endOfPrefix, type KeySpan, type PageItem, spanAfter } from "../storage/native/ordered-pages.js";
 import { type Bytes, keyOf, MAX_KEY_BYTES } from "./values.js";
 import type { View } from "./views.js";
@@ -26,7 +26,10 @@ export interface RangeEntry<Value = Uint8Array> {
   readonly value: Value;
 }
 
-/** The type of the values that these options give. */
+/**
+ * The type of the values that these options give. Calls infer only `values`: if they inferred the type of all options, the
+ * compiler would accept unknown ones.
+ */
 export type ValueOf<Options> = Options extends { readonly values: false } ? undefined : Uint8Array;
 
 /** The entries of a range. It holds nothing in the store, so it need not be finished or closed. */
@@ -58,6 +61,8 @@ export const RANGE_NAMES: OptionNames<RangeOptions> = {
   limit: true,
   values: true,
 };
+
+const BOUNDS = ["gt", "gte", "lt", "lte", "prefix"] as const;
 
 /** Without a limit, the first page is small, because many callers want only the first entries. */
 const FIRST_PAGE_KEYS = 8;
@@ -107,7 +112,7 @@ export function queryOf(call: string, options: RangeOptions = {}, names = RANGE_
   if (typeof given !== "object" || given === null || Array.isArray(given) || ArrayBuffer.isView(given)) {
     throw new TypeError(`the \`options\` of ${call} are an object, such as { prefix }`);
   }
-  warnOfUnknownOptions(call, options, names);
+  checkBounds(call, options, names, BOUNDS);
   const { limit = Number.POSITIVE_INFINITY, values = true } = options;
   return { span: spanOf(options), limit: limitOf(limit), values: flagOf("values", values) };
 }

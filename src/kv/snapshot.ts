@@ -57,7 +57,9 @@ export class Reader {
    * snapshot.close();
    * ```
    */
-  range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
+  range<const Values extends boolean | undefined = true>(
+    options?: RangeOptions & { readonly values?: Values },
+  ): Range<ValueOf<{ values: Values }>> {
     return new RangeIterator(this.#view.frozen(), queryOf("range", options));
   }
 

@@ -15,7 +15,7 @@
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
  * `getRecord` reject with a programming error, and all other methods throw it.
  */
-import { type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
+import { checkBounds, type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
 import { openNativeStore } from "../storage/native/open-native.js";
 import {
   DEFAULT_MERGE,
@@ -525,7 +525,9 @@ export class KvStore {
    * jobs; // => ["mail", "print"]
    * ```
    */
-  range<const Options extends RangeOptions>(options?: Options): Range<ValueOf<Options>> {
+  range<const Values extends boolean | undefined = true>(
+    options?: RangeOptions & { readonly values?: Values },
+  ): Range<ValueOf<{ values: Values }>> {
     return new RangeIterator(this.#present, queryOf("range", options));
   }
 
@@ -553,7 +555,9 @@ export class KvStore {
    * for await (const { key, value } of store.entries({ gte: "g", lt: "h" })) console.log(key, value);
    * ```
    */
-  entries<const Options extends RangeOptions>(options?: Options): Listing<Entry<ValueOf<Options>>>;
+  entries<const Values extends boolean | undefined = true>(
+    options?: RangeOptions & { readonly values?: Values },
+  ): Listing<Entry<ValueOf<{ values: Values }>>>;
   entries(options?: RangeOptions): Listing<Entry<Uint8Array | undefined>> {
     if (options === undefined) return listingOf(iterateEntries(this.#store, this.#turn));
     const query = queryOf("entries", options);
@@ -625,7 +629,7 @@ export class KvStore {
    * ```
    */
   restore(directory: string, options: RestoreOptions = {}): Promise<number> {
-    warnOfUnknownOptions("restore", options, RESTORE_NAMES);
+    checkBounds("restore", options, RESTORE_NAMES, []);
     return restoreStore(this, directory, options);
   }
 

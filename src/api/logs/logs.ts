@@ -76,7 +76,7 @@ export class Logs {
    * ```
    */
   async read(entity: string, options: ReadLogOptions = {}): Promise<LogEntry[]> {
-    checkOptions("read", options, { from: true, limit: true });
+    checkOptions("read", options, { from: true, limit: true }, ["from"]);
     let index = wholeOf("from", options.from ?? 1, 1);
     const end = index + wholeOf("limit", options.limit ?? 1000, 0);
     const all: LogEntry[] = [];
@@ -155,7 +155,7 @@ export class Logs {
    * ```
    */
   follow(target: string | { readonly prefix: string }, options: FollowOptions = {}): AsyncIterableIterator<LogEvent> {
-    checkOptions("follow", options, { from: true, signal: true });
+    checkOptions("follow", options, { from: true, signal: true }, ["from"]);
     const [{ from }, inContext] = [options, callersContext()];
     const checked = {
       from: typeof from === "function" ? (entity: string) => inContext(() => from(entity)) : from,

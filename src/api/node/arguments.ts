@@ -1,7 +1,7 @@
 /** Checks arguments of a node's calls. Callers in JavaScript pass anything. */
 import { type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import { type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
+import { checkBounds, type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
 import { parseName } from "../../config/units.js";
 import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.js";
 import { type Bytes, bytesOf } from "../../kv/bytes.js";
@@ -107,11 +107,13 @@ export function checkArray(name: string, given: unknown): void {
   if (!Array.isArray(given)) throw new TypeError(`\`${name}\` is an array`);
 }
 
-export function checkOptions<T>(call: string, options: T, known: OptionNames<T>): void {
+/** `bounds`: the options without which the call takes everything. See `checkBounds`. */
+export function checkOptions<T>(call: string, options: T, known: OptionNames<T>, bounds?: readonly (keyof T)[]): void {
   if (!isOptions(options)) {
     throw new TypeError(`the \`options\` of ${call} are an object: { ${Object.keys(known).join(", ")} }`);
   }
-  warnOfUnknownOptions(call, options, known);
+  if (bounds === undefined) warnOfUnknownOptions(call, options, known);
+  else checkBounds(call, options, known, bounds);
 }
 
 /** The result has one character per byte. */

@@ -9,7 +9,7 @@ import { type Encoding, encodingOf, TEXT } from "./encodings.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
 import type { NodeTransaction } from "./transaction.js";
 import type { Versioned } from "./versioned.js";
-import type { KeyState, KeysWatch, Watch, WatchOptions } from "./watch.js";
+import { type KeyState, type KeysWatch, type Watch, WATCH_NAMES, type WatchOptions } from "./watch.js";
 
 export interface ViewOptions<Form> {
   /** Stands before each key of the view. Default: none. */
@@ -50,7 +50,9 @@ export class NodeView<Value> {
 
   /** @internal */
   constructor(node: Viewed, source: RangeSource, options: ViewOptions<"text" | "json" | Encoding<Value>>) {
-    checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true });
+    checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true }, [
+      "prefix",
+    ]);
     const { prefix = "", encoding } = options;
     if (typeof prefix !== "string" || !prefix.isWellFormed()) throw new TypeError("`prefix` is well-formed text");
     this.#node = node;
@@ -163,7 +165,9 @@ export class NodeView<Value> {
    * for await (const { key, value } of users.range({ gte: "7", limit: 20 })) console.log(key, value.name);
    * ```
    */
-  range<const Options extends NodeRangeOptions>(options?: Options): NodeRange<NodeEntry<Options, string, Value>>;
+  range<const Values extends boolean | undefined = true>(
+    options?: NodeRangeOptions & { readonly values?: Values },
+  ): NodeRange<NodeEntry<{ values: Values }, string, Value>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
     const inContext = callersContext();
     const show = (bytes: Uint8Array, found: Versioned | undefined): unknown => {
@@ -195,7 +199,7 @@ export class NodeView<Value> {
    */
   watch(options?: PrefixOptions): KeysWatch<KeyState<string, Value>>;
   watch(target: string | PrefixOptions = {}, options?: Pick<WatchOptions, "signal">): Watch<KeyState<string, Value>> {
-    if (typeof target !== "string") checkOptions("watch", target, { prefix: true, initial: true, signal: true });
+    if (typeof target !== "string") checkOptions("watch", target, WATCH_NAMES, ["prefix"]);
     const inner =
       typeof target === "string"
         ? this.#node.watch(this.#whole(target), options)

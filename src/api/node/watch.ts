@@ -20,6 +20,8 @@ export interface WatchOptions {
   readonly signal?: AbortSignal | undefined;
 }
 
+export const WATCH_NAMES = { prefix: true, initial: true, signal: true } as const;
+
 /** A key, as a strong read has found it. */
 export interface KeyState<Name = Uint8Array, Value = Uint8Array> {
   readonly key: Name;

@@ -171,7 +171,7 @@ export class NodeStream {
    * ```
    */
   async range(options: StreamRangeOptions = {}): Promise<NodeStreamEntry[]> {
-    checkOptions("range", options, { from: true, to: true, limit: true, reverse: true });
+    checkOptions("range", options, { from: true, to: true, limit: true, reverse: true }, ["from", "to"]);
     const [first, last] = [
       idOf(options.from ?? "0"),
       options.to === undefined ? MAX_ID : idOf(options.to, MAX_ID_PART),
@@ -309,7 +309,7 @@ export class NodeStream {
    * ```
    */
   async pending(group: Bytes, options: { readonly limit?: number | undefined } = {}): Promise<Delivery[]> {
-    checkOptions("pending", options, { limit: true });
+    checkOptions("pending", options, { limit: true }, ["limit"]);
     const [name, limit] = [textOf(group), limitOf(options.limit)];
     return this.#use("read", (stream, nowMs) =>
       groupOf(stream, name)
