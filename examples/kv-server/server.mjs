@@ -5,6 +5,7 @@ import { createServer } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
 import { openNode, PlogError } from "plogdb";
+import { censusAt } from "./census.mjs";
 import { documentsAt, RESERVED } from "./documents.mjs";
 
 const MAX_BODY_BYTES = 1 << 20;
@@ -179,6 +180,7 @@ const ROUTES = [
   ["DELETE", /^\/docs\/(.+)$/, deleteDocument],
   ["GET", /^\/docs$/, pageOfDocuments, "tag", "cursor", "limit"],
   ["GET", /^\/changes$/, changes],
+  ["GET", /^\/census$/, async (node) => json(await censusAt(node).report())],
   ["GET", /^\/stats$/, (node) => json(node.stats())],
 ];
 
@@ -186,7 +188,7 @@ async function handle(node, request) {
   // Not `new URL`, which would make one key of "a/../b" and "b".
   const [path, search = ""] = request.url.split(/\?(.*)/);
   const routes = ROUTES.filter(([, pattern]) => pattern.test(path));
-  if (routes.length === 0) throw new HttpError(404, "try /kv/KEY, /docs, /changes, /transfers or /stats");
+  if (routes.length === 0) throw new HttpError(404, "try /kv/KEY, /docs, /changes, /transfers, /census or /stats");
   const [, pattern, run, ...names] = routes.find(([method]) => method === request.method) ?? [];
   if (run === undefined)
     throw new HttpError(405, "wrong method", { allow: routes.map(([method]) => method).join(", ") });
@@ -247,6 +249,11 @@ async function main() {
     () => console.log(`${name} serves http://127.0.0.1:${server.address().port}/kv/KEY`),
     () => undefined, // the node is being stopped
   );
+  await censusAt(node)
+    .run(name)
+    .catch((error) => {
+      if (error.code !== "FAILED") console.error(`${name} takes no more part in the census: ${error.message}`);
+    });
 }
 
 main().catch((error) => {

@@ -5,13 +5,17 @@
  * A condition that does not hold is a result, not an error. Errors are PlogErrors.
  */
 import { resolve as resolvePath } from "node:path";
-import { userKey } from "../base/key.js";
+import { type Key, userKey } from "../base/key.js";
 import { PlogError } from "../base/plog-error.js";
 import type { NodeStats, PLogView } from "../node/index.js";
 import { NO_EXPIRY, type Operation, type Step } from "../values/operation.js";
 import type { ShownKind as Kind } from "../values/content.js";
+import type { Keyspace } from "../values/keyspace.js";
 import type { MoveCommand } from "../services/orders/move-slots.js";
 import type { Bytes } from "../kv/bytes.js";
+import { NodeElection } from "./locks/election.js";
+import type { NodeLock } from "./locks/lock.js";
+import { type LockOptions, Locks, type LockWaitOptions } from "./locks/locks.js";
 import { Logs } from "./logs/logs.js";
 import { warnOfSurplusOptions } from "../kv/no-options.js";
 import type { ServingNode } from "./node/serving.js";
@@ -23,6 +27,7 @@ import {
   type ExpiresAt,
   expiryOf,
   flagOf,
+  invalid,
   isOptions,
   keyOf,
   limitOf,
@@ -40,7 +45,7 @@ import {
   versionOf,
 } from "./node/arguments.js";
 import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
-import { type KeyList, keyList, type KeysOptions } from "./node/keys.js";
+import { deleteAll, type KeyList, keyList, type KeysOptions } from "./node/keys.js";
 import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
 import { type NodeStatus, statusOfCluster } from "./node/status.js";
 import { ExecutorCalls } from "./node/calls.js";
@@ -63,11 +68,11 @@ import { NodeStream } from "./node/structures/stream.js";
 import { READY_POLL_MS } from "./node/start-gate.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
 import { warnOfUnknownOptions } from "../config/known-options.js";
-import { type NodeBatchOperation, writeBatch } from "./node/batch.js";
+import { type NodeBatchOperation, type VersionsOptions, wantsVersions, writeBatch } from "./node/batch.js";
 import type { Encoding } from "./node/encodings.js";
 import { ManyKeys } from "./node/many-keys.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
-import type { Versioned } from "./node/versioned.js";
+import { type Versioned, versionedIn } from "./node/versioned.js";
 import { NodeView, type ViewOptions } from "./node/view.js";
 import type { WaitOptions } from "./node/structures/common.js";
 import { Lifetime } from "./node/lifetime.js";
@@ -94,6 +99,7 @@ export class PlogNode {
   readonly #single: SingleKeys;
   readonly #many: ManyKeys;
   readonly #watches: WatchHost;
+  readonly #locks: Locks;
 
   /** @internal */
   constructor(replica: ServingNode) {
@@ -107,6 +113,7 @@ export class PlogNode {
     this.#single = new SingleKeys(replica, life, this.#calls);
     this.#many = new ManyKeys(replica, this.#calls, life.gate);
     this.#watches = watchHostOf(replica, life, this.#single, this.#many, host.shown);
+    this.#locks = new Locks(replica, life, this.#calls, this.#single);
     this.logs = new Logs({
       submit: this.#calls.submit,
       clock,
@@ -189,16 +196,28 @@ export class PlogNode {
    * await node.getMany(["a", "b"]); // => [Uint8Array.of(49), null]
    * ```
    */
-  async getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]> {
+  getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]>;
+  /**
+   * The same with versions and expiry times, as `getWithVersion` returns them.
+   *
+   * @example
+   * ```js
+   * await node.set("a", "1");
+   * await node.getMany(["a", "b"], { versions: true }); // => [await node.getWithVersion("a"), null]
+   * ```
+   */
+  getMany(keys: readonly Bytes[], options: { readonly versions: true }): Promise<(Versioned | null)[]>;
+  async getMany(keys: readonly Bytes[], options?: VersionsOptions): Promise<(Versioned | Uint8Array | null)[]> {
     checkArray("keys", keys);
     const inner = Array.from(keys, keyOf);
-    const values = await this.#calls.run({
+    const read = wantsVersions("getMany", options) ? versionedIn : (all: Keyspace, key: Key) => all.string(key);
+    const found = await this.#calls.run({
       keys: inner,
       access: "read",
-      run: (all) => inner.map((key) => all.string(key)),
+      run: (all) => inner.map((key) => read(all, key)),
     });
-    for (const [at, key] of inner.entries()) if (values[at] !== null) this.#calls.host.shown.note(key);
-    return values.map((value) => value && new Uint8Array(value));
+    for (const [at, key] of inner.entries()) if (found[at] !== null) this.#calls.host.shown.note(key);
+    return found.map((one) => (one instanceof Uint8Array ? new Uint8Array(one) : one));
   }
 
   /**
@@ -254,6 +273,21 @@ export class PlogNode {
    */
   async delete(key: Bytes): Promise<boolean> {
     return (await this.#single.write(key, { kind: "delete" })).status === "ok";
+  }
+
+  /**
+   * Deletes the keys of all types that begin with these bytes, one by one, and returns their number. It can leave a key
+   * that is written meanwhile. After an error, some keys may be deleted: repeat the call. An empty prefix is INVALID.
+   *
+   * @example
+   * ```js
+   * await node.set("tenant/7/name", "ann");
+   * await node.deletePrefix("tenant/7/"); // => 1
+   * ```
+   */
+  async deletePrefix(prefix: Bytes): Promise<number> {
+    if (prefixOf(prefix) === "") throw invalid("deletePrefix needs a prefix, because an empty one means all keys");
+    return deleteAll(this.#many.pages(prefixOf(prefix)), (key) => this.delete(key));
   }
 
   /**
@@ -424,7 +458,7 @@ export class PlogNode {
   }
 
   /**
-   * Applies all operations at one moment, in their order. False: a check did not hold, and nothing was written. Unlike
+   * Applies all operations at one moment, in their order. False: a check or fence did not hold, and nothing was written. Unlike
    * transactions, batches that write the same keys do not conflict: they meet at one node, and share their commits.
    *
    * @example
@@ -438,8 +472,64 @@ export class PlogNode {
    * await node.batch(operations); // => false
    * ```
    */
-  async batch(operations: readonly NodeBatchOperation[]): Promise<boolean> {
-    return writeBatch(this.#calls, operations);
+  batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
+  /**
+   * The same, but it returns for each operation the version of its key after the batch; 0 = absent. Null: a check did not
+   * hold. Later batches cannot share its commit.
+   *
+   * @example
+   * ```js
+   * await node.batch([{ type: "put", key: "doc/7", value: "{}" }], { versions: true }); // => [1]
+   * ```
+   */
+  batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
+  async batch(
+    operations: readonly NodeBatchOperation[],
+    options?: VersionsOptions,
+  ): Promise<boolean | number[] | null> {
+    const versions = wantsVersions("batch", options);
+    const result = await writeBatch(this.#calls, operations, { versions });
+    return versions ? result : result !== null;
+  }
+
+  /**
+   * Waits until the lock of a key is free, and takes it. The lock renews itself until you release it. The call outlasts
+   * failures of the cluster. `signal` ends the wait, and rejects it with the signal's reason.
+   *
+   * @example
+   * ```js
+   * const lock = await node.lock("lock/report", { signal: AbortSignal.timeout(30_000) });
+   * await node.batch([lock.fence, { type: "put", key: "report", value: "done" }]); // => true
+   * await lock.release();
+   * ```
+   */
+  async lock(key: Bytes, options: LockWaitOptions = {}): Promise<NodeLock> {
+    return this.#locks.wait("lock", keyOf(key), "", options);
+  }
+
+  /**
+   * Like `lock`, but it returns null if the lock is held. After UNKNOWN, the lock may be taken until its time has passed.
+   *
+   * @example
+   * ```js
+   * await node.tryLock("lock/report");
+   * await node.tryLock("lock/report"); // => null
+   * ```
+   */
+  async tryLock(key: Bytes, options: LockOptions = {}): Promise<NodeLock | null> {
+    return this.#locks.tryOnce(keyOf(key), options);
+  }
+
+  /**
+   * The election of a key. Its leader holds the lock of this key.
+   *
+   * @example
+   * ```js
+   * await node.election("leader/reports").campaign("n1");
+   * ```
+   */
+  election(key: Bytes): NodeElection {
+    return new NodeElection(this.#locks, this.#watches, keyOf(key));
   }
 
   /**
@@ -735,10 +825,14 @@ export class PlogNode {
 warnOfSurplusOptions(PlogNode.prototype, {
   get: 1,
   getWithVersion: 1,
-  getMany: 1,
+  getMany: 2,
   range: 1,
   view: 1,
-  batch: 1,
+  batch: 2,
+  deletePrefix: 1,
+  lock: 2,
+  tryLock: 2,
+  election: 1,
   has: 1,
   set: 3,
   compareAndSet: 4,

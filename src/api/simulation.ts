@@ -31,10 +31,13 @@ export type { NodeSet } from "./node/structures/set.js";
 export type { NodeSortedSet, ScoredMember } from "./node/structures/sorted-set.js";
 export type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
 export type { ShownKind as Kind } from "../values/content.js";
-export type { KeyOperation, NodeBatchOperation } from "./node/batch.js";
+export type { Leader, NodeElection } from "./locks/election.js";
+export type { NodeLock } from "./locks/lock.js";
+export type { LockOptions, LockWaitOptions } from "./locks/locks.js";
+export type { Fence, KeyOperation, NodeBatchOperation } from "./node/batch.js";
 export type { Encoding } from "./node/encodings.js";
 export type { NodeEntry, NodeRange, NodeRangeOptions } from "./node/range.js";
-export type { NodeView, ViewOptions, ViewTransaction } from "./node/view.js";
+export type { NodeView, ViewOptions, ViewState, ViewTransaction } from "./node/view.js";
 export type { KeyState, KeysWatch, Watch, WatchOptions } from "./node/watch.js";
 export { WEATHER_KINDS, type WeatherKind };
 

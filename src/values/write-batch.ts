@@ -4,6 +4,7 @@
  */
 import type { Key } from "../base/key.js";
 import type { Keyspace } from "./keyspace.js";
+import { tokenAt } from "./lock-value.js";
 import type { FailReason, Step } from "./operation.js";
 import { Hash } from "./structures/hash.js";
 import { List } from "./structures/list.js";
@@ -52,6 +53,9 @@ const WRITES = {
     if (id > MAX_ID) throw new RefusedWrite("overflow");
     stream.add(id, fields);
   },
+  // These two write nothing. They are types, because an older host would ignore a field.
+  fence: () => undefined,
+  version: () => undefined,
 } satisfies Record<string, (keyspace: Keyspace, key: Key, words: readonly string[]) => unknown>;
 
 export type WriteType = keyof typeof WRITES;
@@ -68,12 +72,17 @@ export function isWriteBatch(packed: unknown): packed is WriteBatch {
   return typeof packed === "object" && packed !== null && "writes" in packed;
 }
 
-/** False: a check does not hold. It shows no new version, because that would end its group commit (C10). */
-export function runWriteBatch({ checks, writes }: WriteBatch, keyspace: Keyspace): boolean {
+/** For each write of the type "version", that of its key after the batch. 0: the key is absent. */
+export type BatchVersions = readonly number[];
+
+/** False: a check does not hold. It shows new versions only on request, because that ends its group commit (C10). */
+export function runWriteBatch({ checks, writes }: WriteBatch, keyspace: Keyspace): boolean | BatchVersions {
   for (const [key, version] of checks) {
     const holds = keyspace.kindOf(key) === null ? version === 0 : keyspace.isUnchanged(key, version);
     if (!holds) return false;
   }
+  for (const [type, key, [token]] of writes)
+    if (type === "fence" && tokenAt(keyspace, key) !== Number(token)) return false;
   for (const [type, key, words] of writes) {
     try {
       WRITES[type](keyspace, key, words);
@@ -83,5 +92,6 @@ export function runWriteBatch({ checks, writes }: WriteBatch, keyspace: Keyspace
     }
     keyspace.endCommand();
   }
-  return true;
+  const shown = writes.flatMap(([type, key]) => (type === "version" ? key : []));
+  return shown.length === 0 || shown.map((key) => (keyspace.kindOf(key) === null ? 0 : keyspace.stampOf(key)));
 }

@@ -137,7 +137,6 @@ describe("a view", () => {
       () => whole.toArray(),
       () => whole.toArray(),
       () => whole.next(),
-      () => view.watch("a").next(),
     ];
     for (const call of [...calls, () => node.transaction((tx) => view.in(tx).get("a"))])
       await expect(call()).rejects.toMatchObject({

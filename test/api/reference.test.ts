@@ -65,6 +65,6 @@ describe("the API reference", { tags: "slow", timeout: 300_000 }, () => {
 
 it("the programs for a key-value server in the manual work, also the lock", () => {
   const programs = blocksOf("docs/use/kv-server.md").map(({ text }) => text);
-  expect(programs.join()).toContain("function lock(");
+  expect(programs.join()).toContain("node.lock(");
   expect(failuresOf(programs)).toEqual([]);
 });

@@ -3,10 +3,11 @@
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { freePorts } from "../support/processes.mjs";
 import "../support/built.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
+import { PATIENT_MS } from "../support/patience.mjs";
 import { endWithUs } from "../support/reaper.mjs";
 
 const SERVER = fileURLToPath(new URL("../../examples/kv-server/server.mjs", import.meta.url));
@@ -15,6 +16,11 @@ interface Example {
   readonly url: string;
   readonly child: ChildProcess;
   readonly ended: Promise<number | null>;
+}
+
+interface Census {
+  readonly leader: unknown;
+  readonly last: { readonly by: string; readonly token: number };
 }
 
 async function startThree(): Promise<readonly [Example, Example, Example]> {
@@ -120,6 +126,24 @@ async function expectDocuments(one: Example, two: Example): Promise<void> {
 describe("the example server", () => {
   it("passes its own test under faults", { tags: "slow" }, () => {
     expect(String(execFileSync(process.execPath, [join(SERVER, "../faults.mjs")]))).toMatch(/are right after .*kill/);
+  });
+
+  it("elects another leader for its periodic job when the first one is killed", { tags: "slow" }, async () => {
+    const all = await startThree();
+    const servers = new Map(all.map((server, at) => [`n${at + 1}`, server]));
+    /** Waits for a result of the present leader, with a token above this one. */
+    const resultAbove = (server: Example, token: number): Promise<Census["last"]> =>
+      vi.waitFor(async () => {
+        const { leader, last } = JSON.parse((await ask(server, "GET", "/census")).text) as Census;
+        expect(last.token).toBeGreaterThan(token);
+        expect(leader).toEqual({ value: last.by, token: last.token });
+        return last;
+      }, PATIENT_MS);
+    const first = await resultAbove(all[0], 0);
+    servers.get(first.by)?.child.kill("SIGKILL");
+    servers.delete(first.by);
+    const [survivor = all[0]] = servers.values();
+    expect([...servers.keys()]).toContain((await resultAbove(survivor, first.token)).by);
   });
 
   it("works as its README describes, also without one of three nodes", async () => {

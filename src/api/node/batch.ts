@@ -1,13 +1,15 @@
 /** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
 import type { Key } from "../../base/key.js";
+import { warnOfUnknownOptions } from "../../config/known-options.js";
 import type { Bytes } from "../../kv/bytes.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import { runWriteBatch, type WriteType } from "../../values/write-batch.js";
+import { type BatchVersions, runWriteBatch, type WriteType } from "../../values/write-batch.js";
 import {
   checkArray,
   deltaOf,
   type Expiry,
   expiryOf,
+  flagOf,
   invalid,
   isOptions,
   keyOf,
@@ -26,9 +28,17 @@ export type KeyOperation<Name = Bytes, Value = Bytes> = { readonly key: Name } &
   | { readonly type: "delete" }
 );
 
+/** Holds if the lock of this key is held with this token. See {@link PlogNode.lock}. */
+export interface Fence {
+  readonly type: "fence";
+  readonly key: Bytes;
+  readonly token: number;
+}
+
 /** One operation of {@link PlogNode.batch}. Those on structures do what the methods of their names do. */
 export type NodeBatchOperation =
   | KeyOperation
+  | Fence
   | ({ readonly key: Bytes } & (
       | { readonly type: "increment"; readonly by?: bigint | number | undefined }
       | { readonly type: "hash.set"; readonly field: Bytes; readonly value: Bytes }
@@ -41,6 +51,7 @@ export type NodeBatchOperation =
 
 const FIELDS: Readonly<Record<NodeBatchOperation["type"], readonly string[]>> = {
   check: ["version"],
+  fence: ["token"],
   put: ["value", "ttlMs", "expiresAtMs"],
   delete: [],
   increment: ["by"],
@@ -57,7 +68,22 @@ const FIELDS: Readonly<Record<NodeBatchOperation["type"], readonly string[]>> = 
 /** After these writes, the key holds a string. */
 const STORING: readonly WriteType[] = ["put", "put-for", "increment"];
 
-export async function writeBatch(calls: ExecutorCalls, operations: readonly NodeBatchOperation[]): Promise<boolean> {
+export interface VersionsOptions {
+  /** Returns the versions of the keys. */
+  readonly versions?: boolean | undefined;
+}
+
+export function wantsVersions(call: string, options: VersionsOptions | undefined): boolean {
+  warnOfUnknownOptions(call, options ?? {}, { versions: true });
+  return flagOf("versions", options?.versions);
+}
+
+/** Null: a check did not hold. The result is empty unless versions are wanted. */
+export async function writeBatch(
+  calls: ExecutorCalls,
+  operations: readonly NodeBatchOperation[],
+  { versions }: { readonly versions: boolean },
+): Promise<number[] | null> {
   checkArray("operations", operations);
   const batch = { checks: [] as [Key, number][], writes: [] as [WriteType, Key, string[]][] };
   const timed: [words: string[], expiry: Expiry][] = [];
@@ -74,6 +100,7 @@ export async function writeBatch(calls: ExecutorCalls, operations: readonly Node
       batch.writes.push([expiry.ttlMs === undefined ? "put" : "put-for", key, words]);
       timed.push([words, expiry]);
     } else batch.writes.push([operation.type, key, words]);
+    if (versions) batch.writes.push(["version", key, []]);
   }
   const addTimes = (): void => {
     for (const [words, expiry] of timed) {
@@ -81,11 +108,17 @@ export async function writeBatch(calls: ExecutorCalls, operations: readonly Node
       if (expiry.ttlMs !== undefined) words.push(String(expiry.ttlMs));
     }
   };
-  const header = { keys: [...keys], hasDistinctKeys: true, access: "write", bytes } as const;
-  const run = (keyspace: Keyspace): boolean => runWriteBatch(batch, keyspace);
-  if (!(await calls.run({ ...header, run, pack: () => batch }, addTimes))) return false;
+  const header = {
+    keys: [...keys],
+    hasDistinctKeys: true,
+    access: "write",
+    bytes: versions ? 2 * bytes : bytes,
+  } as const;
+  const run = (keyspace: Keyspace): boolean | BatchVersions => runWriteBatch(batch, keyspace);
+  const result = await calls.run({ ...header, run, pack: () => batch }, addTimes);
+  if (result === false) return null;
   for (const [type, key] of batch.writes) if (STORING.includes(type)) calls.host.shown.note(key);
-  return true;
+  return result === true ? [] : [...result];
 }
 
 /** A condition such as `when` or `version` must not be dropped with a mere warning. */
@@ -105,6 +138,10 @@ function wordsOf(operation: NodeBatchOperation, maxValueBytes: number): string[]
     case "check":
     case "delete":
       return [];
+    case "fence":
+      if (!Number.isSafeInteger(operation.token) || operation.token < 1)
+        throw invalid("a token is a whole number from 1");
+      return [String(operation.token)];
     case "put":
       return [textOf(valueOf(operation.value, maxValueBytes))];
     case "increment":

@@ -23,6 +23,7 @@ export class Lifetime {
   #onIdle: (() => void) | null = null;
   #transactions = 0;
   #endsTransactions = false;
+  #hasEnded = false;
   #failure: PlogError | null = null;
   #closing: Promise<void> | null = null;
 
@@ -41,6 +42,11 @@ export class Lifetime {
 
   get failure(): PlogError | null {
     return this.#failure;
+  }
+
+  /** True when `close` no longer waits for calls. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
   }
 
   /** Rejects if the node is closed or fails before. */
@@ -125,6 +131,7 @@ export class Lifetime {
     await waitUntil(clock, clock.tick() + requestMs, () => this.#transactions === 0);
     this.#endsTransactions = true;
     await this.#idle();
+    this.#hasEnded = true;
     await this.#node.close();
   }
 

@@ -30,6 +30,8 @@ const MAX_WRITING_BYTES = 256 << 20;
 export interface ServingNode {
   readonly service: ReplicaService;
   readonly clock: Clock;
+  /** Uniform in [0, 1). */
+  readonly random: () => number;
   readonly feed: ChangeFeed;
   /** Limits the number of concurrent requests; further ones wait. */
   readonly admission: Admission;
@@ -127,6 +129,7 @@ export function serveHosted(
   return {
     ...{ service, clock, feed, admission, queue, failed, requestMs, maxValueBytes, http },
     hotKeys: http === null ? undefined : vitals.hotKeys,
+    random: vitals.platform.random,
     reach: (begin, done) => begin(services, done),
     startWaitMs: requestMs,
     isReady: () => isReady(services) && service.now().refusal === null && haveAnswered(),

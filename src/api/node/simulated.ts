@@ -33,6 +33,7 @@ const log = pino({ level: "silent" });
 export class SimulatedNode implements ServingNode {
   readonly service: LastingService;
   readonly clock: Clock;
+  readonly random = (): number => this.#around.random.next32() / 2 ** 32;
   readonly feed = new ChangeFeed();
   readonly admission: Admission;
   readonly queue: CallQueue;

@@ -2,6 +2,7 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { ShownKind as Kind } from "../../values/content.js";
+import { tokenAt } from "../../values/lock-value.js";
 import type { Step } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
 import type { Bytes } from "../../kv/bytes.js";
@@ -58,6 +59,20 @@ export class NodeTransaction {
    */
   async version(key: Bytes): Promise<number> {
     return this.#versionOf(keyOf(key));
+  }
+
+  /**
+   * The token with which the lock of this key is held. 0: it is free. The transaction commits only if that is still so.
+   *
+   * @example
+   * ```js
+   * const lock = await node.lock("lock/report");
+   * await node.transaction(async (tx) => (await tx.token("lock/report")) === lock.token && tx.set("report", "done")); // => true
+   * ```
+   */
+  async token(key: Bytes): Promise<number> {
+    const inner = keyOf(key);
+    return this.#run(inner, "read", (keyspace) => tokenAt(keyspace, inner));
   }
 
   /**
@@ -239,4 +254,5 @@ warnOfSurplusOptions(NodeTransaction.prototype, {
   sortedSet: 1,
   stream: 1,
   version: 1,
+  token: 1,
 });

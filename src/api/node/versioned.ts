@@ -1,6 +1,7 @@
 /** A string that was read, as callers get it. */
 import type { Key } from "../../base/key.js";
 import type { Content } from "../../values/content.js";
+import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { wrongTypeError } from "../errors.js";
 import type { RunOnKey } from "./structures/common.js";
@@ -19,10 +20,13 @@ export function versionedOf({ kind, value, expiryMs }: Content, version: number)
   return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
 }
 
+/** Null: the key is absent. */
+export function versionedIn(keyspace: Keyspace, key: Key): Versioned | null {
+  const value = keyspace.kindOf(key) && keyspace.parts(key).read(0, Infinity);
+  return value && versionedOf({ kind: "string", value, expiryMs: keyspace.expiryOf(key) }, keyspace.stampOf(key));
+}
+
 /** Reads a string that lies in pages. Null: the key is absent by now. */
 export function readPaged(run: RunOnKey, key: Key): Promise<Versioned | null> {
-  return run(key, "read", (keyspace) => {
-    const value = keyspace.kindOf(key) && keyspace.parts(key).read(0, Infinity);
-    return value && versionedOf({ kind: "string", value, expiryMs: keyspace.expiryOf(key) }, keyspace.stampOf(key));
-  });
+  return run(key, "read", (keyspace) => versionedIn(keyspace, key));
 }

@@ -4,17 +4,23 @@ import { callersContext, copied } from "../../kv/callers.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../kv/no-options.js";
 import { checkArray, checkOptions, keyOf, type NodeExpiry, type SetOptions } from "./arguments.js";
-import type { KeyOperation } from "./batch.js";
+import { type KeyOperation, type VersionsOptions, wantsVersions } from "./batch.js";
 import { type Encoding, encodingOf, TEXT } from "./encodings.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
 import type { NodeTransaction } from "./transaction.js";
 import type { Versioned } from "./versioned.js";
-import { type KeyState, type KeysWatch, type Watch, WATCH_NAMES, type WatchOptions } from "./watch.js";
+import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "./watch.js";
 
 export interface ViewOptions<Form> {
   /** Stands before each key of the view. Default: none. */
   readonly prefix?: string | undefined;
   readonly encoding: Form;
+}
+
+/** What the watch of a view yields. */
+export interface ViewState<Value> extends KeyState<string, Value> {
+  /** The key has a value that the encoding cannot read. Then `value` is null, and `version` is that of the key. */
+  readonly error?: PlogError;
 }
 
 /** The calls of a transaction on the keys of a view. */
@@ -28,6 +34,8 @@ export interface ViewTransaction<Value> {
 interface Viewed {
   getWithVersion(key: Bytes): Promise<Versioned | null>;
   getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]>;
+  getMany(keys: readonly Bytes[], options: { readonly versions: true }): Promise<(Versioned | null)[]>;
+  deletePrefix(prefix: Bytes): Promise<number>;
   has(key: Bytes): Promise<boolean>;
   set(key: Bytes, value: Bytes, options?: SetOptions): Promise<number | null>;
   compareAndSet(key: Bytes, value: Bytes, version: number, options?: NodeExpiry): Promise<number | null>;
@@ -40,13 +48,14 @@ type PrefixOptions = WatchOptions & { readonly prefix?: string | undefined };
 
 /**
  * Its calls do what those of {@link PlogNode} do. Keys are text without the prefix. A call that meets a value which the
- * encoding cannot read rejects with WRONG_TYPE, and names the key.
+ * encoding cannot read rejects with WRONG_TYPE, and names the key. Only a watch goes on.
  */
 export class NodeView<Value> {
   readonly #node: Viewed;
   readonly #source: RangeSource;
   readonly #prefix: string;
   readonly #encoding: Encoding<Value>;
+  #hasWarned = false;
 
   /** @internal */
   constructor(node: Viewed, source: RangeSource, options: ViewOptions<"text" | "json" | Encoding<Value>>) {
@@ -97,11 +106,26 @@ export class NodeView<Value> {
    * await users.getMany(["7", "8"]); // => [null, null]
    * ```
    */
-  async getMany(keys: readonly string[]): Promise<(Value | null)[]> {
+  getMany(keys: readonly string[]): Promise<(Value | null)[]>;
+  /**
+   * The same with versions and expiry times.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.getMany(["7"], { versions: true }); // => [null]
+   * ```
+   */
+  getMany(keys: readonly string[], options: { readonly versions: true }): Promise<(Versioned<Value> | null)[]>;
+  async getMany(keys: readonly string[], options?: VersionsOptions): Promise<(Versioned<Value> | Value | null)[]> {
     checkArray("keys", keys);
     const names = [...keys];
-    const values = await this.#node.getMany(names.map((key) => this.#whole(key)));
-    return values.map((bytes, at) => bytes && this.#decode(names[at] ?? "", bytes));
+    const wholes = names.map((key) => this.#whole(key));
+    const decode = (at: number, bytes: Uint8Array): Value => this.#decode(names[at] ?? "", bytes);
+    if (!wantsVersions("getMany", options))
+      return (await this.#node.getMany(wholes)).map((bytes, at) => bytes && decode(at, bytes));
+    const found = await this.#node.getMany(wholes, { versions: true });
+    return found.map((one, at) => one && { ...one, value: decode(at, one.value) });
   }
 
   /**
@@ -157,6 +181,19 @@ export class NodeView<Value> {
   }
 
   /**
+   * Deletes the keys of the view that begin with this text, and returns their number. "" means all keys of the view.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.deletePrefix(""); // => 0
+   * ```
+   */
+  async deletePrefix(prefix: string): Promise<number> {
+    return this.#node.deletePrefix(this.#whole(prefix));
+  }
+
+  /**
    * Entries in the order of their keys. If a loop ends at a value that cannot be read, the cursor lies behind it.
    *
    * @example
@@ -186,7 +223,7 @@ export class NodeView<Value> {
    * for await (const { value } of users.watch("7")) if (value === null) break;
    * ```
    */
-  watch(key: string, options?: Pick<WatchOptions, "signal">): Watch<KeyState<string, Value>>;
+  watch(key: string, options?: Pick<WatchOptions, "signal">): Watch<ViewState<Value>>;
   /**
    * Follows all keys of the view, or those with a further prefix.
    *
@@ -197,29 +234,29 @@ export class NodeView<Value> {
    * for await (const { value } of users.watch({ initial: true })) if (value?.name === "ann") break;
    * ```
    */
-  watch(options?: PrefixOptions): KeysWatch<KeyState<string, Value>>;
-  watch(target: string | PrefixOptions = {}, options?: Pick<WatchOptions, "signal">): Watch<KeyState<string, Value>> {
+  watch(options?: PrefixOptions): KeysWatch<ViewState<Value>>;
+  watch(target: string | PrefixOptions = {}, options?: Pick<WatchOptions, "signal">): Watch<ViewState<Value>> {
     if (typeof target !== "string") checkOptions("watch", target, WATCH_NAMES, ["prefix"]);
     const inner =
       typeof target === "string"
         ? this.#node.watch(this.#whole(target), options)
         : this.#node.watch({ ...options, ...target, prefix: this.#whole(target.prefix ?? "") });
-    const watch: Watch<KeyState<string, Value>> = {
-      ...(inner as Watch<never>), // it has no other states than those of `next`
-      [Symbol.asyncIterator]: () => watch,
-      next: async () => {
-        const next = await inner.next();
-        if (next.done === true) return next;
-        try {
-          const [key, { value }] = [this.#nameOf(next.value.key), next.value];
-          return { done: false, value: { ...next.value, key, value: value && this.#decode(key, value) } };
-        } catch (error) {
-          inner.close();
-          throw error;
-        }
-      },
-    };
-    return watch;
+    return mapWatch(inner, (state) => this.#stateOf(state));
+  }
+
+  /** A watch goes on behind what it cannot read. Otherwise each new one would end at the same key. */
+  #stateOf(state: KeyState): ViewState<Value> | undefined {
+    let key: string | undefined;
+    try {
+      key = this.#nameOf(state.key);
+      return { ...state, key, value: state.value && this.#decode(key, state.value) };
+    } catch (error) {
+      if (!(error instanceof PlogError)) throw error;
+      if (!this.#hasWarned)
+        process.emitWarning(`watch: ${error.message}`, { type: "PlogdbWarning", code: "PLOGDB_UNREADABLE" });
+      this.#hasWarned = true;
+      return key === undefined ? undefined : { ...state, key, value: null, error };
+    }
   }
 
   /**
@@ -289,7 +326,8 @@ export class NodeView<Value> {
 warnOfSurplusOptions(NodeView.prototype, {
   get: 1,
   getWithVersion: 1,
-  getMany: 1,
+  getMany: 2,
+  deletePrefix: 1,
   has: 1,
   set: 3,
   compareAndSet: 4,

@@ -122,6 +122,28 @@ function watchOf(ended: AbortController, next: () => Promise<KeyState>): Watch {
   return watch;
 }
 
+/** The same watch with other states. `show` returns undefined to leave one out. If it throws, the watch ends. */
+export function mapWatch<State>(inner: Watch, show: (state: KeyState) => State | undefined): Watch<State> {
+  const watch: Watch<State> = {
+    ...(inner as Watch<never>), // it has no other states than those of `next`
+    [Symbol.asyncIterator]: () => watch,
+    next: async () => {
+      try {
+        for (;;) {
+          const next = await inner.next();
+          if (next.done === true) return next;
+          const value = show(next.value);
+          if (value !== undefined) return { done: false, value };
+        }
+      } catch (error) {
+        inner.close();
+        throw error;
+      }
+    },
+  };
+  return watch;
+}
+
 export function watchKey(host: WatchHost, key: Key, signal: AbortSignal | undefined): Watch {
   const ended = new AbortController();
   let version: number | null = null;

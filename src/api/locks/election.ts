@@ -1,0 +1,97 @@
+/** An election is a lock whose holder publishes a text. */
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { warnOfSurplusOptions } from "../../kv/no-options.js";
+import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.js";
+import { checkOptions, signalOf } from "../node/arguments.js";
+import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../node/watch.js";
+import type { NodeLock } from "./lock.js";
+import { lockIn, type Locks, type LockWaitOptions } from "./locks.js";
+
+export interface Leader {
+  /** What the leader has given to `campaign`. */
+  readonly value: string;
+  /** That of its lock. */
+  readonly token: number;
+}
+
+/** The result of {@link PlogNode.election}. Its calls reject with WRONG_TYPE if the key holds something else. */
+export class NodeElection {
+  readonly #locks: Locks;
+  readonly #watches: WatchHost;
+  readonly #key: Key;
+
+  /** @internal */
+  constructor(locks: Locks, watches: WatchHost, key: Key) {
+    this.#locks = locks;
+    this.#watches = watches;
+    this.#key = key;
+  }
+
+  /**
+   * Waits until this caller leads, like {@link PlogNode.lock}. It leads until the signal of the lock is aborted, and
+   * resigns by `release`. Others see `value`, such as an address. It has at most 1,024 bytes.
+   *
+   * @example
+   * ```js
+   * const lock = await node.election("leader/reports").campaign("10.0.0.1:8080", { ttlMs: 5000 });
+   * await lock.release();
+   * ```
+   */
+  async campaign(value: string, options: LockWaitOptions = {}): Promise<NodeLock> {
+    if (typeof value !== "string" || !value.isWellFormed())
+      throw new TypeError("the `value` of a leader is well-formed text");
+    if (Buffer.byteLength(value) > MAX_LOCK_VALUE_BYTES)
+      throw new PlogError(
+        "TOO_LARGE",
+        `the value of a leader has at most ${MAX_LOCK_VALUE_BYTES} bytes`,
+        "not-applied",
+      );
+    return this.#locks.wait("campaign", this.#key, Buffer.from(value).toString("latin1"), options);
+  }
+
+  /**
+   * The present leader, by a strong read. Null: there is none. A dead one counts until its `ttlMs` has passed.
+   *
+   * @example
+   * ```js
+   * const election = node.election("leader/reports");
+   * await election.campaign("n1");
+   * await election.leader(); // => { value: "n1", token: 1 }
+   * ```
+   */
+  async leader(): Promise<Leader | null> {
+    return leaderIn((await this.#watches.read(this.#key))?.value ?? null);
+  }
+
+  /**
+   * Yields the present leader or null, and then each change. Like the watch of a key, it can skip states, and rejects
+   * while the node has no majority.
+   *
+   * @example
+   * ```js
+   * const election = node.election("leader/reports");
+   * await election.campaign("n1");
+   * for await (const leader of election.observe()) if (leader?.value === "n1") break;
+   * ```
+   */
+  observe(options: Pick<WatchOptions, "signal"> = {}): Watch<Leader | null> {
+    checkOptions("observe", options, { signal: true });
+    this.#watches.closed.throwIfAborted();
+    let shownToken = -1;
+    return mapWatch(watchKey(this.#watches, this.#key, signalOf(options.signal)), ({ value }) => {
+      const leader = leaderIn(value);
+      const isRenewal = (leader?.token ?? 0) === shownToken;
+      shownToken = leader?.token ?? 0;
+      return isRenewal ? undefined : leader;
+    });
+  }
+}
+
+function leaderIn(bytes: Uint8Array | null): Leader | null {
+  if (bytes === null) return null;
+  const { value, token } = lockIn(bytes);
+  return { value: Buffer.from(value, "latin1").toString(), token };
+}
+
+warnOfSurplusOptions(NodeElection.prototype, { campaign: 2, leader: 0, observe: 1 });

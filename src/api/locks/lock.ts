@@ -1,0 +1,155 @@
+/**
+ * A lock while it is held. Its key has a time to live, which the holder extends on condition that the key still has its
+ * value. Time decides only who may take the lock next: safety comes from the token (K1 to K3).
+ */
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import { warnOfSurplusOptions } from "../../kv/no-options.js";
+import type { Operation, WriteOutcome } from "../../values/operation.js";
+import { writeError } from "../errors.js";
+import type { Fence } from "../node/batch.js";
+import { nameOf } from "../node/keys.js";
+
+/** Parts of the time to live: a renewal begins after the first, and the holder relies on the lock until the second. */
+const RENEW_SHARE = 1 / 4;
+const TRUST_SHARE = 4 / 5;
+/** The timers of a node pause while its event loop is blocked. So the lock compares the real time this often. */
+const CHECK_SHARE = 1 / 10;
+const MOST_CHECK_MS = 250;
+/** For the answer of a renewal, and the bytes that it compares. */
+const RENEWAL_BYTES = 4096;
+
+export interface LockHost {
+  readonly clock: Clock;
+  /** The time of the cluster. Null: it is unknown. */
+  wallMs(): number | null;
+  /** Passes the calls that wait, so that a burst of them costs no lock. */
+  write(key: Key, operation: Operation): Promise<WriteOutcome>;
+  onEnded(lock: NodeLock): void;
+}
+
+export interface Taken {
+  readonly key: Key;
+  readonly token: number;
+  /** The value of the key. */
+  readonly bytes: Uint8Array;
+  readonly ttlMs: number;
+  /** On the host's clock, before the write that took the lock. */
+  readonly sinceUs: number;
+}
+
+/** True while the holder may rely on a write that began at `sinceUs`. */
+export function isFresh(clock: Clock, { sinceUs, ttlMs }: Pick<Taken, "sinceUs" | "ttlMs">): boolean {
+  return clock.microseconds() - sinceUs < ttlMs * 1000 * TRUST_SHARE;
+}
+
+/** A lock that {@link PlogNode.lock} has taken. It renews itself until it is released or lost. */
+export class NodeLock {
+  /** The fencing token. It never changes, and each later holder of this lock has a higher one. */
+  readonly token: number;
+  /** An operation for {@link PlogNode.batch}, which then writes only while this lock is held. */
+  readonly fence: Fence;
+  readonly #host: LockHost;
+  readonly #taken: Taken;
+  readonly #lost = new AbortController();
+  /** When the last successful renewal began. */
+  #sinceUs: number;
+  #isRenewing = false;
+  #timer: TimerHandle | null = null;
+
+  /** @internal */
+  constructor(host: LockHost, taken: Taken) {
+    this.token = taken.token;
+    this.fence = Object.freeze({ type: "fence", key: nameOf(taken.key), token: taken.token });
+    this.#host = host;
+    this.#taken = taken;
+    this.#sinceUs = taken.sinceUs;
+    this.#step();
+  }
+
+  /**
+   * Aborted when the lock may be lost, and when it is released. With right clocks, that happens before another caller can
+   * take the lock. But this process can pause at any moment, so only the token makes a write safe.
+   *
+   * @example
+   * ```js
+   * const lock = await node.lock("lock/report");
+   * lock.signal.aborted; // => false
+   * ```
+   */
+  get signal(): AbortSignal {
+    this.#checkTime();
+    return this.#lost.signal;
+  }
+
+  /**
+   * Aborts `signal`, and frees the lock. False: it was not held any more. After an error, the lock expires by itself.
+   *
+   * @example
+   * ```js
+   * const lock = await node.lock("lock/report");
+   * await lock.release(); // => true
+   * ```
+   */
+  async release(): Promise<boolean> {
+    const { key, bytes } = this.#taken;
+    this.#end("was released");
+    const condition = { kind: "equal", value: bytes } as const;
+    const outcome = await this.#host.write(key, { kind: "remove", condition, returnOld: false });
+    if (outcome.status === "ok" || outcome.status === "failed") return outcome.status === "ok";
+    throw writeError(outcome);
+  }
+
+  /**
+   * `await using` releases at the end of the block. It drops an error, because the lock then expires.
+   *
+   * @example
+   * ```js
+   * const lock = await node.lock("lock/report");
+   * await lock[Symbol.asyncDispose](); // what `await using` calls
+   * ```
+   */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release().catch(() => false);
+  }
+
+  #end(why: string): void {
+    if (this.#lost.signal.aborted) return;
+    this.#timer?.cancel();
+    this.#host.onEnded(this);
+    this.#lost.abort(new DOMException(`the lock ${why}`, "AbortError"));
+  }
+
+  #checkTime(): void {
+    const { ttlMs } = this.#taken;
+    if (!isFresh(this.#host.clock, { sinceUs: this.#sinceUs, ttlMs }))
+      this.#end("was not renewed in time, and may be lost");
+  }
+
+  readonly #step = (): void => {
+    const { clock } = this.#host;
+    const { ttlMs } = this.#taken;
+    if (this.signal.aborted) return;
+    this.#timer = clock.after(Math.ceil(Math.min(MOST_CHECK_MS, ttlMs * CHECK_SHARE)), this.#step);
+    if (!this.#isRenewing && clock.microseconds() - this.#sinceUs >= ttlMs * 1000 * RENEW_SHARE) void this.#renew();
+  };
+
+  /** After an error, the next step tries again. */
+  async #renew(): Promise<void> {
+    const { key, bytes, ttlMs } = this.#taken;
+    const sinceUs = this.#host.clock.microseconds();
+    const wallMs = this.#host.wallMs();
+    if (wallMs === null) return;
+    // An earlier renewal can arrive after this one, and must not shorten the life.
+    const step = { kind: "expire-if", rule: "later", expiryMs: Math.ceil(wallMs + ttlMs), ttlMs } as const;
+    const condition = { kind: "equal", value: bytes } as const;
+    this.#isRenewing = true;
+    const outcome = await this.#host.write(key, { kind: "steps", condition, steps: [step], maxBytes: RENEWAL_BYTES });
+    this.#isRenewing = false;
+    if (outcome.status === "ok" || (outcome.status === "failed" && outcome.reason === "unchanged"))
+      this.#sinceUs = sinceUs;
+    else if (outcome.status === "failed") this.#end("is lost: its key has expired, or was changed");
+  }
+}
+
+warnOfSurplusOptions(NodeLock.prototype, { release: 0 });
