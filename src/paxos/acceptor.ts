@@ -3,6 +3,7 @@
  * through `sendWhenDurable`, because its record must be durable first (P2).
  */
 import { assert } from "../base/assert.js";
+import { isDataKey } from "../base/key.js";
 import { type Ballot, compareBallots, isBallot, isFastBallot, type ReplicaId, sameBallot } from "./ballot.js";
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
@@ -84,6 +85,7 @@ export function onPrepare(
   if (mustRead(plog.acceptedEntry, effects)) return;
   const order = compareBallots(message.ballot, plog.promised);
   if (order > 0) {
+    if (context.savesReserve && from !== context.self && isDataKey(instance.key)) return;
     if (!hasSpaceToPromise(context, instance)) return;
     plog.promised = message.ballot;
     persistPosition(instance, effects);

@@ -60,6 +60,11 @@ export interface Context {
   mergeFreesSpace: boolean;
   /** The store has no space for new writes, but still takes values at once. So those under way can be decided. */
   hasReserve: boolean;
+  /**
+   * Only the reserve of the store is left, and the peers decide without this replica. It gives them no promises and takes
+   * no new keys, which would use that reserve up before anyone needs it (D12).
+   */
+  savesReserve: boolean;
   /** Whether a majority has space for values, as the peers report it. "low": after merge. */
   groupSpace: "enough" | "low" | "full" | "no-memory";
   /** How many bytes a proposer may have under way: for this replica's store, and for enough peers to form a majority. */
@@ -73,6 +78,8 @@ export interface Context {
   isNeeded: boolean;
   /** What it may then still spend on new keys in closed hash ranges (D37). */
   spareKeyBytes: number;
+  /** What it may spend on new keys in open hash ranges, until its memory is measured again. */
+  openKeyBytes: number;
   /** Every majority has a full peer that may lack keys. `doubtsMajority` is true then. */
   needsLackingPeer: boolean;
   /** At least the size of the entries in this replica's rounds. The host counts it. */

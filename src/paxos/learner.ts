@@ -32,7 +32,7 @@ function baseHashOf(plog: PLog): number {
  */
 function fitsStore(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
   const { key, plog, writes, newInRange } = instance;
-  if (writes === 0 && newInRange >= context.openRanges && !takeSpareMemory(context, instance)) return false;
+  if (writes === 0 && newInRange >= 0 && !takeMemory(context, instance)) return false;
   if (entry !== null && sizeOf(entry) > context.maxEntryBytes) return false;
   if (!context.diskFull || context.hasReserve) return true;
   if (entry === null || isSmallOfCluster(key, sizeOf(entry))) return true;
@@ -43,9 +43,11 @@ function fitsStore(context: Context, instance: KeyInstance, entry: Entry | null)
 }
 
 /** Any record of a new key takes memory. If no majority decides without this replica, it has some to spare (D37). */
-function takeSpareMemory(context: Context, instance: KeyInstance): boolean {
-  if (!context.isNeeded || context.spareKeyBytes <= 0) return false;
-  context.spareKeyBytes -= instance.key.length + INDEX_BYTES_PER_KEY;
+function takeMemory(context: Context, instance: KeyInstance): boolean {
+  const bytes = instance.key.length + INDEX_BYTES_PER_KEY;
+  if (instance.newInRange < context.openRanges && context.openKeyBytes > 0) context.openKeyBytes -= bytes;
+  else if (context.isNeeded && context.spareKeyBytes > 0) context.spareKeyBytes -= bytes;
+  else return false;
   instance.newInRange = -1;
   return true;
 }

@@ -14,20 +14,25 @@ export class MemoryReserve {
   used = 0;
   /** The fewest `keyBytes` since the replica became needed; 0 if it was not full all that time. */
   #startBytes = 0;
+  #wasNeeded = false;
 
   /** The least spare memory is given once for each time that the replica is needed. */
   onMeasured(
-    context: Pick<Context, "isNeeded" | "spareKeyBytes">,
+    context: Pick<Context, "isNeeded" | "spareKeyBytes" | "openKeyBytes">,
     store: Pick<Store, "memory" | "sharers" | "stats">,
   ): void {
     const { level, keyLimitBytes, reserveBytes, usedReserve, leastSpareBytes: unit } = store.memory;
     const keyBytes = level === "full" ? store.stats().keyBytes : 0;
-    this.#startBytes = context.isNeeded ? Math.min(this.#startBytes, keyBytes) : keyBytes;
-    const start = Math.min(Math.max(this.#startBytes, keyLimitBytes), keyLimitBytes + SECOND.latestStart * unit);
+    // The keys since the last measurement without need are still those of the peers' producers.
+    this.#startBytes = context.isNeeded && this.#wasNeeded ? Math.min(this.#startBytes, keyBytes) : keyBytes;
+    this.#wasNeeded = context.isNeeded;
+    const latestStart = keyLimitBytes + SECOND.latestStart * unit;
+    const start = Math.min(Math.max(this.#startBytes, keyLimitBytes), latestStart);
     const taken = Math.max(0, keyBytes - start);
     const ends = [SECOND.consumersEnd, SECOND.removalsEnd];
     this.used = Math.min(usedReserve, PURPOSE.tolerated + ends.filter((end) => taken >= end * unit).length);
     const sharers = store.sharers ?? 1;
+    context.openKeyBytes = level === "full" ? (latestStart - keyBytes) / sharers : Infinity;
     const [left, least] = [Math.max(reserveBytes, SECOND.size * unit - taken) / sharers, unit / sharers];
     context.spareKeyBytes = Math.max(left, context.isNeeded ? Math.min(least, context.spareKeyBytes) : least);
   }

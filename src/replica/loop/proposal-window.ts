@@ -21,7 +21,8 @@ export function mostReserveBytesOf({ volumes }: StoreFacts): number {
   return Math.min(...volumes.map(({ bytes }) => bytes / 32));
 }
 
-/** The headroom at which each part of the reserve ends, in halves of the margin. Producers leave at least three. */
+/** In halves of the margin: the headroom that producers leave, and that at which each part of the reserve ends. */
+export const LEFT_BY_PRODUCERS = 3;
 const RESERVE_ENDS = [2.5, 1.75, 1] as const;
 
 /** See UsedReserve. */

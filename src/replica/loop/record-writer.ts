@@ -22,7 +22,7 @@ import type { OpenSlots } from "../gate/open-slots.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
 import { MemoryReserve } from "./memory-reserve.js";
-import { keptBytesOf, mostReserveBytesOf, usedDiskReserve, windowFor } from "./proposal-window.js";
+import { keptBytesOf, LEFT_BY_PRODUCERS, mostReserveBytesOf, usedDiskReserve, windowFor } from "./proposal-window.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 
 /** A larger batch is submitted at once, so that free space is checked again before more is proposed (D12). */
@@ -258,10 +258,12 @@ export class RecordWriter {
       context.usedReserve = { disk, memory };
     if (!context.diskFull || context.lacksMemory || isFull) this.#lowSinceTick = context.tick;
     context.lacksMemory = level === "full" && !lacksDisk;
-    context.openRanges = Math.ceil(openShare * HASH_RANGES);
     context.diskFull = lacksDisk || context.lacksMemory;
-    // Peers that decide without this replica must leave it the margin, for removals after one of them has failed.
-    context.hasReserve = context.diskFull && headroomBytes > (context.isNeeded ? 0 : 2 * this.#keptBytes);
+    // Peers that decide without this replica must leave it the reserve, for removals after one of them has failed.
+    const leftBytes = context.isNeeded ? 0 : LEFT_BY_PRODUCERS * this.#keptBytes;
+    context.hasReserve = context.diskFull && headroomBytes > leftBytes;
+    context.savesReserve = context.diskFull && !context.hasReserve && !context.isNeeded;
+    context.openRanges = context.savesReserve ? 0 : Math.ceil(openShare * HASH_RANGES);
     context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
     const free = headroomBytes - this.#keptBytes;
     const aboveReserve = Math.max(free - this.#mostReserveBytes, Math.min(free, this.#keptBytes));

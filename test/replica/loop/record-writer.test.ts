@@ -6,6 +6,7 @@ import { USUAL_SIZES } from "../../../src/base/sizes.js";
 import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
+import { keptBytesOf } from "../../../src/replica/loop/proposal-window.js";
 import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
 import type { Context } from "../../../src/paxos/context.js";
 import { Effects, type RecordWrite } from "../../../src/paxos/effects.js";
@@ -67,6 +68,22 @@ it("a header update keeps the form of the record on the disk, and a new record c
   writer.write(slot, effects);
   expect(deadline()).toBe(4e9);
 });
+
+it.each([
+  [false, 1.6, true],
+  [false, 1.4, false],
+  [true, 0.1, true],
+])(
+  "a full replica (needed: %s) with %d margins of headroom takes values and new keys: %s",
+  (isNeeded, margins, takes) => {
+    const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
+    const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, sink);
+    Object.assign(store, { isLowOnSpace: () => true, headroomBytes: () => margins * 2 * keptBytesOf(store.facts) });
+    const context = { tick: 0, replicas: 3, isNeeded, usedReserve: { disk: 0, memory: 0 } } as Context;
+    writerOf(context, store).updateFreeSpace();
+    expect([context.hasReserve, !context.savesReserve, context.openRanges > 0]).toEqual([takes, takes, takes]);
+  },
+);
 
 it("the groups of a store divide its reserve of memory", () => {
   const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };

@@ -41,8 +41,8 @@ const JOB_BYTES = 9000;
 const LEFT = { diskBytes: 5 << 20, memoryBytes: 500 << 10 };
 const JOBS_BESIDE_DEAD = 6;
 const TTL_MS = 3000;
-/** Their names are more than the reserve of memory. */
-const EXPIRING = Array.from({ length: 12 }, (_, at) => `token:${at}:`.padEnd(16_000, "k"));
+/** Their names are more than a full node still takes from its peers, and its reserve of memory together. */
+const EXPIRING = Array.from({ length: 28 }, (_, at) => `token:${at}:`.padEnd(16_000, "k"));
 const SESSIONS = Array.from({ length: 8 }, (_, at) => `session:${at}:`.padEnd(6000, "k"));
 
 /** Pages take little memory. So there each job also has a key with a long name, which its consumer deletes. */
