@@ -56,7 +56,7 @@ export class Gate {
   /** True if the input must not reach a key instance now. `range` is unknown until the key's records are loaded. */
   stops(key: Key, input: Input, range: number | undefined): boolean {
     if (this.#parts.copiedKeys?.has(key) === true) {
-      if (input.type === "write" || input.type === "read" || input.type === "message") this.#add("copied", key, input);
+      if (mayWait(input)) this.#add("copied", key, input);
       return true;
     }
     const state = this.#parts.slots.stateOf(key);
@@ -75,8 +75,7 @@ export class Gate {
     const pause = this.#parts.ranges.pauseOf(range, key);
     const isPaused = pause === "frozen" || (pause === "held" && input.type === "write");
     if (!isPaused && !this.waitsForFlush(key, input, range)) return false;
-    if (input.type === "write" || input.type === "read" || input.type === "message")
-      this.#add(isPaused ? range : "flush", key, input);
+    if (mayWait(input)) this.#add(isPaused ? range : "flush", key, input);
     return true;
   }
 
@@ -134,6 +133,11 @@ export class Gate {
     else if (taken.length > 0) this.#waiting.set(reason, list.filter(isLeft));
     return taken;
   }
+}
+
+/** The gate drops all other inputs. */
+export function mayWait({ type }: Input): boolean {
+  return type === "write" || type === "read" || type === "message";
 }
 
 function bytesOf(message: Message): number {

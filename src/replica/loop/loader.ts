@@ -12,6 +12,7 @@ import { type KeyInstance, newKeyInstance } from "../../paxos/key-instance.js";
 import type { StateQueryMessage, StateReplyMessage } from "../../paxos/message.js";
 import type { Input } from "../../paxos/step.js";
 import type { LoadedKey, Store, StoreStatus } from "../../storage/store.js";
+import { mayWait, type WaitingInput } from "../gate/gate.js";
 import { rangeOfBucket } from "../gate/survey.js";
 import { isInPart, type KeyPart } from "./instance-table.js";
 import { headOf, isChosenTombstone } from "../../codec/record.js";
@@ -152,6 +153,7 @@ export class Loader {
       if (!this.has(key) && waiting.inputs.every(({ type }) => type === "open")) return; // not worth a seek
       this.#waiting.set(key, waiting);
       this.read(key, outcome.position, (value) => {
+        if (this.#waiting.get(key) !== waiting) return; // see `cancel`
         if (value !== null) (waiting.values ??= new Map()).set(outcome.position, value);
         this.load([key], (_key, again) => {
           // The repair may have deleted the key meanwhile (F14).
@@ -169,9 +171,23 @@ export class Loader {
     this.#host.onInstance(instance, range, waiting.inputs);
   }
 
-  /** True if the value of a key in `part` is being read. */
-  isReading(part: KeyPart): boolean {
-    return this.#waiting.size > 0 && [...this.#waiting.values()].some(({ key, range }) => isInPart(part, key, range));
+  /** True if a step of consensus waits for the value of a key in `part`. Steady readers would never leave a pause. */
+  hasWorkIn(part: KeyPart): boolean {
+    return this.#waitingIn(part).some(({ inputs }) => !inputs.every(beginsNothing));
+  }
+
+  /** Gives up the loads of these keys, and returns their requests and messages. The disk's answers are ignored. */
+  cancel(part: KeyPart): WaitingInput[] {
+    const taken: WaitingInput[] = [];
+    for (const { key, inputs } of this.#waitingIn(part)) {
+      this.#waiting.delete(key);
+      for (const input of inputs) if (mayWait(input)) taken.push({ key, input });
+    }
+    return taken;
+  }
+
+  #waitingIn(part: KeyPart): Waiting[] {
+    return [...this.#waiting.values()].filter(({ key, range }) => isInPart(part, key, range));
   }
 
   /**
@@ -215,6 +231,12 @@ export function removeMessagesFrom<T>(list: T[], replica: ReplicaId, inputOf: (i
     return input.type !== "message" || input.from !== replica;
   });
   list.splice(0, list.length, ...kept);
+}
+
+/** True for a request that was never proposed, and for the question of a reader at another replica. */
+function beginsNothing(input: Input): boolean {
+  if (input.type !== "message") return input.type === "read" || input.type === "write";
+  return input.message.type === "fetch" || input.message.type === "state-query";
 }
 
 function isOnDisk({ slots, slot }: LoadedKey, wanted: number): boolean {

@@ -10,7 +10,7 @@ import { cutRequests, waitingInputs } from "../../paxos/pause.js";
 import { READ_NOT_ANSWERED } from "../../paxos/reader.js";
 import type { Input } from "../../paxos/step.js";
 import type { RefuseCode } from "../../values/operation.js";
-import type { Gate, WaitingInput } from "../gate/gate.js";
+import type { Gate } from "../gate/gate.js";
 import type { OpenInstance, InstanceTable, KeyPart } from "./instance-table.js";
 import type { Loader } from "./loader.js";
 
@@ -54,16 +54,16 @@ export class Pauses {
     const all = instances.in(part);
     if (all.some(({ instance }) => instance.durable < instance.writes)) turns.schedule();
     if (this.#parts.copiedKeys.isWriting) return false;
-    return !loader.isReading(part) && all.every(({ instance }) => waitingInputs(instance) !== null);
+    return !loader.hasWorkIn(part) && all.every(({ instance }) => waitingInputs(instance) !== null);
   }
 
   /**
-   * Drops the instances of these client keys. Their requests wait at the gate. If an instance has work in
+   * Drops the instances and the loads of these client keys. Their requests wait at the gate. If any has work in
    * flight, drops nothing and returns false.
    */
   take(part: KeyPart): boolean {
     if (!this.isAtRest(part)) return false;
-    const waiting: WaitingInput[] = [];
+    const waiting = this.#parts.loader.cancel(part);
     for (const open of this.#parts.instances.in(part)) {
       const { key } = open.instance;
       for (const input of waitingInputs(open.instance) ?? []) waiting.push({ key, input });
@@ -75,15 +75,16 @@ export class Pauses {
 
   /**
    * Drops the instances of a database that a flush at `horizon` has outdated, even if they have work in flight. Returns
-   * the keys of the others, or null while the store reads or writes for any of them (E5).
+   * the keys of the others, or null while the store writes for any of them (E5).
    */
   cutBelow(database: number, horizon: number): Key[] | null {
     const { instances, loader, copiedKeys, turns } = this.#parts;
     const part = { databases: [database] };
     const all = instances.in(part);
-    if (copiedKeys.isWriting || loader.isReading(part) || all.some(({ lastToken }) => !turns.hasEnded(lastToken)))
-      return null;
-    const [effects, waiting, kept] = [new Effects(), [] as WaitingInput[], [] as Key[]];
+    if (copiedKeys.isWriting || all.some(({ lastToken }) => !turns.hasEnded(lastToken))) return null;
+    const effects = new Effects();
+    const waiting = loader.cancel(part);
+    const kept: Key[] = [];
     for (const open of all) {
       const { key, plog } = open.instance;
       if (plog.chosen.position >= horizon) kept.push(key);
