@@ -103,6 +103,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const others = (): readonly string[] => layout.nodeIds.filter((id) => id !== nodeId);
   const changeStreams = new ChangeStreams({ ...background, others, random });
   feed.onVersion = (key, version) => changeStreams.onChange(key, version);
+  if (service.flushes !== undefined) service.flushes.onFlush = () => changeStreams.onFlush();
   const messaging = {
     ...{ ...background, random, others, soon: vitals.platform.soon },
     isReachable: (id: string) => service.isReachable(id),

@@ -37,10 +37,13 @@ interface Hold {
 
 export class NodeFlushes {
   readonly register: FlushRegister;
+  /** Called once for a flush that has removed keys, whichever node has coordinated it. */
+  onFlush: () => void = () => undefined;
   readonly #parts: FlushesParts;
   /** By the names that their coordinators have given them. */
   readonly #holds = new Map<string, Hold>();
   readonly #waiting = new Set<() => void>();
+  #newestHorizon = 0;
   #isResolving = false;
   #isClosed = false;
 
@@ -54,6 +57,11 @@ export class NodeFlushes {
   attach(participant: FlushParticipant): void {
     participant.onProgress = () => {
       for (const wake of this.#waiting) wake();
+    };
+    participant.onHorizon = (horizon) => {
+      if (horizon <= this.#newestHorizon) return;
+      this.#newestHorizon = horizon;
+      this.onFlush();
     };
     participant.onOverdue = () => {
       if (this.#isResolving) return;

@@ -63,6 +63,8 @@ export class FlushParticipant {
   onProgress: () => void = () => undefined;
   /** Called repeatedly while the replica is frozen for too long (E4). */
   onOverdue: () => void = () => undefined;
+  /** The replica has learned of a flush, and answers no further read with the old keys. Later flushes have higher horizons. */
+  onHorizon: (horizon: number) => void = () => undefined;
   readonly #host: FlushHost;
   readonly #databases: Databases;
   readonly #old: OldRecords;
@@ -217,16 +219,19 @@ export class FlushParticipant {
   learn({ attempts, horizons }: FlushState): void {
     this.#attempts = Math.max(this.#attempts, attempts);
     let hasChanged = false;
+    let newest = 0;
     for (const database of this.#databases.all) {
       const horizon = Math.max(database.horizon, horizons[database.number] ?? 0);
       const attempt = database.attempt > attempts ? database.attempt : 0;
       if (horizon === database.horizon && attempt === database.attempt) continue;
+      if (horizon > database.horizon) newest = Math.max(newest, horizon);
       database.horizon = horizon;
       database.attempt = attempt;
       this.#save(database);
       hasChanged = true;
     }
     if (hasChanged) this.#onChange();
+    if (newest > 0) this.onHorizon(newest);
   }
 
   /** After a loss of all state: an attempt for which a peer is frozen may rely on a report of this replica (E8). */
@@ -264,7 +269,7 @@ export class FlushParticipant {
     this.onProgress();
   }
 
-  /** A horizon comes into force when its note is durable, and no record of the database is being read or written. */
+  /** A horizon comes into force when its note is durable, and no record of the database is being written. */
   #adopt(): void {
     const { turns, isImporting } = this.#host;
     if (turns.endedThrough < this.#noteToken || isImporting()) return;

@@ -58,6 +58,8 @@ export class Tracking implements ChangeReceiver {
   readonly #changes = new Generations<Key, { readonly version: number; readonly atUs: number }>();
   #young = { bytes: 0, sinceUs: 0 };
   #knownSinceUs = 0;
+  /** The clients that have got the message of the newest flush. */
+  #emptied = new WeakSet<Client>();
   #timer: TimerHandle | null = null;
   #idleBeats = 0;
 
@@ -245,15 +247,28 @@ export class Tracking implements ChangeReceiver {
     for (const client of this.clients) this.invalidateAll(client);
   }
 
-  /** After FLUSHDB or FLUSHALL, clients expect one message without names. */
+  onFlush(): void {
+    this.#emptied = new WeakSet();
+    this.#emptyCaches();
+  }
+
+  /** This node replies to FLUSHDB or FLUSHALL. There was no `onFlush` if it holds no keys, or if none were flushed at once. */
   onFlushed(): void {
+    this.#emptyCaches();
+    this.#emptied = new WeakSet();
+    this.#streams?.source.reportGap();
+  }
+
+  /** After a flush, clients expect one message without names. */
+  #emptyCaches(): void {
     for (const client of this.clients) {
       const { tracker } = client;
-      if (tracker === null || tracker.options.mode === "bcast" || client.pendingReplies > 0) continue;
+      if (tracker === null || tracker.options.mode === "bcast") continue;
+      if (client.pendingReplies > 0 || this.#emptied.has(client)) continue;
+      this.#emptied.add(client);
       for (const key of tracker.keys.keys()) this.#forget(client, key);
       tracker.invalidate(null, 0);
     }
-    this.#streams?.source.reportGap();
   }
 
   /** It names the keys, because node-redis still caches a reply that arrives together with a message without names. */

@@ -19,6 +19,8 @@ export interface ChangeReceiver {
   /** A change can be reported several times. `version` is 0 if it is unknown. */
   onChange(key: Key, version: number): void;
   onGap(): void;
+  /** A database was flushed. A gap follows. */
+  onFlush?(): void;
   /** Some client has a cache. */
   readonly hasClients?: boolean;
   /** Invalidates what has been reported so far. */
@@ -56,6 +58,12 @@ export class ChangeStreams {
   onChange(key: Key, version: number): void {
     this.#tell(key, version);
     this.source.onChange(key, version);
+  }
+
+  /** A replica of this node has learned of a flush. It reports the single keys only when it deletes them, which can take long. */
+  onFlush(): void {
+    for (const receiver of this.#receivers) receiver.onFlush?.();
+    this.source.reportGap();
   }
 
   #tell(key: Key, version: number): void {

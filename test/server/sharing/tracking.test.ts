@@ -118,3 +118,25 @@ it("BCAST invalidates everything when a node stops, and again and again without 
   await cluster.stop(1);
   for (let count = 0; count < 12; count++) expect(await nextKeys(client)).toBeNull();
 });
+
+it("empties the caches at all nodes when a flush is decided, although its client has left and keys remain", {
+  tags: "slow",
+}, async () => {
+  const cluster = await TestCluster.start(3);
+  // More keys than the first step deletes, which needs no budget.
+  const names = Array.from({ length: 1100 }, (_, at) => `name:${at}`);
+  await cluster.fill(
+    0,
+    names.map((name) => [name, "old"]),
+  );
+  let mayDelete = false;
+  for (const node of [0, 1, 2]) cluster.node(node).service.budget.account("flush").mayWork = () => mayDelete;
+  const client = await tracking(cluster);
+  await run(client, `MGET ${names.slice(0, 50).join(" ")}`);
+  const leaving = cluster.connect(1);
+  leaving.send(["FLUSHDB"]);
+  await until("n2 has flushed", () => cluster.node(1).service.countKeys() < names.length / 2);
+  leaving.close();
+  await expect.poll(() => nextKeys(client), { timeout: 60_000 }).toBeNull();
+  mayDelete = true;
+});
