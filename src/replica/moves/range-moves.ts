@@ -247,7 +247,6 @@ export class RangeMoves implements MovingReplica {
   }
 
   #followCopies(map: ClusterMap): void {
-    const { context } = this.#host.parts;
     const before = this.#copies;
     this.#copies = [];
     let isLate = false;
@@ -255,7 +254,7 @@ export class RangeMoves implements MovingReplica {
       for (const slots of this.#slotsToCopy(range)) {
         // This replica was down while the slots moved, and may lack all of them. So it copies and imports one part
         // after the other.
-        if (range.stage === "held" && isLate && !context.lossOpen) continue;
+        if (range.stage === "held" && isLate && !this.#importsAtOnce()) continue;
         isLate ||= range.stage === "held";
         const isSame = (copy: SlotCopy): boolean => copy.slots.first === slots.first && copy.slots.last === slots.last;
         const copy = before.find(isSame) ?? this.#newCopy(range, slots);
@@ -268,16 +267,20 @@ export class RangeMoves implements MovingReplica {
     this.#imports = this.#imports.filter(({ copy }) => this.#copies.includes(copy));
   }
 
+  /** After a loss of all state, no keys are copied here (M10). But an old copy of the disk has keys to list and delete. */
+  #importsAtOnce(): boolean {
+    return this.#host.parts.context.lossOpen && (this.#lateSlots || LATE_SLOTS) === LATE_SLOTS;
+  }
+
   #slotsToCopy(range: SlotRange): SlotInterval[] {
-    const { group, store, context } = this.#host.parts;
+    const { group, store } = this.#host.parts;
     if (range.to === group && range.stage !== "take") return [range];
     const missing = this.#missing(range, group);
     if (range.stage === "take" || missing.length === 0) return missing;
     this.#lateSlots ||= Math.min(LATE_SLOTS, usualRangeSlots(store));
     // An empty store says nothing about the size of slots, so its first parts are small.
     const size = this.#lateSlots || Math.min(LATE_SLOTS, FIRST_LATE_SLOTS * 2 ** this.#imported);
-    // After a loss of all state, no keys are copied here (M10).
-    return missing.flatMap((one) => partsOf(one, context.lossOpen ? LATE_SLOTS : size));
+    return missing.flatMap((one) => partsOf(one, this.#importsAtOnce() ? LATE_SLOTS : size));
   }
 
   /** The slots of the range that this replica has to import before it votes there. */

@@ -41,6 +41,8 @@ const RETRY_TICKS = 20;
 /** Pauses while the store is out of space. They double, because the entries are fetched again after each pause. */
 const FIRST_FULL_TICKS = 50;
 const MAX_FULL_TICKS = 2000;
+/** One step compares about so many own keys with the list of the source. A usual range needs one step. */
+const MOST_EXAMINED = 32_768;
 
 export interface CopyHost {
   readonly self: Member;
@@ -65,7 +67,7 @@ export interface CopyHost {
   isWriting(): boolean;
   /** False while the copy has to rest, so that clients come first. Only called while the old group serves. */
   mayFetch(): boolean;
-  /** The entries to ask for with one query. 0 while many writes wait for the disk. */
+  /** The entries to ask for with one query, or the keys to delete with one batch. 0 while many writes wait for the disk. */
   pageKeys(): number;
   /** Records the import. `done` is called when the record is durable, and this replica may vote from then on. */
   import(horizons: readonly SlotHorizon[], done: () => void): void;
@@ -104,7 +106,7 @@ interface Round {
   hasRewrites: boolean;
   /** All keys that the source has listed, unless this is a first copy. */
   readonly seen: Set<Key>;
-  /** Keys that the source does not hold any more. */
+  /** Keys that the source does not hold, and that are still to be deleted. */
   readonly gone: Key[];
   /** Listed entries that this replica lacks and has not asked for yet. */
   readonly wanted: HeldKey[];
@@ -114,8 +116,8 @@ interface Round {
   hasGaps: boolean;
   /** The source's list cannot change any more, and this replica has recorded all that it lists. */
   isFinal: boolean;
-  /** This replica has deleted what the source does not hold. */
-  isCleaned: boolean;
+  /** The next slot in which to look for keys that the source does not hold. */
+  uncleanSlot: number;
 }
 
 export class SlotCopy {
@@ -243,7 +245,7 @@ export class SlotCopy {
       differing: 0,
       hasGaps: false,
       isFinal: true,
-      isCleaned: false,
+      uncleanSlot: changes === null ? this.slots.first : this.slots.last + 1,
     };
     this.#ask(this.#round);
   }
@@ -391,7 +393,7 @@ export class SlotCopy {
 
   #end(round: Round): void {
     const { stage } = this.#range;
-    if (!round.isCleaned && !this.#clean(round)) return;
+    if (!this.#clean(round)) return;
     this.missingKeys = round.differing;
     this.#round = null;
     if (this.#isOwn(round)) {
@@ -421,16 +423,27 @@ export class SlotCopy {
     this.#waitTick = this.#tick + ANSWER_TICKS;
   }
 
-  /** Deletes what the source does not hold. Returns true if there is nothing to delete. */
+  /** One step of deleting what the source does not hold. Returns true if nothing is left. Otherwise a beat continues. */
   #clean(round: Round): boolean {
     if (round.isFirstCopy === true) return true;
-    const keys = round.isComplete ? this.#host.keysOf(this.slots) : round.gone;
-    if (keys === null) return false; // the next beat tries again
-    const others = keys.filter((key) => !round.seen.has(key));
-    const held = this.#host.held(others);
-    const dropped = others.filter((_, i) => (held[i] ?? null) !== null);
-    round.isCleaned = dropped.length === 0 || this.#write([], dropped);
-    return dropped.length === 0;
+    const { gone } = round;
+    const most = this.#host.pageKeys();
+    if (gone.length < most) this.#findGone(round);
+    const some = gone.slice(Math.max(0, gone.length - most));
+    const held = this.#host.held(some);
+    const dropped = some.filter((_, i) => (held[i] ?? null) !== null);
+    if (this.#write([], dropped)) gone.length -= some.length;
+    return dropped.length === 0 && gone.length === 0 && round.uncleanSlot > this.slots.last;
+  }
+
+  #findGone(round: Round): void {
+    this.#host.prepare(this.slots);
+    for (let examined = 0; round.uncleanSlot <= this.slots.last && examined < MOST_EXAMINED; round.uncleanSlot++) {
+      const keys = this.#host.keysOf({ first: round.uncleanSlot, last: round.uncleanSlot });
+      if (keys === null) return;
+      for (const key of keys) if (!round.seen.has(key)) round.gone.push(key);
+      examined += keys.length;
+    }
   }
 
   /**

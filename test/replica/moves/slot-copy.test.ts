@@ -1,9 +1,9 @@
 // Goal: a replica imports slots only if its records are what the map names, whatever it has copied before. Method: one SlotCopy
 // with the records in memory, and sources that answer at once.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { type Key, userKey } from "../../../src/base/key.js";
 import type { HeldKey, Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
-import type { SlotHorizon, SlotRange } from "../../../src/map/cluster-map.js";
+import type { SlotHorizon, SlotInterval, SlotRange } from "../../../src/map/cluster-map.js";
 import { type CopyHost, SlotCopy } from "../../../src/replica/moves/slot-copy.js";
 import { SlotDigest } from "../../../src/replica/moves/slot-digest.js";
 import { type Entry, makeEntry } from "../../../src/paxos/entry.js";
@@ -82,7 +82,7 @@ class Copier implements CopyHost {
   }
 
   readonly held = (keys: readonly Key[]): (HeldKey | null)[] => keys.map((one) => held(this.records, one));
-  readonly keysOf = (): Key[] => [...this.records.keys()];
+  readonly keysOf = ({ first }: SlotInterval): Key[] => (first === SLOTS.first ? [...this.records.keys()] : []);
   readonly isEmpty = (): boolean => this.records.size === 0;
   readonly digestOf = (): string => digestOf(this.records);
   readonly hasOpenLoss = (): boolean => false;
@@ -181,6 +181,16 @@ describe("a range that stays closed", () => {
     copier.isSlow = false;
     copier.runUntil(() => copier.imported.length > 0);
     expect(copier.records.get(key)?.position).toBe(5);
+  });
+
+  it("deletes the keys that the source lacks a page at a time", () => {
+    const copier = new Copier([newest, newest, newest]);
+    for (let at = 0; at < 30; at++) copier.records.set(userKey(`old${at}`), entry(1, "v"));
+    const write = vi.spyOn(copier, "write");
+    copier.follow({ stage: "take", content });
+    copier.runUntil(() => copier.imported.length > 0);
+    expect(copier.records).toEqual(newest);
+    expect(Math.max(...write.mock.calls.map(([, dropped]) => dropped.length))).toBe(copier.pageKeys());
   });
 
   it("is copied from another replica soon if the first one is dead", () => {
