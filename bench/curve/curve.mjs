@@ -15,7 +15,7 @@ import { readBenchOptions } from "../lib/options.mjs";
 import { useSlowClock } from "../lib/slow-clock.mjs";
 import { printResult } from "../lib/table.mjs";
 import { Budgets } from "./budgets.mjs";
-import { EVENTS, writeExpiring } from "./events.mjs";
+import { EVENTS, writeExpiring, writeHashes } from "./events.mjs";
 import { figuresOf, Pool } from "./pool.mjs";
 import { chartOf, rowsOf, totalsOf, worstOf } from "./report.mjs";
 import { StalledDisk } from "./stalled-disk.mjs";
@@ -25,7 +25,7 @@ import { StalledDisk } from "./stalled-disk.mjs";
 const LOAD = { valueBytes: 120, readShare: 0.75, connectionsPerNode: 64 };
 
 const options = readBenchOptions("bench:curve", "Whether failures stay flat through bulk work and faults.", {
-  ...{ keys: 30_000, load: 0.4, spike: 2, seconds: 4, limit: 60, cores: 0.33, "compared-cores": 0.2 },
+  ...{ keys: 30_000, hashes: 120_000, load: 0.4, spike: 2, seconds: 4, limit: 60, cores: 0.33, "compared-cores": 0.2 },
   ...{ runs: 1, sessions: false, "stall-seconds": 8, events: [Object.keys(EVENTS), namesFrom(Object.keys(EVENTS))] },
   ...{ "slow-clock": 1, "flush-us": 0, cgroup: "", unlimited: false, "skip-curve": false, "skip-comparison": false },
   ...{ svg: join(tmpdir(), "plogdb-curve.svg"), dir: tmpdir() },
@@ -103,6 +103,7 @@ function withMachines(nodes, cores, body) {
 
 /** @param {Machines} machines */
 async function runEvents({ cluster, budgets, disk, fillMs }) {
+  if (options.events.includes("flush")) await writeHashes(cluster, options.hashes);
   if (options.sessions) for (let warmed = 0; warmed < 2; warmed++) await capacityForCurve(cluster);
   const expiryMs = Math.round(Date.now() + 1.5 * fillMs + 2.5 * stepMs + 2000);
   const expires = options.events.includes("expiry");

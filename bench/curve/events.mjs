@@ -16,6 +16,8 @@ import { hasSettled } from "./pool.mjs";
 
 const LOOK_MS = 500;
 const SETS_AT_ONCE = 200;
+const FLUSHED_DATABASE = "2";
+const FIELDS = Array.from({ length: 10 }, (_, at) => [`field:${at}`, "v".repeat(20)]).flat();
 
 /**
  * Writes keys that all expire at one moment. They have a database of their own, because sessions expire too.
@@ -23,14 +25,33 @@ const SETS_AT_ONCE = 200;
  * @param {number} count
  * @param {number} atMs
  */
-export async function writeExpiring({ nodes }, count, atMs) {
+export function writeExpiring(cluster, count, atMs) {
+  return fill(cluster, "1", count, (number) => ["SET", `expiring:${number}`, "v", "PXAT", String(atMs)]);
+}
+
+/**
+ * Writes the hashes that the event "flush" removes, into a further database.
+ * @param {Scene["cluster"]} cluster
+ * @param {number} count
+ */
+export function writeHashes(cluster, count) {
+  return fill(cluster, FLUSHED_DATABASE, count, (number) => ["HSET", `hash:${number}`, ...FIELDS]);
+}
+
+/**
+ * @param {Scene["cluster"]} cluster
+ * @param {string} database
+ * @param {number} count
+ * @param {(number: number) => string[]} commandOf
+ */
+async function fill({ nodes }, database, count, commandOf) {
   let next = 0;
   const writers = nodes.map(async (node) => {
     const client = await node.connect();
-    await client.must("SELECT", "1");
+    await client.must("SELECT", database);
     await client.must("CLIENT", "ORDER", "KEY");
-    const set = () => client.must("SET", `expiring:${next++}`, "v", "PXAT", String(atMs));
-    while (next < count) await Promise.all(Array.from({ length: Math.min(SETS_AT_ONCE, count - next) }, set));
+    const write = () => client.must(...commandOf(next++));
+    while (next < count) await Promise.all(Array.from({ length: Math.min(SETS_AT_ONCE, count - next) }, write));
     client.close();
   });
   await Promise.all(writers);
@@ -74,6 +95,16 @@ export const EVENTS = {
       scene,
       async () => !/^db1:keys=[1-9]/m.test(String(await scene.cluster.node(0).ask(["INFO", "keyspace"]))),
     ),
+  async flush(scene) {
+    const client = await scene.cluster.node(0).connect();
+    await client.must("SELECT", FLUSHED_DATABASE);
+    await client.must("FLUSHDB", "ASYNC");
+    client.close();
+    return comesTrue(scene, async () => {
+      const reports = await Promise.all(scene.cluster.nodes.map((node) => node.ask(["INFO", "background"])));
+      return reports.every((report) => /^background_flush:.*debt=0\b/m.test(String(report)));
+    });
+  },
   backup: (scene) => succeeds(scene, ["backup", "--to", join(scene.cluster.dir, "backup")]),
   async spike(scene) {
     const { pool, capacity, options } = scene;
