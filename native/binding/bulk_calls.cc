@@ -69,14 +69,17 @@ Napi::Value StoreCalls::ListPlaces(const Napi::CallbackInfo& info) {
   if (!RequireStore(info.Env(), "listPlaces")) return info.Env().Undefined();
   const Arguments arguments(info);
   size_t header_class = 0;
+  size_t databases = 0;
   std::span<uint8_t> slots;
   PlaceQuery query;
   if (!arguments.Size(2, UINT8_MAX, &header_class) || !arguments.SafeInteger(3, &query.least_lsn) ||
-      !(info[4].IsUndefined() || (arguments.Buffer(4, &slots) && slots.size() == kHashSlots))) {
-    return Refuse(info.Env(), "listPlaces takes a class, an LSN and slots");
+      !(info[4].IsUndefined() || (arguments.Buffer(4, &slots) && slots.size() == kHashSlots)) ||
+      !(info[6].IsUndefined() || arguments.Size(6, UINT16_MAX, &databases))) {
+    return Refuse(info.Env(), "listPlaces takes a class, an LSN, slots and databases");
   }
   query.header_class = static_cast<uint8_t>(header_class);
   query.slots = slots;
+  query.valueless_in = static_cast<uint16_t>(databases);
   if (info[5].IsBoolean()) query.in_namespace = info[5].As<Napi::Boolean>().Value();
   return AdvanceCursor(info, [&](uint64_t cursor, uint64_t until, size_t limit, std::vector<uint64_t>* out) {
     return store_->ListPlaces(cursor, until, limit, query, out);

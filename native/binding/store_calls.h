@@ -66,8 +66,9 @@ class StoreCalls {
   Napi::Value LoadCache(const Napi::CallbackInfo& info);
   // readBulk(request, requestBytes) starts reads like submit, in the class of bulk reads.
   Napi::Value ReadBulk(const Napi::CallbackInfo& info);
-  // listPlaces(cursor, keys, class, leastLsn, slots, inNamespace), listUndecided(cursor, keys) and markChosen(cursor,
-  // keys, bounds) advance the cursor. visitHandles(handles) returns keys like iterate. See the methods of Store.
+  // listPlaces(cursor, keys, class, leastLsn, slots, inNamespace, valuelessIn), listUndecided(cursor, keys) and
+  // markChosen(cursor, keys, bounds) advance the cursor. visitHandles(handles) returns keys like iterate. See the
+  // methods of Store.
   Napi::Value ListPlaces(const Napi::CallbackInfo& info);
   Napi::Value VisitHandles(const Napi::CallbackInfo& info);
   Napi::Value ListUndecided(const Napi::CallbackInfo& info);

@@ -317,6 +317,9 @@ struct PlaceQuery {
   uint64_t least_lsn = 0;            // of the highest record
   std::span<const uint8_t> slots;    // one byte per hash slot, 0 = not wanted; empty = all are wanted
   std::optional<bool> in_namespace;  // only the keys in a namespace, or only those in none
+  // One bit per database of a replica: only its keys whose newest record has no value; 0 = any key. Such a walk skips
+  // the digest buckets without them, so its cursor and its end must be the beginnings of buckets.
+  uint16_t valueless_in = 0;
 };
 
 // Receives the newest live record of a key. It runs under a lock of the index, so it must be quick and must not call

@@ -388,6 +388,19 @@ uint64_t KeyIndex::IterateDue(uint64_t cursor, uint64_t until, size_t limit, uin
   return bucket >= end ? until : uint64_t{bucket} << 48;
 }
 
+uint64_t KeyIndex::WalkValueless(uint64_t cursor, uint64_t until, size_t limit, uint16_t databases,
+                                 const std::function<void(const KeyEntry&)>& visit) const {
+  const uint32_t end = until == kIterationEnd ? kDigestBuckets : BucketOfHash(until);
+  uint32_t bucket = cursor == kIterationEnd ? end : BucketOfHash(cursor);
+  for (size_t examined = 0; bucket < end && examined < limit;) {
+    const Locked shard(*shards_[bucket / kShardBuckets]);
+    const uint32_t shard_end = std::min(end, (bucket / kShardBuckets + 1) * kShardBuckets);
+    bucket = shard->NextValuelessBucket(bucket, shard_end, databases);
+    if (bucket < shard_end) examined += shard->VisitValueless(bucket++, databases, visit);
+  }
+  return bucket >= end ? until : uint64_t{bucket} << 48;
+}
+
 bool KeyIndex::BuildOrder(size_t limit) {
   order_.Enable();
   order_cursor_ = VisitSome(order_cursor_, limit, [this](const KeyEntry& entry) {

@@ -177,6 +177,9 @@ class KeyIndex {
   uint64_t Iterate(uint64_t cursor, uint64_t until, size_t limit, KeyVisitor visit, void* context) const;
   // See Store::IterateDue.
   uint64_t IterateDue(uint64_t cursor, uint64_t until, size_t limit, uint32_t now, KeyVisitor visit, void* context);
+  // See PlaceQuery::valueless_in. Examines about `limit` keys, and returns the next cursor.
+  uint64_t WalkValueless(uint64_t cursor, uint64_t until, size_t limit, uint16_t databases,
+                         const std::function<void(const KeyEntry&)>& visit) const;
   // See Store::Digests. The caller checks the range.
   void Digests(uint32_t first, std::span<uint64_t> out) const;
 

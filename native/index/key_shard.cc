@@ -23,6 +23,19 @@ uint64_t MostBytesOf(std::string_view key, const Contribution& entry) {
   return entry.tombstone_bytes == 0 ? 0 : SlabArena::CostOf(front + kTombstoneBytes) + kTableBytes;
 }
 
+// The tags of a bucket begin with its number in the shard.
+constexpr unsigned kTagShift = kTagBits - (16 - kShardBits);
+
+// The bit of the key's database if a record of this class has no value, or 0. src/base/key.ts has the first characters.
+uint16_t ValuelessBit(std::string_view key, uint8_t header_class) {
+  constexpr uint8_t kDatabaseZero = 'u';
+  constexpr uint8_t kDatabases = 16;
+  if (header_class == kLiveClass || key.empty()) return 0;
+  const auto first = static_cast<uint8_t>(key[NamespaceBytes(key)]);
+  if (first == kDatabaseZero) return 1;
+  return first > 0 && first < kDatabases ? static_cast<uint16_t>(1U << first) : 0;
+}
+
 }  // namespace
 
 uint64_t DigestOfEntry(const KeyEntry& entry, uint32_t digest_offset) {
@@ -128,6 +141,7 @@ void KeyShard::Count(std::string_view key, uint64_t hash, const Contribution& be
   sums_.by_class[after.header_class] += after.live;
   sums_.classes_seen[after.header_class / 64] |= uint64_t{1} << (after.header_class % 64);
   if (after.deadline != kNoDeadline) NoteDeadline(BucketInShard(hash), after.deadline);
+  if (after.live != 0) NoteValueless(BucketInShard(hash), ValuelessBit(key, after.header_class));
   if (before.digest == after.digest) return;
   if (digests_ == nullptr) digests_ = std::make_unique<uint64_t[]>(kShardBuckets);
   digests_[BucketInShard(hash)] += after.digest - before.digest;
@@ -141,6 +155,38 @@ void KeyShard::NoteDeadline(uint32_t bucket, uint32_t deadline) {
   earliest_[bucket] = std::min(earliest_[bucket], deadline);
 }
 
+void KeyShard::NoteValueless(uint32_t bucket, uint16_t databases) {
+  if (databases == 0) return;
+  if (valueless_ == nullptr) valueless_ = std::make_unique<uint16_t[]>(kShardBuckets);
+  valueless_[bucket] |= databases;
+}
+
+uint32_t KeyShard::NextValuelessBucket(uint32_t bucket, uint32_t end, uint16_t databases) const {
+  if (valueless_ == nullptr) return end;
+  while (bucket < end && (valueless_[bucket % kShardBuckets] & databases) == 0) ++bucket;
+  return bucket;
+}
+
+size_t KeyShard::VisitValueless(uint32_t bucket, uint16_t databases,
+                                const std::function<void(const KeyEntry&)>& visit) {
+  const uint32_t number = bucket % kShardBuckets;
+  uint16_t found = 0;
+  size_t keys = 0;
+  for (size_t at = table_.NextFrom(table_.Find(number << kTagShift));
+       at < table_.end() && table_.Tag(at) >> kTagShift == number; at = table_.NextFrom(at + 1)) {
+    ++keys;
+    KeyEntry entry;
+    UnpackAt(at, &entry);
+    const Slot* newest = entry.Newest();
+    if (newest == nullptr) continue;
+    const uint16_t database = ValuelessBit(entry.key, newest->header[0]);
+    found |= database;
+    if ((database & databases) != 0) visit(entry);
+  }
+  valueless_[number] = found;
+  return std::max<size_t>(keys, 1);
+}
+
 uint32_t KeyShard::NextDueBucket(uint32_t bucket, uint32_t end, uint32_t now) const {
   if (earliest_ == nullptr) return end;
   while (bucket < end && earliest_[bucket % kShardBuckets] > now) ++bucket;
@@ -150,7 +196,6 @@ uint32_t KeyShard::NextDueBucket(uint32_t bucket, uint32_t end, uint32_t now) co
 // Adjacent table slots point to entries that are scattered in memory, so the loop prefetches the entries ahead.
 size_t KeyShard::VisitDue(uint32_t bucket, uint32_t now, KeyVisitor visit, void* context) {
   constexpr size_t kAhead = 8;
-  constexpr unsigned kTagShift = kTagBits - (16 - kShardBits);
   const uint32_t number = bucket % kShardBuckets;
   uint32_t earliest = kNoDeadline;
   size_t keys = 0;
@@ -314,8 +359,9 @@ void KeyShard::PrefetchValue(uint32_t tag) const {
 uint64_t KeyShard::index_bytes() const {
   const uint64_t digests = digests_ == nullptr ? 0 : HeapBytes(kShardBuckets * sizeof(uint64_t));
   const uint64_t deadlines = earliest_ == nullptr ? 0 : HeapBytes(kShardBuckets * sizeof(uint32_t));
+  const uint64_t valueless = valueless_ == nullptr ? 0 : HeapBytes(kShardBuckets * sizeof(uint16_t));
   const uint64_t entries = arena_.page_bytes() + arena_.heap_bytes() - cache_.count() * sizeof(CacheRef);
-  return table_.memory_bytes() + entries + digests + deadlines;
+  return table_.memory_bytes() + entries + digests + deadlines + valueless;
 }
 
 }  // namespace plogdb

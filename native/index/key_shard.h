@@ -5,6 +5,7 @@
 #include <array>
 #include <cstdint>
 #include <cstring>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string_view>
@@ -145,6 +146,11 @@ class KeyShard {
   // in the bucket, at least 1.
   size_t VisitDue(uint32_t bucket, uint32_t now, KeyVisitor visit, void* context);
 
+  // Returns the first bucket from `bucket` on that can have a key without a value in these databases, or `end`.
+  uint32_t NextValuelessBucket(uint32_t bucket, uint32_t end, uint16_t databases) const;
+  // Visits these keys of the bucket. Returns the number of keys in the bucket, at least 1.
+  size_t VisitValueless(uint32_t bucket, uint16_t databases, const std::function<void(const KeyEntry&)>& visit);
+
   // Adds about `*limit` further keys to `names`, and subtracts them. Changes of added keys go there too. Returns true
   // when all keys are added.
   bool IndexNames(NameIndex* names, size_t* limit);
@@ -171,6 +177,7 @@ class KeyShard {
 
   void Count(std::string_view key, uint64_t hash, const Contribution& before, const Contribution& after);
   void NoteDeadline(uint32_t bucket, uint32_t deadline);
+  void NoteValueless(uint32_t bucket, uint16_t databases);
   void Store(Edit* edit);
   // Moves entries and values to reduce unused memory, which invalidates all Edits.
   void Compact();
@@ -190,6 +197,8 @@ class KeyShard {
   std::unique_ptr<uint64_t[]> digests_;  // allocated with the first key
   // For each bucket, a lower bound on the deadlines of its keys. Allocated with the first deadline.
   std::unique_ptr<uint32_t[]> earliest_;
+  // For each bucket, the databases that can have a key without a value there. Allocated with the first such key.
+  std::unique_ptr<uint16_t[]> valueless_;
 };
 
 }  // namespace plogdb

@@ -10,7 +10,7 @@ namespace plogdb {
 
 uint64_t StoreImpl::ListPlaces(uint64_t cursor, uint64_t until, size_t limit, const PlaceQuery& query,
                                std::vector<uint64_t>* out) const {
-  return index_.Walk(cursor, until, limit, [&](const KeyEntry& entry) {
+  const auto select = [&](const KeyEntry& entry) {
     if (entry.slots == 0) return true;
     const Slot& top = entry.slot[entry.slots - 1];
     if (top.lsn < query.least_lsn || (query.header_class != 0 && top.header[0] != query.header_class)) return true;
@@ -20,7 +20,9 @@ uint64_t StoreImpl::ListPlaces(uint64_t cursor, uint64_t until, size_t limit, co
     if (query.slots.empty() || query.slots[slot] != 0)
       out->insert(out->end(), {entry.hash >> kUnusedBits, top.place.block, slot});
     return true;
-  });
+  };
+  if (query.valueless_in == 0) return index_.Walk(cursor, until, limit, select);
+  return index_.WalkValueless(cursor, until, limit, query.valueless_in, select);
 }
 
 void StoreImpl::VisitHandles(std::span<const uint64_t> handles, KeyVisitor visit, void* context) const {

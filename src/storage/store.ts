@@ -600,6 +600,11 @@ export interface Selection {
   readonly slots?: ArrayBuffer;
   /** Only the keys in a namespace, or only those in none. */
   readonly inNamespace?: boolean;
+  /**
+   * One bit for each database of a replica: only its keys whose newest record has no value. The engine skips the digest
+   * buckets without such keys, so the cursor must cover whole buckets.
+   */
+  readonly valuelessIn?: number;
 }
 
 /**

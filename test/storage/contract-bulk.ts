@@ -1,7 +1,7 @@
 /** The store contract on work with many keys (D29 to D32). */
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { isUndecided } from "../../src/codec/record.js";
+import { databaseKey, type Key, userKey } from "../../src/base/key.js";
+import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, isUndecided } from "../../src/codec/record.js";
 import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
 import { type BulkValues, isLoading, nextSelected } from "../../src/storage/bulk.js";
 import { ChosenRanges } from "../../src/storage/chosen-ranges.js";
@@ -65,6 +65,32 @@ export function bulkContract(scene: () => Scene): void {
         (key) => seen.push(key),
       );
       expect(seen).toEqual(wanted);
+    });
+
+    it("selects the keys without a value in some databases, also after a new header and after a restart", async () => {
+      const session = await filled();
+      const write = (database: number, name: string, headerClass: number): Key => {
+        session.store.put(databaseKey(database, name), 1, 0, header(0).fill(headerClass, 0, 1), bytes(10, 1));
+        return databaseKey(database, name);
+      };
+      const select = (store: Store, valuelessIn: number): Set<Key> => {
+        const keys: Key[] = [];
+        for (const cursor = store.beginIteration(); !cursor.done; )
+          keys.push(...nextSelected(store, cursor, 7, { valuelessIn }));
+        return new Set(keys);
+      };
+      const dead = [write(3, "a", CLASS_DELETED), write(3, "b", CLASS_NOTHING), write(15, "a", CLASS_DELETED)];
+      const live = write(3, "live", CLASS_LIVE);
+      write(4, "other", CLASS_DELETED);
+      await session.sink.ended(session.store.submit());
+      const wanted = (1 << 3) | (1 << 15);
+      expect([select(session.store, wanted), select(session.store, wanted)]).toEqual([new Set(dead), new Set(dead)]);
+      expect(select(session.store, 1)).toEqual(new Set(KEYS));
+      const restarted = await scene().restart(session);
+      expect(select(restarted.store, wanted)).toEqual(new Set(dead));
+      restarted.store.updateHeader(live, 1, 0, header(0).fill(CLASS_DELETED, 0, 1));
+      await restarted.sink.ended(restarted.store.submit());
+      expect(select(restarted.store, wanted)).toEqual(new Set([...dead, live]));
     });
 
     it("knows a bound on all positions, also after a restart", async () => {

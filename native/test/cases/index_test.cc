@@ -38,6 +38,35 @@ CASE("key entry: the order of records does not affect which ones are current (D5
   } while (std::next_permutation(order.begin(), order.end()));
 }
 
+CASE("key index: a walk for keys without a value skips the other buckets, and those that it has found clean (D24)") {
+  KeyIndex index(0);
+  uint64_t lsn = 0;
+  const auto put = [&](const std::string& key, uint8_t header_class) {
+    Record record = MakeRecord(++lsn, 1, 0);
+    record.key = key;
+    record.header[0] = header_class;
+    DeadRecords dead;
+    index.Apply(record, HashOf(key), true, &dead);
+  };
+  constexpr uint8_t kDeleted = 2;
+  for (int i = 0; i < 2000; ++i) put("u" + std::to_string(i), i % 2 == 0 ? kLiveClass : kDeleted);
+  const std::set<std::string> dead = {"\3a", "\3b"};
+  for (const std::string& key : dead) put(key, kDeleted);
+  put("\3live", kLiveClass);
+  std::set<std::string> found;
+  const auto steps = [&] {
+    found.clear();
+    const auto note = [&found](const KeyEntry& entry) { found.emplace(entry.key); };
+    size_t count = 0;
+    for (uint64_t at = 0; at != kIterationEnd; ++count) at = index.WalkValueless(at, kIterationEnd, 1, 1 << 3, note);
+    return count;
+  };
+  CHECK(steps() <= dead.size() + 1 && found == dead);
+  for (const std::string& key : dead) Drop(&index, key, ++lsn);
+  CHECK(steps() <= dead.size() + 1 && found.empty());
+  CHECK(steps() == 1);
+}
+
 CASE("key entry: an undamaged copy wins, then the one at the lower address, in any order (D4, D16)") {
   for (const bool drop : {false, true}) {
     std::vector<Record> records;

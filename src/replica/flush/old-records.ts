@@ -4,7 +4,7 @@
  */
 import type { Account } from "../../base/budget.js";
 import { databaseNamespace, type Key } from "../../base/key.js";
-import { CLASS_DELETED, CLASS_NOTHING, headOf, isChosenTombstone, kindOf } from "../../codec/record.js";
+import { headOf, isChosenTombstone, kindOf } from "../../codec/record.js";
 import type { Context } from "../../paxos/context.js";
 import { decodeEntry } from "../../paxos/entry.js";
 import { nextSelected } from "../../storage/bulk.js";
@@ -128,14 +128,13 @@ export class OldRecords implements HiddenRecords {
   *#walkTombstones(): Walk {
     const { store, databases } = this.#parts;
     const horizons = databases.all.map(({ absent }) => absent.position);
-    for (const headerClass of [CLASS_DELETED, CLASS_NOTHING]) {
-      if (store.stats().keysByClass[headerClass] === 0) continue;
-      for (const cursor = store.beginIteration(); !cursor.done; yield) {
-        this.#isSearching = true;
-        const keys = nextSelected(store, cursor, this.#mostKeys(), { headerClass });
-        this.#isSearching = false;
-        store.load(keys, this.#loaded, 0);
-      }
+    let valuelessIn = 0;
+    for (const { number, cleared, absent } of databases.all) if (cleared < absent.position) valuelessIn |= 1 << number;
+    for (const cursor = store.beginIteration(); !cursor.done; yield) {
+      this.#isSearching = true;
+      const keys = nextSelected(store, cursor, this.#mostKeys(), { valuelessIn });
+      this.#isSearching = false;
+      store.load(keys, this.#loaded, 0);
     }
     for (const database of databases.all) {
       const horizon = horizons[database.number] ?? 0;

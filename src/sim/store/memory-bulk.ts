@@ -1,7 +1,8 @@
 /** Implements `BulkAccess` for a store in memory. */
 import { assert } from "../../base/assert.js";
 import { slotOfName } from "../../base/hash-slot.js";
-import type { Key } from "../../base/key.js";
+import { databaseOf, type Key } from "../../base/key.js";
+import { CLASS_LIVE } from "../../codec/record.js";
 import type { BulkAccess, BulkValues, RecordName, Selection } from "../../storage/bulk.js";
 import { keyInNamespace } from "../../storage/namespace.js";
 import type { Cursor, KeyVisitor } from "../../storage/store.js";
@@ -46,13 +47,15 @@ export class MemoryBulk extends MemoryNames implements BulkAccess {
   listPlaces(
     cursor: Cursor,
     limit: number,
-    { headerClass = 0, leastLsn = 0, slots, inNamespace }: Selection,
+    { headerClass = 0, leastLsn = 0, slots, inNamespace, valuelessIn = 0 }: Selection,
   ): number[] {
     const wanted = slots && new Uint8Array(slots);
     return this.#take(cursor, limit).flatMap(({ key, newest }) => {
       if (newest.lsn < leastLsn || (headerClass !== 0 && newest.current[0] !== headerClass)) return [];
       const name = keyInNamespace(key);
       if (inNamespace !== undefined && inNamespace !== (name !== key)) return [];
+      const database = newest.current[0] === CLASS_LIVE ? -1 : databaseOf(name);
+      if (valuelessIn !== 0 && (database < 0 || (valuelessIn & (1 << database)) === 0)) return [];
       const slot = slotOfName(name);
       return wanted?.[slot] === 0 ? [] : [this.handleOf(key), newest.lsn, slot];
     });

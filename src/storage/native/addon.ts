@@ -109,6 +109,7 @@ export interface StoreCalls extends NameAccess {
     leastLsn: number,
     slots?: ArrayBuffer,
     inNamespace?: boolean,
+    valuelessIn?: number,
   ): ArrayBuffer;
   sumParts(buckets: ArrayBuffer, bits: number, leastLoss: number, inNamespace: number): ArrayBuffer;
   visitHandles(handles: ArrayBuffer): ArrayBuffer;

@@ -57,8 +57,10 @@ export class NativeBulk implements BulkAccess {
   }
 
   listPlaces(cursor: Cursor, limit: number, selection: Selection): Float64Array {
-    const { headerClass = 0, leastLsn = 0, slots, inNamespace } = selection;
-    return new Float64Array(this.#handle.listPlaces(stateOf(cursor), limit, headerClass, leastLsn, slots, inNamespace));
+    const { headerClass = 0, leastLsn = 0, slots, inNamespace, valuelessIn } = selection;
+    return new Float64Array(
+      this.#handle.listPlaces(stateOf(cursor), limit, headerClass, leastLsn, slots, inNamespace, valuelessIn),
+    );
   }
 
   handleOf(key: Key): number {
