@@ -14,9 +14,10 @@ import type { Database, Databases } from "../gate/databases.js";
 import type { TurnLoop } from "../loop/turn.js";
 
 const MOST_KEYS = 1024;
-const LEAST_KEYS = 64;
-/** The estimate for the deletion of a key (B5). */
-const DROP_US = 4;
+const KEYS_BESIDE_CLIENTS = 256;
+const KEYS_WITHOUT_SPACE = 64;
+/** The estimate for what a deleted key costs after its step: its report to listeners, and its record (B5). */
+const LATER_US = 3;
 
 export interface OldRecordsParts {
   readonly context: Context;
@@ -26,7 +27,6 @@ export interface OldRecordsParts {
   readonly account: Account;
 }
 
-/** Each step begins when the deletions of the last one are durable. */
 type Walk = Generator<void, void, undefined>;
 
 export class OldRecords implements HiddenRecords {
@@ -36,7 +36,8 @@ export class OldRecords implements HiddenRecords {
   readonly #dropping = new Map<Key, number>();
   /** By database, the horizon up to which no outdated key is among the names of the store. */
   readonly #unnamed = new Map<Database, number>();
-  readonly #nameWalks = new Map<Database, Walk>();
+  /** By database, where the walk over its names continues. */
+  readonly #nextRanks = new Map<Database, number>();
   #tombstoneWalk: Walk | null = null;
   #isSearching = false;
   #awaitedToken = 0;
@@ -58,7 +59,7 @@ export class OldRecords implements HiddenRecords {
   /** A higher horizon is in force. The keys with an instance get no load before their next record. */
   onHorizon(database: Database, inMemory: readonly Key[]): void {
     this.#parts.store.hide?.(this);
-    this.#nameWalks.delete(database);
+    this.#nextRanks.delete(database);
     this.#parts.store.load(inMemory, this.#loaded);
   }
 
@@ -90,39 +91,39 @@ export class OldRecords implements HiddenRecords {
     if (turns.endedThrough < this.#awaitedToken) return;
     for (const [key, token] of this.#dropping) if (turns.hasEnded(token)) this.#dropping.delete(key);
     if (!this.isWorking) return;
-    // A batch of deletions alone may take space that no other one gets (D12).
-    turns.putApart(() => {
-      for (const database of databases.all) if (this.hasNames(database)) this.#stepNames(database);
-      if (this.#nameWalks.size > 0 || !account.mayWork()) return;
-      const walk = (this.#tombstoneWalk ??= this.#walkTombstones());
-      account.run(() => {
-        if (walk.next().done === true) this.#tombstoneWalk = null;
-      });
+    for (const database of databases.all) if (this.hasNames(database)) this.#stepNames(database);
+    if (this.#nextRanks.size > 0 || !account.mayWork()) return;
+    const walk = (this.#tombstoneWalk ??= this.#walkTombstones());
+    this.#step(() => {
+      if (walk.next().done === true) this.#tombstoneWalk = null;
     });
+  }
+
+  /** A batch of deletions alone may take space that no other one gets (D12). The next step waits until it is durable. */
+  #step(work: () => void): void {
+    const { turns, account } = this.#parts;
+    account.run(() => turns.putApart(work));
     this.#awaitedToken = turns.nextToken - 1;
   }
 
-  /** The first step and the last one need no budget, so the flush of a small database is a command like any other. */
+  /** The first step needs no budget, so the flush of a small database is a command like any other. */
   #stepNames(database: Database): void {
-    const walk = this.#nameWalks.get(database) ?? this.#walkNames(database);
-    this.#nameWalks.set(database, walk);
-    if (walk.next().done === true) this.#nameWalks.delete(database);
-  }
-
-  *#walkNames(database: Database): Walk {
     const { store, account } = this.#parts;
-    const horizon = database.absent.position;
-    for (let from = 0; from < RANKS; yield) {
-      const most = this.#mostKeys();
-      const count = from === 0 ? most : account.portion(DROP_US, LEAST_KEYS, most);
-      if (count === 0) continue;
+    const from = this.#nextRanks.get(database) ?? 0;
+    if (from >= RANKS) {
+      this.#nextRanks.delete(database);
+      this.#unnamed.set(database, database.absent.position);
+      return;
+    }
+    if (from > 0 && !account.mayWork()) return;
+    const count = Math.min(this.#mostKeys(), from > 0 && account.hasClients ? KEYS_BESIDE_CLIENTS : Infinity);
+    this.#step(() => {
       const { keys, facts, next } = store.bulk.listNames(databaseNamespace(database.number), from, count);
       const roots = keys.filter((_, at) => facts[3 * at + 2] !== 0);
       store.load([...roots, ...keys.filter((_, at) => facts[3 * at + 2] === 0)], this.#loaded, roots.length);
-      account.spend(keys.length * DROP_US);
-      from = next;
-    }
-    this.#unnamed.set(database, horizon);
+      account.spend(keys.length * LATER_US);
+      this.#nextRanks.set(database, next);
+    });
   }
 
   *#walkTombstones(): Walk {
@@ -146,6 +147,6 @@ export class OldRecords implements HiddenRecords {
   }
 
   #mostKeys(): number {
-    return this.#parts.account.stepOf(this.#parts.store.isOutOfSpace() ? LEAST_KEYS : MOST_KEYS);
+    return this.#parts.account.stepOf(this.#parts.store.isOutOfSpace() ? KEYS_WITHOUT_SPACE : MOST_KEYS);
   }
 }

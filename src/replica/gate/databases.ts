@@ -60,7 +60,12 @@ export class Databases {
 
   /** No flush is near, and none has left records. */
   get isSettled(): boolean {
-    return !this.isPaused && this.all.every(({ horizon, cleared }) => cleared === horizon);
+    return !this.isPaused && !this.isClearing;
+  }
+
+  /** A flush has left records. */
+  get isClearing(): boolean {
+    return this.all.some(({ horizon, cleared }) => cleared !== horizon);
   }
 
   get isAdopting(): boolean {

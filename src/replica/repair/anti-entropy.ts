@@ -323,7 +323,9 @@ export class AntiEntropy {
     else if (this.#pass === null && context.tick >= this.#nextPassTick && !this.#waitsForPeer()) this.#begin();
     const pass = this.#pass;
     if (pass === null || this.#yields()) return;
-    for (const job of this.#jobs) job.compare();
+    // All jobs together would block the event loop for long, if most of their keys differ.
+    const account = this.#isRoutine() ? pace.account : null;
+    for (const job of this.#jobs) job.compare(account);
     if (this.#lacksMany(pass)) this.#beginStream(pass);
     if (this.#stream !== null) return;
     for (const job of this.#jobs) job.act();
@@ -350,11 +352,20 @@ export class AntiEntropy {
     this.#contact.judge(tick);
   }
 
-  /** A peer that is catching up differs almost everywhere. A comparison with it would list all keys, and find little. */
+  /** No loss, no missed write and no caller waits for a pass. */
+  #isRoutine(): boolean {
+    return this.hasCompared && !this.#mayHaveLearners && !this.#host.context.lossOpen && this.#waiting.length === 0;
+  }
+
+  /**
+   * A peer that is catching up differs almost everywhere, and so do replicas that delete a flushed database, each at its own
+   * pace. A comparison would list all keys, and find little.
+   */
   #waitsForPeer(): boolean {
     const host = this.#host;
-    if (!this.hasCompared || this.#mayHaveLearners || host.context.lossOpen || this.#waiting.length > 0) return false;
+    if (!this.#isRoutine()) return false;
     if (host.context.tick >= this.#nextPassTick + MOST_SKIPPED_PASSES * this.#verifyTicks) return false;
+    if (host.ranges.databases.isClearing) return true;
     return this.#peers.some((peer) => host.isReady(peer) && host.isBehind(peer));
   }
 

@@ -2,6 +2,7 @@
  * Compares a range of buckets with the lists of some peers, key by key. The job requests the lists, acts on the
  * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs.
  */
+import type { Account } from "../../base/budget.js";
 import { isDataKey, type Key, isReplicated } from "../../base/key.js";
 import type { AntiEntropyMessage, KeyState, ListReply, Parts } from "../../codec/anti-entropy.js";
 import { heldState } from "../../codec/key-records.js";
@@ -169,8 +170,8 @@ export class RangeJob {
     this.#phase = "over";
   }
 
-  /** Compares if that is due. Always called before `act`. */
-  compare(): void {
+  /** Compares if that is due. Always called before `act`. With an account, it waits for time there, and pays. */
+  compare(account: Account | null): void {
     const { context, answerTime } = this.#host;
     if (this.#phase === "listing") {
       if (answerTime.endsWait(this.query, this.#askedTick, context.tick)) this.#giveUp();
@@ -180,7 +181,9 @@ export class RangeJob {
       this.#giveUp(); // the lists were made under another loss
       return;
     }
-    if (this.#phase === "waiting" && context.tick >= this.#dueTick) this.#check();
+    if (this.#phase !== "waiting" || context.tick < this.#dueTick) return;
+    if (account === null) this.#check();
+    else if (account.mayWork()) account.run(() => this.#check());
   }
 
   /** Continues as far as the rate allows. */
