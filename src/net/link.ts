@@ -10,6 +10,9 @@
  *   welcoming | the other side's Welcome |            | open
  *   open      | frames                   |            |
  *   ended     | nothing; the owner was informed once
+ *
+ * An open link that is no longer needed *retires*. Each side sends a last keepalive with a mark, and no data after it. When
+ * the side that began has the mark of the other, nothing is under way, and it ends the connection.
  */
 import { assert } from "../base/assert.js";
 import type { Clock, TimerHandle } from "../base/clock.js";
@@ -40,6 +43,9 @@ import type { Wire, WireSink } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
 const NO_PAYLOAD: Pieces = [new Uint8Array(0)];
+/** Releases up to 0.8.0 ignore the payload of a keepalive, and go on sending. */
+const RETIRED: Pieces = [Uint8Array.of(1)];
+const NOT_NEEDED = "this connection is not needed any more";
 /**
  * A peer is silent until a whole frame arrives, or this many bytes of a large one. Fewer bytes prove nothing: a damaged
  * length makes all later frames look like the rest of one frame, and its checksum is tested only at its end.
@@ -100,6 +106,9 @@ export class Link implements FrameReceiver, WireSink {
   #hasSent = false;
   #silentIntervals = 0;
   #wasStable = false;
+  #isRetiring = false;
+  /** Keepalive intervals without data, while the link retires. */
+  #idleIntervals = 0;
 
   constructor(setup: LinkSetup, owner: LinkOwner) {
     this.dialled = setup.dialled;
@@ -143,6 +152,11 @@ export class Link implements FrameReceiver, WireSink {
     return this.#state === "open";
   }
 
+  /** It takes no frames any more, but still delivers those of the peer. */
+  get isRetiring(): boolean {
+    return this.#isRetiring;
+  }
+
   /** True once the link was open for a whole keepalive interval. */
   get wasStable(): boolean {
     return this.#wasStable;
@@ -158,11 +172,18 @@ export class Link implements FrameReceiver, WireSink {
     const { limits } = this.#setup;
     let length = 0;
     for (const piece of payload) length += piece.length;
-    if (this.#state !== "open" || length > limits.maxFrameBytes) return false;
+    if (this.#state !== "open" || this.#isRetiring || length > limits.maxFrameBytes) return false;
     const waiting = this.wire.waitingBytes + this.#queue.length;
     if (waiting > mostWaiting || waiting + length + FRAME_OVERHEAD > limits.outboxBytes) return false;
     this.#write(FRAME_DATA, payload);
     return true;
+  }
+
+  /** Ends the link when all frames of both sides have arrived. With an older peer, it ends when that has long sent none. */
+  retire(): void {
+    if (this.#state !== "open") this.cut(NOT_NEEDED);
+    else if (!this.#isRetiring) this.#write(FRAME_KEEPALIVE, RETIRED);
+    this.#isRetiring = true;
   }
 
   /** Ends the link and sends the reason to the other side. */
@@ -190,6 +211,10 @@ export class Link implements FrameReceiver, WireSink {
       this.cut(`silent for ${this.#silentIntervals * this.#setup.limits.keepaliveMs} ms`);
       return;
     }
+    if (this.#isRetiring && ++this.#idleIntervals > this.#setup.limits.silentIntervals) {
+      this.cut(NOT_NEEDED);
+      return;
+    }
     this.#hasReceived = false;
     if (!this.#hasSent) this.#write(FRAME_KEEPALIVE, NO_PAYLOAD);
     this.#hasSent = false;
@@ -197,8 +222,10 @@ export class Link implements FrameReceiver, WireSink {
 
   onFrame(kind: number, payload: Uint8Array): boolean {
     this.#noteProgress();
-    if (kind === FRAME_DATA && this.#state === "open") this.#owner.onPayload(this, payload);
-    else this.#onOtherFrame(kind, payload);
+    if (kind === FRAME_DATA && this.#state === "open") {
+      this.#idleIntervals = 0;
+      this.#owner.onPayload(this, payload);
+    } else this.#onOtherFrame(kind, payload);
     return this.#state !== "ended";
   }
 
@@ -212,6 +239,12 @@ export class Link implements FrameReceiver, WireSink {
       this.#end({ reason: `refused by the peer: ${decodeReason(payload)}`, refused: true }, null);
     else if (kind !== FRAME_KEEPALIVE || this.#state !== "open")
       this.refuse(`frame of kind ${kind} while ${this.#state}`);
+    else if (payload.length > 0) this.#onPeerRetired();
+  }
+
+  #onPeerRetired(): void {
+    if (this.#isRetiring) this.cut(NOT_NEEDED);
+    else this.retire();
   }
 
   #onHello(payload: Uint8Array): void {

@@ -50,6 +50,10 @@ interface Target {
   failures: number;
 }
 
+function takesFrames(link: Link): boolean {
+  return !link.isRetiring;
+}
+
 export class NodeLinks implements GroupTransport {
   readonly group = NO_GROUP;
   readonly peerCount = MAX_PEERS;
@@ -91,14 +95,14 @@ export class NodeLinks implements GroupTransport {
     });
   }
 
-  /** Connects to these addresses from now on, and to no others. */
+  /** Connects to these addresses from now on, and to no others. No frame is lost with a connection that ends for this reason. */
   dial(addresses: readonly DialledAddress[]): void {
     const wanted = new Map(addresses.map((address) => [`${address.host} ${String(address.port)}`, address]));
     for (const [name, target] of [...this.#targets]) {
       if (wanted.has(name)) continue;
       this.#targets.delete(name);
       target.timer?.cancel();
-      target.link?.cut("this connection is not needed any more");
+      target.link?.retire();
     }
     for (const [name, address] of wanted) {
       if (this.#targets.has(name)) continue;
@@ -123,12 +127,16 @@ export class NodeLinks implements GroupTransport {
 
   /** Returns false if the frame was dropped: the node is not connected, or too many bytes wait for it. */
   send(nodeId: string, payload: Pieces, mostWaiting?: number): boolean {
-    return this.#open.get(nodeId)?.at(-1)?.send(payload, mostWaiting) ?? false;
+    return this.#linkTo(nodeId)?.send(payload, mostWaiting) ?? false;
   }
 
   /** True if the node is connected, and has missed no keepalive. */
   isAlive(nodeId: string): boolean {
-    return this.#open.get(nodeId)?.at(-1)?.isSilent === false;
+    return this.#linkTo(nodeId)?.isSilent === false;
+  }
+
+  #linkTo(nodeId: string): Link | undefined {
+    return this.#open.get(nodeId)?.findLast(takesFrames);
   }
 
   hasProcess(nodeId: string, nonce: number): boolean {

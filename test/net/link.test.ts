@@ -79,3 +79,26 @@ it("takes frames up to its limit of waiting bytes, counting those of the wire", 
   wire.waitingBytes = DEFAULT_LIMITS.outboxBytes - 100;
   expect([link.send([Buffer.alloc(92)]), link.send([Buffer.alloc(91)])]).toEqual([false, true]);
 });
+
+it("retires without the loss of a frame, when the peer has sent its last one", () => {
+  const { link, lengths } = openLink();
+  link.retire();
+  expect(link.send([Buffer.from("late")])).toBe(false);
+  link.onBytes(encodeFrame(FRAME_DATA, Buffer.from("under way")));
+  expect(link.isOpen).toBe(true);
+  link.onBytes(encodeFrame(FRAME_KEEPALIVE, Buffer.of(1)));
+  expect([link.isOpen, lengths]).toEqual([false, [9]]);
+});
+
+it("retires beside an older peer only when that has long sent no data", () => {
+  const { link } = openLink();
+  link.retire();
+  const beatAfter = (kind: number): void => {
+    link.onBytes(encodeFrame(kind, Buffer.alloc(0)));
+    link.beat();
+  };
+  for (let i = 0; i < 2 * DEFAULT_LIMITS.silentIntervals; i++) beatAfter(FRAME_DATA);
+  expect(link.isOpen).toBe(true);
+  for (let i = 0; i < DEFAULT_LIMITS.silentIntervals; i++) beatAfter(FRAME_KEEPALIVE);
+  expect(link.isOpen).toBe(false);
+});
