@@ -108,6 +108,16 @@ export interface RelayMessage {
   readonly origin: number;
   readonly targets: readonly number[];
   readonly bytes: Uint8Array;
+  /** Not on the wire: the message comes from another node, which would not learn of its loss. */
+  readonly isPassedOn?: boolean;
+}
+
+/**
+ * A connection takes the message only while at most so many bytes wait in it. The loss of a call on keys, or of its outcome,
+ * would leave a write in doubt. So those that are passed on may take half of the connection's limit.
+ */
+export function mostWaitingBefore({ isPassedOn, channel }: RelayMessage): number {
+  return isPassedOn === true && (channel === "keys" || channel === "calls") ? 64 << 20 : 4 << 20;
 }
 
 /** What the sender durably remembers of the receiver, and whether it accepts the receiver (P29). */

@@ -14,7 +14,7 @@
  */
 import { type ContactMessage, decodeContact, encodeContact } from "../codec/contact.js";
 import { ByteWriter, type Pieces } from "../base/cursor.js";
-import type { RelayMessage } from "../codec/control.js";
+import { mostWaitingBefore, type RelayMessage } from "../codec/control.js";
 import { NodeLinks, type NodeLinksOptions, type NodeLinksSink } from "../net/node-links.js";
 import type { PeerPort } from "../net/peer-port.js";
 import type { Clock, TimerHandle } from "../base/clock.js";
@@ -58,7 +58,7 @@ export interface ContactsParts extends NodeLinksOptions {
 const CUT_OFF_TICKS = 2000;
 /** A shortcut counts as broken for this long after its connection has ended, so that the router notices. */
 const BROKEN_TICKS = 100;
-/** While more bytes than this wait for a node, no map or relayed message is added. A single message may be larger. */
+/** While more bytes than this wait for a node, no map is added. A single message may be larger. */
 const MOST_WAITING_BYTES = 4 << 20;
 
 export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
@@ -247,7 +247,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     this.#links.dial(this.#needsMap() ? [...join, ...others] : others);
   };
 
-  /** Both ends dial a shortcut. So neither cuts its connection, with the messages on it, when it stops asking for maps. */
+  /** Both ends dial a shortcut. So it has no gap when one of them stops asking for maps. */
   #nearNodes(): readonly MapNode[] {
     const { map, self, relay, allowsShortcuts } = this.#parts;
     if (!allowsShortcuts() || !map.hasReplica(self.id)) return [];
@@ -307,13 +307,13 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
   sendRelay(peer: number, message: RelayMessage): boolean {
     const { map } = this.#parts;
     const id = this.nodeIds[peer] ?? "";
-    // Such members are contacts only while one asks for maps. That connection is then cut, with the messages on it.
+    // Such members are contacts only while one asks for maps. Their groups have the lasting connections.
     if (!map.areAllConnected && !this.#needsMap() && map.hasReplica(id)) return false;
     return this.#relay(id, message);
   }
 
   #relay(nodeId: string, message: RelayMessage): boolean {
-    return this.#links.send(nodeId, encodeContact(message, this.#writer), MOST_WAITING_BYTES);
+    return this.#links.send(nodeId, encodeContact(message, this.#writer), mostWaitingBefore(message));
   }
 
   #send(nodeId: string, message: ContactMessage): void {

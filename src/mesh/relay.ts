@@ -2,7 +2,7 @@
  * Carries messages between nodes for the modules above, such as published messages. Nodes without a group in common may
  * have no connection. Then a message travels through nodes that are closer to its target. A message is sent at most
  * once, and no node queues it: if too many bytes already wait for the next peer, the message is dropped. The sender
- * learns of that only if it happens on the first hop.
+ * learns of that only if it happens on the first hop. So later hops let many more bytes wait before they drop a call on keys.
  */
 import type { RelayChannel, RelayMessage } from "../codec/control.js";
 import type { ReplicaId } from "../paxos/ballot.js";
@@ -107,7 +107,7 @@ export class Relay {
   receive(message: RelayMessage): void {
     const { channel, origin, targets, bytes } = message;
     const others = targets.filter((node) => node !== this.#self);
-    if (others.length > 0) this.#forward({ ...message, targets: others });
+    if (others.length > 0) this.#forward({ ...message, targets: others, isPassedOn: true });
     const from = this.nodeIds[origin];
     if (others.length < targets.length && from !== undefined) this.#listeners.get(channel)?.(from, bytes);
   }

@@ -6,7 +6,7 @@ import type { ByteWriter } from "../../base/cursor.js";
 import { empty } from "../../base/lists.js";
 import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
-import type { ControlMessage, RelayMessage } from "../../codec/control.js";
+import { type ControlMessage, mostWaitingBefore, type RelayMessage } from "../../codec/control.js";
 import { FrameWriter } from "../../codec/frame.js";
 import type { Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -17,7 +17,7 @@ export const NOTICE_DELAY_TICKS = 2;
 /** With this many notices, the frame leaves in the same turn. */
 const MAX_WAITING_NOTICES = 256;
 
-/** While more bytes than this wait for a peer, no relayed message is added. A single message may be larger. */
+/** While more bytes than this wait for a peer, no page is added. A single page may be larger. */
 const MOST_WAITING_BYTES = 4 << 20;
 
 export interface OutboxCounters {
@@ -98,7 +98,7 @@ export class Outbox {
   /** Returns false if the message was dropped: the peer is not connected, or too many bytes wait for it. */
   relay(message: RelayMessage, watermark: number): boolean {
     if (this.#open) this.#send();
-    return this.#transport.send(this.#peer, this.#writer.relay(watermark, message), MOST_WAITING_BYTES);
+    return this.#transport.send(this.#peer, this.#writer.relay(watermark, message), mostWaitingBefore(message));
   }
 
   /** Sends an anti-entropy message at once. Returns false if the transport refused it. */
