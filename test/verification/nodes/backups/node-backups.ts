@@ -8,8 +8,14 @@ import type * as Calls from "../../../../src/services/backup/calls.js";
 import type { Admission } from "../../../../src/services/common/admission.js";
 import type { Services } from "../../../../src/services/services.js";
 import type { NodeProcess } from "../../../../src/sim/nodes.js";
+import type * as Timers from "../../../../src/storage/real-timers.js";
+import { oneOf } from "../../draw.js";
 import type { World } from "../profile.js";
 import { type Owner, realm } from "./realm.js";
+
+/** Each backup draws how many of its requests leave late, as on a busy machine. So clients get between any two of its steps. */
+const DELAY_CHANCES = [0, 0.2, 0.5] as const;
+const MOST_DELAY_MS = 150;
 
 export class NodeBackups {
   readonly #world: World;
@@ -38,7 +44,15 @@ export class NodeBackups {
     const { owner, backups } = this.#open();
     const { backUp } = realm.load("api/node/backup.js") as typeof Library;
     const { signal } = new AbortController();
-    realm.run(owner, () => backUp({ ...this.#services, backups }, directory, options, signal), done, fail);
+    const { sleep } = realm.load("storage/real-timers.js") as typeof Timers;
+    const { random } = owner;
+    const delayChance = oneOf(random, DELAY_CHANCES);
+    const ask: Calls.BackupCalls["ask"] = (member, request) =>
+      random.chance(delayChance)
+        ? realm.after(sleep(random.below(MOST_DELAY_MS)), () => backups.ask(member, request))
+        : backups.ask(member, request);
+    const services = { ...this.#services, backups: overlaid(backups, { ask }) };
+    realm.run(owner, () => backUp(services, directory, options, signal), done, fail);
   }
 
   #serve(request: BackupRequest, done: (answer: Buffer) => void): void {

@@ -8,12 +8,15 @@ import { realm } from "./realm.js";
 
 const BACKUP_CHANCE = 0.03;
 
+const BUSY = { nodes: 3, changes: [], thinkMs: 15, faultyMs: 4000, faults: ["pause"], faultEveryMs: 1000 } as const;
+
 const corrections = () => (realm.load("backup/cluster/corrections.js") as typeof Module).Corrections;
 
 export const BACKUP_MUTANTS: readonly NodesMutant[] = [
   {
     name: "backup-applies-later-flushes",
     rule: "E7",
+    plan: BUSY,
     apply: () =>
       around(corrections(), "applyFlushes", (apply, all, self) =>
         realm.after(self.readFlushes(), () => apply(...all)),
@@ -22,11 +25,13 @@ export const BACKUP_MUTANTS: readonly NodesMutant[] = [
   {
     name: "backup-ignores-flushes",
     rule: "E7",
+    plan: BUSY,
     apply: () => around(corrections(), "applyFlushes", (_apply, _all, self) => self.readFlushes())(),
   },
   {
     name: "backup-ignores-transactions",
     rule: "C28",
+    plan: BUSY,
     apply: () => around(corrections(), "settle", (_settle, _all, self) => self.readFlushes())(),
   },
 ];
