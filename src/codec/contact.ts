@@ -22,6 +22,8 @@ export interface Introduction {
   readonly extentBytes?: number;
   /** Of the sender's store. Sent only together with `extentBytes`. */
   readonly storageId?: string;
+  /** The size up to which that store may grow. Sent only together with `storageId`. */
+  readonly limitBytes?: number;
 }
 
 export type ContactMessage = Introduction | MapMessage | RelayMessage;
@@ -43,6 +45,7 @@ export function encodeContact(message: ContactMessage, out = new ByteWriter()): 
     if (message.extentBytes !== undefined) {
       out.varint(message.extentBytes);
       if (message.storageId !== undefined) writeText(out, message.storageId);
+      if (message.storageId !== undefined && message.limitBytes !== undefined) out.varint(message.limitBytes);
     }
   } else {
     out.u8(KIND_CONTROL);
@@ -72,6 +75,7 @@ function readIntroduction(reader: ByteReader): Introduction | null {
   const hasData = readFlag(reader);
   const extentBytes = reader.remaining > 0 ? reader.varint() : 0;
   const storageId = reader.remaining > 0 ? readText(reader) : "";
+  const limitBytes = reader.remaining > 0 ? reader.varint() : 0;
   const isComplete = [id, zone, peerHost, clientHost].every((text) => text.length > 0);
   const arePorts = peerPort > 0 && clientPort > 0 && Math.max(peerPort, clientPort, clusterClientPort) <= MAX_PORT;
   if (reader.failed || !isComplete || !arePorts) return null;
@@ -85,5 +89,6 @@ function readIntroduction(reader: ByteReader): Introduction | null {
     hasData,
     ...(extentBytes === 0 ? {} : { extentBytes }),
     ...(storageId === "" ? {} : { storageId }),
+    ...(limitBytes === 0 ? {} : { limitBytes }),
   };
 }

@@ -18,7 +18,7 @@ export {
   type TlsFiles,
   type UserEntry,
 } from "./server-config.js";
-export { largestValueIn } from "./schema.js";
+export { extentBytesOf, largestValueIn } from "./schema.js";
 export { hashPassword, verifyPassword } from "./password.js";
 export { type Environment, type FlagValues, type Setting, SETTINGS } from "./settings.js";
 export { formatSize, parseSize } from "./units.js";

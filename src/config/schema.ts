@@ -280,7 +280,12 @@ export function knownKeys(path: readonly PropertyKey[]): readonly string[] | nul
  * at least 1 MiB and at most 64 MiB. A value must fit into a quarter of an extent (D1).
  */
 export function largestValueBytes(sizeBytes: number, volumes: number): number {
-  return largestValueIn(Math.min(64 * MIB, Math.max(MIB, Math.floor(sizeBytes / volumes / 64))));
+  return largestValueIn(extentBytesOf(sizeBytes / volumes));
+}
+
+/** Of a new volume. */
+export function extentBytesOf(volumeBytes: number): number {
+  return Math.floor(Math.min(64 * MIB, Math.max(MIB, volumeBytes / 64)) / BLOCK_BYTES) * BLOCK_BYTES;
 }
 
 /**

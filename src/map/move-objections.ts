@@ -6,7 +6,7 @@ import type { MapNode, ClusterMap } from "./cluster-map.js";
 import { orderedNodes } from "./move-plan.js";
 
 /** Merge needs free space, so a store is not filled further than this. */
-const FILLED_SHARE = 0.75;
+export const FILLED_SHARE = 0.75;
 
 export interface NodeSpace {
   readonly liveBytes: number;

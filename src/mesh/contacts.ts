@@ -339,6 +339,7 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
       hasData: hasData(),
       extentBytes: limits.ownExtentBytes,
       storageId,
+      limitBytes: limits.ownLimitBytes,
     });
     this.#maps.sendTo([nodeId], new Set([nodeId]));
   }
@@ -358,10 +359,10 @@ export class Contacts implements NodeLinksSink, RelayLink, Shortcuts {
     const message = decodeContact(payload);
     switch (message?.type) {
       case "introduction": {
-        const { type: _, hasData, extentBytes, storageId, ...node } = message;
+        const { type: _, hasData, extentBytes, storageId, limitBytes, ...node } = message;
         const disks = this.#storageIds.get(nodeId) ?? new Map<number, string | undefined>();
         this.#storageIds.set(nodeId, disks.set(nonce, storageId));
-        if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes);
+        if (extentBytes !== undefined) this.#parts.limits.note(nodeId, extentBytes, limitBytes);
         if (this.#hasKnownAddress(nodeId, node)) this.#atKnownAddress.set(nodeId, storageId);
         if (this.#parts.replicas.storageIdsOf(nodeId).includes(storageId ?? "")) this.#addresses.set(nodeId, node.peer);
         // A leftover with data must not hide a spare of the same name.

@@ -6,13 +6,17 @@ import type { KnownMap } from "../map/known-map.js";
 
 export class StoreLimits {
   readonly ownExtentBytes: number;
+  /** The size up to which this node's store may grow. */
+  readonly ownLimitBytes: number;
   readonly #layout: KnownMap;
   readonly #others = new Map<string, number>();
+  readonly #limitBytes = new Map<string, number | undefined>();
   #leastExtentBytes: number;
   /** Called when `leastExtentBytes` has changed. */
   onChange: () => void = () => undefined;
 
-  constructor(layout: KnownMap, ownExtentBytes: number) {
+  constructor(layout: KnownMap, ownExtentBytes: number, ownLimitBytes: number) {
+    this.ownLimitBytes = ownLimitBytes;
     this.#layout = layout;
     this.ownExtentBytes = ownExtentBytes;
     this.#leastExtentBytes = ownExtentBytes;
@@ -29,7 +33,13 @@ export class StoreLimits {
     return this.#others.get(nodeId);
   }
 
-  note(nodeId: string, extentBytes: number): void {
+  /** The size up to which the node's store may grow. Undefined as above. */
+  limitBytesOf(nodeId: string): number | undefined {
+    return this.#limitBytes.get(nodeId);
+  }
+
+  note(nodeId: string, extentBytes: number, limitBytes?: number): void {
+    this.#limitBytes.set(nodeId, limitBytes);
     this.#others.set(nodeId, extentBytes);
     this.#judge();
   }

@@ -183,6 +183,11 @@ interface Parts extends GroupsOptions, Machine {
   readonly chosen: ChosenNote;
 }
 
+function storeLimitsOf(map: KnownMap, store: Store): StoreLimits {
+  const extentBytes = Math.min(...store.facts.volumes.map((volume) => volume.extentBytes));
+  return new StoreLimits(map, extentBytes, store.stats().space.limitBytes);
+}
+
 function start(parts: Parts, opened: OnGroups): void {
   const { relay, map, events, nodeId, seed, clock, shared, store, notes, requestMs: requestTicks } = parts;
   const memoryWatch = parts.memory === undefined ? null : watchMemory(store, clock, parts.memory);
@@ -198,7 +203,7 @@ function start(parts: Parts, opened: OnGroups): void {
   const set = new ReplicaSet({ facts, layout: map, shared, spaces, port, clock, time, seed, moves, addressOf });
   reportFailureWithoutReplica(parts, set);
   const random = new Random(seed - 1);
-  const limits = new StoreLimits(map, Math.min(...store.facts.volumes.map(({ extentBytes }) => extentBytes)));
+  const limits = storeLimitsOf(map, store);
   const contacts = new Contacts({
     ...{ ...parts, port, random, limits, nonce: random.next32() },
     replicas: set,

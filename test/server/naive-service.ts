@@ -177,6 +177,7 @@ export class NaiveService implements KeyService {
       hasCompared: true,
       repairProgress: null,
       lacksKeys: false,
+      lacksSlots: false,
       nodeId: "n1",
       clusterId: "test",
       protocolVersion: this.protocolVersion,

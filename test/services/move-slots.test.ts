@@ -6,6 +6,7 @@ import type { NodeReport } from "../../src/services/monitoring/cluster-report.js
 import { type MoveCommand, orderMoves } from "../../src/services/orders/move-slots.js";
 import { type ClusterMap, firstMap, type MapNode, placementOf } from "../../src/map/index.js";
 import { orderedNodes } from "../../src/map/move-plan.js";
+import { COMPLETE, LACKING } from "../support/complete-copy.js";
 
 type Parts = Parameters<typeof orderMoves>[0];
 
@@ -60,7 +61,7 @@ class Cluster {
   }
 
   report(node: string, fields: Partial<NodeReport>, liveBytes = 0): void {
-    this.reports.set(node, { node, disk: { liveBytes, totalBytes: 100 }, ...fields } as NodeReport);
+    this.reports.set(node, { ...COMPLETE, node, disk: { liveBytes, totalBytes: 100 }, ...fields } as NodeReport);
   }
 
   order(command: MoveCommand): Promise<string | null> {
@@ -80,6 +81,14 @@ describe("an order to move slots", () => {
     expect(cluster.map.version).toBe(version);
     expect(await cluster.order({ kind: "remove", nodes: ["n4", "n5", "n6"] })).toBeNull();
     expect(cluster.map.order?.groups).toEqual([["n1", "n2", "n3"]]);
+  });
+
+  it("removes no node while another one lacks keys, unless the operator insists", async () => {
+    const cluster = new Cluster(6, 0);
+    cluster.report("n2", { movesSlots: true, catchUp: LACKING.catchUp });
+    const nodes = ["n4", "n5", "n6"];
+    expect(await cluster.order({ kind: "remove", nodes })).toMatch(/^n2 lacks keys.*--anyway$/);
+    expect(await cluster.order({ kind: "remove", nodes, isForced: true })).toBeNull();
   });
 
   it("takes no node that has connected after the check of the stores' sizes", async () => {

@@ -13,8 +13,10 @@ import {
   withPinnedSlots,
 } from "../../src/map/move-orders.js";
 import { completeReplacement, withReplacement } from "../../src/map/replacement.js";
+import type { CopyReport } from "../../src/services/monitoring/copies.js";
 import type { MoveCommand } from "../../src/services/orders/move-slots.js";
 import { type MemberReport, orderState } from "../../src/services/orders/order-state.js";
+import { BEHIND, COMPLETE } from "../support/complete-copy.js";
 
 const node = (id: string): MapNode => ({ id, zone: id, peer: { host: id, port: 1 }, client: { host: id, port: 2 } });
 const valid = (map: ClusterMap | string): ClusterMap => (typeof map === "string" ? expect.fail(map) : map);
@@ -81,19 +83,31 @@ describe("an order", () => {
     const end = completeReplacement(map);
     const loss = { open: false, restoring: false };
     const kindWith = (now: ClusterMap, change: Partial<MemberReport> = {}): string =>
-      orderState(
-        order,
-        now,
-        new Map([["n4", { mode: "voter", mapVersion: end.version, movesWaitFor: "", loss, ...change }]]),
-      ).kind;
+      orderState(order, now, new Map([["n4", { ...COMPLETE, mapVersion: end.version, movesWaitFor: "", ...change }]]))
+        .kind;
     expect(kindWith(map)).toBe("waiting");
     expect(orderState(order, end, NONE)).toMatchObject({ text: "n4 is not reached" });
     expect(kindWith(end, { mode: "learner" })).toBe("waiting");
     expect(kindWith(end, { mapVersion: map.version })).toBe("waiting");
     expect(kindWith(end, { loss: { ...loss, open: true } })).toBe("waiting");
     expect(kindWith(end, { loss: { ...loss, restoring: true } })).toBe("waiting");
+    expect(kindWith(end, BEHIND)).toBe("waiting");
     expect(kindWith(end)).toBe("done");
     expect(kindWith(valid(withReplacement(map, FIRST, "n3", node("n3"))))).toBe("called-off");
+  });
+
+  it("to remove is done when the remaining nodes have complete copies, unless it is forced", () => {
+    const map = valid(remove("n4", "n5")(FIVE));
+    const stateWith = (n2: CopyReport, isForced = false) => {
+      const reports = Object.entries({ n1: COMPLETE, n2, n3: COMPLETE });
+      const known = new Map(reports.map(([id, report]) => [id, { ...report, mapVersion: map.version }]));
+      return orderState({ command: { kind: "remove", nodes: ["n4", "n5"], isForced }, map }, map, known);
+    };
+    expect(stateWith(BEHIND)).toMatchObject({
+      kind: "waiting",
+      text: expect.stringContaining("n2 catches up") as string,
+    });
+    expect([stateWith(COMPLETE).kind, stateWith(BEHIND, true).kind]).toEqual(["done", "done"]);
   });
 
   it("for three copies is refused at a single node", () => {

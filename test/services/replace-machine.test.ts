@@ -1,7 +1,9 @@
 // Goal: a machine is replaced only when its data are safe at all other members, and each refusal says what to do. Method: the
 // function, with reports of nodes that do not exist.
 import { describe, expect, it } from "vitest";
-import { replaceMachine } from "../../src/services/orders/replace-machine.js";
+import type { CopyReport } from "../../src/services/monitoring/copies.js";
+import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.js";
+import { replaceMachine, whyNeeded } from "../../src/services/orders/replace-machine.js";
 import type { NodeReport } from "../../src/services/monitoring/cluster-report.js";
 import { type ClusterMap, firstMap, type MapNode, withReplacement } from "../../src/map/index.js";
 
@@ -9,6 +11,12 @@ const address = { host: "h", port: 1 };
 const nodeOf = (id: string): MapNode => ({ id, peer: address, client: address, zone: id });
 const MEMBERS = ["n1", "n2", "n3"];
 const MAP = firstMap({ groups: [{ number: 0, space: 0, members: MEMBERS, first: 0, last: 16_383 }], digest: 0 });
+
+const REPORTS: Readonly<Record<string, CopyReport>> = {
+  learner: { ...COMPLETE, mode: "learner" },
+  behind: BEHIND,
+  full: LACKING,
+};
 
 type Parts = Parameters<typeof replaceMachine>[0];
 
@@ -19,9 +27,9 @@ function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): 
     Object.entries(modes).map(([node, mode]) => [
       node,
       {
+        ...(REPORTS[mode] ?? COMPLETE),
         node,
-        mode: mode === "old" ? "voter" : mode,
-        loss: { restoring: mode === "learner" },
+        space: { liveBytes: 60 << 20, limitBytes: 200 << 20 },
         ...(mode === "old" ? {} : { followsMap: true }),
       } as NodeReport,
     ]),
@@ -36,8 +44,11 @@ function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): 
   const fakes = {
     map: service,
     queries: { reports: () => Promise.resolve(reports) },
-    slotSizes: { whyTooSmall: () => Promise.resolve(null) },
-    spares: () => [nodeOf("n4")],
+    slotSizes: {
+      whyTooSmall: () => Promise.resolve(null),
+      limitBytesOf: (id: string) => (id === "small" ? 64 << 20 : 200 << 20),
+    },
+    spares: () => [nodeOf("n4"), nodeOf("small")],
   };
   return { parts: fakes as unknown as Parameters<typeof replaceMachine>[0], orders };
 }
@@ -53,8 +64,25 @@ describe("the order to replace a machine", () => {
     const away = parts({ n1: "voter", n3: "voter" });
     expect(await replaceMachine(away.parts, "n3", "n4")).toContain("n2 is not reached");
     const restoring = parts({ n1: "learner", n2: "voter" });
-    expect(await replaceMachine(restoring.parts, "n3", "n4")).toContain("n1 does not vote for every key yet");
+    expect(await replaceMachine(restoring.parts, "n3", "n4")).toContain("n1 does not vote for all keys");
     expect([...away.orders, ...restoring.orders]).toEqual([]);
+  });
+
+  it("is taken while another member catches up, and is completed only afterwards", async () => {
+    const { parts: all } = parts({ n1: "voter", n2: "behind" });
+    expect(await replaceMachine(all, "n3", "n4")).toBe(null);
+    expect(await whyNeeded(all, "n3")).toContain("n2 catches up");
+  });
+
+  it("is refused while another member lacks keys, unless the old machine is dead", async () => {
+    expect(await replaceMachine(parts({ n1: "voter", n2: "full", n3: "voter" }).parts, "n3", "n4")).toContain(
+      "n2 lacks keys",
+    );
+    expect(await replaceMachine(parts({ n1: "voter", n2: "full" }).parts, "n3", "n4")).toBe(null);
+  });
+
+  it("is refused for a new machine that the keys would fill", async () => {
+    expect(await replaceMachine(parts({ n1: "voter", n2: "voter" }).parts, "n3", "small")).toContain("at least 81MiB");
   });
 
   it("is refused while another member runs a release that would refuse the new machine", async () => {

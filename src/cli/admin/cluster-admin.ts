@@ -2,12 +2,13 @@
  * `plogdb verify`, and these subcommands of `plogdb cluster`: `status`, `drain`, `learner` and `accept-loss`.
  * They find the nodes of a running cluster in the configuration of any one node.
  */
-import { formatAddress, hasClientPort, formatSize, type NodeEntry } from "../../config/index.js";
+import { formatAddress, formatSize, type NodeEntry } from "../../config/index.js";
 import { needsDecision } from "../../replica/repair/findings.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
-import { type JudgedStatus, problemsOfCluster, versionOf } from "../../services/monitoring/problems.js";
+import { problemsOfCluster, versionOf } from "../../services/monitoring/problems.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { type Access, type Answer, askNode } from "../../tools/common/node-client.js";
+import { askNode } from "../../tools/common/node-client.js";
+import { compareAt, type NodeStatus, statusOfMember } from "../../tools/common/node-status.js";
 import { type Output, table } from "../../tools/common/output.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
@@ -17,23 +18,6 @@ import { groupedBy } from "../../base/lists.js";
 import { listed } from "../../base/listed.js";
 
 const ASK_MS = 5000;
-/** A full comparison has a limited speed, so it can take long. */
-const VERIFY_MS = 3_600_000;
-
-type NodeStatus =
-  | { readonly node: string; readonly address: string; readonly reached: true; readonly status: JudgedStatus }
-  | {
-      readonly node: string;
-      readonly address: string;
-      readonly reached: false;
-      readonly why: string;
-      readonly mayRun: boolean;
-    };
-
-/** A node that answers with an error runs, and so does one that takes part in a TLS handshake. */
-function showsLife({ kind, text }: Answer): boolean {
-  return kind === "error" || /certificate|ssl routines|\balert\b/i.test(text);
-}
 
 export function nodeIn(nodes: readonly NodeEntry[], id: string): NodeEntry {
   const node = nodes.find((one) => one.id === id);
@@ -53,31 +37,6 @@ export async function forWorkers(
   const codes: ExitCode[] = [];
   for (const { id } of workers) codes.push(await run(id));
   return codes.includes(EXIT.ok) ? EXIT.ok : EXIT.failed;
-}
-
-export async function statusOf({ id, client }: Pick<NodeEntry, "id" | "client">, access: Access): Promise<NodeStatus> {
-  const address = formatAddress(client);
-  const answer = await askNode(client, ["REPLICA", "STATUS"], ASK_MS, access);
-  if (answer.kind !== "text") return { node: id, address, reached: false, why: answer.text, mayRun: showsLife(answer) };
-  return { node: id, address, reached: true, status: JSON.parse(answer.text) as JudgedStatus }; // the format of our own server
-}
-
-/** Like `statusOf`. A node inside a program has no Redis port, so one of the servers among `nodes` asks it. */
-export async function statusOfMember(
-  node: NodeEntry,
-  nodes: readonly NodeEntry[],
-  access: Access,
-): Promise<NodeStatus> {
-  if (hasClientPort(node)) return statusOf(node, access);
-  const place = { node: node.id, address: formatAddress(node.peer) };
-  let why = "it has no Redis port";
-  for (const { client } of nodes.filter(hasClientPort)) {
-    const { kind, text } = await askNode(client, ["REPLICA", "STATUS", node.id], ASK_MS, access);
-    if (kind === "text") return { ...place, reached: true, status: JSON.parse(text) as JudgedStatus }; // as above
-    if (kind === "error") why = text;
-  }
-  // Only a server that has accepted the question knows that the node is silent.
-  return { ...place, reached: false, why, mayRun: !why.startsWith("ERR ") };
 }
 
 /** Exit code 1 if a node cannot be reached, or if there is a critical problem. */
@@ -252,15 +211,6 @@ export async function clusterAcceptLoss(options: AdminOptions, id: string, outpu
   return accepted ? EXIT.ok : EXIT.failed;
 }
 
-/** A comparison ends early if a peer restarts, or is slower than before. */
-const VERIFY_REPEATS = 3;
-
-/** After a double loss, no comparison can finish until an operator has decided. */
-function canFinishLater(findings: string): boolean {
-  const found = JSON.parse(findings) as Findings;
-  return "unfinished" in found && !needsDecision(found);
-}
-
 /**
  * Runs a full comparison at one node after the other. Exit code 1 if a node cannot be reached or cannot compare all keys,
  * or if a problem needs an operator.
@@ -268,10 +218,9 @@ function canFinishLater(findings: string): boolean {
 export async function verifyNow(options: AdminOptions, output: Output): Promise<ExitCode> {
   const access = accessOf(options);
   let clean = true;
-  for (const { id, client } of await clusterNodes(options, access)) {
-    let answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
-    for (let left = VERIFY_REPEATS; left > 0 && answer.kind === "text" && canFinishLater(answer.text); left--)
-      answer = await askNode(client, ["REPLICA", "VERIFY"], VERIFY_MS, access);
+  for (const node of await clusterNodes(options, access)) {
+    const { id } = node;
+    const answer = await compareAt(node, access);
     if (answer.kind !== "text") {
       clean = false;
       output.event("verified", { node: id, reached: false, why: answer.text });

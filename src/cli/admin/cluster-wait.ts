@@ -5,7 +5,7 @@ import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { clusterNodes } from "../../tools/common/cluster-nodes.js";
 import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import type { Output } from "../../tools/common/output.js";
-import { statusOfMember } from "./cluster-admin.js";
+import { statusOfMember } from "../../tools/common/node-status.js";
 
 const POLL_MS = 250;
 const REPORT_MS = 5000;

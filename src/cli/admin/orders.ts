@@ -8,7 +8,7 @@ import { clusterNodes, newestMap, runningCluster } from "../../tools/common/clus
 import { CommandError, EXIT } from "../../tools/common/exit.js";
 import { type Access, askNode } from "../../tools/common/node-client.js";
 import type { Output } from "../../tools/common/output.js";
-import { statusOfMember } from "./cluster-admin.js";
+import { statusOfMember } from "../../tools/common/node-status.js";
 
 /** Time limit for the reply to an order. The nodes compare their states before the reply is sent. */
 const ORDER_MS = 15_000;

@@ -2,7 +2,7 @@
 import type { ServerConfig } from "../../config/index.js";
 import { certificatesOf } from "../../services/monitoring/certificates.js";
 import { expiresSoon, problemsOf, RENEW } from "../../services/monitoring/problems.js";
-import { statusOf } from "../admin/cluster-admin.js";
+import { statusOf } from "../../tools/common/node-status.js";
 import type { Access } from "../../tools/common/node-client.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 

@@ -80,6 +80,8 @@ export interface AntiEntropyStats {
   readonly hasCompared: boolean;
   /** The store had no space for an entry, and no such pass has followed. */
   readonly lacksKeys: boolean;
+  /** The group has slots that this replica has yet to import (M8). */
+  readonly lacksSlots: boolean;
 }
 
 interface Pass {
@@ -210,6 +212,7 @@ export class AntiEntropy {
       sinceTicks: this.#endedTick < 0 ? -1 : tick - this.#endedTick,
       hasCompared: this.hasCompared,
       lacksKeys: this.#lacksKeys(),
+      lacksSlots: this.#host.hasImports(),
     };
   }
 

@@ -47,6 +47,7 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
       restoring: false,
       hasCompared: true,
       lacksKeys: false,
+      lacksSlots: false,
       passes: 0,
       bucketsDone: DIGEST_BUCKETS,
       backlog: 0,

@@ -176,6 +176,10 @@ const STATISTICS = {
     (groups) =>
       groups.filter((one) => one !== null).sort((a, b) => (b.secondsLeft ?? 0) - (a.secondsLeft ?? 0))[0] ?? null,
   ),
+  lacksSlots: fact(
+    (r) => r.antiEntropy.lacksSlots,
+    (groups) => groups.some((one) => one),
+  ),
   lacksKeys: fact(
     (r) => r.antiEntropy.lacksKeys,
     (groups) => groups.some((one) => one),

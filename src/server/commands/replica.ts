@@ -67,6 +67,10 @@ const learner: Handler = (args) => {
 
 const acceptLoss = ask((answer, { service }) => answer(service.acceptLoss() ? "OK" : "NOTHING"));
 
+const largest = ask((answer, { slotSizes }) => {
+  void slotSizes.largestEntry().then((bytes) => answer(typeof bytes === "string" ? REFUSED + bytes : String(bytes)));
+});
+
 const restart = change((out, _client, server) => {
   out.simple("OK");
   server.shutdown("REPLICA RESTART");
@@ -159,6 +163,14 @@ const REPLICA = [
       () => acceptLoss,
     ],
     ["replica|drain", 4, "0.1.0", "Drains a node, or ends that: clients use a drained node last.", drain],
+    [
+      "replica|largest",
+      2,
+      "0.9.0",
+      "Returns the bytes that the largest value of the cluster takes in a store.",
+      () => largest,
+      VARYING,
+    ],
     ["replica|learner", 3, "0.1.0", "Makes this node a learner, which does not vote, or a voter again.", learner],
     ["replica|map", 2, "0.1.0", "Returns the cluster map, as JSON.", () => map, VARYING],
     ["replica|moves", -3, "0.2.0", "Changes which nodes hold which slots.", moves],

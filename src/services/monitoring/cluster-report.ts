@@ -67,6 +67,8 @@ export interface NodeCondition {
     readonly isDone?: boolean;
     /** It had no memory or disk space for some writes, and has not fetched them yet. Reported from 0.8.0 on. */
     readonly lacksKeys?: boolean;
+    /** Slots have moved to one of its groups, and it has not imported them yet. Reported from 0.9.0 on. */
+    readonly lacksSlots?: boolean;
   };
   readonly verification: {
     readonly passes: number;
@@ -85,6 +87,8 @@ export interface NodeCondition {
   readonly corruptKeys: number;
   readonly space: {
     readonly usedBytes: number;
+    /** Without what merge can free. From 0.9.0 on. */
+    readonly liveBytes?: number;
     /** What the store can use now. */
     readonly capacityBytes: number;
     /** What its volumes occupy, and the size up to which they may grow. */

@@ -122,7 +122,8 @@ export const RULES: readonly Rule[] = [
   {
     kind: "restoring",
     severity: "warning",
-    remedy: "Keep all other nodes running until it votes: see docs/operate/repair.md.",
+    remedy:
+      "Keep all other nodes running until it votes. Start a dead one on an empty disk: see docs/operate/repair.md.",
     find: ({ node, state, mode, loss }) => {
       if (state !== "serving" || loss.needsDecision || (mode !== "learner" && !loss.restoring)) return null;
       const waits = loss.unfenced.length === 0 ? "" : ` It waits for ${listed(loss.unfenced)}.`;
@@ -233,7 +234,7 @@ export const RULES: readonly Rule[] = [
 ];
 
 /** Null: the node has had space for all writes, or has fetched them since. */
-export function lackingText({ node, catchUp }: JudgedStatus): string | null {
+export function lackingText({ node, catchUp }: Pick<JudgedStatus, "node" | "catchUp">): string | null {
   return catchUp.lacksKeys === true ? `${node} lacks keys for which it had no space, so they have a copy less.` : null;
 }
 

@@ -1,7 +1,8 @@
 /** Whether a request to this node can succeed. A full store counts as ready, because clients must reach it to delete keys. */
 import { majorityOf } from "../../paxos/quorum.js";
 import type { GroupReport } from "./cluster-report.js";
-import { type JudgedStatus, lackingText, loadingText, whyInvalid } from "./problems.js";
+import { gapOf } from "./copies.js";
+import { type JudgedStatus, loadingText, whyInvalid } from "./problems.js";
 import { groupReport, replicaStatus } from "./replica-status.js";
 import type { ReportedNode } from "./vitals.js";
 
@@ -50,15 +51,13 @@ function quorumOf({ group, hasMajority, voters, learners, silent }: GroupReport,
 
 /** Null: the node can do the work of another one. */
 export function reasonToWait(status: JudgedStatus): string | null {
-  const { node, state, mode, loss, groups = [], verification, catchUp, peers } = status;
+  const { node, state, groups = [] } = status;
   if (state === "spare") return null;
-  if (state !== "serving") return `${node} does not serve.`;
-  if (mode !== "voter" || loss.restoring) return `${node} does not vote for all keys.`;
+  const gap = gapOf(node, status);
+  if (gap !== null && gap.kind !== "behind") return gap.text;
   if (groups.some(({ silent }) => silent.length > 0)) return `${node} does not reach all its peers.`;
   if (status.sick?.some((one) => one.node === node) === true) return `${node} is sick.`;
-  const hasCompared = peers.length <= 1 || (catchUp.isDone ?? verification.passes > 0);
-  const warming = status.isWarming === true ? `${node} warms up.` : null;
-  return lackingText(status) ?? loadingText(status) ?? (hasCompared ? warming : `${node} catches up.`);
+  return loadingText(status) ?? gap?.text ?? (status.isWarming === true ? `${node} warms up.` : null);
 }
 
 /** The status of a node, as if it did not lack the keys for which it had no space. */

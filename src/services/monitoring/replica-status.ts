@@ -79,6 +79,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
       keysFetched: stats.keysFetched,
       isDone: stats.hasCompared,
       lacksKeys: stats.lacksKeys,
+      lacksSlots: stats.lacksSlots,
     },
     verification: {
       passes: stats.sweepPasses,
@@ -96,6 +97,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
     corruptKeys: stats.corruptKeys,
     space: {
       usedBytes: stats.bytesUsed,
+      liveBytes: stats.liveBytes,
       capacityBytes: stats.bytesTotal,
       allocatedBytes: stats.bytesAllocated,
       limitBytes: stats.bytesLimit,

@@ -21,12 +21,13 @@ import {
   withPause,
   withPinnedSlots,
 } from "../../map/move-orders.js";
-import { type NodeSpace, objection } from "../../map/move-objections.js";
+import { objection } from "../../map/move-objections.js";
 import { orderedNodes } from "../../map/move-plan.js";
 import { mapAfter } from "../../node/promises.js";
 import { type ConfigSource, missingJoin } from "../common/lone-node.js";
 import type { NodeReport } from "../monitoring/cluster-report.js";
 import type { ClusterQueries } from "../monitoring/cluster-queries.js";
+import { gapsAmong, withWayOut } from "../monitoring/copies.js";
 import type { SlotSizes } from "./slot-sizes.js";
 import { nodesNamed } from "../../base/workers.js";
 import { GROUPINGS } from "../../map/placement.js";
@@ -67,7 +68,6 @@ export async function orderMoves(context: OrderParts, given: MoveCommand): Promi
   if (refusal !== null) return refusal;
   const sizes = command.kind === "rebalance-bytes" ? await context.slotSizes.ofAll() : [];
   if (typeof sizes === "string") return sizes;
-  const spaces = new Map([...reports].map(([id, { disk }]) => [id, disk]));
   const lineage = randomBytes(8).toString("hex");
   const first: FirstOrder = { nodes: config.nodes, placement: config.placement, lineage };
   try {
@@ -78,7 +78,7 @@ export async function orderMoves(context: OrderParts, given: MoveCommand): Promi
         if (missing !== null) return missing;
         const next =
           command.kind === "rebalance-bytes" ? withEqualBytes(now, first, sizes) : ordered(now, first, command, spares);
-        return typeof next === "string" ? next : (objectionTo(command, now, next, spaces) ?? next);
+        return typeof next === "string" ? next : (objectionTo(command, now, next, reports) ?? next);
       }, done),
     );
     return null;
@@ -104,6 +104,12 @@ function withWorkers({ map: { map }, spares }: OrderParts, command: MoveCommand)
 export function newNodesOf(command: MoveCommand): readonly string[] {
   if (command.kind === "replace") return [command.by];
   return command.kind === "add" ? command.nodes : [];
+}
+
+/** True if the order ends the copies of some nodes, and the operator has not overruled its checks. */
+export function givesUpCopies(command: MoveCommand): boolean {
+  if (command.kind === "replace") return command.node !== command.by;
+  return (command.kind === "remove" || command.kind === "replicas") && command.isForced !== true;
 }
 
 function ordered(
@@ -169,9 +175,12 @@ function objectionTo(
   command: MoveCommand,
   map: ClusterMap,
   next: ClusterMap,
-  spaces: ReadonlyMap<string, NodeSpace>,
+  reports: ReadonlyMap<string, NodeReport>,
 ): string | null {
   if ((command.kind !== "remove" && command.kind !== "replicas") || command.isForced === true) return null;
-  const problem = objection(map, next, next.nodes ?? [], spaces);
+  const spaces = new Map([...reports].map(([id, { disk }]) => [id, disk]));
+  // The moves wait for a node that is away, and the end of the order for one that catches up.
+  const gap = gapsAmong(orderedNodes(next), reports).find(({ kind }) => kind !== "absent" && kind !== "behind");
+  const problem = objection(map, next, next.nodes ?? [], spaces) ?? (gap === undefined ? null : withWayOut(gap));
   return problem === null ? null : `${problem}, or use --anyway`;
 }

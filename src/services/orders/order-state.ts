@@ -9,7 +9,8 @@ import { membersKey, orderedNodes } from "../../map/move-plan.js";
 import { moveProgress } from "../../map/move-progress.js";
 import { completeReplacement } from "../../map/replacement.js";
 import type { NodeCondition } from "../monitoring/cluster-report.js";
-import { type MoveCommand, newNodesOf } from "./move-slots.js";
+import { type CopyReport, gapOf, gapsAmong, withWayOut } from "../monitoring/copies.js";
+import { givesUpCopies, type MoveCommand, newNodesOf } from "./move-slots.js";
 
 export interface GivenOrder {
   readonly command: MoveCommand;
@@ -22,9 +23,7 @@ export type OrderState =
   | { readonly kind: "done" }
   | { readonly kind: "called-off"; readonly text: string };
 
-export type MemberReport = Pick<NodeCondition, "mode" | "mapVersion" | "movesWaitFor"> & {
-  readonly loss: Pick<NodeCondition["loss"], "open" | "restoring">;
-};
+export type MemberReport = CopyReport & Pick<NodeCondition, "mapVersion" | "movesWaitFor">;
 
 /** `map`: the newest known one, null = none. `reports`: by node; nodes without an answer are missing. */
 export function orderState(
@@ -39,17 +38,23 @@ export function orderState(
   const { isDone, slotsLeft, text } = moveProgress(map, waitsFor);
   if (!isDone && text !== "") return waiting(text, slotsLeft);
   if (map.replacement !== undefined)
-    return waiting(`${map.replacement.node} keeps its place until all other nodes are reached and vote`);
+    return waiting(
+      `${map.replacement.node} keeps its place until all other nodes are reached, vote and are up to date`,
+    );
   const members = map.groups.flatMap((group) => group.members);
   if (!isDone || leavingAmong(members, order.command) !== undefined)
     return waiting("groups without slots are being ended");
-  for (const id of newNodesOf(order.command).flatMap((name) => nodesNamed(name, members))) {
+  const added = newNodesOf(order.command).flatMap((name) => nodesNamed(name, members));
+  for (const id of added) {
     const report = reports.get(id);
     if (report === undefined) return waiting(`${id} is not reached`);
-    const votes = report.mode === "voter" && !report.loss.open && !report.loss.restoring;
-    if (!votes || report.mapVersion < map.version) return waiting(`${id} copies the keys from the others`);
+    const gap = gapOf(id, report);
+    if (gap?.kind === "no-space") return waiting(withWayOut(gap));
+    if (gap !== null || report.mapVersion < map.version) return waiting(`${id} copies the keys from the others`);
   }
-  return { kind: "done" };
+  // Moves end when a majority has the slots (M9), but the operator gives a machine away next.
+  const [gap] = givesUpCopies(order.command) && map.order !== undefined ? gapsAmong(members, reports) : [];
+  return gap === undefined ? { kind: "done" } : waiting(withWayOut(gap));
 }
 
 function waiting(text: string, slotsLeft: number | null = 0): OrderState {

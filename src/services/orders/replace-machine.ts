@@ -1,17 +1,21 @@
 /**
- * Orders that a new node takes the place of another one (P33). All other members must vote for every key, because the new
+ * Orders that a new node takes the place of another one (P33). All other members must have complete copies, because the new
  * node gets its data only from them.
  */
 import { MOVES_LEVEL, releasesWith } from "../../base/levels.js";
 import { machineOf } from "../../base/workers.js";
-import type { MapNode } from "../../map/index.js";
+import type { ClusterMap, MapNode } from "../../map/index.js";
 import { mapAfter } from "../../node/promises.js";
 import { type OrderParts, orderMoves } from "./move-slots.js";
-import type { NodeReport } from "../monitoring/cluster-report.js";
+import type { Reports } from "../monitoring/cluster-queries.js";
+import { type Gap, gapsAmong, withWayOut } from "../monitoring/copies.js";
+import { asSetting, bytesNeededFor } from "./store-needs.js";
 
 /** Resolves with the text of a refusal, or null. */
 export async function replaceMachine(context: OrderParts, node: string, by: string): Promise<string | null> {
-  const { map, queries, spares } = context;
+  const { map, queries, spares, slotSizes } = context;
+  const tooSmall = whyNoSpace(node, by, slotSizes.limitBytesOf(by), map.map, await queries.reports());
+  if (tooSmall !== null) return tooSmall;
   // If slots have ever been ordered to move, the replacement is a move too: the old node's slots go to groups that
   // contain the new node.
   if (map.map.order !== undefined) return orderMoves(context, { kind: "replace", node, by });
@@ -21,8 +25,8 @@ export async function replaceMachine(context: OrderParts, node: string, by: stri
   const spare = candidates.find(({ id }) => id === by);
   if (spare === undefined)
     return `${by} is not connected: start it with "join" in its configuration, and wait until it runs`;
-  const needed = by === node ? null : await whyNeeded({ map, queries }, node);
-  const refusal = needed ?? (await context.slotSizes.whyTooSmall([by]));
+  const refusal =
+    (by === node ? null : whyRefused(node, map.map, await queries.reports())) ?? (await slotSizes.whyTooSmall([by]));
   if (refusal !== null) return refusal;
   try {
     await mapAfter((done) => map.replace(node, spare satisfies MapNode, done));
@@ -32,27 +36,42 @@ export async function replaceMachine(context: OrderParts, node: string, by: stri
   }
 }
 
-/** Why the cluster cannot do without the node now, or null. */
-export async function whyNeeded(
-  { map, queries }: Pick<OrderParts, "map" | "queries">,
+/** `limitBytes`: of the new node's store. An older release does not report it. */
+function whyNoSpace(
   node: string,
-): Promise<string | null> {
-  const reports = await queries.reports();
-  const members = map.map.groups.flatMap((group) => group.members);
-  // The other workers of a dead machine are dead too. They hold none of the keys of this one.
-  for (const member of members.filter((id) => machineOf(id) !== machineOf(node))) {
-    const problem = problemOf(reports.get(member));
-    if (problem !== null) return `${member} ${problem}`;
-  }
-  return null;
+  by: string,
+  limitBytes: number | undefined,
+  map: ClusterMap,
+  reports: Reports,
+): string | null {
+  if (limitBytes === undefined || membersOf(map).includes(by) || map.replacement?.by === by) return null;
+  const needed = bytesNeededFor(node, map, reports);
+  return limitBytes >= needed
+    ? null
+    : `the store of ${by} is too small for the keys of ${node}: restart ${by} with a storage.size of at least ${asSetting(needed)}`;
 }
 
-/** Why the member would not copy its data to a new node, or null. */
-function problemOf(report: NodeReport | undefined): string | null {
-  const whenAllVote = "a machine can be replaced when all others vote";
-  if (report === undefined) return `is not reached: ${whenAllVote}`;
-  if (report.mode !== "voter" || report.loss.restoring) return `does not vote for every key yet: ${whenAllVote}`;
-  return report.followsMap === true
+/** Why the cluster cannot do without the node now, or null. */
+export async function whyNeeded(parts: Pick<OrderParts, "map" | "queries">, node: string): Promise<string | null> {
+  const [gap] = gapsBeside(node, parts.map.map, await parts.queries.reports());
+  return gap === undefined ? null : withWayOut(gap, node);
+}
+
+/** The keys that another node had no space for get no further copy while a dead node keeps its place. */
+function gapsBeside(node: string, map: ClusterMap, reports: Reports): Gap[] {
+  return gapsAmong(membersOf(map), reports, node).filter(({ kind }) => kind !== "no-space" || reports.has(node));
+}
+
+function membersOf({ groups }: ClusterMap): string[] {
+  return groups.flatMap(({ members }) => members);
+}
+
+/** The order is taken while another node only catches up. Its second step waits for that. */
+function whyRefused(node: string, map: ClusterMap, reports: Reports): string | null {
+  const [gap] = gapsBeside(node, map, reports);
+  if (gap !== undefined && gap.kind !== "behind") return `${node} is still needed: ${withWayOut(gap, node)}`;
+  const older = membersOf(map).find((id) => machineOf(id) !== machineOf(node) && reports.get(id)?.followsMap !== true);
+  return older === undefined
     ? null
-    : `runs an older release, which would refuse the new node: upgrade it to ${releasesWith(MOVES_LEVEL)}`;
+    : `${older} runs an older release, which would refuse the new node: upgrade it to ${releasesWith(MOVES_LEVEL)}`;
 }

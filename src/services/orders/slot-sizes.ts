@@ -13,6 +13,7 @@ import { SLOTS, slotOfName } from "../../map/index.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage } from "../common/node-message.js";
 import { nextTurn } from "../common/timers.js";
+import { asSetting, ENTRIES_PER_EXTENT, volumeBytesFor } from "./store-needs.js";
 
 const KEYS_PER_STEP = 500;
 const SILENCE_MS = 5000;
@@ -29,9 +30,6 @@ type Sizes = z.infer<typeof sizesShape>;
 /** The sum of keys and entries, or the largest entry. */
 const MEASURES = ["slot-sizes", "largest-entries"] as const;
 type Measure = (typeof MEASURES)[number];
-/** The engine takes entries of up to a quarter of an extent, and a new volume has 64 extents. */
-const ENTRIES_PER_EXTENT = 4;
-const EXTENTS_PER_VOLUME = 64;
 
 export interface SlotSizesParts {
   readonly storeLimits?: OpenedGroups["limits"] | undefined;
@@ -56,15 +54,24 @@ export class SlotSizes {
     const sized = nodeIds.map((id) => ({ id, extentBytes: storeLimits?.extentBytesOf(id) ?? Infinity }));
     const [smallest] = sized.toSorted((a, b) => a.extentBytes - b.extentBytes);
     if (smallest === undefined || smallest.extentBytes >= (storeLimits?.leastExtentBytes ?? 0)) return null;
-    const sizes = await this.ofAll("largest-entries");
-    if (typeof sizes === "string") return `${smallest.id} has a smaller store than the other nodes, and ${sizes}`;
-    const largest = Math.max(...sizes);
+    const largest = await this.largestEntry();
+    if (typeof largest === "string") return `${smallest.id} has a smaller store than the other nodes, and ${largest}`;
     if (largest * ENTRIES_PER_EXTENT <= smallest.extentBytes) return null;
-    const volumeMiB = Math.ceil((largest * ENTRIES_PER_EXTENT * EXTENTS_PER_VOLUME) / 2 ** 20) + 1;
     return (
       `the store of ${smallest.id} is too small for the largest value, which takes ${String(largest)} bytes: ` +
-      `start ${smallest.id} on an empty data directory, with a storage.size of at least ${String(volumeMiB)}MiB per volume`
+      `start ${smallest.id} on an empty data directory, with a storage.size of at least ${asSetting(volumeBytesFor(largest))} per volume`
     );
+  }
+
+  /** The size up to which the store of a connected node may grow. Undefined if it has not said so. */
+  limitBytesOf(nodeId: string): number | undefined {
+    return this.#parts.storeLimits?.limitBytesOf(nodeId);
+  }
+
+  /** Its bytes, or a text that says why they are not known. */
+  async largestEntry(): Promise<number | string> {
+    const sizes = await this.ofAll("largest-entries");
+    return typeof sizes === "string" ? sizes : Math.max(...sizes);
   }
 
   /** The bytes of each slot, or a text that says why the sizes are not known. */

@@ -92,6 +92,33 @@ export function volumesInTheWay(config: ServerConfig): readonly FoundVolume[] {
   return all.filter(({ path }) => existsSync(path));
 }
 
+/** The store that a node or worker would get. */
+export interface NewStore {
+  readonly nodeId: string;
+  /** As configured: of its smallest volume. */
+  readonly volumeBytes: number;
+  /** What its volumes can take together when the old data are gone. Their file systems may have less than is configured. */
+  readonly totalBytes: number;
+}
+
+export function newStoresOf(config: ServerConfig): NewStore[] {
+  const stores = workerConfigs(config).map((node) => ({ nodeId: node.nodeId, volumes: volumesOf(node).volumes }));
+  const files = stores.flatMap(({ volumes }) => volumes).filter(({ path }) => !isBlockDevice(path));
+  const fileSystemOf = ({ path }: FoundVolume): number => statSync(existingAbove(path)).dev;
+  const bytesOf = (volume: FoundVolume): number => {
+    if (!files.includes(volume)) return volume.wantedBytes;
+    const { bavail, blocks, bsize } = statfsSync(existingAbove(volume.path));
+    const sharing = files.filter((one) => fileSystemOf(one) === fileSystemOf(volume));
+    const atMost = sharing.reduce((sum, one) => sum + allocatedBytes(one), bavail * bsize);
+    return blocks === 0 ? volume.wantedBytes : Math.min(volume.wantedBytes, atMost / sharing.length);
+  };
+  return stores.map(({ nodeId, volumes }) => ({
+    nodeId,
+    volumeBytes: Math.min(...volumes.map(({ wantedBytes }) => wantedBytes)),
+    totalBytes: volumes.reduce((sum, volume) => sum + bytesOf(volume), 0),
+  }));
+}
+
 /** Deletes nothing unless it can lock all volumes. A file that `data` names itself stays, with a length of 0. */
 export function deleteVolumes(volumes: readonly FoundVolume[], data: readonly string[], output: Output): void {
   const opened = new Map<FoundVolume, number>();

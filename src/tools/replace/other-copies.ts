@@ -1,4 +1,4 @@
-/** Judges from the reports of the other nodes whether the data of a machine may be deleted. */
+/** What the deletion of a machine's data needs, beside complete copies at the other nodes (services/monitoring/copies.ts). */
 import { machineOf } from "../../base/workers.js";
 import { type ClusterMap, mapHolders } from "../../map/index.js";
 import { holdingGroups } from "../../map/places.js";
@@ -19,24 +19,14 @@ export function unknownVolume(
   });
 }
 
-/**
- * Why the machine may have the only copy of a write, or null. A majority of its group has stored each acknowledged write.
- * So another member has it, if none of them has lost anything.
- */
-export function whyStillNeeded(id: string, map: ClusterMap | null, voters: readonly JudgedStatus[]): string | null {
-  if (map === null) return "no node sends the cluster map";
-  if (map.ranges.some(({ stage }) => stage !== "held")) return "slots are moving to other nodes";
+/** Why no report could show that other machines have all that this one has, with a way out. Null: reports can. */
+export function whyIrreplaceable(id: string, map: ClusterMap): string | null {
+  if (map.ranges.some(({ stage }) => stage !== "held"))
+    return "slots are moving to other nodes. Wait for the end of the moves, or run plogdb cluster moves pause";
   for (const members of [...holdingGroups(map).map((group) => group.members), mapHolders(map)]) {
     const others = members.filter((member) => machineOf(member) !== id);
-    if (others.length === members.length) continue;
-    if (others.length < majorityOf(members.length)) return `${id} has the only copy of some keys`;
-    for (const other of others) {
-      const status = voters.find(({ node }) => node === other);
-      if (status?.state !== "serving") return `${other} does not serve`;
-      if (status.loss.open || status.loss.restoring) return `${other} has not restored all its keys`;
-      if (status.corruptKeys > 0) return `${other} has damaged keys`;
-      if (status.catchUp.lacksKeys === true) return `${other} lacks keys for which it had no space`;
-    }
+    if (others.length < majorityOf(members.length))
+      return `${id} has the only copy of some keys. Add nodes first, or use plogdb backup and plogdb restore`;
   }
   return null;
 }

@@ -1,11 +1,11 @@
 // Goal: a node gets other disks without space for a second store, and its old data go only if the others hold every key.
 // Method: real processes. Volumes that `data` names themselves cannot be set aside: loop devices, or else files.
-import { existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { appendFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../../src/api/storage.js";
 import type { ClusterMap } from "../../../src/map/index.js";
-import { whyStillNeeded } from "../../../src/tools/replace/other-copies.js";
+import { whyIrreplaceable } from "../../../src/tools/replace/other-copies.js";
 import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
 import { Cluster, type ClusterNode, runCommand, startCommand } from "../../support/cluster.mjs";
 import { PATIENT } from "../../support/patience.mjs";
@@ -44,13 +44,12 @@ async function expectEnd({ plan }: ClusterNode, words: string, exitCode: number,
   expect([run.exitCode, run.stdout + run.stderr]).toEqual([exitCode, expect.stringContaining(text)]);
 }
 
-it("keeps the old data without a map, while slots move, and if they have the only copy of the map", () => {
-  expect(whyStillNeeded("n4", MAP, [])).toBeNull();
-  expect(whyStillNeeded("n4", null, [])).toBe("no node sends the cluster map");
+it("keeps the old data while slots move, and if they have the only copy of the map", () => {
+  expect(whyIrreplaceable("n4", MAP)).toBeNull();
   const groups = [GROUP, { ...GROUP, number: 1, members: ["n4"] }];
   const moving: ClusterMap = { ...MAP, groups, ranges: [{ ...RANGE, stage: "copy", to: 1 }] };
-  expect(whyStillNeeded("n4", moving, [])).toContain("slots are moving");
-  expect(whyStillNeeded("n4", { ...MAP, groups, home: 1 }, [])).toContain("n4 has the only copy");
+  expect(whyIrreplaceable("n4", moving)).toContain("slots are moving");
+  expect(whyIrreplaceable("n4", { ...MAP, groups, home: 1 })).toContain("n4 has the only copy");
 });
 
 describe("the disks of a node", { tags: "slow" }, () => {
@@ -62,11 +61,6 @@ describe("the disks of a node", { tags: "slow" }, () => {
     await cluster.startAll();
     for (const key of KEYS) await n3.insist(["SET", key, key]);
     await expectEnd(n3, "server --check", 0, "is valid");
-    const [first, second] = [await n1.report(["REPLICA", "STATUS"]), await n2.report(["REPLICA", "STATUS"])];
-    const doubtWith = (change: object) => whyStillNeeded("n3", MAP, [first, { ...second, ...change }]);
-    expect(doubtWith({ corruptKeys: 1 })).toBe("n2 has damaged keys");
-    expect(doubtWith({ catchUp: { lacksKeys: true } })).toContain("n2 lacks keys");
-    expect(doubtWith({ loss: { restoring: true } })).toBe("n2 has not restored all its keys");
 
     const namesake = newDisk();
     await (await openStore({ path: namesake, size: "32MiB", name: "n3" })).close();
@@ -91,6 +85,44 @@ describe("the disks of a node", { tags: "slow" }, () => {
     for (const key of KEYS) expect(await n3.insist(["STRLEN", key])).toBe(key.length);
   });
 
+  it("stay if the new ones are too small for the largest value or for the keys", async () => {
+    const cluster = await Cluster.plan({ nodes: 3, storage: "{ size: 256MiB }", extra: PATIENT });
+    onTestFinished(() => cluster.destroy());
+    const [n1, n3] = [cluster.node(0), cluster.node(2)];
+    await cluster.startAll();
+    const resize = (size: string): void => {
+      const { configFile } = n3.plan;
+      writeFileSync(configFile, readFileSync(configFile, "utf8").replace(/size: \w+/, `size: ${size}`));
+    };
+    await n1.insist(["SET", "photo", "p".repeat(700_000)]);
+    resize("128MiB");
+    await expectEnd(n3, "cluster replace n3", 1, "raise storage.size to at least 17");
+    for (const key of KEYS) await n1.insist(["SET", key, "p".repeat(900_000)]);
+    resize("32MiB");
+    await expectEnd(n3, "cluster replace n3", 1, "the new store of n3 is too small for its keys");
+    expect(await n3.insist(["STRLEN", "photo"])).toBe(700_000);
+  });
+
+  it("are deleted only when a node that was away has fetched its keys", async () => {
+    const cluster = await planned(3);
+    const [n1, n2, n3] = [cluster.node(0), cluster.node(1), cluster.node(2)];
+    useDisks(n3, newDisk());
+    await cluster.startAll();
+    await n1.insist(["SET", "first", "value"]);
+    await n2.kill();
+    for (const key of KEYS) await n1.insist(["SET", key, key]);
+    appendFileSync(n2.plan.configFile, "\nrepair: { keys: 10 }\n");
+    await n2.start();
+    const replacing = startCommand(["cluster", "replace", "n3", "--config", n3.plan.configFile], cluster.dir);
+    const old = n3.process;
+    onTestFinished(async () => {
+      await old?.end("SIGKILL");
+    });
+    n3.process = replacing;
+    await until("the store is deleted", () => replacing.stdout.includes("are deleted"));
+    expect((await n2.report(["REPLICA", "STATUS"])).keys).toBeGreaterThan(KEYS.length);
+  });
+
   it("keep the only copy of the keys, and the data of another store", async () => {
     const [own, other] = [newDisk(), newDisk()];
     await (await openStore({ path: other, size: "32MiB", name: "other" })).close();
@@ -105,7 +137,7 @@ describe("the disks of a node", { tags: "slow" }, () => {
     await expectEnd(n1, "server --check", 0, "the disks were not checked");
     useDisks(n1, own);
     await n1.start();
-    await expectEnd(n1, "cluster replace n1", 1, "n1 has the only copy of some keys. The old data are unchanged");
+    await expectEnd(n1, "cluster replace n1", 1, "n1 has the only copy of some keys. Add nodes first");
     useDisks(n1, own, other);
     await expectEnd(n1, "cluster replace n1", 3, `${other} belongs to node "other"`);
     await expectEnd(n1, "server --check", 3, "is one of 1 volumes, but 2 were given");

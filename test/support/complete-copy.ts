@@ -1,0 +1,16 @@
+/** The report of a node with a complete copy, as far as the judgement of copies reads it. */
+import type { CopyReport } from "../../src/services/monitoring/copies.js";
+import { noFindings } from "../../src/replica/repair/findings.js";
+
+export const COMPLETE: CopyReport = {
+  state: "serving",
+  mode: "voter",
+  loss: { open: false, restoring: false },
+  corruptKeys: 0,
+  catchUp: { backlog: 0, ageMs: 0, keysFetched: 0, isDone: true },
+  verification: { passes: 1, bucketsDone: 0, sinceMs: 0, found: noFindings() },
+  peers: ["n1", "n2", "n3"].map((node) => ({ node, state: "ready", detail: "" })),
+};
+
+export const BEHIND: CopyReport = { ...COMPLETE, catchUp: { ...COMPLETE.catchUp, isDone: false } };
+export const LACKING: CopyReport = { ...COMPLETE, catchUp: { ...BEHIND.catchUp, lacksKeys: true } };
