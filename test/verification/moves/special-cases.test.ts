@@ -2,6 +2,7 @@
 // new disks without space, and keys that the old group has forgotten. Method: two groups of real replicas on virtual time.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterKey, type Key, userKey } from "../../../src/base/key.js";
+import { SlotCopy } from "../../../src/replica/moves/slot-copy.js";
 import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
 import type { ClusterOptions, SimulatedCluster } from "../group/cluster.js";
 import { MemoryStore } from "../../../src/sim/store/memory-store.js";
@@ -86,6 +87,29 @@ it("a replica that is away while its group gets the slots copies them from the o
   expect(run(groups, 10_000, () => groups.isMoved)).toBe(true);
   fresh.kill(0);
   for (const key of keys) expect(textOf(read(fresh, 2, key))).toBe(`value of ${key}`);
+});
+
+it("a replica on an old copy of a full disk replaces its moved slots one range after the other", () => {
+  const { groups, old, fresh } = started();
+  // With so many keys in a slot, a range has fewer slots than those that an empty disk imports at once.
+  const keys = keysOf(55, "{full}");
+  for (const key of keys) expect(write(old, 0, key, set("old"))).toMatchObject({ status: "ok" });
+  expect(moveAll(groups)).toBe(true);
+  const copy = memoryDisk(fresh, 2).copy();
+  for (const key of keys) expect(write(fresh, 2, key, set("new"))).toMatchObject({ status: "ok" });
+  run(groups, 1500, () => false); // the peers note its watermark
+  fresh.kill(2);
+  fresh.putDisk(2, copy);
+  const beat = vi.spyOn(SlotCopy.prototype, "beat");
+  onTestFinished(() => beat.mockRestore());
+  fresh.start(2);
+  expect(run(groups, 10_000, () => beat.mock.calls.length > 0)).toBe(true);
+  const begun = new Set(beat.mock.contexts as SlotCopy[]);
+  expect(begun.size).toBeLessThan(8);
+  for (const { slots } of begun) expect(slots.last - slots.first).toBeLessThan(500);
+  expect(run(groups, 30_000, () => fresh.node(2)?.stats().lossOpen === false)).toBe(true);
+  fresh.kill(0);
+  for (const key of keys) expect(textOf(read(fresh, 2, key))).toBe("new");
 });
 
 it("large values move in messages of their own", () => {
