@@ -41,8 +41,10 @@ const JOB_BYTES = 9000;
 const LEFT = { diskBytes: 5 << 20, memoryBytes: 500 << 10 };
 const JOBS_BESIDE_DEAD = 6;
 const TTL_MS = 3000;
-/** Their names are more than a full node still takes from its peers, and its reserve of memory together. */
+/** Their names are more than a full node still takes from its peers. */
 const EXPIRING = Array.from({ length: 28 }, (_, at) => `token:${at}:`.padEnd(16_000, "k"));
+/** The full node lacks the last ones, and these alone are more than its reserve. */
+const READ_EXPIRED = 12;
 const SESSIONS = Array.from({ length: 8 }, (_, at) => `session:${at}:`.padEnd(6000, "k"));
 
 /** Pages take little memory. So there each job also has a key with a long name, which its consumer deletes. */
@@ -221,7 +223,7 @@ export class BacklogWorkload implements Workload {
 
   /** A value may outlive its time, but it must not return. */
   *#readExpired(living: readonly Host[]): Task<void> {
-    for (const key of EXPIRING) {
+    for (const key of EXPIRING.slice(-READ_EXPIRED)) {
       const replies: RespValue[] = [];
       for (const host of living)
         replies.push(
