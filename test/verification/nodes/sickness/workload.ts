@@ -140,7 +140,7 @@ export class SicknessWorkload implements Workload {
     else for (const host of event === "all disks stall" ? cluster.hosts : [victim]) host.stalledUntilUs = untilUs;
     yield* this.#sleep(NOTICE_MS);
     const aside = this.#asideAt(victim).length;
-    if (event === "all disks stall") yield* this.#expectNobodySick();
+    if (event === "all disks stall") yield* this.#judgeCommonStall(victim);
     else this.#expect(`only ${aside} nodes step around ${victim.id}`, aside === cluster.hosts.length);
     if (event === "beside a dead node") yield* this.#killPeerOf(victim, untilUs);
     yield* this.#sleep((untilUs - nowUs()) / 1000);
@@ -150,8 +150,11 @@ export class SicknessWorkload implements Workload {
   }
 
   /** The first node to flush can complain before the others report their stalls. That verdict ends a second later (S2). */
-  *#expectNobodySick(): Task<void> {
+  *#judgeCommonStall(victim: Host): Task<void> {
     yield* this.#sleep(NOTICE_MS / 2);
+    this.#expect("a node has stepped aside", !this.#asideAt(victim).includes(victim));
+    // With several groups, a replica can be the only one of its group that has something to flush.
+    if (this.#world.plan.nodes > 3) return;
     for (const { id, process } of this.#world.cluster.hosts)
       this.#expect(`${id} counts as sick`, process?.opened?.node.health.of(id) === undefined);
   }
