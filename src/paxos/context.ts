@@ -84,7 +84,7 @@ export interface Context {
   needsLackingPeer: boolean;
   /** At least the size of the entries in this replica's rounds. The host counts it. */
   proposedBytes: number;
-  /** When a write last waited for free space. */
+  /** When a write last waited for free space, or a call got no claim for lack of it. */
   awaitedSpaceTick: number;
   /** How often this replica had no space for an entry, and when that last happened. */
   entriesNotStored: number;

@@ -62,7 +62,11 @@ export function ownSpace({ diskFull, lacksMemory, mergeFreesSpace }: Context): C
 export function refuseIfFull(context: Context, instance: KeyInstance, effects: Effects): void {
   if ((!context.diskFull && context.groupSpace === "enough") || isReserved(instance)) return;
   const refuse = (outcome: WriteOutcome, isAffected: (pending: PendingOperation) => boolean): void => {
-    for (const pending of instance.operations.filter(isAffected)) finish(context, instance, pending, outcome, effects);
+    for (const pending of instance.operations.filter(isAffected)) {
+      // Its call goes on without a turn of its own, and may lose to others until its time is up (T8).
+      if (pending.operation.kind === "claim") context.awaitedSpaceTick = context.tick;
+      finish(context, instance, pending, outcome, effects);
+    }
     instance.operations = instance.operations.filter(({ done }) => !done);
   };
   const needsMemory = (pending: PendingOperation): boolean =>
