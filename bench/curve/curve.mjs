@@ -23,10 +23,12 @@ import { StalledDisk } from "./stalled-disk.mjs";
 /** @typedef {{ cluster: Cluster, budgets: Budgets, disk: StalledDisk, fillMs: number }} Machines */
 
 const LOAD = { valueBytes: 120, readShare: 0.75, connectionsPerNode: 64 };
+/** The hashes of a flush would change the stores for all other events. */
+const USUAL_EVENTS = Object.keys(EVENTS).filter((name) => name !== "flush");
 
 const options = readBenchOptions("bench:curve", "Whether failures stay flat through bulk work and faults.", {
   ...{ keys: 30_000, hashes: 120_000, load: 0.4, spike: 2, seconds: 4, limit: 60, cores: 0.33, "compared-cores": 0.2 },
-  ...{ runs: 1, sessions: false, "stall-seconds": 8, events: [Object.keys(EVENTS), namesFrom(Object.keys(EVENTS))] },
+  ...{ runs: 1, sessions: false, "stall-seconds": 8, events: [USUAL_EVENTS, namesFrom(Object.keys(EVENTS))] },
   ...{ "slow-clock": 1, "flush-us": 0, cgroup: "", unlimited: false, "skip-curve": false, "skip-comparison": false },
   ...{ svg: join(tmpdir(), "plogdb-curve.svg"), dir: tmpdir() },
 });
