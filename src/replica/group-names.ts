@@ -2,9 +2,13 @@
 import { SLOTS } from "../base/hash-slot.js";
 import { DATABASES, databaseNamespace, type Key } from "../base/key.js";
 import type { SlotInterval } from "../map/cluster-map.js";
+import type { LoadContext } from "../codec/key-records.js";
+import { visitLoaded } from "../storage/loaded-key.js";
+import type { Store } from "../storage/store.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
+import { type DeadMarks, markOf } from "./dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
 /** Rising, and without overlaps. */
@@ -30,11 +34,16 @@ export interface NameSpan {
 /** The version of a key that may also be absent, expired or of another type. */
 export const DOUBTFUL = -1;
 
+/** The store names at least this second for a value that never expires. */
+const ENDLESS_SECOND = 2 ** 32 - 2;
+
 /** The first keys of a span that may exist. See StoredRange; a version can also be DOUBTFUL. */
 export interface MemberRange {
   readonly keys: readonly Key[];
   readonly versions: readonly number[];
   readonly rest: string | null;
+  /** The second in which each key expires; 0 = never, or unknown. Missing if all are 0, and before version 0.9.0. */
+  readonly expiries?: readonly number[] | undefined;
 }
 
 export interface MemberTally {
@@ -56,6 +65,11 @@ export interface NameSource {
   readonly isConfirmed: boolean;
   /** A peer runs version 0.1.0, which answers no question of a service. */
   readonly hasMutePeer: boolean;
+  /** Without it, the replica names no dead keys. `wallMs` of the context is the earliest time that the cluster may have. */
+  readonly records?: {
+    readonly store: Pick<Store, "load">;
+    readonly context: LoadContext & { readonly wallMs: number };
+  };
   /** Only the names of an open database count (E6). */
   readonly flushPhaseOf?: (database: number) => "frozen" | "clearing" | "open";
 }
@@ -103,13 +117,31 @@ export class GroupNames {
     const stored = this.source.names.rangeNames(low, high, reverse, limit, maskOf(slots));
     if (stored === null) return null;
     const range = { keys: [] as Key[], versions: [] as number[], rest: stored.rest };
+    const expiries: number[] = [];
     for (const [at, key] of stored.keys.entries()) {
       const kind = this.#liveKind(stored.facts, at);
       if (kind !== null && !hasType(filter, kind)) continue;
       range.keys.push(key);
       range.versions.push(kind === null ? DOUBTFUL : (stored.versions[at] ?? 0));
+      const second = stored.facts[3 * at + 1] ?? 0;
+      expiries.push(second < ENDLESS_SECOND ? second : 0);
     }
-    return range;
+    return expiries.some((second) => second > 0) ? { ...range, expiries } : range;
+  }
+
+  /** Null: the replica cannot tell (L9). */
+  deadMarks(keys: readonly Key[], { countsExpired }: { readonly countsExpired: boolean }): DeadMarks | null {
+    const { records, hasMutePeer } = this.source;
+    if (records === undefined || hasMutePeer) return null;
+    const { store, context } = records;
+    const cutoff = countsExpired ? Math.floor(context.wallMs / 1000) : 0;
+    const answer = { positions: [] as number[], marks: [] as string[] };
+    visitLoaded(store, keys, (_key, loaded) => {
+      const [position, mark] = markOf(loaded, context, cutoff);
+      answer.positions.push(position);
+      answer.marks.push(mark);
+    });
+    return answer;
   }
 
   /** Null: the key is doubtful. */

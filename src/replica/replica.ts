@@ -401,6 +401,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       names: this.#parts.store.bulk,
       slots: this.#turns.slots,
       wallMs: this.now().wallMs,
+      records: { store: this.#parts.store, context: this.#context },
       hasAllVotes: mayVote && !lossOpen,
       isConfirmed: ready.length + 1 >= majorityOf(replicas),
       hasMutePeer: ready.some(({ version }) => version < RELAY_VERSION),

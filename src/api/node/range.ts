@@ -62,7 +62,7 @@ export function rangeOf<Entry>(
   async function* generate(): AsyncGenerator<Entry> {
     for (let [left, size] = [limit, limit <= MOST_NAMES ? limit : FIRST_PAGE_KEYS]; left > 0 && rest !== null; ) {
       const asked: NameSpan = rest;
-      const page = await source.page({ span: asked, limit: size, wants: values ? "values" : "names" });
+      const page = await source.page({ span: asked, limit: size, needed: left, wants: values ? "values" : "names" });
       for (const entry of page.entries) {
         if (left === 0) return;
         source.closed.throwIfAborted();

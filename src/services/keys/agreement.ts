@@ -49,13 +49,14 @@ export function joinPages(groups: readonly (readonly MemberPage[])[], from: numb
 export function joinRanges(groups: readonly (readonly MemberRange[])[], { reverse }: NameSpan): MemberRange {
   const ends = groups.flat().flatMap(({ rest }) => rest ?? []);
   const rest = ends.sort().at(reverse ? -1 : 0) ?? null;
-  const found = new Map<Key, { version: number; lacking: number }>();
+  const found = new Map<Key, { version: number; lacking: number; expiry: number }>();
   for (const ranges of groups) {
-    for (const { keys, versions } of ranges) {
+    for (const { keys, versions, expiries } of ranges) {
       for (const [at, key] of keys.entries()) {
         if (rest !== null && key < rest === reverse) break;
         const version = versions[at] ?? DOUBTFUL;
-        const known = found.get(key) ?? { version, lacking: ranges.length };
+        const known = found.get(key) ?? { version, lacking: ranges.length, expiry: 0 };
+        known.expiry ||= expiries?.[at] ?? 0;
         known.lacking--;
         if (known.version !== version) known.version = Math.min(0, known.version, version);
         found.set(key, known);
@@ -65,7 +66,7 @@ export function joinRanges(groups: readonly (readonly MemberRange[])[], { revers
   const keys = [...found.keys()].sort();
   if (reverse) keys.reverse();
   const versions = keys.map((key) => found.get(key)).map((one) => (one?.lacking === 0 ? one.version : DOUBTFUL));
-  return { keys, versions, rest };
+  return { keys, versions, rest, expiries: keys.map((key) => found.get(key)?.expiry ?? 0) };
 }
 
 export interface JoinedTally {

@@ -3,12 +3,15 @@
  * two pages, no node keeps anything of a list.
  */
 import { z } from "zod";
-import type { Key } from "../../base/key.js";
+import { slotOfName } from "../../base/hash-slot.js";
+import { databaseOf, type Key } from "../../base/key.js";
 import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
+import { type DeadMarks, isProvenDead } from "../../replica/dead-marks.js";
 import {
   ALL_SLOTS,
+  hasSlot,
   type MemberPage,
   type MemberRange,
   type NameSpan,
@@ -45,9 +48,13 @@ const MOST_WALKS = 4;
 const COUNT_ROUNDS = 8;
 /** A random key is drawn from this many neighbours. */
 const RANDOM_AMONG = 16;
+const MOST_READ_KEYS = 8;
 
 const CLOSING: ListProblem = { code: "LOADING", message: "the node is closing" };
 const NO_MAP: ListProblem = { code: "LOADING", message: "this node does not know yet which nodes hold the keys" };
+
+/** What a list does with a value that is past its expiry time. A read writes its tombstone (P25). */
+export type Expired = "read" | "skip";
 
 type Wish = Omit<Question, "group" | "slots">;
 
@@ -80,7 +87,13 @@ export class ClusterKeys {
   }
 
   /** The matches among about `count` keys that have the fixed start of the pattern. */
-  *page(filter: KeyFilter, from: number, count: number, slots = ALL_SLOTS): Task<RankedPage | ListProblem> {
+  *page(
+    filter: KeyFilter,
+    from: number,
+    count: number,
+    slots = ALL_SLOTS,
+    expired: Expired = "read",
+  ): Task<RankedPage | ListProblem> {
     const page = { keys: [] as Key[], ranks: [] as number[], next: from };
     for (let [left, bytes] = [count, 0]; left >= 1 && page.next < RANKS && bytes < PAGE_BYTES; ) {
       const joined = yield* this.#askForNames(filter, page.next, left, slots);
@@ -89,6 +102,7 @@ export class ClusterKeys {
       const absent = yield* this.absentAmong(
         keys.filter((key) => joined.doubtful.has(key)),
         filter,
+        expired,
       );
       if ("code" in absent) return absent;
       for (const [at, key] of keys.entries()) {
@@ -198,9 +212,47 @@ export class ClusterKeys {
     return [...found][Math.floor(random() * found.size)] ?? null;
   }
 
-  *absentAmong(keys: readonly Key[], filter: KeyFilter): Task<ReadonlySet<Key> | ListProblem> {
-    if (keys.length === 0) return new Set();
-    return yield* waitFor<ReadonlySet<Key> | ListProblem>((done) => findAbsent(this.#host, keys, filter, done));
+  *absentAmong(
+    keys: readonly Key[],
+    filter: KeyFilter,
+    expired: Expired = "read",
+  ): Task<ReadonlySet<Key> | ListProblem> {
+    const dead = yield* this.deadAmong(keys, filter, expired);
+    const unread = keys.filter((key) => !dead.has(key));
+    if (unread.length === 0) return dead;
+    const absent = yield* waitFor<ReadonlySet<Key> | ListProblem>((done) =>
+      findAbsent(this.#host, unread, filter, done),
+    );
+    return "code" in absent ? absent : new Set([...dead, ...absent]);
+  }
+
+  /** Some of the keys that are absent: those for which the records of a majority prove it. It reads none of them (L9). */
+  *deadAmong(keys: readonly Key[], { database }: KeyFilter, expired: Expired): Task<ReadonlySet<Key>> {
+    const isMarks = (answer: Answer | Estimate): answer is DeadMarks => "marks" in answer;
+    const dead = new Set<Key>();
+    for (let from = 0; keys.length - from > this.mostToRead() && this.#problem() === null; from += MOST_NAMES) {
+      const some = keys.slice(from, from + MOST_NAMES);
+      // The last rank costs a member of an earlier release nothing.
+      const wish = { filter: { database }, page: { from: RANKS - 1, limit: 1 } };
+      const questions = this.#byGroup(ALL_SLOTS).flatMap((part) => {
+        const own = some.filter((key) => databaseOf(key) === database && hasSlot(part.slots, slotOfName(key)));
+        return own.length === 0 ? [] : { ...part, ...wish, named: { keys: own, countsExpired: expired === "skip" } };
+      });
+      const answers = yield* this.#poll(questions, isMarks);
+      if ("code" in answers) break;
+      for (const [number, { named }] of questions.entries())
+        for (const [at, key] of named.keys.entries()) if (this.isDead(answers[number] ?? [], at)) dead.add(key);
+    }
+    return dead;
+  }
+
+  /** So few keys are read at once. A read also decides its key, so that later lists are not in doubt about it. */
+  mostToRead(): number {
+    return MOST_READ_KEYS;
+  }
+
+  isDead(majority: readonly DeadMarks[], at: number): boolean {
+    return isProvenDead(majority, at);
   }
 
   /** About the first `count` keys of a span that may exist. Of the filter, only `database` and `type` count. ranges.ts reads them. */

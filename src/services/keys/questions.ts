@@ -5,6 +5,7 @@ import { SLOTS } from "../../base/hash-slot.js";
 import { DATABASES } from "../../base/key.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { KnownMap } from "../../node/index.js";
+import type { DeadMarks } from "../../replica/dead-marks.js";
 import type { MemberPage, MemberRange, MemberTally } from "../../replica/group-names.js";
 import type { KeyService } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";
@@ -53,13 +54,21 @@ export const questionShape = z.object({
   page: z.object({ from: countShape.lt(RANKS), limit: z.int().positive().lte(MOST_NAMES) }).nullable(),
   /** The page follows the order of names, and `from` has no meaning. Releases before 0.8.0 ignore this field. */
   span: z.object({ low: boundShape, high: boundShape, reverse: z.boolean() }).optional(),
+  /** The member says which of these keys are dead, and `page` has no meaning. Releases before 0.9.0 ignore this field. */
+  named: z.object({ keys: z.array(keyShape).max(MOST_NAMES), countsExpired: z.boolean() }).optional(),
 });
 export type Question = z.infer<typeof questionShape>;
 
-export type Answer = MemberPage | MemberRange | MemberTally | ListProblem;
+export type Answer = MemberPage | MemberRange | MemberTally | DeadMarks | ListProblem;
 
 export const answerShape: z.ZodType<Answer> = z.union([
-  z.object({ versions: numbersShape, keys: z.array(keyShape), rest: boundShape.nullable() }),
+  z.object({
+    versions: numbersShape,
+    keys: z.array(keyShape),
+    rest: boundShape.nullable(),
+    expiries: numbersShape.optional(),
+  }),
+  z.object({ positions: numbersShape, marks: z.array(z.string()) }),
   z.object({
     ranks: numbersShape,
     keys: z.array(keyShape),
@@ -72,7 +81,8 @@ export const answerShape: z.ZodType<Answer> = z.union([
 ]);
 
 /** Answers as a member of the group. After any problem but ERR, another member or a later question may succeed. */
-export function answerAsMember({ service, nodeId }: KeysHost, { group, slots, filter, page, span }: Question): Answer {
+export function answerAsMember({ service, nodeId }: KeysHost, question: Question): Answer {
+  const { group, slots, filter, page, span, named } = question;
   const names = service.groupNames(group);
   if (names?.source.hasAllVotes !== true) {
     return { code: "LOADING", message: `the list could be incomplete, because ${nodeId} does not have all data yet` };
@@ -84,6 +94,8 @@ export function answerAsMember({ service, nodeId }: KeysHost, { group, slots, fi
   const phase = names.source.flushPhaseOf?.(filter.database) ?? "open";
   if (phase === "clearing") return CLEARING;
   if (phase === "frozen") return { code: "BUSY", message: "a flush is not decided yet, try again later" };
+  if (named !== undefined)
+    return names.deadMarks(named.keys, named) ?? { code: "LOADING", message: `${nodeId} cannot judge its records` };
   if (span !== undefined) {
     const range = names.range(filter, slots, span, page?.limit ?? 1);
     return range ?? { code: "LOADING", message: `${nodeId} has not put its keys in order yet` };

@@ -3,7 +3,7 @@ import { clientBytes, databaseOf, type Key, rawKey } from "../../base/key.js";
 import { type Task, waitFor } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { Commits, Loaded } from "../../executor/transactions/commits.js";
-import { DOUBTFUL, type NameSpan } from "../../replica/group-names.js";
+import { DOUBTFUL, type MemberRange, type NameSpan } from "../../replica/group-names.js";
 import { endOfPrefix } from "../../storage/native/ordered-pages.js";
 import type { Content } from "../../values/content.js";
 import { hasType } from "../../values/key-lists.js";
@@ -20,6 +20,8 @@ export interface RangeHost {
 export interface PageQuery {
   readonly span: NameSpan;
   readonly limit: number;
+  /** The caller wants only so many entries, and has raised the limit to get past dead keys. */
+  readonly needed?: number;
   /** "names" lists keys of all types, and the others only strings. */
   readonly wants: "names" | "versions" | "values";
 }
@@ -28,6 +30,8 @@ export interface KeyVersion {
   readonly key: Key;
   readonly version: number;
   readonly content: Content | null;
+  /** Without a content: the key expires in the second that begins then. 0: never, or unknown. */
+  readonly expiryMs?: number;
 }
 
 export interface RangePage {
@@ -47,10 +51,14 @@ export function restOf(span: NameSpan, bound: string): NameSpan {
 
 /** The span must not be empty. */
 export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery): Task<RangePage | ListProblem> {
-  const { span, limit, wants } = query;
+  const { span, wants } = query;
   const filter = { database: databaseOf(rawKey(span.low)), type: wants === "names" ? undefined : "string" };
-  const names = yield* clusterKeys.namesIn(span, filter, limit);
-  if ("code" in names) return names;
+  const listed = yield* clusterKeys.namesIn(span, filter, query.limit);
+  if ("code" in listed) return listed;
+  const doubtful = listed.keys.filter((_, at) => listed.versions[at] === DOUBTFUL);
+  const dead = yield* clusterKeys.deadAmong(doubtful, filter, "skip");
+  const names = without(listed, dead);
+  const limit = dead.size === 0 ? query.limit : Math.min(query.limit, query.needed ?? Infinity);
   const leastKnown = { names: 0, versions: 1, values: Infinity }[wants];
   const versionAt = (at: number): number => names.versions[at] ?? DOUBTFUL;
   const unread = names.keys.filter((_, at) => at < limit && versionAt(at) < leastKnown);
@@ -68,11 +76,24 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
       bytes += content?.value.length ?? 0;
       if (hasType(filter, content?.kind ?? null)) entries.push({ key, version: stamp, content });
     } else if (state === undefined || (state.code === "CORRUPT" && wants !== "values"))
-      entries.push({ key, version: Math.max(0, versionAt(at)), content: null });
+      entries.push({
+        key,
+        version: Math.max(0, versionAt(at)),
+        content: null,
+        expiryMs: (names.expiries?.[at] ?? 0) * 1000,
+      });
     else if (state.code === "CORRUPT" && entries.length > 0) return endBefore(key);
     else return problemAt(key, state);
   }
   return { entries, rest: names.rest === null ? null : restOf(span, names.rest) };
+}
+
+function without(range: MemberRange, dead: ReadonlySet<Key>): MemberRange {
+  if (dead.size === 0) return range;
+  const { keys, versions, expiries, rest } = range;
+  const kept = keys.map((key) => !dead.has(key));
+  const isKept = (_: unknown, at: number): boolean => kept[at] === true;
+  return { keys: keys.filter(isKept), versions: versions.filter(isKept), expiries: expiries?.filter(isKept), rest };
 }
 
 export function problemAt(key: Key, { code, message }: ListProblem): ListProblem {

@@ -49,6 +49,9 @@ const MUTANTS: readonly NodesMutant[] = [
   },
 ];
 
+/** A run has few keys, so L9 is tried for each doubtful one. */
+const PROBES = () => [around(ClusterKeys, "mostToRead", () => 0)];
+
 export const LISTS: Profile = {
   name: "lists",
   plan: (random) =>
@@ -62,6 +65,7 @@ export const LISTS: Profile = {
     ] as const),
   workload: (world) => new ListWorkload(world, "commands"),
   mustOccur: ["KEYS", "SCAN", "DBSIZE", "RANDOMKEY", "FLUSHDB", "script", "MULTI", "kill", "grow", "replace"],
+  probes: PROBES,
   mutants: MUTANTS,
 };
 
@@ -85,6 +89,12 @@ const RANGE_MUTANTS: readonly NodesMutant[] = [
       const found = yield* namesIn(...all);
       return "code" in found ? found : { ...found, versions: found.versions.map((one) => Math.max(0, one)) };
     }),
+  },
+  {
+    name: "undecided-tombstones-count",
+    rule: "L9",
+    plan: BUSY,
+    apply: around(ClusterKeys, "isDead", (_isDead, [majority, at]) => majority.some(({ marks }) => marks[at] !== "")),
   },
   { name: "watch-ignores-gaps", rule: "L8", plan: CUT, apply: around(PrefixWatch, "onGap", () => undefined) },
   { name: "watch-keeps-deleted-keys", rule: "L8", plan: CUT, apply: around(PrefixWatch, "missingIn", () => []) },
@@ -112,5 +122,6 @@ export const RANGES: Profile = {
     "grow",
     "shrink",
   ],
+  probes: PROBES,
   mutants: RANGE_MUTANTS,
 };
