@@ -76,9 +76,8 @@ import { type Versioned, versionedIn } from "./node/versioned.js";
 import { NodeView, type ViewOptions } from "./node/view.js";
 import type { WaitOptions } from "./node/structures/common.js";
 import { Lifetime } from "./node/lifetime.js";
-import { ShownKeys } from "./node/shown-keys.js";
 import { SingleKeys } from "./node/single-keys.js";
-import { watchHostOf } from "./node/watch-host.js";
+import { prefixWatchesOf, watchHostOf } from "./node/watch-host.js";
 import { type NodeRestoreOptions, restore } from "./node/restore.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions, type Versioned };
@@ -107,12 +106,12 @@ export class PlogNode {
     this.http = replica.http;
     const life = (this.#life = new Lifetime(replica));
     const { reach, clock, feed, maxValueBytes } = replica;
-    const host = { reach, clock, maxValueBytes, nowMs: () => this.now(), shown: new ShownKeys() };
+    const host = { reach, clock, maxValueBytes, nowMs: () => this.now(), shown: prefixWatchesOf(replica, life) };
     this.#calls = new ExecutorCalls({ ...host, ...life.entranceOf("calls") });
     this.#transactionCalls = new ExecutorCalls({ ...host, ...life.entranceOf("transactions") }, this.#calls.turns);
     this.#single = new SingleKeys(replica, life, this.#calls);
     this.#many = new ManyKeys(replica, this.#calls, life.gate);
-    this.#watches = watchHostOf(replica, life, this.#single, this.#many, host.shown);
+    this.#watches = watchHostOf(life, this.#single, this.#many, host.shown);
     this.#locks = new Locks(replica, life, this.#calls, this.#single);
     this.logs = new Logs({
       submit: this.#calls.submit,

@@ -30,7 +30,7 @@ import type { Neighbours } from "./hosts/parts.js";
 import type { Arrival } from "./hosts/trips.js";
 import { Job } from "./job.js";
 import { MAX_RUN_KEYS, MAX_WAITING_CALLS, tooManyKeys } from "./limits.js";
-import { Parking, type Sighting } from "./parking.js";
+import { type KeyWatcher, Parking, type Sighting } from "./parking.js";
 import { RecentStates } from "./recent-states.js";
 import { changesOf, type RunResult } from "./run.js";
 import type { KeyEvent } from "./workspace.js";
@@ -61,8 +61,6 @@ export interface ExecutorParts extends Pick<AttemptParts, "commits" | "pages" | 
 export class Executor {
   /** Gets the keyspace events of each commit. While it is null, none are recorded. */
   onEvents: ((events: readonly KeyEvent[]) => void) | null = null;
-  /** A call may soon wait for this key. If the node does not hold it, somebody should report its changes to `check`. */
-  onWatched: (key: Key) => void = () => undefined;
   /** While it is null, calls cannot list keys. */
   lister: Lister | null = null;
   /** While it is null, this node runs no Redis commands of others. */
@@ -88,7 +86,7 @@ export class Executor {
 
   constructor(parts: ExecutorParts) {
     this.#parts = parts;
-    this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job), onWatched: (key) => this.onWatched(key) });
+    this.#parking = new Parking({ ...parts, wake: (job) => this.#wake(job) });
     this.#queue = new BatchQueue(parts.commits.options);
     this.#deadlines = new Deadlines(parts.clock, parts.requestTicks, {
       reportEvents: this.#reportEvents,
@@ -129,8 +127,9 @@ export class Executor {
     return this.#parts.commits.isEnabled;
   }
 
-  get watchedKeys(): readonly Key[] {
-    return this.#parking.keys;
+  /** From now on, the keys of parked calls are not polled. */
+  watchKeysBy(watcher: KeyWatcher): void {
+    this.#parking.connect(watcher);
   }
 
   /** True while a call that may change the key is under way. */
@@ -182,11 +181,6 @@ export class Executor {
   onChange(key: Key, stamp: number, exists: boolean): void {
     this.#recent.onChange(key, stamp);
     this.#parking.observe(key, stamp, exists);
-  }
-
-  /** The key may have changed. It is read if calls wait for it. */
-  check(key: Key): void {
-    this.#parking.check(key);
   }
 
   /** Refuses all calls that are not in an attempt. */

@@ -1,6 +1,7 @@
 /**
  * Jobs that wait for a change of their keys (C21, C22). A job is registered before its first run, so a change between
- * that run and its parking is not missed. Reports of changes can be lost, so each key is also read once a second.
+ * that run and its parking is not missed. A watcher says when a key may have changed without a report.
+ * While the node has none, each key is read once a second.
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
 import type { Key } from "../base/key.js";
@@ -13,6 +14,17 @@ const POLL_MS = 1000;
  * exists. So one element does not cost a run of every consumer.
  */
 const FIRST_WOKEN = 4;
+
+export interface KeyWaiter {
+  /** The key may have changed. `version` is 0 if it is unknown. */
+  check(key: Key, version: number): void;
+}
+
+/** Lets a waiter check its key after each change that no replica of this node reports. */
+export interface KeyWatcher {
+  add(key: Key, waiter: KeyWaiter): void;
+  delete(key: Key, waiter: KeyWaiter): void;
+}
 
 /** A state of a key, without its value. */
 export interface Sighting {
@@ -34,15 +46,14 @@ export interface ParkingParts {
   readonly clock: Clock;
   readonly commits: Pick<Commits, "load">;
   readonly wake: (job: Job) => void;
-  /** A key has got its first job. */
-  readonly onWatched: (key: Key) => void;
 }
 
-export class Parking {
+export class Parking implements KeyWaiter {
   readonly #parts: ParkingParts;
   readonly #watched = new Map<Key, Watched>();
   readonly #keysOf = new Map<Job, Map<Key, Watched>>();
   readonly #parked = new Set<Job>();
+  #watcher: KeyWatcher | null = null;
   #timer: TimerHandle | null = null;
 
   constructor(parts: ParkingParts) {
@@ -57,8 +68,10 @@ export class Parking {
     return [...this.#keysOf.keys()];
   }
 
-  get keys(): readonly Key[] {
-    return [...this.#watched.keys()];
+  connect(watcher: KeyWatcher): void {
+    this.#watcher = watcher;
+    this.#timer?.cancel();
+    for (const key of this.#watched.keys()) watcher.add(key, this);
   }
 
   has(key: Key): boolean {
@@ -81,7 +94,7 @@ export class Parking {
       own.set(key, watched);
       watched.jobs.set(job, null);
     }
-    this.#timer ??= this.#parts.clock.after(POLL_MS, () => this.#poll());
+    if (this.#watcher === null) this.#timer ??= this.#parts.clock.after(POLL_MS, () => this.#poll());
   }
 
   park(job: Job, seen: ReadonlyMap<Key, Sighting>): void {
@@ -99,8 +112,8 @@ export class Parking {
     this.#parked.delete(job);
     for (const [, watched] of own) watched.jobs.delete(job);
     for (const [key, watched] of own) {
-      if (watched.jobs.size === 0) this.#watched.delete(key);
-      else this.#onReturned(job, watched);
+      if (watched.jobs.size > 0) this.#onReturned(job, watched);
+      else if (this.#watched.delete(key)) this.#watcher?.delete(key, this);
     }
     if (this.#keysOf.size > 0) return;
     this.#timer?.cancel();
@@ -116,10 +129,9 @@ export class Parking {
     this.#wakeOutdated(watched);
   }
 
-  /** The key may have changed. */
-  check(key: Key): void {
+  check(key: Key, version = 0): void {
     const watched = this.#watched.get(key);
-    if (watched === undefined) return;
+    if (watched === undefined || (version > 0 && version <= watched.newest.stamp)) return;
     const isPending = watched.read !== "none";
     watched.read = isPending ? "again" : "pending";
     if (isPending) return;
@@ -141,7 +153,7 @@ export class Parking {
   #watch(key: Key): Watched {
     const watched: Watched = { jobs: new Map(), newest: UNSEEN, quota: FIRST_WOKEN, woken: new Set(), read: "none" };
     this.#watched.set(key, watched);
-    this.#parts.onWatched(key);
+    this.#watcher?.add(key, this);
     return watched;
   }
 

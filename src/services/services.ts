@@ -29,6 +29,7 @@ import { CommandEvents, type CommandEventsHost } from "./notifications/command-e
 import { MessageStreams } from "./notifications/message-streams.js";
 import { Publisher } from "./notifications/publisher.js";
 import { type RemoteChangesHost, RemoteChanges } from "./notifications/remote-changes.js";
+import { WatchedKeys } from "./notifications/watched-keys.js";
 import { Orders } from "./orders/orders.js";
 import { reportAddresses } from "./orders/own-addresses.js";
 import { isReady } from "./monitoring/readiness.js";
@@ -104,6 +105,9 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const changeStreams = new ChangeStreams({ ...background, others, random });
   feed.onVersion = (key, version) => changeStreams.onChange(key, version);
   if (service.flushes !== undefined) service.flushes.onFlush = () => changeStreams.onFlush();
+  const watchedKeys = new WatchedKeys(changeStreams, background.clock);
+  executor.watchKeysBy(watchedKeys);
+  feed.waits?.connect(watchedKeys);
   const messaging = {
     ...{ ...background, random, others, soon: vitals.platform.soon },
     isReachable: (id: string) => service.isReachable(id),
@@ -172,7 +176,6 @@ function connectFeed(host: RemoteChangesHost & CommandEventsHost): RemoteChanges
   feed.onInterest();
   feed.isCommitting = (key) => executor.isBusy(key);
   feed.onChange = changes.onChange.bind(changes);
-  layout.onChange(() => feed.waits?.onLayout());
   layout.onChange(() => host.streams.onLayout());
   return changes;
 }

@@ -6,7 +6,7 @@ import type { Reach, ReachedParts } from "../../executor/reach.js";
 import { callError } from "../errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { KeyTurns } from "./key-turns.js";
-import type { ShownKeys } from "./shown-keys.js";
+import type { PrefixWatches } from "./prefix-watches.js";
 import type { RunOnKey, Waiting } from "./structures/common.js";
 import { abortedBy } from "./watch.js";
 
@@ -25,7 +25,7 @@ export interface CallsHost {
   readonly closed: AbortSignal;
   /** The time of the cluster. Throws a PlogError if it is unknown. */
   readonly nowMs: () => number;
-  readonly shown: ShownKeys;
+  readonly shown: Pick<PrefixWatches, "note">;
 }
 
 export class ExecutorCalls {

@@ -29,6 +29,8 @@ import { readPaged, type Versioned, versionedOf } from "./versioned.js";
 const KEYS_PER_PAGE = 1000;
 /** For how long a new watch can hold listings back. */
 const WATCH_WAIT_MS = 1000;
+/** After a gap, all watches list their keys. Further ones wait. */
+const MOST_WATCH_LISTINGS = 256;
 /** For all watches of the thread. */
 const WATCH_MEMORY = { freeBytes: getHeapStatistics().heap_size_limit / 4 };
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;
@@ -43,6 +45,8 @@ export class ManyKeys implements RangeSource {
   readonly #gate: StartGate;
   /** The spans of the watches that have not begun, and how to wait for each. */
   readonly #starting = new Map<NameSpan, () => Promise<void>>();
+  readonly #waitingListings: (() => void)[] = [];
+  #listings = 0;
 
   constructor(node: ServingNode, calls: ExecutorCalls, gate: StartGate) {
     this.closed = calls.host.closed;
@@ -100,6 +104,7 @@ export class ManyKeys implements RangeSource {
     });
     return {
       clock,
+      wallMs: this.#wallMs,
       memory: WATCH_MEMORY,
       list: (query, done) => void this.#listForWatch(query).then(done),
       read: (keys, done) =>
@@ -112,11 +117,19 @@ export class ManyKeys implements RangeSource {
     };
   }
 
+  readonly #wallMs = (): number => this.#node.service.now().wallMs;
+
   /** Unlike a call, it waits for the start of the node without a limit, and `close` does not wait for it. */
   async #listForWatch(query: PageQuery): Promise<RangePage | ListProblem> {
     while (!this.closed.aborted && !this.#gate.isOpen) await sleep(this.#node.clock, READY_POLL_MS);
+    if (++this.#listings > MOST_WATCH_LISTINGS) await new Promise<void>((resume) => this.#waitingListings.push(resume));
     // Only a simulated node rejects, while it is down.
-    return this.closed.aborted ? DOWN : this.#run((services) => readRange(services, query)).catch(() => DOWN);
+    const page = this.closed.aborted
+      ? DOWN
+      : await this.#run((services) => readRange(services, query)).catch(() => DOWN);
+    this.#listings--;
+    this.#waitingListings.shift()?.();
+    return page;
   }
 
   #call<Page extends object>({ low, high }: NameSpan, work: Work<Page>): Promise<Page> {

@@ -28,6 +28,8 @@ export interface SimulatedSurroundings {
 }
 
 const RETRY_MS = 50;
+/** Waits for changes outlast a restart, but end if the node stays down for so long. */
+const DEAD_WAITS_MS = 10_000;
 const log = pino({ level: "silent" });
 
 export class SimulatedNode implements ServingNode {
@@ -90,6 +92,9 @@ export class SimulatedNode implements ServingNode {
   onKilled(): void {
     this.service.lose();
     this.#services = null;
+    this.clock.after(DEAD_WAITS_MS, () => {
+      if (this.#services === null) this.feed.waits?.readAll();
+    });
   }
 
   isReady(): boolean {

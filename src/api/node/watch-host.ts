@@ -2,24 +2,29 @@
 import { PlogError } from "../../base/plog-error.js";
 import type { Lifetime } from "./lifetime.js";
 import type { ManyKeys } from "./many-keys.js";
+import { PrefixWatches } from "./prefix-watches.js";
 import type { ServingNode } from "./serving.js";
-import type { ShownKeys } from "./shown-keys.js";
 import type { SingleKeys } from "./single-keys.js";
 import type { WatchHost } from "./watch.js";
 
-export function watchHostOf(
-  node: ServingNode,
-  life: Lifetime,
-  single: SingleKeys,
-  many: ManyKeys,
-  shown: ShownKeys,
-): WatchHost {
-  return {
+export function prefixWatchesOf(node: ServingNode, life: Lifetime): PrefixWatches {
+  return new PrefixWatches({
     feed: node.feed,
     clock: node.clock,
     closed: life.closed,
-    shown,
     whyUninformed: () => life.failure ?? (life.gate.isOpen ? whyUninformed(node) : null),
+  });
+}
+
+export function watchHostOf(
+  life: Lifetime,
+  single: SingleKeys,
+  many: ManyKeys,
+  prefixWatches: PrefixWatches,
+): WatchHost {
+  return {
+    closed: life.closed,
+    prefixWatches,
     partsOf: (prefix) => many.watchParts(prefix),
     complete: (found) => many.complete(found),
     read: (key) => single.get(key),

@@ -1,11 +1,9 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
-import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import type { ChangeFeed } from "../../services/notifications/change-feed.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { nameOf } from "./keys.js";
-import type { ShownKeys } from "./shown-keys.js";
+import type { PrefixWatches } from "./prefix-watches.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.js";
 import type { KeyVersion } from "../../services/keys/ranges.js";
@@ -60,20 +58,15 @@ export interface KeysWatch<State = KeyState> extends Watch<State> {
 type Found = Omit<KeyState, "key"> | null;
 
 export interface WatchHost {
-  readonly feed: ChangeFeed;
-  readonly clock: Clock;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
-  /** Why the node learns of no changes now, or null. */
-  whyUninformed(): PlogError | null;
   partsOf(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed">;
-  readonly shown: ShownKeys;
+  readonly prefixWatches: PrefixWatches;
   complete(found: KeyVersion): Promise<Found> | Found;
   read(key: Key): Promise<Found>;
   waitForChange(key: Key, version: number, signal: AbortSignal): Promise<Found>;
 }
 
-const CHECK_MS = 500;
 const ABSENT = { value: null, version: 0, expiresAtMs: undefined } as const;
 
 function stateOf(key: Key, found: Found): KeyState {
@@ -174,8 +167,8 @@ export function watchPrefix(
   initial: boolean,
   signal: AbortSignal | undefined,
 ): KeysWatch {
-  const ended = abortedBy(host.closed, signal);
-  const states = new PrefixStates(host, prefix, { initial }, ended.signal);
+  const ended = abortedBy(signal);
+  const states = new PrefixStates(host, prefix, { initial }, ended);
   const next = (): Promise<KeyState> => states.next();
   forgotten.register(next, ended);
   return Object.assign(watchOf(ended, next), { ready: states.ready });
@@ -191,7 +184,7 @@ class PrefixStates {
   #failure: PlogError | null = null;
   #wake: (() => void) | null = null;
 
-  constructor(host: WatchHost, prefix: Key, options: { readonly initial: boolean }, ended: AbortSignal) {
+  constructor(host: WatchHost, prefix: Key, options: { readonly initial: boolean }, ended: AbortController) {
     let onReady = (): void => undefined;
     let onNever: (error: PlogError) => void = onReady;
     this.ready = new Promise((...settle) => ([onReady, onNever] = settle));
@@ -199,26 +192,18 @@ class PrefixStates {
     const onFailed = ({ code, message }: ListProblem): void => stop(problemError(`${code} ${message}`));
     this.#host = host;
     this.#watch = new PrefixWatch({ ...host.partsOf(prefix), onReady, onFailed }, prefix, options);
-    const unwatch = host.feed.watch(this.#watch);
-    host.shown.watches.add(this.#watch);
-    let timer: TimerHandle | undefined;
-    const stop = (failure: PlogError): void => {
+    const stop = (failure = new PlogError("FAILED", "the watch was closed")): void => {
       this.#failure ??= failure;
       this.#states = [];
       this.#watch.close();
-      unwatch();
-      host.shown.watches.delete(this.#watch);
-      timer?.cancel();
+      host.prefixWatches.delete(prefix, this.#watch);
       onNever(failure);
       this.#wake?.();
     };
-    const check = (): void => {
-      const failure = ended.aborted ? new PlogError("FAILED", "the watch was closed") : host.whyUninformed();
-      if (failure === null) timer = host.clock.after(CHECK_MS, check);
-      else stop(failure);
-    };
-    ended.addEventListener("abort", check);
-    check();
+    ended.signal.addEventListener("abort", () => stop());
+    if (ended.signal.aborted) stop();
+    else
+      host.prefixWatches.add(prefix, this.#watch, (failure) => (failure === undefined ? ended.abort() : stop(failure)));
   }
 
   async next(): Promise<KeyState> {

@@ -43,6 +43,7 @@ const KINDS = [
   "addresses",
   "stand-in",
   "flush-step",
+  "name-keys",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -9,6 +9,8 @@ import type { Loaded } from "../../executor/transactions/commits.js";
 import type { NameSpan } from "../../replica/group-names.js";
 import { entriesIn, type SortedKeys, sortedKeys } from "../../storage/sorted-keys.js";
 import { shownKind } from "../../values/content.js";
+import { NO_EXPIRY } from "../../values/operation.js";
+import { ExpiringKeys } from "./expiring-keys.js";
 import { MOST_NAMES } from "./questions.js";
 import { type KeyVersion, type PageQuery, problemAt, type RangePage, spanOfPrefix } from "./ranges.js";
 
@@ -16,6 +18,8 @@ import { type KeyVersion, type PageQuery, problemAt, type RangePage, spanOfPrefi
 const [MAX_UNREAD_KEYS, MAX_UNREAD_BYTES] = [100_000, 16 << 20];
 /** What a remembered version takes besides the name. */
 const KNOWN_BYTES = 64;
+/** The same for its expiry time. */
+const EXPIRY_BYTES = 96;
 /** Noted for a key of which the caller may have an older state. It equals no version. */
 const UNSURE = -Infinity;
 /** Noted for a key of which the caller has only the name. It may hold no string. */
@@ -37,6 +41,8 @@ const TOO_MANY: ListProblem = {
 /** No callback runs during the call that got it. */
 export interface PrefixWatchHost {
   readonly clock: Clock;
+  /** The time of the cluster. Default: that of the clock. */
+  readonly wallMs?: () => number;
   /** For the versions that all watches remember. */
   readonly memory: { freeBytes: number };
   list(query: PageQuery, done: (page: RangePage | ListProblem) => void): void;
@@ -59,6 +65,8 @@ export class PrefixWatch {
   /** The version that the caller has got; negative for one from the start. Null: they were too many. */
   #known: SortedKeys<number> | null = sortedKeys();
   #knownBytes = 0;
+  /** Those of them that have an expiry time. Null until there is one. */
+  #expiring: ExpiringKeys | null = null;
   /** Keys that have changed, in the order of their first report. */
   readonly #reported = new Set<Key>();
   #reportedBytes = 0;
@@ -227,6 +235,8 @@ export class PrefixWatch {
       else if (known === UNSURE && this.#isNoting && !this.#hadGap) continue;
       else if (known === undefined || Math.abs(known) !== version) this.#suspects.add(key);
     }
+    for (const { key, content, expiryMs = NO_EXPIRY } of entries)
+      if (this.#expiring?.has(key) !== true) this.#noteExpiry(key, content?.expiryMs ?? expiryMs);
     for (const key of this.missingIn({ ...span, high: rest?.low ?? span.high }, entries)) this.#suspects.add(key);
     this.#unlisted.splice(0, 1, ...(rest === null ? [] : [rest]));
     if (this.#known === null && this.#isNoting) [this.#unlisted, this.#hasGap] = [[], false];
@@ -254,7 +264,25 @@ export class PrefixWatch {
     if (this.#host.memory.freeBytes < 0) this.#forgetAll();
   }
 
+  /** Only for a key that is known. */
+  #noteExpiry(key: Key, expiryMs: number): void {
+    const { clock, wallMs = () => clock.wallMs() } = this.#host;
+    const expires = expiryMs !== NO_EXPIRY && this.#known?.has(key) === true;
+    if (expires) this.#expiring ??= new ExpiringKeys(clock, wallMs, (due) => this.#onExpiryDue(due));
+    const sizeBefore = this.#expiring?.size ?? 0;
+    this.#expiring?.set(key, expires ? expiryMs : NO_EXPIRY);
+    this.#count(((this.#expiring?.size ?? 0) - sizeBefore) * (key.length + EXPIRY_BYTES));
+    if (expires && this.#host.memory.freeBytes < 0) this.#forgetAll();
+  }
+
+  #onExpiryDue(key: Key): void {
+    this.#count(-key.length - EXPIRY_BYTES);
+    this.#suspects.add(key);
+    this.#schedule();
+  }
+
   #forgetAll(): void {
+    this.#expiring?.clear();
     this.#known = null;
     this.#count(-this.#knownBytes);
   }
@@ -295,8 +323,10 @@ export class PrefixWatch {
     for (const [at, key] of keys.entries()) {
       const loaded = first[at];
       if (loaded === undefined) break;
-      if (loaded.status === "ok") states.push(...this.#newsOf(key, loaded, reading.get(key) === true));
-      else if (PASSING.includes(loaded.code)) refused.push(key);
+      if (loaded.status === "ok") {
+        states.push(...this.#newsOf(key, loaded, reading.get(key) === true));
+        this.#noteExpiry(key, loaded.content?.expiryMs ?? NO_EXPIRY);
+      } else if (PASSING.includes(loaded.code)) refused.push(key);
       else {
         this.#fail(problemAt(key, loaded));
         return;

@@ -22,8 +22,17 @@ const MAX_WAITING_BYTES = 512 << 10;
 const CHANGE_BYTES = 16;
 
 /** The polls of a stream count from 0. A follower begins a new stream for other groups. */
-const pollShape = z.object({ stream: z.number(), number: z.int(), groups: z.array(z.int()) });
+const pollShape = z.object({
+  stream: z.number(),
+  number: z.int(),
+  groups: z.array(z.int()),
+  /** The follower wants only the keys that it names. Releases before 0.9.0 ignore this, and report all. */
+  isFiltered: z.boolean().optional(),
+});
 export type Poll = z.infer<typeof pollShape>;
+
+const namingShape = z.object({ stream: z.number(), add: z.array(keyShape), drop: z.array(keyShape) });
+export type Naming = z.infer<typeof namingShape>;
 
 export const changesShape = z.object({
   isGap: z.boolean(),
@@ -34,6 +43,8 @@ export const changesShape = z.object({
   whole: z.array(z.int()),
   /** The last poll that the node has answered. Missing before version 0.5.0, whose nodes do not know "catch-up". */
   answered: z.int().optional(),
+  /** The source reports only named keys. It has none of them at its first answer. */
+  filter: z.enum(["new", "known"]).optional(),
 });
 export type Changes = z.infer<typeof changesShape>;
 export type Standing = Pick<Changes, "voting" | "whole">;
@@ -49,6 +60,9 @@ export interface StreamsHost {
 
 interface Follower extends Pick<Changes, "isGap" | "changes"> {
   readonly groups: readonly number[];
+  /** Null: it wants all keys of the groups. */
+  readonly keys: Set<Key> | null;
+  hasAnswer: boolean;
   number: number;
   answered: number;
   bytes: number;
@@ -82,20 +96,33 @@ export class ChangeSource {
       const follower = this.#followers.get(decodeMessage(z.number(), request) ?? -1);
       answer(follower === undefined ? encodeMessage(null) : this.#takeNews(follower));
     });
+    host.calls.handle("name-keys", (request, { answer }) => {
+      const naming = decodeMessage(namingShape, request);
+      const keys = this.#followers.get(naming?.stream ?? -1)?.keys ?? null;
+      for (const key of naming?.drop ?? []) keys?.delete(key);
+      for (const key of naming?.add ?? []) keys?.add(key);
+      answer(encodeMessage(keys !== null));
+    });
     host.clock.after(WATCH_MS, this.#watch);
   }
 
   /** A replica of this node has learned of a change. */
   onChange(key: Key, version: number): void {
     if (this.#followers.size === 0) return;
-    const group = this.#host.layout.groupOf(key);
-    for (const follower of this.#followers.values())
-      if (follower.groups.includes(group)) this.#add(follower, key, version);
+    let group: number | undefined;
+    for (const follower of this.#followers.values()) {
+      const { keys, groups } = follower;
+      if (
+        keys === null ? groups.length > 0 && groups.includes((group ??= this.#host.layout.groupOf(key))) : keys.has(key)
+      )
+        this.#add(follower, key, version);
+    }
   }
 
   /** This node is about to acknowledge a write. */
   onWritten(key: Key, version: number): void {
-    if (this.#followers.size > 0) for (const follower of this.#followers.values()) this.#add(follower, key, version);
+    if (this.#followers.size === 0) return;
+    for (const follower of this.#followers.values()) if (follower.keys === null) this.#add(follower, key, version);
   }
 
   #add(follower: Follower, key: Key, version: number): void {
@@ -103,7 +130,9 @@ export class ChangeSource {
     follower.changes.push([key, version]);
     follower.bytes += key.length + CHANGE_BYTES;
     follower.isGap = follower.bytes > MAX_WAITING_BYTES;
-    this.#sendSoon();
+    // A named key has a waiter.
+    if (follower.keys === null) this.#sendSoon();
+    else if (follower.changes.length === 1) this.#host.clock.defer(() => this.#sendIfNews(follower));
   }
 
   /** Keys may have changed without a report. */
@@ -145,15 +174,26 @@ export class ChangeSource {
     this.reportGap();
   }
 
-  #onPoll({ stream, number, groups }: Poll, answer: Follower["answer"]): void {
+  #onPoll({ stream, number, groups, isFiltered = false }: Poll, answer: Follower["answer"]): void {
     if (this.#beat === null) this.#onBeat();
-    const fresh = { groups, number, answered: -1, isGap: true, changes: [], bytes: 0, polledTick: 0, answer };
-    const follower: Follower = this.#followers.get(stream) ?? fresh;
+    const follower: Follower = this.#followers.get(stream) ?? {
+      groups,
+      keys: isFiltered ? new Set() : null,
+      hasAnswer: false,
+      number,
+      answered: -1,
+      isGap: true,
+      changes: [],
+      bytes: 0,
+      polledTick: 0,
+      answer,
+    };
     this.#followers.set(stream, follower);
     follower.isGap ||= number !== follower.number + 1;
     Object.assign(follower, { number, answer, polledTick: this.#host.clock.tick() });
     // Changes are noted only from the first answer on.
-    if (follower === fresh) this.#send(follower);
+    if (!follower.hasAnswer) this.#send(follower);
+    else if (follower.keys !== null) this.#sendIfNews(follower);
     else if (follower.isGap || follower.changes.length > 0) this.#sendSoon();
   }
 
@@ -173,9 +213,12 @@ export class ChangeSource {
 
   readonly #sendNews = (): void => {
     this.#gathering = null;
-    for (const follower of this.#followers.values())
-      if (follower.isGap || follower.changes.length > 0) this.#send(follower);
+    for (const follower of this.#followers.values()) this.#sendIfNews(follower);
   };
+
+  #sendIfNews(follower: Follower): void {
+    if (follower.isGap || follower.changes.length > 0) this.#send(follower);
+  }
 
   #send(follower: Follower): void {
     const { answer, number } = follower;
@@ -185,8 +228,15 @@ export class ChangeSource {
   }
 
   #takeNews(follower: Follower): Uint8Array {
-    const { isGap, changes, answered } = follower;
-    Object.assign(follower, { isGap: false, changes: [], bytes: 0 });
-    return encodeMessage({ isGap, changes: isGap ? [] : changes, answered, ...this.standing } satisfies Changes);
+    const { isGap, changes, answered, keys, hasAnswer } = follower;
+    const filter = keys === null ? undefined : hasAnswer ? "known" : "new";
+    Object.assign(follower, { isGap: false, changes: [], bytes: 0, hasAnswer: true });
+    return encodeMessage({
+      isGap,
+      changes: isGap ? [] : changes,
+      answered,
+      filter,
+      ...this.standing,
+    } satisfies Changes);
   }
 }

@@ -4,12 +4,24 @@
  * A replica that hears from all members of its group learns every change, so one such source is enough. Otherwise all members
  * are sources: a majority has accepted each change, so one of any majority learns of it, or has had an interruption. With
  * fewer sources than that, gaps follow each other. Every node is polled, because a sender alone knows what it has dropped.
+ *
+ * While this node waits only for single keys, it names these, and the sources report no others (C22).
  */
+import { z } from "zod";
 import type { TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { decodeMessage, encodeMessage } from "../common/node-message.js";
-import { BEAT_MS, ChangeSource, changesShape, type Poll, type Standing, type StreamsHost } from "./change-source.js";
+import {
+  BEAT_MS,
+  type Changes,
+  ChangeSource,
+  changesShape,
+  type Poll,
+  type Standing,
+  type StreamsHost,
+} from "./change-source.js";
+import { StreamFilter } from "./stream-filter.js";
 
 const SILENCE_MS = 1000;
 /** Messages wait at most so long for the changes of a node. */
@@ -27,6 +39,11 @@ export interface ChangeReceiver {
   beforeMessages?(): void;
 }
 
+/** It gets only the reports of other nodes. */
+export interface KeyReceiver extends Pick<ChangeReceiver, "onChange" | "onGap"> {
+  readonly keys: Iterable<Key>;
+}
+
 interface Host extends StreamsHost {
   readonly nodeId: string;
   readonly others: () => readonly string[];
@@ -37,6 +54,9 @@ export class ChangeStreams {
   readonly source: ChangeSource;
   readonly #host: Host;
   readonly #receivers = new Set<ChangeReceiver>();
+  #keyReceiver: KeyReceiver | null = null;
+  /** For the nodes that filter their present stream. */
+  readonly #filters = new Map<string, StreamFilter>();
   /** The open poll at each node. */
   readonly #polls = new Map<string, Poll>();
   /** Null: the node has not answered its last poll. */
@@ -52,6 +72,9 @@ export class ChangeStreams {
     this.#host = host;
     this.source = new ChangeSource(host);
     this.source.onGap = () => this.#onGap();
+    host.layout.onChange(() => {
+      for (const key of this.#keyReceiver?.keys ?? []) this.#name(key);
+    });
   }
 
   /** A replica of this node has learned of a change. */
@@ -70,7 +93,15 @@ export class ChangeStreams {
     if (this.#receivers.size > 0) for (const receiver of this.#receivers) receiver.onChange(key, version);
   }
 
+  #onReported(changes: Changes["changes"] = []): void {
+    for (const [key, version] of changes) {
+      this.#tell(key, version);
+      this.#keyReceiver?.onChange(key, version);
+    }
+  }
+
   #onGap(): void {
+    this.#keyReceiver?.onGap();
     for (const receiver of this.#receivers) receiver.onGap();
   }
 
@@ -82,14 +113,65 @@ export class ChangeStreams {
   follow(receiver: ChangeReceiver, onBegun: () => void): void {
     const isFirst = this.#receivers.size === 0;
     this.#receivers.add(receiver);
-    if (isFirst) this.#onBeat();
+    if (isFirst && this.#timer === null) this.#onBeat();
+    else if (isFirst) this.#chooseSources(); // the streams were filtered
     this.#starting.push(onBegun);
     this.#checkBegun();
   }
 
   stop(receiver: ChangeReceiver): void {
-    if (!this.#receivers.delete(receiver) || this.#receivers.size > 0) return;
+    if (this.#receivers.delete(receiver)) this.#stopIfUnused();
+  }
+
+  /** The receiver has got a further key. Each later change of it is reported, or a gap or the version 0 follows it. */
+  addKey(key: Key, receiver: KeyReceiver): void {
+    this.#keyReceiver = receiver;
+    if (this.#timer === null) this.#onBeat();
+    else this.#name(key);
+  }
+
+  deleteKey(key: Key): void {
+    for (const filter of this.#filters.values()) filter.delete(key);
+  }
+
+  stopKeys(): void {
+    this.#keyReceiver = null;
+    this.#stopIfUnused();
+  }
+
+  #name(key: Key): void {
+    if (this.#filters.size === 0) return;
+    const group = this.#host.layout.groupOf(key);
+    for (const [node, filter] of this.#filters) if (this.#polls.get(node)?.groups.includes(group)) filter.add(key);
+  }
+
+  #beginFilter(node: string, { stream, groups }: Poll): void {
+    const { calls, clock, layout } = this.#host;
+    const filter: StreamFilter = new StreamFilter({
+      clock,
+      send: (naming, done) =>
+        calls.ask("name-keys", [node], encodeMessage({ stream, ...naming }), SILENCE_MS, (answers) => {
+          const bytes = answers.get(node);
+          if (this.#filters.get(node) === filter)
+            done(bytes !== undefined && decodeMessage(z.boolean(), bytes) === true);
+        }),
+      onNamed: (key) => this.#keyReceiver?.onChange(key, 0),
+      onFailed: () => this.#endPoll(node), // the next beat begins a new stream, and that begins with a gap
+    });
+    this.#filters.set(node, filter);
+    for (const key of this.#keyReceiver?.keys ?? []) if (groups.includes(layout.groupOf(key))) filter.add(key);
+  }
+
+  #endPoll(node: string): void {
+    this.#polls.delete(node);
+    this.#filters.delete(node);
+  }
+
+  #stopIfUnused(): void {
+    if (this.#receivers.size > 0 || this.#keyReceiver !== null) return;
     this.#timer?.cancel();
+    this.#timer = null;
+    this.#filters.clear();
     this.#polls.clear();
     this.#standings.clear();
     this.#prompt.clear();
@@ -129,7 +211,7 @@ export class ChangeStreams {
         // Otherwise the answer to a poll is still under way, or lost.
         const isWhole = poll?.stream === stream && (answer?.answered ?? poll.number) < poll.number;
         if (!isWhole || answer?.isGap === true) this.#onGap();
-        for (const [key, version] of answer?.changes ?? []) this.#tell(key, version);
+        this.#onReported(answer?.changes);
         onDone();
       });
     }
@@ -147,6 +229,7 @@ export class ChangeStreams {
     this.#timer = clock.after(BEAT_MS, () => this.#onBeat());
     this.source.examine();
     this.#chooseSources();
+    for (const filter of this.#filters.values()) filter.flush();
     const isCovered = layout.ranges.every(({ group }) => {
       const members = layout.membersOf(group);
       return (
@@ -172,10 +255,13 @@ export class ChangeStreams {
       const sources = !isWhole ? members : members.includes(nodeId) ? [] : members.slice(0, 1);
       for (const node of sources) wanted.get(node)?.push(number);
     }
-    for (const node of this.#polls.keys()) if (!wanted.has(node)) this.#polls.delete(node);
+    for (const node of this.#polls.keys()) if (!wanted.has(node)) this.#endPoll(node);
+    const isFiltered = this.#receivers.size === 0;
     for (const [node, groups] of wanted) {
-      if (this.#polls.get(node)?.groups.join() !== groups.join())
-        this.#poll(node, { stream: random(), number: 0, groups });
+      const poll = this.#polls.get(node);
+      if (poll?.groups.join() === groups.join() && poll.isFiltered === isFiltered) continue;
+      this.#filters.delete(node);
+      this.#poll(node, { stream: random(), number: 0, groups, isFiltered });
     }
   }
 
@@ -190,9 +276,14 @@ export class ChangeStreams {
       if (answer?.answered === undefined) this.#prompt.delete(node);
       else this.#prompt.add(node);
       if (isGap) this.#onGap();
-      for (const [key, version] of answer?.changes ?? []) this.#tell(key, version);
-      if (answer === null) this.#polls.delete(node);
-      else this.#poll(node, { ...poll, number: poll.number + 1 });
+      this.#onReported(answer?.changes);
+      if (this.#polls.get(node) !== poll) return; // a receiver has ended the stream
+      // A source that has forgotten the stream has lost its names.
+      if (answer === null || (answer.filter === "new" && poll.number > 0)) this.#endPoll(node);
+      else {
+        if (answer.filter === "new" && poll.groups.length > 0) this.#beginFilter(node, poll);
+        this.#poll(node, { ...poll, number: poll.number + 1 });
+      }
       this.#checkBegun();
     });
   }

@@ -2,26 +2,23 @@
  * Waits until a key has another version than the one the caller saw last. The answer is the result of a strong read.
  * Intermediate versions are not reported. A caller can continue at any node, because only the version is needed.
  *
- * The key is read when this node learns of a change or when the key's deadline passes. It is also read periodically,
- * because the node can miss changes: it was disconnected, or a commit notice was lost.
+ * The key is read when this node learns of a change, when it may have missed one (watched-keys.ts), and when the key's
+ * deadline passes.
  */
 import type { Key } from "../../base/key.js";
+import type { KeyWaiter, KeyWatcher } from "../../executor/parking.js";
 import type { ServedKeys } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import type { TimerHandle, Clock } from "../../base/clock.js";
+import { ExpiringKeys } from "../keys/expiring-keys.js";
 
 /** Most waits at one node. */
-const MAX_WAITS = 10_000;
-/** Time between periodic reads. */
-const POLL_MS = 10_000;
-/**
- * Time between periodic reads of keys of other groups. It is shorter, because this node does not learn of their
- * changes.
- */
-const POLL_ELSEWHERE_MS = 250;
-/** Clocks differ, so the key is read this long after its deadline. */
-const EXPIRY_SLACK_MS = 20;
+const MAX_WAITS = 100_000;
+/** After a gap, all keys are read. Further ones wait. */
+const MAX_READS = 1024;
+/** Waits that nobody wants any more are dropped this often. */
+const SWEEP_MS = 10_000;
 
 type Answer = Extract<ReadOutcome, { status: "ok" }>;
 
@@ -51,17 +48,26 @@ interface Watched {
   timer: TimerHandle | null;
 }
 
-export class KeyWaits implements ReplySink {
+export class KeyWaits implements ReplySink, KeyWaiter {
   readonly #service: ServedKeys;
   readonly #clock: Clock;
   readonly #byKey = new Map<Key, Watched>();
   readonly #reads = new Map<number, Watched>();
+  readonly #unread = new Set<Watched>();
+  readonly #expiring: ExpiringKeys;
+  #watcher: KeyWatcher | null = null;
+  #sweepTimer: TimerHandle | null = null;
   #waiting = 0;
   #lastTag = 0;
 
   constructor(service: ServedKeys, clock: Clock) {
     this.#clock = clock;
     this.#service = service;
+    this.#expiring = new ExpiringKeys(
+      clock,
+      () => service.now().wallMs,
+      (key) => this.check(key, 0),
+    );
   }
 
   get waiting(): number {
@@ -88,9 +94,11 @@ export class KeyWaits implements ReplySink {
     if (watched === undefined) {
       watched = { key, waits: new Set(), reading: null, readAgain: false, timer: null };
       this.#byKey.set(key, watched);
+      this.#watcher?.add(key, this);
     }
     watched.waits.add(wait);
     this.#waiting++;
+    this.#sweepTimer ??= this.#clock.after(SWEEP_MS, this.#sweep);
     this.#read(watched);
     return wait;
   }
@@ -108,6 +116,12 @@ export class KeyWaits implements ReplySink {
     });
   }
 
+  /** A simulated node has a new watcher after each start. */
+  connect(watcher: KeyWatcher): void {
+    this.#watcher = watcher;
+    for (const key of this.#byKey.keys()) watcher.add(key, this);
+  }
+
   /** Called by the node during a turn. A read that begins here runs in the next turn. */
   onChange(key: Key, version: number, live: boolean): void {
     const watched = this.#byKey.size === 0 ? undefined : this.#byKey.get(key);
@@ -116,12 +130,10 @@ export class KeyWaits implements ReplySink {
     if ([...watched.waits].some((wait) => wait.version !== present)) this.#read(watched);
   }
 
-  /**
-   * Called when the layout changes. Keys may have moved to other nodes, and this node no longer learns of their
-   * changes. So it reads these keys now.
-   */
-  onLayout(): void {
-    for (const watched of [...this.#byKey.values()]) if (!this.#service.holds(watched.key)) this.#read(watched);
+  check(key: Key, version: number): void {
+    const watched = this.#byKey.get(key);
+    if (watched === undefined) return;
+    if (version === 0 || [...watched.waits].some((wait) => wait.version !== version)) this.#read(watched);
   }
 
   /** Reads all keys now. */
@@ -133,6 +145,10 @@ export class KeyWaits implements ReplySink {
     const watched = this.#reads.get(tag);
     this.#reads.delete(tag);
     if (watched === undefined) return;
+    for (const next of this.#unread) {
+      if (this.#reads.size >= MAX_READS) break;
+      this.#read(next);
+    }
     const waits = watched.reading ?? new Set();
     watched.reading = null;
     const nowMs = this.#clock.microseconds() / 1000;
@@ -163,6 +179,11 @@ export class KeyWaits implements ReplySink {
     }
     watched.timer?.cancel();
     watched.timer = null;
+    if (this.#reads.size >= MAX_READS) {
+      this.#unread.add(watched);
+      return;
+    }
+    this.#unread.delete(watched);
     watched.reading = new Set(watched.waits);
     watched.readAgain = false;
     const tag = ++this.#lastTag;
@@ -170,20 +191,20 @@ export class KeyWaits implements ReplySink {
     this.#service.read(watched.key, this, tag);
   }
 
-  /** Schedules the next read: at the first timeout, at the key's deadline or after the polling interval. */
+  /** Schedules the next read: at the first timeout, or at the key's deadline. */
   #scheduleRead(watched: Watched, { found, expiryMs }: Answer): void {
-    const nowMs = this.#clock.microseconds() / 1000;
-    let delayMs = this.#service.holds(watched.key) ? POLL_MS : POLL_ELSEWHERE_MS;
-    for (const { untilMs } of watched.waits) delayMs = Math.min(delayMs, untilMs - nowMs);
-    // A value can outlive its time for long (P25). Its reads then become rarer.
-    if (found && expiryMs !== NO_EXPIRY)
-      delayMs = Math.min(delayMs, Math.abs(expiryMs - this.#service.now().wallMs + EXPIRY_SLACK_MS));
-    watched.timer = this.#clock.after(Math.max(1, delayMs), () => {
-      watched.timer = null;
-      for (const wait of [...watched.waits]) if (!wait.isWanted()) this.#end(wait);
-      if (watched.waits.size > 0) this.#read(watched);
-    });
+    this.#expiring.set(watched.key, found ? expiryMs : NO_EXPIRY);
+    let firstMs = Infinity;
+    for (const { untilMs } of watched.waits) firstMs = Math.min(firstMs, untilMs);
+    if (firstMs === Infinity) return;
+    const delayMs = Math.max(1, firstMs - this.#clock.microseconds() / 1000);
+    watched.timer = this.#clock.after(delayMs, () => this.#read(watched));
   }
+
+  readonly #sweep = (): void => {
+    this.#sweepTimer = this.#clock.after(SWEEP_MS, this.#sweep);
+    for (const { waits } of this.#byKey.values()) for (const wait of waits) if (!wait.isWanted()) this.#end(wait);
+  };
 
   #finish(wait: Wait, outcome: WaitOutcome): void {
     if (this.#end(wait)) wait.done(outcome);
@@ -197,6 +218,12 @@ export class KeyWaits implements ReplySink {
     if (watched.waits.size > 0) return true;
     watched.timer?.cancel();
     this.#byKey.delete(wait.key);
+    this.#unread.delete(watched);
+    this.#expiring.set(wait.key, NO_EXPIRY);
+    this.#watcher?.delete(wait.key, this);
+    if (this.#waiting > 0) return true;
+    this.#sweepTimer?.cancel();
+    this.#sweepTimer = null;
     return true;
   }
 }

@@ -5,14 +5,13 @@
  * watch has expired or moves to another member, changes may have been missed. None is reported twice. A member that
  * stops as planned keeps reporting until the next one has begun, and the versions of keys show what both have reported.
  *
- * For blocked clients, a watch names only the keys that they wait for (C22).
+ * Releases before 0.9.0 also send watches of single keys, for their blocked clients.
  */
 import { z } from "zod";
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import type { Key } from "../../base/key.js";
 import type { KnownMap } from "../../node/index.js";
-import type { Executor } from "../../executor/executor.js";
 import type { NodeCalls } from "../common/node-calls.js";
 import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
 import type { ChangeFeed } from "./change-feed.js";
@@ -25,7 +24,6 @@ const WATCH_MS = 10_000;
 const OVERLAP_MS = 200;
 /** At least so many of the keys that have changed last are remembered with their versions. */
 const RECENT_KEYS = 4096;
-const KEYS_PER_WATCH = 64;
 const SILENCE_MS = 1000;
 /** A report is sent before the end of the turn when its names have this size. */
 const REPORT_BYTES = 256 << 10;
@@ -65,7 +63,6 @@ export interface RemoteChangesHost {
   readonly streams: MessageStreams;
   readonly clock: Clock;
   readonly feed: ChangeFeed;
-  readonly executor: Pick<Executor, "onWatched" | "watchedKeys" | "check">;
   readonly layout: KnownMap;
   readonly nodeId: string;
   /** The number of hops to a node. */
@@ -78,8 +75,6 @@ export class RemoteChanges {
   readonly #sources = new Map<number, string[]>();
   /** By group and node. */
   readonly #watchers = new Map<number, Map<string, Watcher>>();
-  /** The keys that were named in a watch since the last renewal. */
-  readonly #named = new Set<Key>();
   /** For each group, the member that has last taken a watch of all its keys. */
   readonly #watched = new Map<number, string>();
   /** For each group, the member that stops and still reports. */
@@ -91,7 +86,7 @@ export class RemoteChanges {
 
   constructor(host: RemoteChangesHost) {
     this.#host = host;
-    const { calls, streams, layout, executor } = host;
+    const { calls, streams, layout } = host;
     this.#findSources();
     layout.onChange(() => {
       this.#findSources();
@@ -111,10 +106,8 @@ export class RemoteChanges {
     streams.handle("changes", (request) => {
       const report = decodeMessage(reportShape, request);
       if (report !== null) this.#onReport(report);
-      for (const [key] of report?.changes ?? []) executor.check(key);
       return 0;
     });
-    executor.onWatched = (key) => this.#watchKeys([key], () => executor.check(key));
   }
 
   #onReport({ node, group, changes, details, versions }: ChangeReport): void {
@@ -195,12 +188,10 @@ export class RemoteChanges {
   watchAll(): void {
     this.#timer?.cancel();
     this.#timer = null;
-    this.#named.clear();
     this.#dropExpired();
-    const { feed, executor } = this.#host;
+    const { feed } = this.#host;
     if (feed.wantsAllChanges) for (const group of this.#sources.keys()) this.#watch({ group }, () => undefined);
     else this.#watched.clear();
-    this.#watchKeys(executor.watchedKeys, () => undefined);
     if (this.#watchers.size > 0) this.#renewLater();
   }
 
@@ -212,17 +203,7 @@ export class RemoteChanges {
     return this.#host.layout.bySlot[slotOfName(key)]?.number ?? -1;
   }
 
-  /** Changes before `onBegun` are not reported. */
-  #watchKeys(all: readonly Key[], onBegun: () => void): void {
-    const unnamed = all.filter((key) => !this.#named.has(key)).map((key) => ({ key, group: this.#groupOf(key) }));
-    for (const group of this.#sources.keys()) {
-      const keys = unnamed.filter((one) => one.group === group).map(({ key }) => key);
-      for (const key of keys) this.#named.add(key);
-      while (keys.length > 0) this.#watch({ group, keys: keys.splice(-KEYS_PER_WATCH) }, onBegun);
-    }
-  }
-
-  #watch(what: Omit<z.infer<typeof watchShape>, "node">, onBegun: () => void, tries = 0): void {
+  #watch(what: { readonly group: number }, onBegun: () => void, tries = 0): void {
     const members = this.#sources.get(what.group) ?? [];
     const [member] = members;
     if (member === undefined || tries === members.length) return;
@@ -231,9 +212,9 @@ export class RemoteChanges {
     calls.ask("watch", [member], encodeMessage({ node: nodeId, ...what }), SILENCE_MS, (answers) => {
       const answer = answers.get(member);
       // A renewal has crossed the move of its watch.
-      if (what.keys === undefined && members[0] !== member && this.#former.get(what.group) === member) return;
+      if (members[0] !== member && this.#former.get(what.group) === member) return;
       if (answer !== undefined && answer.length > 0) {
-        if (what.keys === undefined) this.#onWatching(what.group, member, answer);
+        this.#onWatching(what.group, member, answer);
         onBegun();
       } else {
         // Another watch may have moved on already.

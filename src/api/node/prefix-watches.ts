@@ -1,0 +1,75 @@
+/** All watches of prefixes at one node. A key costs only those that it concerns, and an idle one has no timer or listener. */
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import type { PlogError } from "../../base/plog-error.js";
+import { PrefixTree } from "../../services/keys/prefix-tree.js";
+import type { PrefixWatch } from "../../services/keys/prefix-watch.js";
+import type { ChangeFeed } from "../../services/notifications/change-feed.js";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
+
+const CHECK_MS = 500;
+
+export interface PrefixWatchesHost {
+  readonly feed: ChangeFeed;
+  readonly clock: Clock;
+  /** Aborted when the node is closed. */
+  readonly closed: AbortSignal;
+  /** Why the node learns of no changes now, or null. */
+  whyUninformed(): PlogError | null;
+}
+
+/** Without a failure, the node was closed. It must lead to `delete`. */
+type End = (failure?: PlogError) => void;
+
+export class PrefixWatches implements ChangeReceiver {
+  readonly #host: PrefixWatchesHost;
+  readonly #byPrefix = new PrefixTree<PrefixWatch>();
+  readonly #all = new Map<PrefixWatch, End>();
+  #following: { timer: TimerHandle; readonly unwatch: () => void } | null = null;
+
+  constructor(host: PrefixWatchesHost) {
+    this.#host = host;
+    host.closed.addEventListener("abort", () => {
+      for (const end of this.#all.values()) end();
+    });
+  }
+
+  add(prefix: Key, watch: PrefixWatch, end: End): void {
+    const { feed, clock } = this.#host;
+    this.#byPrefix.add(prefix, watch);
+    this.#all.set(watch, end);
+    this.#following ??= { timer: clock.after(CHECK_MS, this.#check), unwatch: feed.watch(this) };
+    const failure = this.#host.whyUninformed();
+    if (failure !== null) end(failure);
+  }
+
+  delete(prefix: Key, watch: PrefixWatch): void {
+    this.#byPrefix.delete(prefix, watch);
+    if (!this.#all.delete(watch) || this.#all.size > 0) return;
+    this.#following?.timer.cancel();
+    this.#following?.unwatch();
+    this.#following = null;
+  }
+
+  onChange(key: Key, version: number): void {
+    for (const watch of this.#byPrefix.find(key)) watch.onChange(key, version);
+  }
+
+  onGap(): void {
+    for (const watch of this.#all.keys()) watch.onGap();
+  }
+
+  /**
+   * Another call of the node has found or written the key, and its caller may keep it (L8). Without a version, it is a
+   * string of any version. 0: the key may have any type.
+   */
+  note(key: Key, version = Infinity): void {
+    if (this.#all.size > 0) for (const watch of this.#byPrefix.find(key)) watch.onShown(key, version);
+  }
+
+  readonly #check = (): void => {
+    const failure = this.#host.whyUninformed();
+    if (failure !== null) for (const end of this.#all.values()) end(failure);
+    if (this.#following !== null) this.#following.timer = this.#host.clock.after(CHECK_MS, this.#check);
+  };
+}
