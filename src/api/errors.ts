@@ -1,6 +1,6 @@
 /** Converts outcomes of the node to PlogErrors. The codes of the consensus core are also codes of the API. */
 import { unreachable } from "../base/assert.js";
-import { PlogError, type WriteDoubt } from "../base/plog-error.js";
+import { PlogError, PROBLEM_CODES, type WriteDoubt } from "../base/plog-error.js";
 import { type CallFailure, NeedsUpgrade } from "../executor/call.js";
 import { OpenError } from "../services/common/open-error.js";
 import { LimitError, WrongKind } from "../values/errors.js";
@@ -89,18 +89,6 @@ export function asPlogError(error: unknown): unknown {
 export function closedError(outcome?: WriteDoubt): PlogError {
   return new PlogError("FAILED", "the node was closed", outcome);
 }
-
-/** The refusals for a reason of the cluster. */
-export const PROBLEM_CODES = [
-  "NOQUORUM",
-  "BUSY",
-  "LOADING",
-  "CORRUPT",
-  "DISKFULL",
-  "OOM",
-  "ELSEWHERE",
-  "FAILED",
-] as const;
 
 /** `problem`: an error as the server replies it, with its code as the first word. */
 export function problemError(problem: string): PlogError {

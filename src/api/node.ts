@@ -53,7 +53,7 @@ import { NodeHash } from "./node/structures/hash.js";
 import { NodeList } from "./node/structures/list.js";
 import { NodeSet } from "./node/structures/set.js";
 import { NodeSortedSet } from "./node/structures/sorted-set.js";
-import { transact } from "./node/transact.js";
+import { transact, type TransactionCalls } from "./node/transact.js";
 import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
 import {
   type KeysWatch,
@@ -94,7 +94,7 @@ export class PlogNode {
   readonly #life: Lifetime;
   readonly #calls: ExecutorCalls;
   /** Those of running transactions, which go on for a while after `close`. */
-  readonly #transactionCalls: ExecutorCalls;
+  readonly #transactionCalls: TransactionCalls;
   readonly #single: SingleKeys;
   readonly #many: ManyKeys;
   readonly #watches: WatchHost;
@@ -108,7 +108,10 @@ export class PlogNode {
     const { reach, clock, feed, maxValueBytes } = replica;
     const host = { reach, clock, maxValueBytes, nowMs: () => this.now(), shown: prefixWatchesOf(replica, life) };
     this.#calls = new ExecutorCalls({ ...host, ...life.entranceOf("calls") });
-    this.#transactionCalls = new ExecutorCalls({ ...host, ...life.entranceOf("transactions") }, this.#calls.turns);
+    this.#transactionCalls = {
+      first: new ExecutorCalls({ ...host, ...life.entranceOf("transactions") }, this.#calls.turns),
+      reserved: new ExecutorCalls({ ...host, ...life.entranceOf("reservations") }, this.#calls.turns),
+    };
     this.#single = new SingleKeys(replica, life, this.#calls);
     this.#many = new ManyKeys(replica, this.#calls, life.gate);
     this.#watches = watchHostOf(life, this.#single, this.#many, host.shown);

@@ -56,6 +56,18 @@ export type PlogErrorCode =
 /** not-applied: the write was not applied, and never will be. unknown: it may have been applied, or may still be. */
 export type WriteDoubt = "not-applied" | "unknown";
 
+/** The refusals for a reason of the cluster. */
+export const PROBLEM_CODES = [
+  "NOQUORUM",
+  "BUSY",
+  "LOADING",
+  "CORRUPT",
+  "DISKFULL",
+  "OOM",
+  "ELSEWHERE",
+  "FAILED",
+] as const;
+
 const RETRYABLE: ReadonlySet<PlogErrorCode> = new Set<PlogErrorCode>(["NOQUORUM", "BUSY", "LOADING"]);
 
 export class PlogError extends Error {

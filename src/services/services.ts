@@ -20,6 +20,7 @@ import type { Lister } from "../executor/lists/list-loads.js";
 import type { NodeFlushes } from "../node/index.js";
 import { Flush } from "./keys/flush.js";
 import { ClusterQueries } from "./monitoring/cluster-queries.js";
+import { Entrance } from "./monitoring/entrance.js";
 import { SteadyCopies } from "./monitoring/steady-copies.js";
 import { watchHealth } from "./monitoring/health-watch.js";
 import { nodeReport } from "./monitoring/node-report.js";
@@ -67,6 +68,7 @@ export interface Services extends ReachedParts, ReportedNode {
   /** Its timers end with the services. */
   readonly background: Clock;
   readonly calls: NodeCalls;
+  readonly entrance: Entrance;
   /** All other nodes of the cluster. */
   readonly others: () => readonly string[];
   /** Running nodes without keys, which can replace others. */
@@ -141,6 +143,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
     ...{ config, clock, calls, others, spares, executor, commits, pages },
     ...{ queries, slotSizes, flush, clusterKeys, orders },
     changeStreams,
+    entrance: new Entrance(admission, clock, vitals),
     background: background.clock,
     steadyCopies: new SteadyCopies({ ...background, steadyMs: () => changeStreams.source.steadyMs() }),
     leaving: new LeavingNodes({ layout, findHolders, nowMs: () => clock.tick() }),

@@ -2,10 +2,12 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { keyvAdapter } from "../../src/api/keyv.js";
 import { PlogLevel } from "../../src/api/level.js";
-import { CallQueue } from "../../src/api/node/call-queue.js";
+import { Backlog } from "../../src/api/node/backlog.js";
 import { PlogError } from "../../src/base/plog-error.js";
 import { EmbeddedClock } from "../../src/node/embedded-clock.js";
 import { EventLoopStall } from "../../src/replica/loop/event-loop-stall.js";
+import { Admission } from "../../src/services/common/admission.js";
+import { Entrance } from "../../src/services/monitoring/entrance.js";
 import { CLOCK } from "../services/faked-clock.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { openCluster } from "./real-nodes.js";
@@ -69,16 +71,21 @@ describe("a burst of calls", () => {
 
   async function endsOf(count: number, run: () => string): Promise<string[]> {
     fakeTimers({ now: 0 });
-    const queue = new CallQueue(CLOCK, 1000, { running: 1, waitingBytes: 3 << 20 });
+    // It sheds each client that has waited for a time limit.
+    const admission = new Admission({ most: 1, requestMs: 100, overloadMs: 0, clock: CLOCK });
+    const entrance = new Entrance(admission, CLOCK, null);
+    const queue = new Backlog(entrance, 1000, 3 << 20);
     const ends = Array.from({ length: count }, () =>
       queue
-        .pass("not-applied", 1e6, () => new Promise((resolve) => setTimeout(resolve, 1000)).then(run))
+        .pass({ access: "write", keys: [], bytes: 1e6 }, () =>
+          new Promise((resolve) => setTimeout(resolve, 1000)).then(run),
+        )
         .catch((error: unknown) => (error instanceof PlogError ? `${error.code} ${error.outcome}` : String(error)))
         .then((end) => `${end} at ${Date.now()}`),
     );
     await vi.runAllTimersAsync();
     const texts = await Promise.all(ends);
-    expect(queue.refusedBusy).toBe(texts.filter((text) => text.startsWith("BUSY")).length);
+    expect(entrance.failures.busy).toBe(texts.filter((text) => text.startsWith("BUSY")).length);
     return texts;
   }
 

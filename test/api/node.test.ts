@@ -6,6 +6,7 @@ import { ConfigError, OpenError, openNode, PlogError, PlogNode } from "../../src
 import { settingsOf } from "../../src/api/options.js";
 import { SystemClock } from "../../src/node/system-clock.js";
 import { Admission } from "../../src/services/common/admission.js";
+import { Entrance } from "../../src/services/monitoring/entrance.js";
 import { naiveServing, silent } from "../server/harness.js";
 import { freePorts } from "../support/processes.mjs";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
@@ -135,7 +136,7 @@ describe("errors", () => {
   it("do not result from many concurrent calls: those above the limit wait, in order", async () => {
     const service = new NaiveService();
     const admission = new Admission({ most: 10, requestMs: 3000, clock: new SystemClock() });
-    const node = new PlogNode({ ...naiveServing(service), admission });
+    const node = new PlogNode({ ...naiveServing(service), entrance: new Entrance(admission, new SystemClock(), null) });
     const versions = await Promise.all(Array.from({ length: 1000 }, (_, i) => node.set("k", String(i))));
     expect(versions).toEqual(Array.from({ length: 1000 }, (_, i) => i + 1));
     expect(service.maxPending).toBe(10);

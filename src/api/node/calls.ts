@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Reach, ReachedParts } from "../../executor/reach.js";
+import type { EnteringCall } from "../../services/monitoring/entrance.js";
 import { callError } from "../errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { KeyTurns } from "./key-turns.js";
@@ -18,8 +19,8 @@ export interface CallsHost {
   readonly clock: Clock;
   /** Throws a PlogError if the node takes no more calls. Otherwise the node stays open until `run` ends. */
   readonly admit: <T>(access: Call["access"], run: () => Promise<T>) => Promise<T>;
-  /** Calls `run` behind all earlier calls. See `CallQueue.pass`. */
-  readonly enqueue: <T>(access: Call["access"], bytes: number, run: () => Promise<T>) => Promise<T>;
+  /** Calls `run` behind all earlier calls. See `Backlog.pass`. */
+  readonly enqueue: <T>(call: EnteringCall, run: () => Promise<T>) => Promise<T>;
   readonly maxValueBytes: () => number;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
@@ -46,7 +47,7 @@ export class ExecutorCalls {
     let ending: CallOutcome<Result> | undefined;
     const run = async (): Promise<CallOutcome<Result>> => {
       ending = await this.#outcomeOf(call, (begun) => (handle = begun));
-      if (ending.status !== "ok") throw callError(ending, call.access); // for the queue
+      if (ending.status !== "ok") throw callError(ending, call.access); // for the entrance
       return ending;
     };
     const outcome = call.wait === undefined ? this.#admitted(call, run) : run();
@@ -59,9 +60,9 @@ export class ExecutorCalls {
     const call = { keys: [key], access, run: (keyspace: Keyspace) => step(keyspace, () => keyspace.nowMs) };
     const { enqueue } = this.host;
     const begin = (): Promise<ReturnType<typeof step>> => {
-      if (waiting === undefined) return enqueue(access, key.length, () => this.#resultOf(call));
+      if (waiting === undefined) return enqueue(call, () => this.#resultOf(call));
       // It begins in its order, but gives its place up at once: what it waits for may be queued behind it.
-      const begun = enqueue(access, key.length, () => Promise.resolve({ result: this.#awaited(call, waiting) }));
+      const begun = enqueue(call, () => Promise.resolve({ result: this.#awaited(call, waiting) }));
       return begun.then(({ result }) => result);
     };
     return this.host.admit(access, () => (access === "read" ? begin() : this.turns.after(key, begin)));
@@ -96,13 +97,13 @@ export class ExecutorCalls {
     });
   }
 
-  #admitted<T>({ access, bytes = 0 }: Pick<Call, "access" | "bytes">, run: () => Promise<T>): Promise<T> {
-    return this.host.admit(access, () => this.host.enqueue(access, bytes, run));
+  #admitted<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
+    return this.host.admit(call.access, () => this.host.enqueue(call, run));
   }
 
   /** For requests that change no value. */
   ask<T extends object>(begin: (parts: ReachedParts, done: (answer: T) => void) => void): Promise<T> {
-    return this.#admitted({ access: "write" }, async () => {
+    return this.#admitted({ access: "write", keys: [] }, async () => {
       const answer = await new Promise<T | string>((resolve) => this.host.reach(begin, resolve));
       if (typeof answer === "string") throw new PlogError(DOWN.code, DOWN.message, "not-applied");
       return answer;

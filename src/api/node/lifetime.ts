@@ -2,8 +2,10 @@
 import { setMaxListeners } from "node:events";
 import { PlogError } from "../../base/plog-error.js";
 import { sleep, waitUntil } from "../../services/common/timers.js";
+import type { EnteringCall } from "../../services/monitoring/entrance.js";
 import type { Services } from "../../services/services.js";
 import { closedError } from "../errors.js";
+import { Backlog } from "./backlog.js";
 import type { CallsHost } from "./calls.js";
 import type { ServingNode } from "./serving.js";
 import { StartGate } from "./start-gate.js";
@@ -15,6 +17,7 @@ type Doubt = "not-applied" | undefined;
 export class Lifetime {
   readonly gate: StartGate;
   readonly #node: ServingNode;
+  readonly #backlog: Backlog;
   readonly #closed = new AbortController();
   /** Ends the calls that have no time limit. */
   readonly closed: AbortSignal = this.#closed.signal;
@@ -29,6 +32,7 @@ export class Lifetime {
 
   constructor(node: ServingNode) {
     this.#node = node;
+    this.#backlog = new Backlog(node.entrance, node.requestMs);
     this.gate = new StartGate(node);
     setMaxListeners(0, this.closed);
     void this.failed.then((failure) => {
@@ -72,20 +76,24 @@ export class Lifetime {
   }
 
   /** Runs a call behind all earlier ones. */
-  run<T>(doubt: Doubt, bytes: number, run: () => Promise<T>): Promise<T> {
-    this.admit(doubt);
-    return this.count(this.#enqueue(doubt, bytes, run));
+  run<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
+    this.admit(call.access === "write" ? "not-applied" : undefined);
+    return this.count(this.#enqueue(call, run));
   }
 
-  /** For calls of the executor. Those of running transactions are taken for a while after `close`. */
-  entranceOf(users: "calls" | "transactions"): Pick<CallsHost, "closed" | "admit" | "enqueue"> {
+  /**
+   * For calls of the executor. Those of running transactions are taken for a while after `close`. Those of a transaction
+   * that has reserved its keys pass the backlog, because the calls that wait for these keys can hold all places.
+   */
+  entranceOf(users: "calls" | "transactions" | "reservations"): Pick<CallsHost, "closed" | "admit" | "enqueue"> {
     return {
       closed: this.closed,
       admit: async (access, run) => {
         if (users === "calls" || this.#endsTransactions) this.admit(access === "write" ? "not-applied" : undefined);
         return this.count(run());
       },
-      enqueue: (access, bytes, run) => this.#enqueue(access === "write" ? "not-applied" : undefined, bytes, run),
+      enqueue: (call, run) =>
+        users === "reservations" ? this.#node.entrance.begin(call, run) : this.#enqueue(call, run),
     };
   }
 
@@ -147,7 +155,7 @@ export class Lifetime {
     });
   }
 
-  #enqueue<T>(doubt: Doubt, bytes: number, run: () => Promise<T>): Promise<T> {
-    return this.#node.queue.pass(doubt, bytes, this.gate.isOpen ? run : () => this.gate.pass(run));
+  #enqueue<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
+    return this.#backlog.pass(call, this.gate.isOpen ? run : () => this.gate.pass(run));
   }
 }

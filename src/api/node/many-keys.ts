@@ -143,7 +143,7 @@ export class ManyKeys implements RangeSource {
       this.closed.throwIfAborted();
       throw problemError(`${page.code} ${page.message}`);
     };
-    return admit("read", () => enqueue("read", low.length + high.length, run));
+    return admit("read", () => enqueue({ access: "read", keys: [] }, run));
   }
 
   #run<Page>(work: Work<Page>): Promise<Page | ListProblem> {

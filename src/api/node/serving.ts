@@ -14,7 +14,6 @@ import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
 import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
 import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
-import { CallQueue } from "./call-queue.js";
 import { otherGroupsAnswer } from "./first-contact.js";
 import { emitWarnings } from "../../storage/places/place.js";
 import { nextTick } from "../../storage/real-timers.js";
@@ -22,10 +21,11 @@ import { EmbeddedClock, pausingMicroseconds } from "../../node/embedded-clock.js
 import { SystemClock } from "../../node/system-clock.js";
 import type { Address } from "../../config/index.js";
 import type { HostedNode } from "../../services/hosted-node.js";
-import type { HotKeys } from "../../services/monitoring/hot-keys.js";
+import type { Entrance } from "../../services/monitoring/entrance.js";
 
 /** Most bytes of values in unfinished writes. Further writes wait. */
 const MAX_WRITING_BYTES = 256 << 20;
+const MAX_RUNNING_CALLS = 4096;
 
 export interface ServingNode {
   readonly service: ReplicaService;
@@ -33,17 +33,13 @@ export interface ServingNode {
   /** Uniform in [0, 1). */
   readonly random: () => number;
   readonly feed: ChangeFeed;
-  /** Limits the number of concurrent requests; further ones wait. */
-  readonly admission: Admission;
-  readonly queue: CallQueue;
+  readonly entrance: Entrance;
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   /** Resolves if the replica stops because of an error. */
   readonly failed: Promise<OpenError>;
   readonly requestMs: number;
   readonly http: Address | null;
-  /** For the console. */
-  readonly hotKeys?: HotKeys | undefined;
   /** The longest wait of a call for the first contact with the other nodes. */
   readonly startWaitMs: number;
   /** True if calls can succeed now. */
@@ -109,26 +105,25 @@ export function serve(
     services.close();
     await node.close();
   };
-  return serveHosted(
-    { services, feed, failed, requestMs, maxValueBytes: () => maxValueBytes, http: null, close },
-    admission,
-  );
+  services.entrance.notesKeys = false;
+  return serveHosted({ services, feed, failed, requestMs, maxValueBytes: () => maxValueBytes, http: null, close });
 }
 
-/** The calls of the library count in the node's metrics, beside those of its ports. */
-export function serveHosted(
-  hosted: HostedNode,
-  admission = admissionOf(pausingMicroseconds(hosted.services.clock), hosted.requestMs),
-): ServingNode {
-  const { services, feed, failed, requestMs, maxValueBytes, http } = hosted;
-  const { service, clock, layout, config, vitals } = services;
-  const queue = new CallQueue(clock, requestMs);
-  queue.reportTo(vitals);
+/** The calls of the library share the entrance with those of the node's ports. */
+export function serveHosted({
+  services,
+  feed,
+  failed,
+  requestMs,
+  maxValueBytes,
+  http,
+  close,
+}: HostedNode): ServingNode {
+  const { service, clock, layout, config, vitals, entrance } = services;
   feed.connect(services.changeStreams);
   const haveAnswered = otherGroupsAnswer(services, config.nodeId);
   return {
-    ...{ service, clock, feed, admission, queue, failed, requestMs, maxValueBytes, http },
-    hotKeys: http === null ? undefined : vitals.hotKeys,
+    ...{ service, clock, feed, entrance, failed, requestMs, maxValueBytes, http },
     random: vitals.platform.random,
     reach: (begin, done) => begin(services, done),
     startWaitMs: requestMs,
@@ -136,12 +131,12 @@ export function serveHosted(
     isSettled: () => settledCheck(services).ok,
     holdsKeys: () => layout.isMember(config.nodeId),
     withServices: (_call, run) => run(services),
-    close: () => hosted.close(),
+    close,
   };
 }
 
 export function admissionOf(clock: Clock, requestMs: number): Admission {
-  // The CallQueue bounds the calls, and a long burst of one program is no overload.
-  const limits = { most: Infinity, overloadMs: Infinity, maxBytes: MAX_WRITING_BYTES };
+  // A long burst of one program is no overload.
+  const limits = { most: MAX_RUNNING_CALLS, overloadMs: Infinity, maxBytes: MAX_WRITING_BYTES };
   return new Admission({ ...limits, requestMs, clock, soon: nextTick });
 }

@@ -5,7 +5,7 @@ import type { Clock } from "../../base/clock.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Random } from "../../base/random.js";
 import type { Reach } from "../../executor/reach.js";
-import type { Admission } from "../../services/common/admission.js";
+import { Entrance } from "../../services/monitoring/entrance.js";
 import { simulatedPlatform } from "../../services/common/platform.js";
 import { Vitals } from "../../services/monitoring/vitals.js";
 import { openServices, type Services } from "../../services/services.js";
@@ -14,7 +14,6 @@ import type { Host, SimulatedNodes } from "../../sim/nodes.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { sleep } from "../../services/common/timers.js";
 import { VirtualClock } from "../../sim/virtual-time.js";
-import { CallQueue } from "./call-queue.js";
 import { admissionOf, type ServingNode } from "./serving.js";
 import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
 
@@ -37,8 +36,7 @@ export class SimulatedNode implements ServingNode {
   readonly clock: Clock;
   readonly random = (): number => this.#around.random.next32() / 2 ** 32;
   readonly feed = new ChangeFeed();
-  readonly admission: Admission;
-  readonly queue: CallQueue;
+  readonly entrance: Entrance;
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   readonly failed = new Promise<never>(() => undefined);
@@ -65,8 +63,7 @@ export class SimulatedNode implements ServingNode {
       wake();
     };
     this.clock = new VirtualClock(cluster.time, { enter }, { wallOffsetMs: 0 });
-    this.admission = admissionOf(this.clock, requestMs);
-    this.queue = new CallQueue(this.clock, requestMs);
+    this.entrance = new Entrance(admissionOf(this.clock, requestMs), this.clock, null);
     this.feed.attach(this.service, this.clock);
   }
 

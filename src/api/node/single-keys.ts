@@ -5,7 +5,6 @@ import { PlogError } from "../../base/plog-error.js";
 import { needsPages } from "../../executor/paged-calls.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { readKey, writeKey } from "../../node/promises.js";
-import { runAdmitted } from "../../services/common/run-admitted.js";
 import {
   type Condition,
   type Operation,
@@ -23,7 +22,6 @@ import type { ServingNode } from "./serving.js";
 import { ShortLives } from "./short-lives.js";
 import { readPaged, type Versioned, versionedOf } from "./versioned.js";
 
-const NO_TURN = { code: "BUSY", message: "the node has too many requests under way" } as const;
 /** After these operations, the key holds a string. */
 const STORING: readonly Operation["kind"][] = ["set", "add", "append"];
 
@@ -74,13 +72,12 @@ export class SingleKeys {
     given: (Operation & Step) | (() => Operation & Step),
     bytes = typeof given === "function" ? 0 : valueBytes(given),
   ): Promise<WriteAnswer> {
-    const [inner, { admission, hotKeys }] = [keyOf(key), this.#node];
-    hotKeys?.note(inner);
+    const inner = keyOf(key);
     let stores = false;
-    let outcome = await this.#life.run("not-applied", inner.length + bytes, async () => {
+    let outcome = await this.#life.run({ access: "write", keys: [inner], bytes }, async () => {
       const operation = typeof given === "function" ? given() : given;
       stores = STORING.includes(operation.kind);
-      return answerOf(await runAdmitted(admission, bytes, () => this.#send(inner, operation)));
+      return answerOf(await this.#send(inner, operation));
     });
     if (typeof given !== "function" && needsPages(given, outcome))
       outcome = answerOf(
@@ -124,19 +121,15 @@ export class SingleKeys {
   }
 
   #read(key: Key): Promise<ReadAnswer> {
-    const { admission, service, hotKeys } = this.#node;
-    hotKeys?.note(key);
-    return this.#life.run(undefined, key.length, async () => {
-      const outcome = await runAdmitted(admission, 0, () => this.#shortLives.after(key, () => readKey(service, key)));
-      if (outcome === null || outcome.status === "refused")
-        throw readError(outcome ?? { status: "refused", ...NO_TURN });
+    return this.#life.run({ access: "read", keys: [key] }, async () => {
+      const outcome = await this.#shortLives.after(key, () => readKey(this.#node.service, key));
+      if (outcome.status === "refused") throw readError(outcome);
       return outcome;
     });
   }
 }
 
-/** Null: the write got no turn. */
-function answerOf(outcome: WriteOutcome | null): WriteAnswer {
-  if (outcome?.status === "ok" || outcome?.status === "failed") return outcome;
-  throw writeError(outcome ?? { status: "not-applied", ...NO_TURN });
+function answerOf(outcome: WriteOutcome): WriteAnswer {
+  if (outcome.status === "ok" || outcome.status === "failed") return outcome;
+  throw writeError(outcome);
 }

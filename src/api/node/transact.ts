@@ -22,7 +22,14 @@ const MOST_AGE_MS = 1000;
 type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
 type Ending<Result> = { readonly result: Result } | { readonly lost: readonly Key[] };
 
-export async function transact<Result>(calls: ExecutorCalls, body: Body<Result>, givenMs?: number): Promise<Result> {
+/** The ways of a first run, and of one that has reserved its keys. They share their turns. */
+export interface TransactionCalls {
+  readonly first: ExecutorCalls;
+  readonly reserved: ExecutorCalls;
+}
+
+export async function transact<Result>(ways: TransactionCalls, body: Body<Result>, givenMs?: number): Promise<Result> {
+  const calls = ways.reserved;
   const { clock } = calls.host;
   const timeoutMs = givenMs ?? DEFAULT_TIMEOUT_MS;
   let beganMs = clock.tick();
@@ -30,7 +37,7 @@ export async function transact<Result>(calls: ExecutorCalls, body: Body<Result>,
   let claimMs = LEAST_CLAIM_MS;
   const attempt = async (): Promise<Ending<Result>> => {
     const sinceMs = clock.tick();
-    const ending = await new Run(calls, contested).end(body);
+    const ending = await new Run(contested.size === 0 ? ways.first : calls, contested).end(body);
     claimMs = Math.min(MOST_CLAIM_MS, 2 * Math.max(claimMs, Math.ceil(clock.tick() - sinceMs)));
     return ending;
   };

@@ -7,10 +7,9 @@ import { type Call, type CallOutcome, NeedsUpgrade } from "../../executor/call.j
 import { LimitError, WrongKind } from "../../values/errors.js";
 import { DamagedStructure } from "../../values/structures/tree.js";
 import { readKey, writeKey } from "../../node/promises.js";
-import type { Keys } from "../../values/keys.js";
 import { type Operation, type ReadOutcome, valueBytes, type WriteOutcome } from "../../values/operation.js";
-import { runAdmitted } from "../../services/common/run-admitted.js";
-import type { Histogram } from "../../services/monitoring/histogram.js";
+import type { EnteringCall } from "../../services/monitoring/entrance.js";
+import type { Services } from "../../services/services.js";
 import type { ServerContext } from "../state/server-context.js";
 import { HttpError, refused, wrongType } from "./http-error.js";
 
@@ -28,8 +27,8 @@ export class KeyOperations {
 
   /** Rejects with an HttpError if the node cannot answer. */
   async read(key: Key): Promise<ReadResult> {
-    const { counters, vitals } = this.#context;
-    const outcome = await this.#run([key], 0, vitals.readLatency, (service) => readKey(service, key));
+    const { counters } = this.#context;
+    const outcome = await this.#run({ access: "read", keys: [key] }, ({ service }) => readKey(service, key));
     if (outcome.status === "refused") throw refused(outcome);
     if (outcome.found) counters.readHits++;
     else counters.readMisses++;
@@ -38,9 +37,8 @@ export class KeyOperations {
 
   /** Rejects with an HttpError if the write was rejected, or if its outcome is unknown. */
   async write(key: Key, operation: Operation): Promise<WriteResult> {
-    const bytes = valueBytes(operation);
-    const { writeLatency } = this.#context.vitals;
-    const outcome = await this.#run([key], bytes, writeLatency, (service) => writeKey(service, key, operation));
+    const call = { access: "write", keys: [key], bytes: valueBytes(operation) } as const;
+    const outcome = await this.#run(call, ({ service }) => writeKey(service, key, operation));
     if (outcome.status === "unknown") throw new HttpError(504, "UNKNOWN", outcome.message, "unknown");
     if (outcome.status === "not-applied") throw refused(outcome);
     if (outcome.status === "ok") this.#context.tracking.onWritten(key, outcome.version, null);
@@ -49,17 +47,14 @@ export class KeyOperations {
 
   /** Runs a call at the executor. Rejects with an HttpError. */
   async call<Result>(call: Call<Result>): Promise<Result> {
-    const { node, vitals, tracking } = this.#context;
+    const { tracking } = this.#context;
     const onChanged: Call["onChanged"] = (changes) => {
       for (const [key, stamp] of changes) if (isUserKey(key)) tracking.onWritten(key, stamp, null);
     };
-    const submit = () =>
-      new Promise<CallOutcome<Result>>((resolve) => node?.executor.submit(Object.assign(call, { onChanged }), resolve));
     const outcome = await this.#run(
-      call.keys,
-      call.bytes ?? 0,
-      call.access === "read" ? vitals.readLatency : vitals.writeLatency,
-      submit,
+      call,
+      ({ executor }) =>
+        new Promise<CallOutcome<Result>>((resolve) => executor.submit(Object.assign(call, { onChanged }), resolve)),
     );
     if (outcome.status === "ok") return outcome.result;
     if (outcome.status === "unknown") throw new HttpError(504, "UNKNOWN", outcome.message, "unknown");
@@ -72,25 +67,14 @@ export class KeyOperations {
   }
 
   /**
-   * Runs an operation with `bytes` of values after waiting for its turn. Rejects with an HttpError during recovery, and
+   * Runs an operation after waiting for its turn. Rejects with an HttpError during recovery, and
    * if the wait takes too long.
    */
-  async #run<T>(
-    keys: readonly Key[],
-    bytes: number,
-    latency: Histogram,
-    run: (service: Keys) => Promise<T>,
-  ): Promise<T> {
-    const { service, admission, vitals } = this.#context;
-    if (service === null) throw recovering();
-    const sinceUs = this.#context.nowUs();
-    admission.adapt(sinceUs);
-    const outcome = await runAdmitted(admission, bytes, () => {
-      for (const key of keys) vitals.hotKeys.note(key);
-      return run(service);
-    });
+  async #run<T>(call: EnteringCall, run: (node: Services) => Promise<T>): Promise<T> {
+    const { node } = this.#context;
+    if (node === null) throw recovering();
+    const outcome = await node.entrance.pass(call, () => run(node));
     if (outcome === null) throw new HttpError(503, "BUSY", "the node has too many requests under way; try again later");
-    latency.record(this.#context.nowUs() - sinceUs);
     return outcome;
   }
 }

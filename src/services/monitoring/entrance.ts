@@ -1,0 +1,71 @@
+/**
+ * The one entrance for the calls of HTTP and of the library: it admits, counts and times them. They take turns with the
+ * connections of the Redis port (C52).
+ */
+import type { Clock } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
+import type { Admission } from "../common/admission.js";
+import { inTurn, runCounted } from "../common/run-admitted.js";
+import type { Vitals } from "./vitals.js";
+
+export interface EnteringCall {
+  readonly access: "read" | "write";
+  readonly keys: readonly Key[];
+  /** The size of its values. */
+  readonly bytes?: number | undefined;
+}
+
+export class Entrance {
+  readonly admission: Admission;
+  readonly clock: Clock;
+  /** False where nothing lets the counts of hot keys fade. */
+  notesKeys = true;
+  /** The errors of the library. The ports count theirs when they reply. */
+  readonly failures = { busy: 0, refused: 0, unknown: 0 };
+  readonly #vitals: Vitals | null;
+
+  /** Without `vitals`, it reports nothing. */
+  constructor(admission: Admission, clock: Clock, vitals: Vitals | null) {
+    this.admission = admission;
+    this.clock = clock;
+    this.#vitals = vitals;
+    if (vitals === null) return;
+    const { countClients, countFailures } = vitals;
+    vitals.countClients = () => {
+      const ofPorts = countClients();
+      return { ...ofPorts, refusedBusy: ofPorts.refusedBusy + this.failures.busy };
+    };
+    vitals.countFailures = () => {
+      const { refused, unknown } = countFailures();
+      return { refused: refused + this.failures.refused, unknown: unknown + this.failures.unknown };
+    };
+  }
+
+  /** For the only call of a client. Its latency includes its wait. Null: it got no turn. */
+  pass<T>(call: EnteringCall, run: () => Promise<T>): Promise<T | null> {
+    const sinceUs = this.clock.microseconds();
+    this.admission.adapt(sinceUs);
+    return inTurn(this.admission, call.bytes ?? 0, () => this.begin(call, run, sinceUs));
+  }
+
+  /** For a call that has its turn, or for which other calls wait. */
+  async begin<T>(call: EnteringCall, run: () => Promise<T>, sinceUs = this.clock.microseconds()): Promise<T> {
+    const vitals = this.#vitals;
+    if (this.notesKeys) for (const key of call.keys) vitals?.hotKeys.note(key);
+    try {
+      return await runCounted(this.admission, call.bytes ?? 0, run);
+    } catch (error) {
+      if (error instanceof PlogError) this.count(error);
+      throw error;
+    } finally {
+      vitals?.[call.access === "read" ? "readLatency" : "writeLatency"].record(this.clock.microseconds() - sinceUs);
+    }
+  }
+
+  count({ code }: PlogError): void {
+    if (code === "BUSY") this.failures.busy++;
+    if (code === "UNKNOWN") this.failures.unknown++;
+    else if (PROBLEM_CODES.some((one) => one === code)) this.failures.refused++;
+  }
+}
