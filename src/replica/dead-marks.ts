@@ -14,7 +14,7 @@ export interface DeadMarks {
 }
 
 const NO_VOTE = -1;
-const CHOSEN = "chosen";
+export const CHOSEN = "chosen";
 const LIVE = "";
 
 /** Values count as dead if they expire up to the second `cutoff`. */

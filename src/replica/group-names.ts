@@ -8,7 +8,7 @@ import type { Store } from "../storage/store.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
-import { type DeadMarks, markOf } from "./dead-marks.js";
+import { CHOSEN, type DeadMarks, markOf } from "./dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
 /** Rising, and without overlaps. */
@@ -34,6 +34,9 @@ export interface NameSpan {
 /** The version of a key that may also be absent, expired or of another type. */
 export const DOUBTFUL = -1;
 
+/** Behind expired values, the answer to a range examines more names than its limit, in so many steps of this size. */
+const MOST_STEPS = 5;
+const STEP_NAMES = 1024;
 /** The store names at least this second for a value that never expires. */
 const ENDLESS_SECOND = 2 ** 32 - 2;
 
@@ -112,21 +115,45 @@ export class GroupNames {
     return page;
   }
 
-  /** Of the filter, only `type` counts. Null as for `tally`. */
-  range(filter: KeyFilter, slots: Slots, { low, high, reverse }: NameSpan, limit: number): MemberRange | null {
-    const stored = this.source.names.rangeNames(low, high, reverse, limit, maskOf(slots));
-    if (stored === null) return null;
-    const range = { keys: [] as Key[], versions: [] as number[], rest: stored.rest };
-    const expiries: number[] = [];
-    for (const [at, key] of stored.keys.entries()) {
-      const kind = this.#liveKind(stored.facts, at);
-      if (kind !== null && !hasType(filter, kind)) continue;
-      range.keys.push(key);
-      range.versions.push(kind === null ? DOUBTFUL : (stored.versions[at] ?? 0));
-      const second = stored.facts[3 * at + 1] ?? 0;
-      expiries.push(second < ENDLESS_SECOND ? second : 0);
+  /** Of the filter, only `type` counts. It passes expired values (L9). Null as for `tally`. */
+  range(filter: KeyFilter, slots: Slots, span: NameSpan, limit: number): MemberRange | null {
+    const { reverse } = span;
+    const range = {
+      keys: [] as Key[],
+      versions: [] as number[],
+      expiries: [] as number[],
+      rest: null as string | null,
+    };
+    let { low, high } = span;
+    for (let step = 0; step < MOST_STEPS; step++) {
+      const stored = this.source.names.rangeNames(low, high, reverse, step === 0 ? limit : STEP_NAMES, maskOf(slots));
+      if (stored === null) return null;
+      const kinds = stored.keys.map((_, at) => this.#liveKind(stored.facts, at));
+      const dead = this.#deadHere(stored.keys.filter((_, at) => kinds[at] === null));
+      range.rest = stored.rest;
+      for (const [at, key] of stored.keys.entries()) {
+        const kind = kinds[at] ?? null;
+        if (kind === null ? dead.has(key) : !hasType(filter, kind)) continue;
+        if (range.keys.length === limit) {
+          range.rest = reverse ? `${key}\0` : key;
+          break;
+        }
+        const second = stored.facts[3 * at + 1] ?? 0;
+        range.keys.push(key);
+        range.versions.push(kind === null ? DOUBTFUL : (stored.versions[at] ?? 0));
+        range.expiries.push(second < ENDLESS_SECOND ? second : 0);
+      }
+      if (range.rest === null || dead.size === 0 || range.keys.length === limit) break;
+      if (reverse) high = range.rest;
+      else low = range.rest;
     }
-    return expiries.some((second) => second > 0) ? { ...range, expiries } : range;
+    return range.expiries.some((second) => second > 0) ? range : { ...range, expiries: undefined };
+  }
+
+  /** Those whose newest entry here is dead, and known to be chosen. */
+  #deadHere(keys: readonly Key[]): ReadonlySet<Key> {
+    const own = keys.length === 0 ? null : this.deadMarks(keys, { countsExpired: true });
+    return new Set(own === null ? [] : keys.filter((_, at) => own.marks[at] === CHOSEN));
   }
 
   /** Null: the replica cannot tell (L9). */
