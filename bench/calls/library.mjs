@@ -1,4 +1,4 @@
-// Pages and batches of the library on three real nodes, each as a ratio within one run. --help explains the points.
+// Pages, batches and idle watches of the library on real nodes, each as a ratio within one run. --help explains the points.
 import { execFile } from "node:child_process";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -12,6 +12,7 @@ import { measureLoad } from "../lib/load-job.mjs";
 import { readBenchOptions } from "../lib/options.mjs";
 import { anyOf } from "../lib/requests.mjs";
 import { medianRow, printResult } from "../lib/table.mjs";
+import { idleWatches } from "./idle-watches.mjs";
 
 const SIZE = 2 ** 30;
 const FEW_KEYS = 1000;
@@ -63,13 +64,27 @@ async function batch(home, { runs, seconds }) {
   );
 }
 
-const POINTS = { page, batch };
-const given = readBenchOptions("bench:library", "Pages of a range beside get, and batches beside MULTI.", {
-  points: [Object.keys(POINTS), namesFrom(Object.keys(POINTS))],
-  keys: 1_000_000,
-  runs: 6,
-  seconds: 3,
-  dir: tmpdir(),
-});
-for (const point of given.points)
-  printResult({ point, ...(await withHome(given.dir, (home) => POINTS[point](home, given))) }, true, given.json);
+async function watches(home, { watches: count, runs }) {
+  const rows = [];
+  for (const nodes of [3, 6])
+    for await (const row of idleWatches(home, nodes, { watches: count, rounds: 2 * runs })) rows.push(row);
+  return rows;
+}
+
+const POINTS = { page, batch, watches };
+const given = readBenchOptions(
+  "bench:library",
+  "Pages beside get, batches beside MULTI, and calls beside idle watches.",
+  {
+    points: [Object.keys(POINTS), namesFrom(Object.keys(POINTS))],
+    keys: 1_000_000,
+    watches: 10_000,
+    runs: 6,
+    seconds: 3,
+    dir: tmpdir(),
+  },
+);
+for (const point of given.points) {
+  const rows = [await withHome(given.dir, (home) => POINTS[point](home, given))].flat();
+  for (const [at, row] of rows.entries()) printResult({ point, ...row }, at === 0, given.json);
+}
