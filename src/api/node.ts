@@ -704,6 +704,7 @@ export class PlogNode {
   /**
    * Writes the keys of a backup into the cluster, which must be empty unless `replace` is true. Resolves with their number.
    * A damaged backup is rejected with DAMAGED before anything changes. After any other error, repeat the call with `replace`.
+   * In an empty cluster, all later versions and tokens lie above those that the saved cluster has given, also after the backup.
    *
    * @example
    * ```js

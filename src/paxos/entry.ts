@@ -102,7 +102,7 @@ export const GENESIS: Entry = {
  * An entry raises the version by at most 65: by one for each of up to 64 requests, and by one if the previous value has
  * expired (F17).
  */
-const VERSIONS_PER_POSITION = 128;
+export const VERSIONS_PER_POSITION = 128;
 
 /**
  * The chosen entry of a key that a replica does not hold: a tombstone at the horizon of the key's hash range (F1). Its

@@ -55,6 +55,8 @@ describe("a backup of three nodes", () => {
 
     expect(await restore(target, next)).toMatchObject({ code: 0, keys: 504, written: 504, different: 0 });
     expect(await restore(target, next)).toMatchObject({ code: 0, written: 0, different: 0 });
+    const [version] = (await target.ask(0, "VGET", "large")) as [number];
+    expect(version, "above those that the source can give (E10)").toBeGreaterThan(1e12);
     expect(await target.ask(0, "GET", binary)).toEqual(await source.ask(1, "GET", binary));
     expect(await target.ask(0, "GET", "../../etc/passwd")).toEqual(bulk(""));
     expect(await target.ask(0, "GET", "large")).toEqual(bulk(large));

@@ -5,12 +5,14 @@ import { shareWork } from "../../backup/cluster/share-work.js";
 import { openBackup, type OpenedBackup, verifyBackup } from "../../backup/directory.js";
 import type { Manifest } from "../../backup/manifest.js";
 import { type SavedKey, savedKeys } from "../../backup/saved-keys.js";
+import { readVersions } from "../../backup/saved-versions.js";
 import { databaseKey, DATABASES, type Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import { runTask } from "../../base/task.js";
 import { isStructure } from "../../codec/key-value.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { writeKey } from "../../node/promises.js";
+import { raiseVersions } from "../../services/backup/raise-versions.js";
 import { sleep } from "../../services/common/timers.js";
 import type { Services } from "../../services/services.js";
 import type { StructureKind } from "../../values/content.js";
@@ -31,6 +33,14 @@ interface Target {
   readonly maxValueBytes: number;
 }
 
+interface Writer extends Target {
+  /** A key has got a version that it had reached in the saved cluster. */
+  readonly onOldVersion: () => void;
+}
+
+const OLD_VERSIONS =
+  "has higher versions than this cluster gives, so old versions and tokens can match again. " +
+  "To avoid that, restore into an empty cluster whose nodes all run plogdb 0.8.0 or later";
 const KEYS_AT_ONCE = 256;
 const MOST_ATTEMPTS = 8;
 const RETRY_MS = 100;
@@ -47,12 +57,23 @@ export async function restore(
     if (!replace) await checkEmpty(services);
     await verifyBackup(backup, () => signal.throwIfAborted());
     warnOfOmissions(backup.manifest, directory);
+    const low = await raiseVersions(
+      services,
+      await readVersions(directory, backup.manifest, () => signal.throwIfAborted()),
+    );
+    if (typeof low === "string") throw problemError(low);
+    let hasOldVersions = false;
+    const onOldVersion = (): void => {
+      if (!hasOldVersions) warn(directory, OLD_VERSIONS, "PLOGDB_OLD_VERSIONS");
+      hasOldVersions = true;
+    };
+    const writer = { ...target, onOldVersion };
     let count = 0;
     for await (const all of validKeys(backup, directory)) {
       const { wallMs, refusal } = services.service.now();
       const keys = all.filter(({ expiryMs }) => expiryMs === NO_EXPIRY || refusal !== null || expiryMs > wallMs);
       count += keys.length;
-      await shareWork(keys, KEYS_AT_ONCE, (key) => write(target, key));
+      await shareWork(keys, KEYS_AT_ONCE, (key) => write(writer, key));
     }
     return count;
   } catch (error) {
@@ -77,12 +98,14 @@ async function checkEmpty({ clock, clusterKeys }: Services): Promise<void> {
   }
 }
 
+function warn(directory: string, text: string, code = "PLOGDB_INCOMPLETE_BACKUP"): void {
+  process.emitWarning(`restore: ${directory} ${text}`, { type: "PlogdbWarning", code });
+}
+
 function warnOfOmissions({ unreadable, users = [], libraries = [] }: Manifest, directory: string): void {
-  const warn = (text: string): void =>
-    process.emitWarning(`restore: ${directory} ${text}`, { type: "PlogdbWarning", code: "PLOGDB_INCOMPLETE_BACKUP" });
-  if (unreadable > 0) warn(`lacks keys that were damaged when it was made: ${unreadable}`);
+  if (unreadable > 0) warn(directory, `lacks keys that were damaged when it was made: ${unreadable}`);
   if (users.length + libraries.length > 0)
-    warn("has users or functions of Redis, which only `plogdb restore` brings back");
+    warn(directory, "has users or functions of Redis, which only `plogdb restore` brings back");
 }
 
 /** Without the keys that a later file or a correction has replaced. */
@@ -99,7 +122,7 @@ async function* validKeys({ manifest, table }: OpenedBackup, directory: string):
   }
 }
 
-async function write(target: Target, saved: SavedKey): Promise<void> {
+async function write(target: Writer, saved: SavedKey): Promise<void> {
   const key = databaseKey(saved.database, saved.key);
   for (let attempt = 1; ; attempt++) {
     target.signal.throwIfAborted();
@@ -113,9 +136,14 @@ async function write(target: Target, saved: SavedKey): Promise<void> {
   }
 }
 
-async function writeString({ services }: Target, key: Key, { value, expiryMs }: SavedKey): Promise<PlogError | null> {
+async function writeString(
+  { services, onOldVersion }: Writer,
+  key: Key,
+  { value, expiryMs, version }: SavedKey,
+): Promise<PlogError | null> {
   const operation = { kind: "set", value, expiryMs, condition: { kind: "none" }, returnOld: false } as const;
   const outcome = await writeKey(services.service, key, operation);
+  if (outcome.status === "ok" && outcome.version <= version) onOldVersion();
   if (outcome.status === "ok") return null;
   return outcome.status === "failed"
     ? new PlogError("BUSY", `its write failed (${outcome.reason})`)

@@ -1,13 +1,15 @@
 /** What a restore asks of a node with REPLICA RESTORE, apart from keys: users, and whether clients are kept out. */
 import { z } from "zod";
 import { savedUsersShape } from "../saved-users.js";
+import { savedVersionsShape } from "../saved-versions.js";
 
 /** Connections of this name are served while clients are kept out. */
 export const RESTORE_CLIENT = "plogdb-restore";
 
 export const restoreRequestShape = z.object({
-  /** check: changes nothing. hold: keeps clients out. finish: stores the users. */
-  step: z.enum(["check", "hold", "finish"]),
+  /** check: changes nothing. hold: keeps clients out. versions: raises them. finish: stores the users. */
+  step: z.enum(["check", "hold", "versions", "finish"]),
+  versions: savedVersionsShape.optional(),
   users: savedUsersShape,
   /** What happens to a stored user with other rules. */
   policy: z.enum(["missing", "keep", "replace"]),
@@ -26,5 +28,7 @@ export const restoreAnswerShape = z.object({
   /** Users of the request that are stored with other rules, and that the node's configuration hides. */
   different: z.array(z.string()),
   hidden: z.array(z.string()),
+  /** After the step "versions": the databases whose versions can be too low. Missing if the node lacks that step. */
+  lowDatabases: z.array(z.int()).readonly().optional(),
 });
 export type RestoreAnswer = z.infer<typeof restoreAnswerShape>;

@@ -6,12 +6,14 @@ import { SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
 import { error } from "../../redis/plans/data-plan.js";
 import { writeData } from "../../redis/plans/reply-data.js";
+import { type RaiseHost, raiseVersions } from "../../services/backup/raise-versions.js";
 import { awaiting, type Handler } from "../calls/plan.js";
 import { logAction } from "../state/client-lines.js";
 import type { RestoreHold } from "../state/restore-hold.js";
 import type { Users } from "../state/users.js";
 
 interface Server {
+  readonly node: RaiseHost | null;
   readonly users: Users;
   readonly restoreHold: RestoreHold;
 }
@@ -34,12 +36,20 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
     staysOpen: isReplaced && !users.areConfigured ? saved.isOn && saved.passwords === null : isOpen,
     different,
     hidden: request.users.map(([name]) => name).filter((name) => users.find(name)?.entry),
+    lowDatabases: [],
   };
 }
 
 /** Users and the end of the hold are one command, because the new rules can lock the restore out. */
 async function carryOut(request: RestoreRequest, server: Server): Promise<RestoreAnswer | string> {
   const { users, restoreHold } = server;
+  if (request.step === "versions" && request.versions !== undefined) {
+    const low =
+      server.node === null
+        ? "LOADING the node is recovering its data"
+        : await raiseVersions(server.node, request.versions);
+    return typeof low === "string" ? low : { ...answerTo(request, server, []), lowDatabases: low };
+  }
   let different: string[] = [];
   let problem = request.step === "hold" ? await restoreHold.set(true) : null;
   if (request.step === "finish") {

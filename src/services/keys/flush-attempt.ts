@@ -49,8 +49,11 @@ export class FlushAttempt {
   readonly #routesVersion: number;
   /** A state of the register after this attempt. */
   #outcome: FlushState | null = null;
+  readonly #floor: number | undefined;
 
-  constructor(host: AttemptHost, databases: readonly number[], patienceMs: number) {
+  /** With a `floor`, it removes no key: the databases without keys get at least this horizon (E10). */
+  constructor(host: AttemptHost, databases: readonly number[], patienceMs: number, floor?: number) {
+    this.#floor = floor;
     const { layout, nodeId, random } = host;
     this.#host = host;
     this.#routesVersion = layout.routesVersion;
@@ -120,7 +123,10 @@ export class FlushAttempt {
   *#decide(base: RegisterState, reports: readonly FrozenReport[]): Task<AttemptResult> {
     const { flushes, clock, requestMs } = this.#host;
     const [horizon, filled] = [this.horizonAbove(reports), new Set(reports.flatMap((report) => report.filled))];
-    const horizons = base.state.horizons.map((before, database) => (filled.has(database) ? horizon : before));
+    const raised = this.#common.databases.filter((database) => filled.has(database) === (this.#floor === undefined));
+    const horizons = base.state.horizons.map((before, database) =>
+      raised.includes(database) ? Math.max(before, horizon, this.#floor ?? 0) : before,
+    );
     const next = { attempts: base.state.attempts + 1, horizons };
     const flushed = { status: "flushed", isDamaged: reports.some(({ isDamaged }) => isDamaged) } as const;
     const written = yield* flushes.register.write(base, next);
@@ -134,7 +140,7 @@ export class FlushAttempt {
     }
     if (this.#outcome === null) return UNKNOWN;
     const found = this.#outcome.horizons;
-    if (filled.size === 0 || horizons.some((wanted, database) => (found[database] ?? 0) < wanted)) return LATE;
+    if (raised.length === 0 || horizons.some((wanted, database) => (found[database] ?? 0) < wanted)) return LATE;
     // Other flushes may have raised the horizons one by one.
     return this.#outcome.attempts === next.attempts || this.#common.databases.length === 1 ? flushed : UNKNOWN;
   }

@@ -3,8 +3,8 @@ import { every } from "../../base/clock.js";
 import type { WriteHold } from "../../executor/lists/list-loads.js";
 import { DATABASES } from "../../base/key.js";
 import { FLUSH_LEVEL } from "../../base/levels.js";
-import { runTask, type Task } from "../../base/task.js";
-import type { NodeFlushes } from "../../node/index.js";
+import { runTask, type Task, waitFor } from "../../base/task.js";
+import type { NodeFlushes, RegisterState } from "../../node/index.js";
 import { CUT_OFF } from "../../replica/loop/requests.js";
 import type { ClusterKeys } from "./cluster-keys.js";
 import { type AttemptHost, FlushAttempt } from "./flush-attempt.js";
@@ -85,6 +85,23 @@ export class Flush {
     };
   }
 
+  /** The horizons of all databases, or an error. Null: the cluster may have nodes without horizons. */
+  *horizons(): Task<readonly number[] | string | null> {
+    const host = yield* this.#awaitLevel();
+    if (host === null) return null;
+    const register = yield* waitFor<RegisterState | string>((done) => host.flushes.register.read(done));
+    return typeof register === "string" ? register : register.state.horizons;
+  }
+
+  /** Gives those of the databases that have no keys at least this horizon (E10). False: that may not have happened. */
+  *raise(databases: readonly number[], floor: number): Task<boolean> {
+    const host = this.#hostOfAttempts();
+    const result = host === null ? null : yield* this.#repeat(host, databases, floor);
+    if (result === null || typeof result === "string") return false;
+    yield (resume) => result.attempt.end(CLEARING_MS.async, resume);
+    return true;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#byKeys.close();
@@ -115,13 +132,17 @@ export class Flush {
     });
   }
 
-  *#run(databases: readonly number[], orders: readonly Order[]): Task<void> {
+  /** A node that has just joined learns the level within moments (P35). */
+  *#awaitLevel(): Task<AttemptHost | null> {
     const { clock, requestMs, service, clusterLevel } = this.#host;
-    // A node that has just joined learns the level within moments (P35).
     const untilTick = clock.tick() + requestMs;
     while (clusterLevel() === 0 && !service.isJoined && !this.#isClosed && clock.tick() < untilTick)
       yield (resume) => clock.after(RETRY_MS, resume);
-    const host = this.#hostOfAttempts();
+    return this.#hostOfAttempts();
+  }
+
+  *#run(databases: readonly number[], orders: readonly Order[]): Task<void> {
+    const host = yield* this.#awaitLevel();
     const result = host === null ? yield* this.#byKeys.run(databases) : yield* this.#repeat(host, databases);
     if (result === null || typeof result === "string") for (const { done } of orders) done(result);
     else for (const { how, done } of orders) result.attempt.end(CLEARING_MS[how], () => done(result.error));
@@ -131,13 +152,14 @@ export class Flush {
   *#repeat(
     host: AttemptHost,
     databases: readonly number[],
+    floor?: number,
   ): Task<{ attempt: FlushAttempt; error: string | null } | string> {
     const { clock, requestMs, service, random } = host;
     const sinceTick = clock.tick();
     for (let [tries, patienceMs] = [1, requestMs * PATIENCE_SHARE]; ; tries++) {
       if (this.#isClosed) return "LOADING the node is closing; no key was removed";
       if (service.isCutOff) return `${CUT_OFF.code} ${CUT_OFF.message}`;
-      const [attempt, beganTick] = [new FlushAttempt(host, databases, patienceMs), clock.tick()];
+      const [attempt, beganTick] = [new FlushAttempt(host, databases, patienceMs, floor), clock.tick()];
       const result = yield* attempt.run();
       if (result.status === "flushed") return { attempt, error: result.isDamaged ? DAMAGED : null };
       attempt.end();

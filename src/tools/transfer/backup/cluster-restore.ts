@@ -7,6 +7,7 @@ import { isStructure, type KeyValue } from "../../../codec/key-value.js";
 import { openBackup, type OpenedBackup, verifyBackup } from "../../../backup/directory.js";
 import { backupsIn } from "../../../backup/rotation.js";
 import { type SavedKey, savedKeys } from "../../../backup/saved-keys.js";
+import { readVersions } from "../../../backup/saved-versions.js";
 import { digestOfParts, type Parts, partsOf } from "../../../backup/structure-parts.js";
 import type { BackupFile } from "../../../backup/manifest.js";
 import { unlessDamaged } from "../../../values/structures/byte-string.js";
@@ -162,7 +163,9 @@ class ClusterRestore {
     const access = new RestoreAccess(this.#nodes, this.#backup.manifest, this.#options, this.#output);
     const libraries = librariesOf(this.#selection.isAll ? (this.#backup.manifest.libraries ?? []) : []);
     if (this.#options.dryRun === true) return this.#dryRun(access, libraries.size);
+    const versions = await readVersions(this.#options.from, this.#backup.manifest, () => undefined);
     await access.begin();
+    await access.raiseVersions(versions);
     const before = await this.#nodes.countKeys();
     this.#isEmpty = before.keys === 0 && before.nodes === this.#nodes.entries.length;
     // An empty cluster has no clients yet, for which the verification would have to leave time.

@@ -5,6 +5,7 @@ import { unexpected } from "../../../backup/cluster/members.js";
 import { type RestoreAnswer, restoreAnswerShape, type RestoreRequest } from "../../../backup/cluster/restore-calls.js";
 import { RetryLimit } from "../../../backup/cluster/retry-limit.js";
 import type { Manifest } from "../../../backup/manifest.js";
+import type { SavedVersions } from "../../../backup/saved-versions.js";
 import { hasClientPort } from "../../../config/index.js";
 import type { AdminOptions } from "../../common/access.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
@@ -154,6 +155,22 @@ export class RestoreAccess {
         : ", also after this restore of some keys";
       this.#output.line(`Clients are kept out${until}.`);
     }
+  }
+
+  /** Comes after `begin`, and before the first write (E10). */
+  async raiseVersions(versions: SavedVersions): Promise<void> {
+    const ids = [...this.#survey.answers]
+      .filter(([, { lowDatabases }]) => lowDatabases !== undefined)
+      .map(([id]) => id);
+    const ask = (turn: number) =>
+      askNode(this.#nodes, ids[turn % ids.length] ?? "", { ...NOTHING, step: "versions", versions });
+    const answer = ids.length === 0 ? "older" : await insist(ask);
+    const low = (answer === "older" ? undefined : answer.lowDatabases) ?? versions.databases;
+    if (low.length === 0) return;
+    const why = answer === "older" ? "the nodes are older than 0.9.0" : "it has keys, or a node is older than 0.8.0";
+    this.#output.line(
+      `Versions were not raised in database ${low.join(", ")}, because ${why}. If the backup is from another cluster, clients must drop the versions that they know.`,
+    );
   }
 
   #mayRelease(): boolean {

@@ -1,4 +1,5 @@
 /** Clients append to keys of three databases, alone and in transactions, and flush two of them in all ways. */
+import { runTask } from "../../../../src/base/task.js";
 import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
 import { RespFailure } from "../../../support/resp.mjs";
@@ -68,6 +69,7 @@ export class FlushWorkload implements Workload {
     const [database, draw] = [oneOf(random, DATABASES), random.below(100)];
     const junk = `junk${random.below(50)}`;
     const cut = this.#cut;
+    if (draw === 8 || draw === 9) this.#raise(client);
     if (cut !== null && this.#world.cluster.host(client.nodeId).process?.opened?.node.isJoined === true) {
       this.#cut = null;
       this.#flush(client, cut, "ASYNC");
@@ -86,6 +88,16 @@ export class FlushWorkload implements Workload {
         () => undefined,
       );
     else this.#read(client, database, random.chance(0.5) ? KEYS : [oneOf(random, KEYS)]);
+  }
+
+  /** What a restore does first. It must remove no key, and its horizons have more than 32 bits (E10). */
+  #raise({ nodeId }: Client): void {
+    const world = this.#world;
+    const { services } = this.#serverOf(world.cluster.host(nodeId));
+    if (services === null || world.older !== undefined) return;
+    runTask(services.clock, services.flush.raise(DATABASES, 2 ** 39), (isRaised) =>
+      world.count("raise", Number(isRaised)),
+    );
   }
 
   finish(client: Client): void {
