@@ -127,7 +127,7 @@ export class Executor {
     return this.#parts.commits.isEnabled;
   }
 
-  /** From now on, the keys of parked calls are not polled. */
+  /** From now on, only a few keys of parked calls are polled. */
   watchKeysBy(watcher: KeyWatcher): void {
     this.#parking.connect(watcher);
   }

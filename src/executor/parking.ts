@@ -1,7 +1,7 @@
 /**
  * Jobs that wait for a change of their keys (C21, C22). A job is registered before its first run, so a change between
  * that run and its parking is not missed. A watcher says when a key may have changed without a report.
- * While the node has none, each key is read once a second.
+ * A few keys are also read each second, in turn, because a key can become unreadable without any change.
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
 import type { Key } from "../base/key.js";
@@ -9,6 +9,8 @@ import type { Job } from "./job.js";
 import type { Commits } from "./transactions/commits.js";
 
 const POLL_MS = 1000;
+/** So the cost of idle jobs does not grow with their number. Without a watcher, all keys are read. */
+const POLLED_KEYS = 32;
 /**
  * Of the consumers that wait for a key to exist, this many are woken at first. Their number doubles while the key still
  * exists. So one element does not cost a run of every consumer.
@@ -70,7 +72,6 @@ export class Parking implements KeyWaiter {
 
   connect(watcher: KeyWatcher): void {
     this.#watcher = watcher;
-    this.#timer?.cancel();
     for (const key of this.#watched.keys()) watcher.add(key, this);
   }
 
@@ -94,7 +95,7 @@ export class Parking implements KeyWaiter {
       own.set(key, watched);
       watched.jobs.set(job, null);
     }
-    if (this.#watcher === null) this.#timer ??= this.#parts.clock.after(POLL_MS, () => this.#poll());
+    this.#timer ??= this.#parts.clock.after(POLL_MS, () => this.#poll());
   }
 
   park(job: Job, seen: ReadonlyMap<Key, Sighting>): void {
@@ -182,7 +183,14 @@ export class Parking implements KeyWaiter {
 
   #poll(): void {
     this.#timer = this.#parts.clock.after(POLL_MS, () => this.#poll());
-    for (const key of this.#watched.keys()) this.check(key);
+    const most = Math.min(this.#watched.size, this.#watcher === null ? Infinity : POLLED_KEYS);
+    const oldest: [Key, Watched][] = [];
+    for (const entry of this.#watched) if (oldest.push(entry) >= most) break;
+    for (const [key, watched] of oldest) {
+      this.#watched.delete(key);
+      this.#watched.set(key, watched); // to the end of the order
+      this.check(key);
+    }
   }
 }
 

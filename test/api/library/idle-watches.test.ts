@@ -18,7 +18,7 @@ async function msUntil(sim: Simulation, end: Promise<unknown>): Promise<number> 
   return sim.now() - sinceMs;
 }
 
-it("waits for keys of other groups without reads, gets only their changes, and wakes at once", async () => {
+it("waits for another group's key without reads, gets only its changes, and wakes at once", async () => {
   await withSixNodes(async (sim, node) => {
     const { key, members } = await foreignKey(sim, "watched");
     const writer = sim.nodes[members[1] ?? 0] as PlogNode;
@@ -28,7 +28,7 @@ it("waits for keys of other groups without reads, gets only their changes, and w
     const reports = restored(vi.spyOn(WatchedKeys.prototype, "onChange"));
     await writer.set(`{${key}}other`, "v");
     await sim.sleep(1500);
-    expect([reads.mock.calls.filter(([read]) => read.includes(key)), reports.mock.calls]).toEqual([[], []]);
+    expect([reads.mock.calls.filter(([read]) => read.endsWith(key)), reports.mock.calls]).toEqual([[], []]);
     await Promise.all([writer.set(key, "v"), writer.list(`{${key}}list`).push("v")]);
     expect(await msUntil(sim, Promise.all(waits))).toBeLessThan(20);
   });
