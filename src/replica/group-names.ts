@@ -8,7 +8,7 @@ import type { Store } from "../storage/store.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
-import { CHOSEN, type DeadMarks, markOf } from "./dead-marks.js";
+import { CHOSEN, type DeadMarks, markOf } from "./gate/dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
 /** Rising, and without overlaps. */

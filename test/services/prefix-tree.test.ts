@@ -1,3 +1,4 @@
+// The tree finds what a plain set of prefixes finds.
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { PrefixTree } from "../../src/services/keys/prefix-tree.js";

@@ -110,15 +110,8 @@ export function serve(
 }
 
 /** The calls of the library share the entrance with those of the node's ports. */
-export function serveHosted({
-  services,
-  feed,
-  failed,
-  requestMs,
-  maxValueBytes,
-  http,
-  close,
-}: HostedNode): ServingNode {
+export function serveHosted(hosted: HostedNode): ServingNode {
+  const { services, feed, failed, requestMs, maxValueBytes, http } = hosted;
   const { service, clock, layout, config, vitals, entrance } = services;
   feed.connect(services.changeStreams);
   const haveAnswered = otherGroupsAnswer(services, config.nodeId);
@@ -131,7 +124,7 @@ export function serveHosted({
     isSettled: () => settledCheck(services).ok,
     holdsKeys: () => layout.isMember(config.nodeId),
     withServices: (_call, run) => run(services),
-    close,
+    close: () => hosted.close(),
   };
 }
 

@@ -8,7 +8,7 @@ import { databaseOf, type Key } from "../../base/key.js";
 import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
-import { type DeadMarks, isProvenDead } from "../../replica/dead-marks.js";
+import { type DeadMarks, isProvenDead } from "../../replica/gate/dead-marks.js";
 import {
   ALL_SLOTS,
   hasSlot,

@@ -10,7 +10,7 @@ import type { NameSpan } from "../../replica/group-names.js";
 import { entriesIn, type SortedKeys, sortedKeys } from "../../storage/sorted-keys.js";
 import { shownKind } from "../../values/content.js";
 import { NO_EXPIRY } from "../../values/operation.js";
-import { ExpiringKeys } from "./expiring-keys.js";
+import { ExpiringKeys } from "../common/expiring-keys.js";
 import { MOST_NAMES } from "./questions.js";
 import { type KeyVersion, type PageQuery, problemAt, type RangePage, spanOfPrefix } from "./ranges.js";
 

@@ -5,7 +5,7 @@ import { SLOTS } from "../../base/hash-slot.js";
 import { DATABASES } from "../../base/key.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { KnownMap } from "../../node/index.js";
-import type { DeadMarks } from "../../replica/dead-marks.js";
+import type { DeadMarks } from "../../replica/gate/dead-marks.js";
 import type { MemberPage, MemberRange, MemberTally } from "../../replica/group-names.js";
 import type { KeyService } from "../../replica/service.js";
 import { LimitError } from "../../values/errors.js";

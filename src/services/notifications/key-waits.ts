@@ -11,7 +11,7 @@ import type { ServedKeys } from "../../replica/service.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import type { TimerHandle, Clock } from "../../base/clock.js";
-import { ExpiringKeys } from "../keys/expiring-keys.js";
+import { ExpiringKeys } from "../common/expiring-keys.js";
 
 /** Most waits at one node. */
 const MAX_WAITS = 100_000;

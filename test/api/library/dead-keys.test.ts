@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { type PlogNode, simulate } from "../../../src/api/simulation.js";
 import { Node } from "../../../src/node/node.js";
-import { type DeadMarks, isProvenDead } from "../../../src/replica/dead-marks.js";
+import { type DeadMarks, isProvenDead } from "../../../src/replica/gate/dead-marks.js";
 import { Expiry } from "../../../src/replica/expiry/expiry.js";
 import { fill } from "../real-nodes.js";
 

@@ -1,9 +1,9 @@
 /** What the newest record of a key says about its death, and when the answers of a majority prove that (L9). */
-import { heldState, type LoadContext } from "../codec/key-records.js";
-import { headOf } from "../codec/record.js";
-import { newestRecord } from "../storage/loaded-key.js";
-import type { LoadedKey } from "../storage/store.js";
-import { isDead, newestOf } from "./gate/survey.js";
+import { heldState, type LoadContext } from "../../codec/key-records.js";
+import { headOf } from "../../codec/record.js";
+import { newestRecord } from "../../storage/loaded-key.js";
+import type { LoadedKey } from "../../storage/store.js";
+import { isDead, newestOf } from "./survey.js";
 
 /** One member's answer for some keys. */
 export interface DeadMarks {
