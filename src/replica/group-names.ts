@@ -8,7 +8,7 @@ import type { Store } from "../storage/store.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
-import { CHOSEN, type DeadMarks, markOf } from "./gate/dead-marks.js";
+import { CHOSEN, type DeadMarks, LIVE, markOf } from "./gate/dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
 /** Rising, and without overlaps. */
@@ -34,9 +34,13 @@ export interface NameSpan {
 /** The version of a key that may also be absent, expired or of another type. */
 export const DOUBTFUL = -1;
 
-/** Behind expired values, the answer to a range examines more names than its limit, in so many steps of this size. */
-const MOST_STEPS = 5;
-const STEP_NAMES = 1024;
+/**
+ * Behind dead keys, the answer to a range examines more names than its limit, about 8,000 short ones. The nodes are then busy
+ * with the removal of these keys, so each further round trip would wait for long.
+ */
+const MOST_PASSED_BYTES = 640 << 10;
+const NAME_BYTES = 64;
+const STEP = { growth: 8, mostNames: 1024 } as const;
 /** The store names at least this second for a value that never expires. */
 const ENDLESS_SECOND = 2 ** 32 - 2;
 
@@ -115,7 +119,7 @@ export class GroupNames {
     return page;
   }
 
-  /** Of the filter, only `type` counts. It passes expired values (L9). Null as for `tally`. */
+  /** Of the filter, only `type` counts. Keys that are dead here do not count towards the limit (L9). Null as for `tally`. */
   range(filter: KeyFilter, slots: Slots, span: NameSpan, limit: number): MemberRange | null {
     const { reverse } = span;
     const range = {
@@ -125,35 +129,44 @@ export class GroupNames {
       rest: null as string | null,
     };
     let { low, high } = span;
-    for (let step = 0; step < MOST_STEPS; step++) {
-      const stored = this.source.names.rangeNames(low, high, reverse, step === 0 ? limit : STEP_NAMES, maskOf(slots));
+    let left = limit;
+    let bytes = 0;
+    for (let size = limit; ; size = Math.min(STEP.mostNames, size * STEP.growth)) {
+      const stored = this.source.names.rangeNames(low, high, reverse, size, maskOf(slots));
       if (stored === null) return null;
       const kinds = stored.keys.map((_, at) => this.#liveKind(stored.facts, at));
       const dead = this.#deadHere(stored.keys.filter((_, at) => kinds[at] === null));
       range.rest = stored.rest;
       for (const [at, key] of stored.keys.entries()) {
         const kind = kinds[at] ?? null;
-        if (kind === null ? dead.has(key) : !hasType(filter, kind)) continue;
-        if (range.keys.length === limit) {
+        bytes += key.length + NAME_BYTES;
+        if (kind === null ? dead.get(key) === CHOSEN : !hasType(filter, kind)) continue;
+        if (left === 0) {
           range.rest = reverse ? `${key}\0` : key;
           break;
         }
+        if (!dead.has(key)) left--;
         const second = stored.facts[3 * at + 1] ?? 0;
         range.keys.push(key);
         range.versions.push(kind === null ? DOUBTFUL : (stored.versions[at] ?? 0));
         range.expiries.push(second < ENDLESS_SECOND ? second : 0);
       }
-      if (range.rest === null || dead.size === 0 || range.keys.length === limit) break;
+      if (range.rest === null || dead.size === 0 || left === 0 || bytes > MOST_PASSED_BYTES) break;
       if (reverse) high = range.rest;
       else low = range.rest;
     }
     return range.expiries.some((second) => second > 0) ? range : { ...range, expiries: undefined };
   }
 
-  /** Those whose newest entry here is dead, and known to be chosen. */
-  #deadHere(keys: readonly Key[]): ReadonlySet<Key> {
-    const own = keys.length === 0 ? null : this.deadMarks(keys, { countsExpired: true });
-    return new Set(own === null ? [] : keys.filter((_, at) => own.marks[at] === CHOSEN));
+  /** The marks of those whose newest entry here is dead. */
+  #deadHere(keys: readonly Key[]): ReadonlyMap<Key, string> {
+    const marks = keys.length === 0 ? [] : this.deadMarks(keys, { countsExpired: true })?.marks;
+    const dead = new Map<Key, string>();
+    for (const [at, key] of keys.entries()) {
+      const mark = marks?.[at] ?? LIVE;
+      if (mark !== LIVE) dead.set(key, mark);
+    }
+    return dead;
   }
 
   /** Null: the replica cannot tell (L9). */

@@ -15,7 +15,7 @@ export interface DeadMarks {
 
 const NO_VOTE = -1;
 export const CHOSEN = "chosen";
-const LIVE = "";
+export const LIVE = "";
 
 /** Values count as dead if they expire up to the second `cutoff`. */
 export function markOf(records: LoadedKey, context: LoadContext, cutoff: number): [position: number, mark: string] {

@@ -230,19 +230,21 @@ export class ClusterKeys {
   *deadAmong(keys: readonly Key[], { database }: KeyFilter, expired: Expired): Task<ReadonlySet<Key>> {
     const isMarks = (answer: Answer | Estimate): answer is DeadMarks => "marks" in answer;
     const dead = new Set<Key>();
-    for (let from = 0; keys.length - from > this.mostToRead() && this.#problem() === null; from += MOST_NAMES) {
-      const some = keys.slice(from, from + MOST_NAMES);
-      // The last rank costs a member of an earlier release nothing.
-      const wish = { filter: { database }, page: { from: RANKS - 1, limit: 1 } };
-      const questions = this.#byGroup(ALL_SLOTS).flatMap((part) => {
-        const own = some.filter((key) => databaseOf(key) === database && hasSlot(part.slots, slotOfName(key)));
-        return own.length === 0 ? [] : { ...part, ...wish, named: { keys: own, countsExpired: expired === "skip" } };
+    if (keys.length <= this.mostToRead() || this.#problem() !== null) return dead;
+    // The last rank costs a member of an earlier release nothing.
+    const wish = { filter: { database }, page: { from: RANKS - 1, limit: 1 } };
+    const countsExpired = expired === "skip";
+    const questions = this.#byGroup(ALL_SLOTS).flatMap((part) => {
+      const own = keys.filter((key) => databaseOf(key) === database && hasSlot(part.slots, slotOfName(key)));
+      return Array.from({ length: Math.ceil(own.length / MOST_NAMES) }, (_, at) => {
+        const named = { keys: own.slice(at * MOST_NAMES, (at + 1) * MOST_NAMES), countsExpired };
+        return { ...part, ...wish, named };
       });
-      const answers = yield* this.#poll(questions, isMarks);
-      if ("code" in answers) break;
-      for (const [number, { named }] of questions.entries())
-        for (const [at, key] of named.keys.entries()) if (this.isDead(answers[number] ?? [], at)) dead.add(key);
-    }
+    });
+    const answers = yield* this.#poll(questions, isMarks);
+    if ("code" in answers) return dead;
+    for (const [number, { named }] of questions.entries())
+      for (const [at, key] of named.keys.entries()) if (this.isDead(answers[number] ?? [], at)) dead.add(key);
     return dead;
   }
 
