@@ -4,12 +4,13 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { openNode } from "../../dist/index.js";
 import { freePorts } from "../../test/support/processes.mjs";
-import { medianOf } from "../lib/table.mjs";
 
 const KEYS = Array.from({ length: 1000 }, (_, at) => `tenant/orders/${at}`);
 const BATCHES = 50;
 const WARM_ROUNDS = 15;
 const IDLE_MS = 2000;
+const QUIET_PERCENT = 10;
+const MOST_QUIET_TRIES = 10;
 
 /** Each resolves when its watch has begun. */
 const KINDS = {
@@ -24,6 +25,10 @@ async function cpuMsOf(run) {
   return (user + system) / 1000;
 }
 
+async function idlePercent() {
+  return Math.round((100 * (await cpuMsOf(() => sleep(IDLE_MS)))) / IDLE_MS);
+}
+
 async function otherCalls(node) {
   await Promise.all(KEYS.map((key) => node.set(key, "{}")));
   await Promise.all(KEYS.map((key) => node.get(key)));
@@ -31,10 +36,11 @@ async function otherCalls(node) {
   await node.range({ prefix: "tenant/orders/" }).toArray();
 }
 
+/** The cheapest round counts, because background work and other programs only add to the others. */
 async function costs(node, rounds) {
   const all = [];
   while (all.length < rounds) all.push(await cpuMsOf(() => otherCalls(node)));
-  return { callsMs: medianOf(all), idlePercent: (100 * (await cpuMsOf(() => sleep(IDLE_MS)))) / IDLE_MS };
+  return { callsMs: Math.min(...all), idlePercent: await idlePercent() };
 }
 
 async function besideWatches(node, kind, { watches, rounds }) {
@@ -42,7 +48,8 @@ async function besideWatches(node, kind, { watches, rounds }) {
   const all = names.map((prefix) => node.watch(kind === "keys" ? prefix : { prefix }));
   await Promise.all(all.map(KINDS[kind]));
   const ends = Promise.all(all.map((watch) => watch.next()));
-  await costs(node, 2); // the watches make their last reads
+  // The streams of changes begin with a gap, after which the watches read once more.
+  for (let tries = 0; tries < MOST_QUIET_TRIES && (await idlePercent()) > QUIET_PERCENT; ) tries++;
   const result = await costs(node, rounds);
   for (const watch of all) watch.close();
   if ((await ends).some(({ done }) => !done)) throw new Error("a watch was not idle");
@@ -68,9 +75,9 @@ export async function* idleWatches(parent, count, options) {
       yield {
         nodes: count,
         kind,
-        withoutMs,
-        besideMs: beside.callsMs,
-        besideOfWithout: beside.callsMs / withoutMs,
+        withoutMs: Math.round(withoutMs),
+        besideMs: Math.round(beside.callsMs),
+        besideOfWithout: Number((beside.callsMs / withoutMs).toFixed(2)),
         idlePercent: before.idlePercent,
         idleBesidePercent: beside.idlePercent,
       };
