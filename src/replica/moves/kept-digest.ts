@@ -44,6 +44,7 @@ export class KeptDigest {
   step(limit: number, keysOf: (slot: number) => readonly (HeldKey | null)[]): void {
     for (let left = limit; left > 0 && this.#slot <= this.#slots.last; this.#slot++, this.#at = 0) {
       const keys = keysOf(this.#slot);
+      if (keys.length === 0) continue;
       const end = Math.min(keys.length, this.#at + left);
       left -= end - this.#at + 1;
       for (; this.#at < end; this.#at++) {
