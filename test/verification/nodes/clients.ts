@@ -11,6 +11,17 @@ import type { Client, Workload, World } from "./profile.js";
 /** For this long after a step of a move, clients hardly pause. */
 const HURRY_US = 4000;
 
+/** The client for a part of an operation. If that succeeds, `next` continues the operation. */
+export function before(client: Client, next: () => void): Client {
+  let isOpen = true;
+  const done = (hasSucceeded: boolean): void => {
+    isOpen = false;
+    if (hasSucceeded) next();
+    else client.done(false);
+  };
+  return { ...client, done, onLost: (run) => client.onLost(() => isOpen && run()) };
+}
+
 export class Clients {
   begun = 0;
   succeeded = 0;

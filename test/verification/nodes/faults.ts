@@ -38,6 +38,11 @@ const RESTART_US = 50_000;
 /** A step of a move is followed by a fault as often as this much time is. */
 const STEP_WORTH_MS = 100;
 const AFTER_STEP_US = 4000;
+const SLOW_DISK_AFTER_US = 1_000_000;
+const VICTIM_SHARE = 0.7;
+const MISS_CHANCE = 0.4;
+/** After about a second, a move ends without the process. */
+const MISS_US = [300_000, 1_200_000, 2_000_000];
 
 export class Faults {
   /** Machines that have lost a disk. */
@@ -45,18 +50,24 @@ export class Faults {
   readonly #cluster: SimulatedNodes;
   readonly #plan: NodesPlan;
   readonly #random: Random;
+  readonly #meanFlushUs: number;
   /** Each ends one fault. */
   readonly #undo = new Set<() => void>();
+  /** Each is called after a step of the map. */
+  readonly #watchers = new Set<() => void>();
   readonly #clocks: WallClocks;
   /** Null: the plan damages no disk. */
   readonly #disks: DiskFaults | null;
   /** Machines that stay down until their fault ends. */
   readonly #down = new Set<Host>();
+  /** Its disk stays slow until the faults end. */
+  #slowDisk: Host | null = null;
   #isOn = false;
   /** A disk loses state, which only the peers can detect (P29). No other fault begins, and `end` must wait. */
   isBusy = false;
 
-  constructor({ cluster, plan, clocks, report }: World, random: Random) {
+  constructor({ cluster, plan, clocks, report }: World, random: Random, meanFlushUs: number) {
+    this.#meanFlushUs = meanFlushUs;
     this.#cluster = cluster;
     this.#plan = plan;
     this.#random = random;
@@ -101,10 +112,30 @@ export class Faults {
 
   begin(): void {
     this.#isOn = true;
+    this.#strikeAgain();
+    if ((this.#plan.slowDiskMs ?? 0) > 0) this.#within(SLOW_DISK_AFTER_US, () => this.#slowDown());
+  }
+
+  #strikeAgain(): void {
     this.#within(this.#plan.faultEveryMs * 2000, () => {
       this.#strike();
-      this.begin();
+      this.#strikeAgain();
     });
+  }
+
+  #slowDown(): void {
+    const host = this.#drawHost();
+    const slowness = ((this.#plan.slowDiskMs ?? 0) * 1000) / this.#meanFlushUs;
+    this.#cluster.trace.log(`fault: the disk of ${host.id} stays slow`);
+    this.#slowDisk = host;
+    host.slowness = Math.ceil(slowness);
+    this.#undo.add(() => (host.slowness = 1));
+  }
+
+  #drawHost(): Host {
+    const { hosts, members } = this.#cluster;
+    if (this.#victim !== undefined && this.#random.chance(VICTIM_SHARE)) return this.#victim;
+    return oneOf(this.#random, this.#random.chance(0.8) ? members : hosts);
   }
 
   end(): void {
@@ -115,7 +146,46 @@ export class Faults {
   }
 
   onStep(): void {
+    for (const look of [...this.#watchers]) look();
+    const isMoving = this.#cluster.map.ranges.some(({ stage }) => stage !== "held");
+    if (this.#victim !== undefined && isMoving && this.#random.chance(MISS_CHANCE / 2))
+      this.#within(1, () => this.#missSteps(this.#drawHost()));
     if (this.#random.chance(STEP_WORTH_MS / this.#plan.faultEveryMs)) this.#within(AFTER_STEP_US, () => this.#strike());
+  }
+
+  /** An interrupted copy leaves records behind, for other work to meet. */
+  onCopied(host: Host): void {
+    if (host === this.#victim && this.#random.chance(MISS_CHANCE)) this.#within(1, () => this.#missSteps(host));
+  }
+
+  get #victim(): Host | undefined {
+    return this.#plan.hasVictim === true ? this.#cluster.hosts.at(-1) : undefined;
+  }
+
+  /** A process hangs or dies, until a move reaches some stage or for seconds. */
+  #missSteps(host: Host): void {
+    const cluster = this.#cluster;
+    const kind = oneOf(this.#random, ["pause", "kill", "kill"] as const);
+    const stage = oneOf(this.#random, ["close", "take", "never", "never"]);
+    const { process } = host;
+    if (process?.events.isOpen !== true || !this.#plan.faults.includes(kind) || this.isBusy) return;
+    cluster.trace.log(`fault: ${kind} at ${host.id}, until the stage ${stage}`);
+    const undo = (): void => {
+      this.#watchers.delete(look);
+      if (!this.#undo.delete(undo)) return;
+      if (kind === "pause") process.events.open();
+      else if (this.#down.delete(host)) cluster.start(host);
+    };
+    const look = (): void => {
+      if (cluster.map.ranges.some((range) => range.stage === stage)) this.#within(AFTER_STEP_US, undo);
+    };
+    this.#undo.add(undo);
+    this.#watchers.add(look);
+    cluster.time.after(oneOf(this.#random, MISS_US), undo);
+    cluster.hits.hit(kind);
+    if (kind === "pause") return process.events.close();
+    this.#down.add(host);
+    cluster.kill(host);
   }
 
   crash(host: Host): void {
@@ -194,7 +264,7 @@ export class Faults {
     const [cluster, random] = [this.#cluster, this.#random];
     if (this.#plan.faults.length === 0 || this.isBusy) return;
     const kind = oneOf(random, this.#plan.faults);
-    const host = oneOf(random, random.chance(0.8) ? cluster.members : cluster.hosts);
+    const host = this.#drawHost();
     const { process } = host;
     if (process === null) return;
     cluster.trace.log(`fault: ${kind} at ${host.id}`);
@@ -208,6 +278,7 @@ export class Faults {
         process.events.close();
         return this.#undoLater(() => cluster.hits.hit(kind, Math.min(1, process.events.open())));
       case "slow-disk":
+        if (host === this.#slowDisk) return;
         host.slowness = 3 + random.below(60);
         return this.#undoLater(() => (host.slowness = 1));
       case "disk-lost":

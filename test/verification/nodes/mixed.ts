@@ -1,6 +1,7 @@
 /** The profile "mixed" of `npm run sim`: each seed draws some of all faults, and workloads that run side by side. */
 import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
 import { oneOf, shuffled } from "../draw.js";
+import { before } from "./clients.js";
 import { CONNECTIONS } from "./connections/profile.js";
 import { ALL_FAULTS } from "./faults.js";
 import { KeyWorkload } from "./keys.js";
@@ -37,15 +38,8 @@ function together(world: World): Workload {
 
 function finishEach([first, ...later]: readonly Workload[], client: Client): void {
   if (first === undefined) return client.done(true);
-  let isOpen = true;
-  const done = (hasSucceeded: boolean): void => {
-    isOpen = false;
-    if (hasSucceeded) finishEach(later, client);
-    else client.done(false);
-  };
-  const onLost = (run: () => void): void => client.onLost(() => isOpen && run());
-  if (first.finish === undefined) done(true);
-  else first.finish({ ...client, done, onLost });
+  if (first.finish === undefined) finishEach(later, client);
+  else first.finish(before(client, () => finishEach(later, client)));
 }
 
 export const MIXED: Profile = {

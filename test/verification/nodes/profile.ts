@@ -4,6 +4,7 @@
  *
  * A run has no real timers, and no promises but those of backups/realm.ts, and `World.random` is its only source of chance.
  */
+import type { WorkKind } from "../../../src/base/budget.js";
 import type { Random } from "../../../src/base/random.js";
 import type { Node } from "../../../src/node/node.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
@@ -36,6 +37,8 @@ export interface NodesPlan {
   readonly isOverloaded?: boolean;
   /** A queue fills the nodes, and its consumers must get them out (backlog.ts). */
   readonly hasBacklog?: boolean;
+  /** This work gets hardly any time (everything/starvation.ts). */
+  readonly starved?: WorkKind | null;
   /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
   readonly nodes: number;
   /** See NodesOptions. */
@@ -49,6 +52,8 @@ export interface NodesPlan {
   readonly cacheBytes?: number;
   /** Of the native engine. By default it is a quarter of the product's least one. */
   readonly extentBytes?: number;
+  /** See `isEager` in EngineStoreOptions. */
+  readonly hasEagerWriters?: boolean;
   /** Ordered one after the other, while clients work and faults occur. */
   readonly changes: readonly Change[];
   /** Changes end in two or three groups instead of eight, and slots move in large ranges. Such a run costs a third. */
@@ -56,8 +61,16 @@ export interface NodesPlan {
   readonly faults: readonly FaultKind[];
   /** Average time between two faults. */
   readonly faultEveryMs: number;
+  /** Most faults strike the newest machine, again and again. */
+  readonly hasVictim?: boolean;
+  /** While faults occur, each step of one disk takes about this long. */
+  readonly slowDiskMs?: number;
+  /** While faults occur, the operator pauses and resumes the moves. */
+  readonly pausesMoves?: boolean;
   /** Clients and faults continue for this long, and until all changes are complete. */
   readonly faultyMs: number;
+  /** Faults can keep a change from completing, so they last at most this much longer for each one. Default: 10 s. */
+  readonly faultyMsPerChange?: number;
   readonly clients: number;
   /** Average pause of a client. Pauses end early when slots close, so that operations meet the moves. */
   readonly thinkMs: number;

@@ -4,6 +4,7 @@ import { FEATURES } from "../model/operations.js";
 import { BACKUPS } from "./backups/profile.js";
 import { CONNECTIONS } from "./connections/profile.js";
 import { COPIES } from "./copies.js";
+import { EVERYTHING } from "./everything/profile.js";
 import { FILLING } from "./filling.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
@@ -95,6 +96,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   RANGES,
   FLUSHES,
   BACKUPS,
+  EVERYTHING,
   FILLING,
   MEMORY,
   overloadProfile(),

@@ -18,6 +18,7 @@ import { Clients } from "./clients.js";
 import { type Host, type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
 import { compareFastSteps } from "../fast/compare.js";
 import { Faults, NODE_FAULTS } from "./faults.js";
+import { MovePauses } from "./move-pauses.js";
 import { OlderRelease } from "./older.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
@@ -31,7 +32,6 @@ export interface NodesRunOptions extends Partial<NodesPlan> {
   readonly older?: string;
 }
 
-/** Faults can keep a change from completing, so they last at most this much longer for each one. */
 const FAULTY_MS_PER_CHANGE = 10_000;
 const CALM_MS_PER_CHANGE = 90_000;
 /** Clients continue after the faults until this many operations have succeeded. */
@@ -75,7 +75,7 @@ function drawPlan(random: Random, profile: Profile, options: NodesRunOptions): N
 function drawHardware(
   random: Random,
   { engine = "native" }: NodesRunOptions,
-  extentBytes = 256 << 10,
+  { extentBytes = 256 << 10, hasEagerWriters: isEager = false }: NodesPlan,
 ): Partial<NodesOptions> {
   return {
     network: { leastDelayUs: 30, mostDelayUs: oneOf(random, [100, 200, 600]), slowChance: 0.002, slowUs: 10_000 },
@@ -83,7 +83,7 @@ function drawHardware(
     mostFlushUs: oneOf(random, [100, 200, 1000]),
     cacheBytes: random.chance(0.3) ? 256 : 1 << 20,
     wallSkewMs: oneOf(random, [0, 50]),
-    ...(engine === "native" ? { medium: engineMedium({ extentBytes }), capacityBytes: 16 << 20 } : {}),
+    ...(engine === "native" ? { medium: engineMedium({ extentBytes, isEager }), capacityBytes: 16 << 20 } : {}),
   };
 }
 
@@ -115,7 +115,7 @@ class Run implements World {
     this.random = new Random(random.next32());
     this.plan = drawPlan(random, profile, options);
     compareFastSteps();
-    const hardware = drawHardware(random, options, this.plan.extentBytes);
+    const hardware = drawHardware(random, options, this.plan);
     const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);
     this.clocks = clocks;
     this.older = options.older === undefined ? undefined : new OlderRelease(options.older, new Random(seed));
@@ -131,7 +131,11 @@ class Run implements World {
       watch: this.#watch(),
     });
     this.log(`plan: ${JSON.stringify(this.plan)}`);
-    this.#faults = new Faults(this, new Random(random.next32()));
+    this.#faults = new Faults(
+      this,
+      new Random(random.next32()),
+      (this.plan.mostFlushUs ?? hardware.mostFlushUs ?? 0) / 2,
+    );
     this.#operator = new Operator(this.cluster, new Random(random.next32()), this.plan.isCoarse);
     this.#workload = profile.workload(this);
     this.#clients = new Clients(this, this.#workload);
@@ -142,6 +146,7 @@ class Run implements World {
   readonly crash = (nodeId: string): void => this.#faults.crash(this.cluster.host(nodeId));
   readonly wipe = (nodeId: string): void => this.#faults.wipe(this.cluster.host(nodeId));
   readonly mayHaveLost = (host: Host): boolean => this.#faults.mayHaveLost(host);
+  readonly onCopied = (host: Host): void => this.#faults.onCopied(host);
 
   readonly count = (name: string, times = 1): void => {
     this.#counts[name] = (this.#counts[name] ?? 0) + times;
@@ -212,6 +217,7 @@ class Run implements World {
 
   #phases(): void {
     const { cluster, plan } = this;
+    const { faultyMsPerChange = FAULTY_MS_PER_CHANGE } = plan;
     const [clients, operator, workload] = [this.#clients, this.#operator, this.#workload];
     this.#await(() => (cluster.isServing ? null : "the cluster does not start"));
     this.older?.upgradeSome(cluster);
@@ -219,11 +225,13 @@ class Run implements World {
     clients.start();
     this.#faults.begin();
     operator.carryOut(plan.changes, this.count);
+    const pauses = plan.pausesMoves === true ? new MovePauses(this) : null;
     this.#runUntil(() => false, plan.faultyMs);
-    this.#runUntil(() => operator.waitsFor === null, plan.changes.length * FAULTY_MS_PER_CHANGE);
+    this.#runUntil(() => operator.waitsFor === null, plan.changes.length * faultyMsPerChange);
     this.#await(() => (this.#faults.isBusy ? "the fault of a disk does not end" : null));
     this.log("the faults end");
     this.#faults.end();
+    pauses?.end();
     this.#await(() => this.#openChange(), plan.changes.length * CALM_MS_PER_CHANGE);
     this.#await(() => (clients.succeeded < LEAST_SUCCESSES ? `only ${clients.succeeded} operations succeeded` : null));
     clients.stop();

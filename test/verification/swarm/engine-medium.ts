@@ -15,12 +15,14 @@ export interface EngineMediumOptions {
   readonly extentBytes?: number;
   /** As in StoreFacts. Default: that of the product. */
   readonly largeValueBytes?: number;
+  /** As in EngineStoreOptions. */
+  readonly isEager?: boolean;
 }
 
 const BLOCK_BYTES = 4096;
 
 export function engineMedium(options: EngineMediumOptions = {}): Medium {
-  const { volumes = 1, extentBytes, largeValueBytes = LARGE_VALUE_BYTES } = options;
+  const { volumes = 1, extentBytes, largeValueBytes = LARGE_VALUE_BYTES, isEager = false } = options;
   return {
     newDisk: ({ seed, replica, starts, capacityBytes }) =>
       new EngineDisk({
@@ -32,7 +34,7 @@ export function engineMedium(options: EngineMediumOptions = {}): Medium {
     openStore: (disk, host, sink) => {
       assert(disk instanceof EngineDisk, "the disk is of this medium");
       const ofReplica = { digestOffset: RECORD_HASH_OFFSET, guardsVotes: true };
-      const opened = openEngineStore({ ...host, ...ofReplica, disk, largeValueBytes }, sink);
+      const opened = openEngineStore({ ...host, ...ofReplica, disk, largeValueBytes, isEager }, sink);
       if (!(opened instanceof StoreOpenError)) return opened;
       if (!disk.powerIsOff) throw opened;
       return null;

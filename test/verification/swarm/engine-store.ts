@@ -43,6 +43,8 @@ export interface EngineStoreOptions {
   /** As in NativeStoreOptions. */
   readonly digestOffset?: number;
   readonly guardsVotes?: boolean;
+  /** The writer begins its next run before the owner learns of the last one, as a thread of its own often does. */
+  readonly isEager?: boolean;
 }
 
 const DEFAULT_CACHE_BYTES = 64 << 20;
@@ -193,7 +195,10 @@ class DrivenHandle implements OpenHandle {
   step(): boolean {
     if (this.#state !== "open") return false;
     const nowUs = this.#options.nowUs();
-    const due = this.#below.step(nowUs);
+    const durable = this.#options.isEager === true ? this.watermark() : Infinity;
+    let due = this.#below.step(nowUs);
+    if (this.#lostPower()) return false;
+    if (durable < Infinity && this.watermark() > durable) due = this.#below.step(nowUs);
     if (this.#lostPower()) return false;
     this.owner?.onWake(LAYOUT.wakeCompletions);
     if (due < 0) this.pump();

@@ -5,6 +5,9 @@ import { NO_EXPIRY, type Operation } from "../../../../src/values/operation.js";
 import { oneOf } from "../../draw.js";
 import type { World } from "../profile.js";
 
+/** The ballast fills stores of this size. */
+export const SMALL_STORES = { capacityBytes: 6 << 20, extentBytes: 256 << 10 } as const;
+
 const SET: Operation = {
   kind: "set",
   value: new Uint8Array(30_000).fill(1),

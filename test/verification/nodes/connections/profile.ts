@@ -2,13 +2,12 @@
 import { CONNECTION_STATES } from "../../../../src/server/connection/connection-state.js";
 import { oneOf } from "../../draw.js";
 import { HEALTHY, type Profile } from "../profile.js";
+import { SMALL_STORES } from "./ballast.js";
 import { COMMIT_KINDS } from "../transactions/disturbance.js";
 import { drawCommits } from "../transactions/tuning.js";
 import { CONNECTION_MUTANTS } from "./mutants.js";
 import { connectionProbes, PROBED } from "./probes.js";
 import { ConnectionWorkload, EXTENT_FOR_LONG_STRINGS } from "./workload.js";
-
-const SMALL_STORES = { capacityBytes: 6 << 20, extentBytes: 256 << 10 } as const;
 
 export const CONNECTIONS: Profile = {
   name: "connections",

@@ -14,7 +14,7 @@ const WATCH_US = 5000;
 const DEATH_US = 10;
 const KEYS = Array.from({ length: 10 }, (_, at) => `k${at}`);
 /** Only FLUSHALL empties the last one. */
-const DATABASES = [0, 1, 2] as const;
+export const DATABASES = [0, 1, 2] as const;
 const FLUSHES = {
   FLUSHDB: [["FLUSHDB"]],
   ASYNC: [["FLUSHDB", "ASYNC"]],
@@ -23,7 +23,9 @@ const FLUSHES = {
   script: [["EVAL", "return redis.call('FLUSHDB')", "0"]],
 } as const;
 
-type Database = (typeof DATABASES)[number];
+export type Database = (typeof DATABASES)[number];
+
+type OnReplies = (last: RespValue, all: RespValue[]) => void;
 
 const newHistory = (): History => ({ appends: new Map(), flushes: [], reads: [] });
 
@@ -42,7 +44,7 @@ export class FlushWorkload implements Workload {
   /** `backupChance`: the share of operations that are backups. */
   constructor(world: World, backupChance = 0) {
     this.#world = world;
-    this.#backupChance = world.older === undefined ? backupChance : 0;
+    this.#backupChance = backupChance;
     this.#backups = new Backups(world);
     this.#watch();
   }
@@ -72,13 +74,12 @@ export class FlushWorkload implements Workload {
     if (draw === 8 || draw === 9) this.#raise(client);
     if (cut !== null && this.#world.cluster.host(client.nodeId).process?.opened?.node.isJoined === true) {
       this.#cut = null;
-      this.#flush(client, cut, "ASYNC");
-    } else if (this.#backupChance > 0 && random.chance(this.#backupChance))
-      this.#backups.take(client, this.#serverOf(this.#world.cluster.host(client.nodeId)));
-    else if (draw < 8) this.#flush(client, oneOf(random, [0, 1] as const));
-    else if (draw < 50) this.#append(client, database);
+      this.flush(client, cut, "ASYNC");
+    } else if (this.#backupChance > 0 && random.chance(this.#backupChance)) this.backUp(client);
+    else if (draw < 8) this.flush(client, oneOf(random, [0, 1] as const));
+    else if (draw < 50) this.append(client, database);
     else if (draw < 58)
-      this.#send(
+      this.send(
         client,
         database,
         [
@@ -87,7 +88,7 @@ export class FlushWorkload implements Workload {
         ],
         () => undefined,
       );
-    else this.#read(client, database, random.chance(0.5) ? KEYS : [oneOf(random, KEYS)]);
+    else this.read(client, database, random.chance(0.5) ? KEYS : [oneOf(random, KEYS)]);
   }
 
   /** What a restore does first. It must remove no key, and its horizons have more than 32 bits (E10). */
@@ -101,11 +102,22 @@ export class FlushWorkload implements Workload {
   }
 
   finish(client: Client): void {
-    this.#read(client, oneOf(this.#world.random, DATABASES), KEYS);
+    this.read(client, oneOf(this.#world.random, DATABASES));
   }
 
-  /** `done` gets the last reply. */
-  #send(client: Client, database: Database, commands: readonly Words[], done: (reply: RespValue) => void): void {
+  /** Nodes of an earlier release have no simulated backups. */
+  backUp(client: Client): void {
+    const { cluster, older } = this.#world;
+    if (older === undefined) this.#backups.take(client, this.#serverOf(cluster.host(client.nodeId)));
+    else client.done(false);
+  }
+
+  flushesOf(database: Database): readonly Flush[] {
+    return this.#histories[database].flushes;
+  }
+
+  /** `done` gets the last reply, and those to all commands. */
+  send(client: Client, database: Database, commands: readonly Words[], done: OnReplies): void {
     const world = this.#world;
     const replies: RespValue[] = [];
     const line = this.#serverOf(world.cluster.host(client.nodeId)).connect((reply) => {
@@ -118,7 +130,7 @@ export class FlushWorkload implements Workload {
         `${client.nodeId}, database ${database}: ${commands.join(" ")}: ${isFailed ? reply.message : JSON.stringify(reply)}`,
       );
       if (isFailed && reply.message.startsWith("UNKNOWN")) world.count("unknown");
-      done(reply);
+      done(reply, replies.slice(1));
       client.done(!isFailed);
     });
     line.send([["SELECT", String(database)]]);
@@ -134,7 +146,7 @@ export class FlushWorkload implements Workload {
   }
 
   /** A transaction over two databases can have its primary key in the one that is flushed. */
-  #append(client: Client, database: Database): void {
+  append(client: Client, database: Database): void {
     const { random } = this.#world;
     const keys = [...new Set(Array.from({ length: oneOf(random, [1, 1, 2, 3]) }, () => oneOf(random, KEYS)))];
     const write: Append = { ...this.#begin(), number: ++this.#writes, keys };
@@ -142,7 +154,7 @@ export class FlushWorkload implements Workload {
     for (const one of databases) this.#histories[one].appends.set(write.number, write);
     const appends = keys.map((key) => ["APPEND", key, `${write.number} `]);
     const inAll = databases.flatMap((one) => [["SELECT", String(one)], ...appends]);
-    this.#send(client, database, inAll.length === 2 ? appends : [["MULTI"], ...inAll, ["EXEC"]], (reply) => {
+    this.send(client, database, inAll.length === 2 ? appends : [["MULTI"], ...inAll, ["EXEC"]], (reply) => {
       this.#end(write, reply);
       if (databases.length > 1 && !(reply instanceof RespFailure)) this.#mayDieAfterCommit(client, databases);
     });
@@ -162,7 +174,7 @@ export class FlushWorkload implements Workload {
     });
   }
 
-  #flush(client: Client, database: Database, given?: keyof typeof FLUSHES): void {
+  flush(client: Client, database: Database, given?: keyof typeof FLUSHES): void {
     const world = this.#world;
     const how =
       given ?? oneOf(world.random, ["FLUSHDB", "FLUSHDB", "ASYNC", "ASYNC", "FLUSHALL", "MULTI", "script"] as const);
@@ -171,7 +183,7 @@ export class FlushWorkload implements Workload {
     const earlier = [...this.#abandoned];
     for (const one of how === "FLUSHALL" ? DATABASES : [database]) this.#histories[one].flushes.push(flush);
     if (usesRegister) client.onLost(() => this.#abandoned.add(flush));
-    this.#send(client, database, FLUSHES[how], (reply) => {
+    this.send(client, database, FLUSHES[how], (reply) => {
       this.#end(flush, reply);
       world.count(reply instanceof RespFailure ? "failed flush" : how);
       if (!usesRegister) return;
@@ -180,9 +192,9 @@ export class FlushWorkload implements Workload {
     });
   }
 
-  #read(client: Client, database: Database, keys: readonly string[]): void {
+  read(client: Client, database: Database, keys: readonly string[] = KEYS): void {
     const startUs = this.#world.nowUs();
-    this.#send(client, database, [[keys.length === 1 ? "GET" : "MGET", ...keys]], (reply) => {
+    this.send(client, database, [[keys.length === 1 ? "GET" : "MGET", ...keys]], (reply) => {
       if (reply instanceof RespFailure) return;
       const texts = [reply].flat() as (string | null)[];
       const values = new Map(keys.map((key, at) => [key, (texts[at] ?? "").split(" ").slice(0, -1).map(Number)]));

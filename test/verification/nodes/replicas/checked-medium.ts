@@ -11,6 +11,8 @@ import { LiveKeys } from "./live-keys.js";
 export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report" | "count"> {
   /** An injected fault may have taken records from the machine's disk. */
   mayHaveLost(host: Host): boolean;
+  /** A batch of a move's copy has become durable there. */
+  onCopied(host: Host): void;
 }
 
 /** `world.cluster` is read only after the first stores have opened. */
@@ -24,6 +26,7 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
       count: world.count,
       // An earlier release has known faults of this kind.
       report: (text) => world.older?.has(nodeId) !== true && world.report("replica", `${nodeId}, ${text}`),
+      onCopied: () => world.onCopied(world.cluster.host(nodeId)),
       mayHaveLost: () => world.mayHaveLost(world.cluster.host(nodeId)),
     });
   return {

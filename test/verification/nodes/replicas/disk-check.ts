@@ -25,6 +25,7 @@ export interface DiskCheckParts {
   readonly count: (name: string) => void;
   /** An injected fault may have taken records from this disk. */
   readonly mayHaveLost: () => boolean;
+  readonly onCopied: () => void;
 }
 
 type Change = { readonly token: number } & (
@@ -128,7 +129,11 @@ export class DiskCheck {
         );
       if (status === "ok") for (const [at, change] of ended.entries()) this.#apply(store, key, change, ended[at + 1]);
     }
-    if (status === "ok") this.#compare(store, keys, "after a write");
+    if (status !== "ok") return;
+    this.#compare(store, keys, "after a write");
+    const [first] = keys;
+    const isCopy = first !== undefined && this.#durable.get(first)?.head?.chosen === true;
+    if (isCopy && this.#parts.slots.voterOf(first) === undefined) this.#parts.onCopied();
   }
 
   #apply(store: Store, key: Key, change: Change, next: Change | undefined): void {
