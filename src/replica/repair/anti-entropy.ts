@@ -34,7 +34,7 @@ const MAX_BACKLOG = 128;
 const RETRY_TICKS = 500;
 /** Pause after the pass that has restored all keys. */
 const CLOSED_TICKS = 50;
-/** Pause after a pass with a gap, while the replica is behind. It does not grow, because operators wait. */
+/** Pause after a pass with a gap while the replica is behind, or with a loss that needs a decision. It does not grow, because operators wait. */
 const GAP_TICKS = 2000;
 /** Time for a returned peer to catch up, before the others compare themselves with it. */
 const RETURNED_TICKS = 5000;
@@ -636,8 +636,11 @@ export class AntiEntropy {
     const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
     const gapTicks = !this.hasCompared && storesAll(context) ? GAP_TICKS : jittered;
-    const pause = Math.min(isDone ? jittered : this.#retryTicks, jittered, gapTicks);
-    this.#retryTicks = isDone ? RETRY_TICKS : this.#retryTicks * 2;
+    // The operator may decide at the other replica, and only a pass shows that here. Long passes keep their distance.
+    const awaitsOperator = needsDecision(values);
+    const retryTicks = awaitsOperator ? Math.max(GAP_TICKS, context.tick - pass.startedTick) : this.#retryTicks;
+    const pause = Math.min(isDone ? jittered : retryTicks, jittered, gapTicks);
+    this.#retryTicks = isDone || awaitsOperator ? RETRY_TICKS : this.#retryTicks * 2;
     this.#nextPassTick = Math.min(context.tick + pause, Math.max(context.tick, pass.followedAt));
     for (const done of this.#waiting.splice(0)) done(values, pass.isComplete && !pass.hasGap);
   }

@@ -395,6 +395,26 @@ describe("a key with a damaged record", () => {
     for (const key of keys) expect(textOf(read(cluster, 1, key))).toBe("v");
   });
 
+  it("is restored at a second replica that has lost it, soon after a late decision for the first (P31)", () => {
+    const cluster = started(7, { repair: { verifySeconds: 60 } });
+    const key = userKey("rotten");
+    write(cluster, 0, key, set("v"));
+    cluster.run(50);
+    cluster.kill(2);
+    cluster.wipe(2);
+    breakRecords(cluster, 0, key);
+    cluster.store(0)?.scrubAll();
+    cluster.run(500);
+    restart(cluster, 2);
+    cluster.run(9000);
+    expect(cluster.node(0)?.acceptLoss()).toBe(true);
+    const votes = (replica: number): boolean =>
+      statsOf(cluster, replica).mode === "voter" && !statsOf(cluster, replica).restoring;
+    expect(runUntil(cluster, 5000, () => votes(0) && votes(2))).toBe(true);
+    cluster.kill(1);
+    expect(textOf(read(cluster, 2, key))).toBe("v");
+  });
+
   it("becomes a new key if no other replica holds it (P30)", () => {
     const cluster = started(8);
     const key = userKey("alone");
