@@ -107,7 +107,7 @@ export class Link implements FrameReceiver, WireSink {
   #silentIntervals = 0;
   #wasStable = false;
   #isRetiring = false;
-  /** Keepalive intervals without data, while the link retires. */
+  /** Keepalive intervals in which no data has arrived or waited, while the link retires. */
   #idleIntervals = 0;
 
   constructor(setup: LinkSetup, owner: LinkOwner) {
@@ -179,7 +179,10 @@ export class Link implements FrameReceiver, WireSink {
     return true;
   }
 
-  /** Ends the link when all frames of both sides have arrived. With an older peer, it ends when that has long sent none. */
+  /**
+   * Ends the link when all frames of both sides have arrived. With an older peer, it ends when none has been under way for long.
+   * Only the side that connected begins this. Until that side is open, the other one is not, and has sent no data.
+   */
   retire(): void {
     if (this.#state !== "open") this.cut(NOT_NEEDED);
     else if (!this.#isRetiring) this.#write(FRAME_KEEPALIVE, RETIRED);
@@ -211,6 +214,7 @@ export class Link implements FrameReceiver, WireSink {
       this.cut(`silent for ${this.#silentIntervals * this.#setup.limits.keepaliveMs} ms`);
       return;
     }
+    if (this.wire.waitingBytes > 0 || isBehindOthers) this.#idleIntervals = 0;
     if (this.#isRetiring && ++this.#idleIntervals > this.#setup.limits.silentIntervals) {
       this.cut(NOT_NEEDED);
       return;
@@ -278,7 +282,10 @@ export class Link implements FrameReceiver, WireSink {
     if (this.#state === "ended") return;
     this.#hasBytes = true;
     this.#bytesSinceProgress += piece.length;
-    if (this.#bytesSinceProgress >= PROGRESS_BYTES) this.#noteProgress();
+    if (this.#bytesSinceProgress >= PROGRESS_BYTES) {
+      this.#noteProgress();
+      this.#idleIntervals = 0;
+    }
     const problem = this.#parser.push(piece);
     if (problem !== null) this.refuse(problem);
   }

@@ -102,3 +102,27 @@ it("retires beside an older peer only when that has long sent no data", () => {
   for (let i = 0; i < DEFAULT_LIMITS.silentIntervals; i++) beatAfter(FRAME_KEEPALIVE);
   expect(link.isOpen).toBe(false);
 });
+
+it("retires only when its own bytes have left, unless the peer is silent", () => {
+  const { link, wire } = openLink();
+  wire.waitingBytes = 1 << 20;
+  link.retire();
+  for (let i = 0; i < 2 * DEFAULT_LIMITS.silentIntervals; i++) {
+    link.onBytes(encodeFrame(FRAME_KEEPALIVE, Buffer.alloc(0)));
+    link.beat();
+  }
+  expect(link.isOpen).toBe(true);
+  for (let i = 0; i < DEFAULT_LIMITS.silentIntervals; i++) link.beat();
+  expect(link.isOpen).toBe(false);
+});
+
+it("retires only when a slow large frame has arrived", () => {
+  const { link, lengths } = openLink();
+  link.retire();
+  const frame = encodeFrame(FRAME_DATA, Buffer.alloc(1 << 20));
+  for (let at = 0; at < frame.length; at += 1 << 16) {
+    link.onBytes(frame.subarray(at, at + (1 << 16)));
+    link.beat();
+  }
+  expect(lengths).toEqual([1 << 20]);
+});
