@@ -13,10 +13,12 @@ import {
   catchUpTo,
   hasSpaceToAccept,
   hasSpaceToPromise,
+  isNewKey,
   persistPosition,
   quarantine,
   sendBehind,
   sendChosenEntry,
+  takeMemory,
 } from "./learner.js";
 import type { AcceptMessage, PrepareMessage } from "./message.js";
 import { leaderOf } from "./plog.js";
@@ -85,7 +87,10 @@ export function onPrepare(
   if (mustRead(plog.acceptedEntry, effects)) return;
   const order = compareBallots(message.ballot, plog.promised);
   if (order > 0) {
-    if (context.savesReserve && from !== context.self && isDataKey(instance.key)) return;
+    if (context.savesReserve && from !== context.self && isDataKey(instance.key)) {
+      if (!context.ignoredPrepares.isRepeated(message)) return;
+      if (isNewKey(instance) && !takeMemory(context, instance)) return;
+    }
     if (!hasSpaceToPromise(context, instance)) return;
     plog.promised = message.ballot;
     persistPosition(instance, effects);

@@ -7,6 +7,7 @@ import type { Random } from "../base/random.js";
 import type { ReplicaId } from "./ballot.js";
 import type { HandoffLog } from "./handoffs.js";
 import type { UsedReserve } from "../values/purpose.js";
+import type { IgnoredPrepares } from "./ignored-prepares.js";
 
 export interface Context {
   readonly self: ReplicaId;
@@ -61,10 +62,11 @@ export interface Context {
   /** The store has no space for new writes, but still takes values at once. So those under way can be decided. */
   hasReserve: boolean;
   /**
-   * Only the reserve of the store is left, and the peers decide without this replica. It gives them no promises and takes
-   * no new keys, which would use that reserve up before anyone needs it (D12).
+   * Only the reserve of the store is left, and the peers decide without this replica. Promises and new keys would use that
+   * reserve up before anyone needs it, so they wait for a repeated Prepare (D12).
    */
   savesReserve: boolean;
+  readonly ignoredPrepares: IgnoredPrepares;
   /** Whether a majority has space for values, as the peers report it. "low": after merge. */
   groupSpace: "enough" | "low" | "full" | "no-memory";
   /** How many bytes a proposer may have under way: for this replica's store, and for enough peers to form a majority. */

@@ -31,8 +31,8 @@ function baseHashOf(plog: PLog): number {
  * value can also be too large for this store alone, if another node's store was created with a larger size.
  */
 function fitsStore(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
-  const { key, plog, writes, newInRange } = instance;
-  if (writes === 0 && newInRange >= 0 && !takeMemory(context, instance)) return false;
+  const { key, plog } = instance;
+  if (isNewKey(instance) && (context.savesReserve || !takeMemory(context, instance))) return false;
   if (entry !== null && sizeOf(entry) > context.maxEntryBytes) return false;
   if (!context.diskFull || context.hasReserve) return true;
   if (entry === null || isSmallOfCluster(key, sizeOf(entry))) return true;
@@ -42,8 +42,13 @@ function fitsStore(context: Context, instance: KeyInstance, entry: Entry | null)
   return mayEnd && sizeOf(entry) <= MAX_SMALL_BYTES;
 }
 
+/** A full store has no record of the key, and has granted it no memory yet. */
+export function isNewKey({ writes, newInRange }: KeyInstance): boolean {
+  return writes === 0 && newInRange >= 0;
+}
+
 /** Any record of a new key takes memory. If no majority decides without this replica, it has some to spare (D37). */
-function takeMemory(context: Context, instance: KeyInstance): boolean {
+export function takeMemory(context: Context, instance: KeyInstance): boolean {
   const bytes = instance.key.length + INDEX_BYTES_PER_KEY;
   if (instance.newInRange < context.openRanges && context.openKeyBytes > 0) context.openKeyBytes -= bytes;
   else if (context.isNeeded && context.spareKeyBytes > 0) context.spareKeyBytes -= bytes;

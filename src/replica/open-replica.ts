@@ -35,6 +35,7 @@ import { CUT_OFF_TICKS } from "./peers/majority.js";
 import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
 import { Replica } from "./replica.js";
 import { UNUSED_RESERVE } from "../values/purpose.js";
+import { IgnoredPrepares } from "../paxos/ignored-prepares.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
 const RECOVER_TICKS = 1000;
@@ -329,6 +330,7 @@ function newContext(
     mergeFreesSpace: false,
     hasReserve: false,
     savesReserve: false,
+    ignoredPrepares: new IgnoredPrepares(),
     lacksMemory: false,
     awaitedSpaceTick: -Infinity,
     openRanges: Infinity,

@@ -136,10 +136,12 @@ describe("the acceptor", () => {
     expect(unit.receiveAndFlush(1, unit.prepare(1, ordinaryBallot(900_000, 1, 1)))).toMatchObject([{ granted: true }]);
   });
 
-  it("gives a peer no promise while it saves its reserve (D12)", () => {
+  it("promises only after a repeated Prepare while it saves its reserve (D12)", () => {
     const unit = new Unit(2);
     Object.assign(unit.self.context, { diskFull: true, savesReserve: true });
     expect(unit.receiveAndFlush(1, unit.prepare(1, low))).toEqual([]);
+    expect(unit.receiveAndFlush(1, unit.prepare(1, low))).toMatchObject([{ granted: true }]);
+    expect(unit.receiveAndFlush(1, unit.prepare(1, ordinaryBallot(900, 1, 1)))).toEqual([]);
   });
 
   it("promises while it is out of space, but accepts no value (D12)", () => {

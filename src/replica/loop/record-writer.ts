@@ -263,7 +263,7 @@ export class RecordWriter {
     const leftBytes = context.isNeeded ? 0 : LEFT_BY_PRODUCERS * this.#keptBytes;
     context.hasReserve = context.diskFull && headroomBytes > leftBytes;
     context.savesReserve = context.diskFull && !context.hasReserve && !context.isNeeded;
-    context.openRanges = context.savesReserve ? 0 : Math.ceil(openShare * HASH_RANGES);
+    context.openRanges = Math.ceil(openShare * HASH_RANGES);
     context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
     const free = headroomBytes - this.#keptBytes;
     const aboveReserve = Math.max(free - this.#mostReserveBytes, Math.min(free, this.#keptBytes));

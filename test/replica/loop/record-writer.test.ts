@@ -81,7 +81,7 @@ it.each([
     Object.assign(store, { isLowOnSpace: () => true, headroomBytes: () => margins * 2 * keptBytesOf(store.facts) });
     const context = { tick: 0, replicas: 3, isNeeded, usedReserve: { disk: 0, memory: 0 } } as Context;
     writerOf(context, store).updateFreeSpace();
-    expect([context.hasReserve, !context.savesReserve, context.openRanges > 0]).toEqual([takes, takes, takes]);
+    expect([context.hasReserve, !context.savesReserve]).toEqual([takes, takes]);
   },
 );
 

@@ -17,6 +17,7 @@ import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js
 import { type Input, step } from "../../../src/paxos/step.js";
 import { type Batch, Disk } from "./disk.js";
 import { UNUSED_RESERVE } from "../../../src/values/purpose.js";
+import { IgnoredPrepares } from "../../../src/paxos/ignored-prepares.js";
 
 export interface SentMessage {
   readonly from: ReplicaId;
@@ -149,6 +150,7 @@ export class ModelCluster {
       mergeFreesSpace: false,
       hasReserve: false,
       savesReserve: false,
+      ignoredPrepares: new IgnoredPrepares(),
       lacksMemory: false,
       awaitedSpaceTick: -Infinity,
       openRanges: Infinity,
