@@ -16,7 +16,7 @@ import { completeReplacement, withReplacement } from "../../src/map/replacement.
 import type { CopyReport } from "../../src/services/monitoring/copies.js";
 import type { MoveCommand } from "../../src/services/orders/move-slots.js";
 import { type MemberReport, orderState } from "../../src/services/orders/order-state.js";
-import { BEHIND, COMPLETE } from "../support/complete-copy.js";
+import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.js";
 
 const node = (id: string): MapNode => ({ id, zone: id, peer: { host: id, port: 1 }, client: { host: id, port: 2 } });
 const valid = (map: ClusterMap | string): ClusterMap => (typeof map === "string" ? expect.fail(map) : map);
@@ -108,6 +108,18 @@ describe("an order", () => {
       text: expect.stringContaining("n2 catches up") as string,
     });
     expect([stateWith(COMPLETE).kind, stateWith(BEHIND, true).kind]).toEqual(["done", "done"]);
+  });
+
+  it("to replace a dead node by moves does not wait for another node that lacks space", () => {
+    const moved = valid(remove("n4", "n5")(FIVE));
+    const stateWith = (others: Record<string, CopyReport>): string => {
+      const reports = Object.entries({ n1: COMPLETE, n3: COMPLETE, ...others });
+      const known = new Map(reports.map(([id, report]) => [id, { ...report, mapVersion: moved.version }]));
+      return orderState({ command: { kind: "replace", node: "n4", by: "n3" }, map: moved }, moved, known).kind;
+    };
+    expect(stateWith({ n2: LACKING })).toBe("done");
+    expect(stateWith({ n2: LACKING, n4: COMPLETE })).toBe("waiting");
+    expect(stateWith({ n2: BEHIND })).toBe("waiting");
   });
 
   it("for three copies is refused at a single node", () => {

@@ -43,6 +43,18 @@ export function gapsAmong(nodes: readonly string[], reports: ReadonlyMap<string,
     .toSorted((a, b) => Number(a.kind === "behind") - Number(b.kind === "behind"));
 }
 
+/**
+ * The gaps that count when a new node takes the place of `replaced`. The keys that another node had no space for get no further
+ * copy while a dead node keeps its place.
+ */
+export function gapsBeside(
+  replaced: string,
+  nodes: readonly string[],
+  reports: ReadonlyMap<string, CopyReport>,
+): Gap[] {
+  return gapsAmong(nodes, reports, replaced).filter(({ kind }) => kind !== "no-space" || reports.has(replaced));
+}
+
 /** The gap, and what an operator can do about it. `leaving`: the node whose copy is to be given up, if there is one. */
 export function withWayOut({ node, kind, text }: Gap, leaving?: string): string {
   switch (kind) {

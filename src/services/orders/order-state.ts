@@ -9,7 +9,7 @@ import { membersKey, orderedNodes } from "../../map/move-plan.js";
 import { moveProgress } from "../../map/move-progress.js";
 import { completeReplacement } from "../../map/replacement.js";
 import type { NodeCondition } from "../monitoring/cluster-report.js";
-import { type CopyReport, gapOf, gapsAmong, withWayOut } from "../monitoring/copies.js";
+import { type CopyReport, gapOf, gapsAmong, gapsBeside, withWayOut } from "../monitoring/copies.js";
 import { givesUpCopies, type MoveCommand, newNodesOf } from "./move-slots.js";
 
 export interface GivenOrder {
@@ -52,8 +52,10 @@ export function orderState(
     if (gap?.kind === "no-space") return waiting(withWayOut(gap));
     if (gap !== null || report.mapVersion < map.version) return waiting(`${id} copies the keys from the others`);
   }
+  const { command } = order;
+  if (!givesUpCopies(command) || map.order === undefined) return { kind: "done" };
   // Moves end when a majority has the slots (M9), but the operator gives a machine away next.
-  const [gap] = givesUpCopies(order.command) && map.order !== undefined ? gapsAmong(members, reports) : [];
+  const [gap] = command.kind === "replace" ? gapsBeside(command.node, members, reports) : gapsAmong(members, reports);
   return gap === undefined ? { kind: "done" } : waiting(withWayOut(gap));
 }
 

@@ -8,7 +8,7 @@ import type { ClusterMap, MapNode } from "../../map/index.js";
 import { mapAfter } from "../../node/promises.js";
 import { type OrderParts, orderMoves } from "./move-slots.js";
 import type { Reports } from "../monitoring/cluster-queries.js";
-import { type Gap, gapsAmong, withWayOut } from "../monitoring/copies.js";
+import { gapsBeside, withWayOut } from "../monitoring/copies.js";
 import { asSetting, bytesNeededFor } from "./store-needs.js";
 
 /** Resolves with the text of a refusal, or null. */
@@ -17,7 +17,7 @@ export async function replaceMachine(context: OrderParts, node: string, by: stri
   const tooSmall = whyNoSpace(node, by, slotSizes.limitBytesOf(by), map.map, await queries.reports());
   if (tooSmall !== null) return tooSmall;
   // If slots have ever been ordered to move, the replacement is a move too: the old node's slots go to groups that
-  // contain the new node.
+  // contain the new node. No other node has to be complete for that, because each move copies from a majority.
   if (map.map.order !== undefined) return orderMoves(context, { kind: "replace", node, by });
   const isOrdered = map.map.replacement?.node === node && map.map.replacement.by === by;
   if (isOrdered) return null;
@@ -53,13 +53,8 @@ function whyNoSpace(
 
 /** Why the cluster cannot do without the node now, or null. */
 export async function whyNeeded(parts: Pick<OrderParts, "map" | "queries">, node: string): Promise<string | null> {
-  const [gap] = gapsBeside(node, parts.map.map, await parts.queries.reports());
+  const [gap] = gapsBeside(node, membersOf(parts.map.map), await parts.queries.reports());
   return gap === undefined ? null : withWayOut(gap, node);
-}
-
-/** The keys that another node had no space for get no further copy while a dead node keeps its place. */
-function gapsBeside(node: string, map: ClusterMap, reports: Reports): Gap[] {
-  return gapsAmong(membersOf(map), reports, node).filter(({ kind }) => kind !== "no-space" || reports.has(node));
 }
 
 function membersOf({ groups }: ClusterMap): string[] {
@@ -68,7 +63,7 @@ function membersOf({ groups }: ClusterMap): string[] {
 
 /** The order is taken while another node only catches up. Its second step waits for that. */
 function whyRefused(node: string, map: ClusterMap, reports: Reports): string | null {
-  const [gap] = gapsBeside(node, map, reports);
+  const [gap] = gapsBeside(node, membersOf(map), reports);
   if (gap !== undefined && gap.kind !== "behind") return `${node} is still needed: ${withWayOut(gap, node)}`;
   const older = membersOf(map).find((id) => machineOf(id) !== machineOf(node) && reports.get(id)?.followsMap !== true);
   return older === undefined
