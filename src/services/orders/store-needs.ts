@@ -1,6 +1,7 @@
 /** How large a new store must be to hold the keys and the values of a node. Pure functions. */
 import type { ClusterMap } from "../../map/index.js";
 import { FILLED_SHARE } from "../../map/move-objections.js";
+import { type CopyReport, gapOf } from "../monitoring/copies.js";
 import type { JudgedStatus } from "../monitoring/problems.js";
 
 /** The engine takes entries of up to a quarter of an extent, and a new volume has 64 extents. */
@@ -31,23 +32,33 @@ function slotsOf(node: string, { groups, ranges }: ClusterMap): number {
 }
 
 /**
- * Estimated from the node and its neighbours, by their numbers of slots. It includes free space for merge. But a store as large
- * as the smallest present one is enough, so that a disk can be replaced in a cluster that is nearly full.
+ * Includes free space for merge. But a store as large as the smallest present one is enough, so that a disk can be replaced in a
+ * cluster that is nearly full. Only a complete copy knows its size. Otherwise the neighbours give an estimate, by their numbers of
+ * slots. Slots can differ in size, so an estimate never demands more than the smallest neighbour has.
  */
 export function bytesNeededFor(
   node: string,
   map: ClusterMap,
-  reports: ReadonlyMap<string, Pick<JudgedStatus, "space">>,
+  reports: ReadonlyMap<string, CopyReport & Pick<JudgedStatus, "space">>,
 ): number {
-  let liveBytes = 0;
+  let estimatedBytes = 0;
   let leastLimitBytes = Infinity;
   for (const id of neighboursOf(node, map)) {
     const space = reports.get(id)?.space;
     const scale = slotsOf(node, map) / slotsOf(id, map);
     if (space === undefined || !Number.isFinite(scale)) continue;
-    liveBytes = Math.max(liveBytes, scale * Math.min(space.liveBytes ?? space.usedBytes, space.limitBytes));
+    estimatedBytes = Math.max(estimatedBytes, scale * liveBytesOf(space));
     // Its old store may be the one that is too small.
-    if (id !== node) leastLimitBytes = Math.min(leastLimitBytes, scale * space.limitBytes * SAME_SIZE);
+    if (id !== node) leastLimitBytes = Math.min(leastLimitBytes, space.limitBytes);
   }
-  return Math.min(liveBytes / FILLED_SHARE, Math.max(liveBytes, leastLimitBytes));
+  const own = reports.get(node);
+  if (own?.space === undefined || gapOf(node, own) !== null)
+    return Math.min(estimatedBytes / FILLED_SHARE, leastLimitBytes * SAME_SIZE);
+  const liveBytes = liveBytesOf(own.space);
+  const enoughBytes = Math.min(leastLimitBytes, own.space.limitBytes) * SAME_SIZE;
+  return Math.min(liveBytes / FILLED_SHARE, Math.max(liveBytes, enoughBytes));
+}
+
+function liveBytesOf({ liveBytes, usedBytes, limitBytes }: NonNullable<JudgedStatus["space"]>): number {
+  return Math.min(liveBytes ?? usedBytes, limitBytes);
 }

@@ -44,6 +44,8 @@ export class ReplaceEvidence {
   readonly #parts: Parts;
   readonly #others: readonly NodeEntry[];
   readonly #deletes: boolean;
+  /** The last reports of this machine's nodes. They still count after the command has stopped them. */
+  readonly #own = new Map<string, JudgedStatus>();
   #consequence = "";
 
   constructor(parts: Parts) {
@@ -68,7 +70,8 @@ export class ReplaceEvidence {
         "It may belong to another cluster: check the path, or remove the data yourself (a device: plogdb erase)";
       this.#refuse(`no other node knows the store in ${unknown.path}. ${fix}`, EXIT.data);
     }
-    for (const store of stores) this.#checkSpace(store, map, reports);
+    await this.#askOwn();
+    for (const store of stores) this.#checkSpace(store, map, new Map([...reports, ...this.#own]));
     if (this.#deletes) await this.#compare(stores.flatMap(({ nodeId }) => neighboursOf(nodeId, map)));
     await this.#checkValues(reports);
     // A comparison can take long, and can find damage.
@@ -128,6 +131,13 @@ export class ReplaceEvidence {
     }
   }
 
+  async #askOwn(): Promise<void> {
+    const { nodes, access } = this.#parts;
+    const own = nodes.filter((node) => !this.#others.includes(node));
+    for (const one of await Promise.all(own.map((node) => statusOfMember(node, nodes, access))))
+      if (one.reached) this.#own.set(one.node, one.status);
+  }
+
   #checkSpace({ nodeId, totalBytes }: NewStore, map: ClusterMap, reports: Reports): void {
     const needed = bytesNeededFor(nodeId, map, reports);
     if (totalBytes >= needed) return;
@@ -135,9 +145,13 @@ export class ReplaceEvidence {
     this.#refuse(`the new store of ${nodeId} is too small for its keys: ${fix}, or delete keys`);
   }
 
-  /** Keys are examined only if another node may have larger extents. A node with several volumes has smaller ones than it seems. */
+  /**
+   * Keys are examined only if the extents may shrink, and another node may have larger ones. A node with several volumes has
+   * smaller ones than it seems.
+   */
   async #checkValues(reports: Reports): Promise<void> {
     const { id, access, stores } = this.#parts;
+    if (stores.every(({ volumeBytes, oldExtentBytes }) => extentBytesOf(volumeBytes) >= oldExtentBytes)) return;
     const extentBytes = extentBytesOf(Math.min(...stores.map(({ volumeBytes }) => volumeBytes)));
     const theirs = Math.max(0, ...[...reports.values()].map(({ space }) => extentBytesOf(space?.limitBytes ?? 0)));
     if (extentBytes >= theirs) return;

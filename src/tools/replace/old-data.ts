@@ -99,6 +99,19 @@ export interface NewStore {
   readonly volumeBytes: number;
   /** What its volumes can take together when the old data are gone. Their file systems may have less than is configured. */
   readonly totalBytes: number;
+  /** The least extent size among the readable volumes of its old store. Infinity: there is none. */
+  readonly oldExtentBytes: number;
+}
+
+/** The second and the fourth superblock begin extents whose numbers have no common divisor (`PlaceOfCopy` in superblock.cc). */
+function oldExtentBytesOf({ format }: FoundVolume, nodeId: string): number {
+  if (format?.nodeId !== nodeId) return Infinity;
+  const [, second = 0, , fourth = 0] = format.superblocks;
+  return greatestDivisor(second, fourth);
+}
+
+function greatestDivisor(a: number, b: number): number {
+  return b === 0 ? a : greatestDivisor(b, a % b);
 }
 
 export function newStoresOf(config: ServerConfig): NewStore[] {
@@ -116,6 +129,7 @@ export function newStoresOf(config: ServerConfig): NewStore[] {
     nodeId,
     volumeBytes: Math.min(...volumes.map(({ wantedBytes }) => wantedBytes)),
     totalBytes: volumes.reduce((sum, volume) => sum + bytesOf(volume), 0),
+    oldExtentBytes: Math.min(...volumes.map((volume) => oldExtentBytesOf(volume, nodeId))),
   }));
 }
 

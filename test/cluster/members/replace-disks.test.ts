@@ -11,6 +11,8 @@ import { Cluster, type ClusterNode, runCommand, startCommand } from "../../suppo
 import { PATIENT } from "../../support/patience.mjs";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { extentBytesOf, loadConfig } from "../../../src/config/index.js";
+import { newStoresOf } from "../../../src/tools/replace/old-data.js";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key${i}`);
 const GROUP = { number: 0, isAdded: false, space: 0, members: ["n1", "n2", "n3"], past: [] };
@@ -50,6 +52,14 @@ it("keeps the old data while slots move, and if they have the only copy of the m
   const moving: ClusterMap = { ...MAP, groups, ranges: [{ ...RANGE, stage: "copy", to: 1 }] };
   expect(whyIrreplaceable("n4", moving)).toContain("slots are moving");
   expect(whyIrreplaceable("n4", { ...MAP, groups, home: 1 })).toContain("n4 has the only copy");
+});
+
+it.each([64, 100])("knows the extents of an old store of %d MiB, so that its like is not refused", async (mib) => {
+  const { plan } = (await planned(1)).node(0);
+  const config = loadConfig(plan.configFile, {}, {});
+  expect(newStoresOf(config)).toMatchObject([{ oldExtentBytes: Infinity }]);
+  await (await openStore({ path: plan.dataDir, size: `${mib}MiB`, name: config.nodeId })).close();
+  expect(newStoresOf(config)).toMatchObject([{ oldExtentBytes: extentBytesOf(mib << 20) }]);
 });
 
 describe("the disks of a node", { tags: "slow" }, () => {
