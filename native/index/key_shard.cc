@@ -33,7 +33,7 @@ uint16_t ValuelessBit(std::string_view key, uint8_t header_class) {
   if (header_class == kLiveClass || key.empty()) return 0;
   const auto first = static_cast<uint8_t>(key[NamespaceBytes(key)]);
   if (first == kDatabaseZero) return 1;
-  return first > 0 && first < kDatabases ? static_cast<uint16_t>(1U << first) : 0;
+  return static_cast<uint16_t>(first > 0 && first < kDatabases ? 1U << first : 0U);
 }
 
 }  // namespace
