@@ -10,9 +10,11 @@ import { CLASS_LIVE } from "../../../src/codec/record.js";
 import { OldRecords } from "../../../src/replica/flush/old-records.js";
 import { ImportWriter } from "../../../src/replica/moves/import-writer.js";
 import { SlotCopy } from "../../../src/replica/moves/slot-copy.js";
+import { SlotIndex } from "../../../src/replica/moves/slot-index.js";
 import { memoryMedium } from "../../../src/sim/memory-medium.js";
 import type { Host } from "../../../src/sim/nodes.js";
 import { attachServers } from "../../verification/nodes/connections/server.js";
+import { checkSlotIndexes } from "../../verification/nodes/everything/index-check.js";
 import { checkedMedium } from "../../verification/nodes/replicas/checked-medium.js";
 import { NodesScene } from "../../verification/nodes/scene.js";
 import { around } from "../../verification/swarm/mutants/replaced.js";
@@ -31,6 +33,7 @@ function interruptedCopy(sizes: Partial<Sizes>) {
     },
     report: (_checker: string, text: string) => violations.push(text),
     count: (name: string) => counts.push(name),
+    random: new Random(1),
     mayHaveLost: () => false,
     onCopied: () => undefined,
   };
@@ -44,7 +47,7 @@ function interruptedCopy(sizes: Partial<Sizes>) {
   const receiver = scene.host("n3");
   scene.until("n3 has a copy", () => liveKeysAt(receiver) >= KEYS.length);
   scene.kill(receiver);
-  return { scene, receiver, violations, counts };
+  return { scene, world, receiver, violations, counts };
 }
 
 it("imports keys beside the deletion of their flushed records", { tags: "slow" }, () => {
@@ -78,7 +81,7 @@ it("imports keys beside the deletion of their flushed records", { tags: "slow" }
 });
 
 it("takes no slots over with a copy that it has deleted", { tags: "slow" }, () => {
-  const { scene, receiver, violations } = interruptedCopy({ delayTicks: 500 });
+  const { scene, world, receiver, violations } = interruptedCopy({ delayTicks: 2500 });
   const pause = (isPaused: boolean): void =>
     scene.host("n1").process?.opened?.map.change(
       (map) => withPause(map, isPaused),
@@ -87,9 +90,16 @@ it("takes no slots over with a copy that it has deleted", { tags: "slow" }, () =
   const untilStage = (stage: string): void => scene.until(stage, () => scene.map.ranges[0]?.stage === stage);
   pause(true);
   untilStage("held");
-  // It starts with its stored map, by which the copy goes on.
+  // By its stored map the copy goes on, so it can have asked for an index before it learns better.
+  const keepsIndex = around(SlotIndex, "step", (step, all, index) => {
+    index.has({ first: 0, last: SLOTS - 1 });
+    step(...all);
+  });
   scene.start(receiver);
-  scene.run(2000);
+  scene.until("n3 knows the map", () => receiver.process?.opened?.map.map.version === scene.map.version);
+  onTestFinished(keepsIndex());
+  for (const apply of checkSlotIndexes(world)) onTestFinished(apply());
+  scene.run(3000);
   expect(liveKeysAt(receiver)).toBeLessThan(KEYS.length);
   pause(false);
   untilStage("copy");

@@ -10,12 +10,14 @@ import { SlotIndex } from "../../../../src/replica/moves/slot-index.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { World } from "../profile.js";
 
+type Checker = Pick<World, "random" | "count" | "report">;
+
 const ALL_SLOTS = { first: 0, last: SLOTS - 1 };
 /** At each step of an index. */
 const CHANCE = 0.05;
 
 /** The probes of a profile. Each step of an index reads its records, which shows whose they are. */
-export function checkSlotIndexes(world: World): (() => () => void)[] {
+export function checkSlotIndexes(world: Checker): (() => () => void)[] {
   let records: HeldKeys | null = null;
   return [
     around(HeldKeys, "visit", (visit, all, self) => {
@@ -30,7 +32,7 @@ export function checkSlotIndexes(world: World): (() => () => void)[] {
 }
 
 /** It makes the calls with which a source answers a query. */
-function compare(world: World, index: SlotIndex, records: HeldKeys): void {
+function compare(world: Checker, index: SlotIndex, records: HeldKeys): void {
   if (!index.settle(ALL_SLOTS)) return;
   const listed = index.page(ALL_SLOTS, FIRST_PAGE, Infinity)?.keys ?? [];
   const names = listed.map(({ key }) => key);

@@ -30,7 +30,19 @@ function during<T>(patch: Patch, run: () => T): T {
 
 const deletesAnyPosition = around(NativeStore, "drop", (drop, [key]) => drop(key));
 const noBatchEnds = around(TurnLoop, "hasEnded", () => false);
-const notesNothing = around(SlotIndex, "note", () => undefined);
+
+/** A replica binds `note` when it opens, so the patch must be there all the time. */
+function dropsUnnoticed(): () => void {
+  let isDropping = false;
+  return all(
+    around(SlotIndex, "note", (note, given) => (isDropping ? undefined : note(...given))),
+    around(Dropper, "beat", (beat) => {
+      isDropping = true;
+      beat();
+      isDropping = false;
+    }),
+  )();
+}
 
 export const EVERYTHING_MUTANTS: readonly NodesMutant[] = [
   {
@@ -44,7 +56,7 @@ export const EVERYTHING_MUTANTS: readonly NodesMutant[] = [
   {
     name: "given-up-copy-passes-for-complete",
     rule: "M16",
-    apply: around(Dropper, "beat", (beat) => during(notesNothing, beat)),
+    apply: dropsUnnoticed,
   },
   {
     name: "flush-deletes-imported-key",
