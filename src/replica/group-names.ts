@@ -72,10 +72,10 @@ export interface NameSource {
   readonly isConfirmed: boolean;
   /** A peer runs version 0.1.0, which answers no question of a service. */
   readonly hasMutePeer: boolean;
-  /** Without it, the replica names no dead keys. `wallMs` of the context is the earliest time that the cluster may have. */
+  /** Without it, the replica names no dead keys. */
   readonly records?: {
     readonly store: Pick<Store, "load">;
-    readonly context: LoadContext & { readonly wallMs: number };
+    readonly context: LoadContext;
   };
   /** Only the names of an open database count (E6). */
   readonly flushPhaseOf?: (database: number) => "frozen" | "clearing" | "open";
@@ -160,7 +160,7 @@ export class GroupNames {
 
   /** The marks of those whose newest entry here is dead. */
   #deadHere(keys: readonly Key[]): ReadonlyMap<Key, string> {
-    const marks = keys.length === 0 ? [] : this.deadMarks(keys, { countsExpired: true })?.marks;
+    const marks = keys.length === 0 ? [] : this.deadMarks(keys)?.marks;
     const dead = new Map<Key, string>();
     for (const [at, key] of keys.entries()) {
       const mark = marks?.[at] ?? LIVE;
@@ -170,14 +170,13 @@ export class GroupNames {
   }
 
   /** Null: the replica cannot tell (L9). */
-  deadMarks(keys: readonly Key[], { countsExpired }: { readonly countsExpired: boolean }): DeadMarks | null {
+  deadMarks(keys: readonly Key[]): DeadMarks | null {
     const { records, hasMutePeer } = this.source;
     if (records === undefined || hasMutePeer) return null;
     const { store, context } = records;
-    const cutoff = countsExpired ? Math.floor(context.wallMs / 1000) : 0;
     const answer = { positions: [] as number[], marks: [] as string[] };
     visitLoaded(store, keys, (_key, loaded) => {
-      const [position, mark] = markOf(loaded, context, cutoff);
+      const [position, mark] = markOf(loaded, context);
       answer.positions.push(position);
       answer.marks.push(mark);
     });

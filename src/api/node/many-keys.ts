@@ -6,7 +6,7 @@ import { PlogError } from "../../base/plog-error.js";
 import { runTask, type Task } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
-import { ALL_SLOTS, type NameSpan } from "../../replica/group-names.js";
+import type { NameSpan } from "../../replica/group-names.js";
 import { sleep } from "../../services/common/timers.js";
 import type { PrefixWatchHost } from "../../services/keys/prefix-watch.js";
 import {
@@ -59,9 +59,7 @@ export class ManyKeys implements RangeSource {
   pages(prefix: string): Pages {
     const [span, filter] = [spanOfPrefix(userKey(prefix)), { database: 0, pattern: patternOfPrefix(prefix) }];
     return async (cursor) => {
-      const page = await this.#call(span, ({ clusterKeys }) =>
-        clusterKeys.page(filter, cursor, KEYS_PER_PAGE, ALL_SLOTS, "skip"),
-      );
+      const page = await this.#call(span, ({ clusterKeys }) => clusterKeys.page(filter, cursor, KEYS_PER_PAGE));
       for (const key of page.keys) this.#calls.host.shown.note(key, 0);
       return page;
     };

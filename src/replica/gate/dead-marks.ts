@@ -17,15 +17,15 @@ const NO_VOTE = -1;
 export const CHOSEN = "chosen";
 export const LIVE = "";
 
-/** Values count as dead if they expire up to the second `cutoff`. */
-export function markOf(records: LoadedKey, context: LoadContext, cutoff: number): [position: number, mark: string] {
+/** An expired value is not dead: a renewal may be under way, and only a tombstone stops it (P25). */
+export function markOf(records: LoadedKey, context: LoadContext): [position: number, mark: string] {
   if (records.corrupt) return [NO_VOTE, LIVE];
   if (records.slots === 0) return [0, CHOSEN];
   const { position, header } = newestRecord(records);
   const held = heldState(position, header, context);
   if (held === null || held.learner || !held.votes) return [NO_VOTE, LIVE];
   const newest = newestOf(held).position;
-  if (!isDead(header, cutoff)) return [newest, LIVE];
+  if (!isDead(header, 0)) return [newest, LIVE];
   const ballot = held.acceptedHash === 0 ? undefined : headOf(header, context.replicas)?.accepted;
   return [newest, ballot === undefined ? CHOSEN : `${ballot.round} ${ballot.replica} ${ballot.incarnation}`];
 }

@@ -53,9 +53,6 @@ const MOST_READ_KEYS = 8;
 const CLOSING: ListProblem = { code: "LOADING", message: "the node is closing" };
 const NO_MAP: ListProblem = { code: "LOADING", message: "this node does not know yet which nodes hold the keys" };
 
-/** What a list does with a value that is past its expiry time. A read writes its tombstone (P25). */
-export type Expired = "read" | "skip";
-
 type Wish = Omit<Question, "group" | "slots">;
 
 const requestShape = z.union([questionShape, earlierOrderShape]);
@@ -87,13 +84,7 @@ export class ClusterKeys {
   }
 
   /** The matches among about `count` keys that have the fixed start of the pattern. */
-  *page(
-    filter: KeyFilter,
-    from: number,
-    count: number,
-    slots = ALL_SLOTS,
-    expired: Expired = "read",
-  ): Task<RankedPage | ListProblem> {
+  *page(filter: KeyFilter, from: number, count: number, slots = ALL_SLOTS): Task<RankedPage | ListProblem> {
     const page = { keys: [] as Key[], ranks: [] as number[], next: from };
     for (let [left, bytes] = [count, 0]; left >= 1 && page.next < RANKS && bytes < PAGE_BYTES; ) {
       const joined = yield* this.#askForNames(filter, page.next, left, slots);
@@ -102,7 +93,6 @@ export class ClusterKeys {
       const absent = yield* this.absentAmong(
         keys.filter((key) => joined.doubtful.has(key)),
         filter,
-        expired,
       );
       if ("code" in absent) return absent;
       for (const [at, key] of keys.entries()) {
@@ -212,12 +202,8 @@ export class ClusterKeys {
     return [...found][Math.floor(random() * found.size)] ?? null;
   }
 
-  *absentAmong(
-    keys: readonly Key[],
-    filter: KeyFilter,
-    expired: Expired = "read",
-  ): Task<ReadonlySet<Key> | ListProblem> {
-    const dead = yield* this.deadAmong(keys, filter, expired);
+  *absentAmong(keys: readonly Key[], filter: KeyFilter): Task<ReadonlySet<Key> | ListProblem> {
+    const dead = yield* this.deadAmong(keys, filter);
     const unread = keys.filter((key) => !dead.has(key));
     if (unread.length === 0) return dead;
     const absent = yield* waitFor<ReadonlySet<Key> | ListProblem>((done) =>
@@ -227,17 +213,16 @@ export class ClusterKeys {
   }
 
   /** Some of the keys that are absent: those for which the records of a majority prove it. It reads none of them (L9). */
-  *deadAmong(keys: readonly Key[], { database }: KeyFilter, expired: Expired): Task<ReadonlySet<Key>> {
+  *deadAmong(keys: readonly Key[], { database }: KeyFilter): Task<ReadonlySet<Key>> {
     const isMarks = (answer: Answer | Estimate): answer is DeadMarks => "marks" in answer;
     const dead = new Set<Key>();
     if (keys.length <= this.mostToRead() || this.#problem() !== null) return dead;
     // The last rank costs a member of an earlier release nothing.
     const wish = { filter: { database }, page: { from: RANKS - 1, limit: 1 } };
-    const countsExpired = expired === "skip";
     const questions = this.#byGroup(ALL_SLOTS).flatMap((part) => {
       const own = keys.filter((key) => databaseOf(key) === database && hasSlot(part.slots, slotOfName(key)));
       return Array.from({ length: Math.ceil(own.length / MOST_NAMES) }, (_, at) => {
-        const named = { keys: own.slice(at * MOST_NAMES, (at + 1) * MOST_NAMES), countsExpired };
+        const named = { keys: own.slice(at * MOST_NAMES, (at + 1) * MOST_NAMES) };
         return { ...part, ...wish, named };
       });
     });

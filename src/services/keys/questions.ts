@@ -55,7 +55,7 @@ export const questionShape = z.object({
   /** The page follows the order of names, and `from` has no meaning. Releases before 0.8.0 ignore this field. */
   span: z.object({ low: boundShape, high: boundShape, reverse: z.boolean() }).optional(),
   /** The member says which of these keys are dead, and `page` has no meaning. Releases before 0.9.0 ignore this field. */
-  named: z.object({ keys: z.array(keyShape).max(MOST_NAMES), countsExpired: z.boolean() }).optional(),
+  named: z.object({ keys: z.array(keyShape).max(MOST_NAMES) }).optional(),
 });
 export type Question = z.infer<typeof questionShape>;
 
@@ -95,7 +95,7 @@ export function answerAsMember({ service, nodeId }: KeysHost, question: Question
   if (phase === "clearing") return CLEARING;
   if (phase === "frozen") return { code: "BUSY", message: "a flush is not decided yet, try again later" };
   if (named !== undefined)
-    return names.deadMarks(named.keys, named) ?? { code: "LOADING", message: `${nodeId} cannot judge its records` };
+    return names.deadMarks(named.keys) ?? { code: "LOADING", message: `${nodeId} cannot judge its records` };
   if (span !== undefined) {
     const range = names.range(filter, slots, span, page?.limit ?? 1);
     return range ?? { code: "LOADING", message: `${nodeId} has not put its keys in order yet` };

@@ -56,9 +56,9 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
   const listed = yield* clusterKeys.namesIn(span, filter, query.limit);
   if ("code" in listed) return listed;
   const doubtful = listed.keys.filter((_, at) => listed.versions[at] === DOUBTFUL);
-  const dead = yield* clusterKeys.deadAmong(doubtful, filter, "skip");
+  const dead = yield* clusterKeys.deadAmong(doubtful, filter);
   const names = without(listed, dead);
-  const limit = dead.size === 0 ? query.limit : Math.min(query.limit, query.needed ?? Infinity);
+  const limit = dead.size === 0 ? query.limit : Math.min(query.limit, reachOf(names, query.needed));
   const leastKnown = { names: 0, versions: 1, values: Infinity }[wants];
   const versionAt = (at: number): number => names.versions[at] ?? DOUBTFUL;
   const unread = names.keys.filter((_, at) => at < limit && versionAt(at) < leastKnown);
@@ -86,6 +86,13 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
     else return problemAt(key, state);
   }
   return { entries, rest: names.rest === null ? null : restOf(span, names.rest) };
+}
+
+/** The number of first keys that surely hold `needed` entries. Doubtful keys do not count, so expired ones are read together. */
+function reachOf({ versions }: MemberRange, needed = Infinity): number {
+  let sure = 0;
+  for (const [at, version] of versions.entries()) if (version !== DOUBTFUL && ++sure >= needed) return at + 1;
+  return Infinity;
 }
 
 function without(range: MemberRange, dead: ReadonlySet<Key>): MemberRange {

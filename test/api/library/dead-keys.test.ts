@@ -1,4 +1,4 @@
-// Pages behind many dead keys read none of them (L9). Method: simulated nodes, whose strong reads are counted.
+// Pages behind many deleted keys read none of them (L9). Method: simulated nodes, whose strong reads are counted.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { type PlogNode, simulate } from "../../../src/api/simulation.js";
 import { Node } from "../../../src/node/node.js";
@@ -30,16 +30,23 @@ it("passes the keys that were deleted before a crash of all nodes", async () => 
   });
 });
 
-it("passes expired keys that nobody has removed yet", async () => {
+it.each<[string, (node: PlogNode) => Promise<unknown>, unknown]>([
+  ["range", (node) => node.range({ prefix: "job/" }).toArray(), []],
+  ["keys", (node) => node.keys({ prefix: "job/" }).toArray(), []],
+  ["deletePrefix", (node) => node.deletePrefix("job/"), 0],
+])("ends each expired value that %s leaves out, so that no late renewal brings it back", async (_, call, result) => {
   const removal = vi.spyOn(Expiry.prototype, "beat").mockReturnValue();
   onTestFinished(() => removal.mockRestore());
   await simulate({ faults: [] }, async (sim) => {
     const node = sim.nodes[0] as PlogNode;
-    await Promise.all(deadKeys.map((key) => node.set(key, "", { ttlMs: 100 })));
-    const live = await fill(node, "job/2-", 10);
-    await Promise.all(live.map((key) => node.expire(key, { ttlMs: 60_000 })));
+    const keys = deadKeys.slice(0, 20);
+    const positions = (): Promise<number[]> =>
+      Promise.all(keys.map(async (key) => Math.max(...(await node.inspect(key)).map((one) => one.chosenIndex))));
+    await Promise.all(keys.map((key) => node.set(key, "", { ttlMs: 100 })));
     await sim.sleep(1500);
-    await expectCheapPages(node, live);
+    const before = await positions();
+    expect(await call(node)).toEqual(result);
+    expect(await positions()).toEqual(before.map((position) => position + 1));
   });
 });
 
