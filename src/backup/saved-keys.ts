@@ -1,6 +1,8 @@
 /** The keys in the backup of a cluster. A structure comes as one key, whose parts are read when they are needed. */
 import { join } from "node:path";
 import { isStructure, type KeyValue, readKeyValue } from "../codec/key-value.js";
+import { isLockOfLibrary } from "../values/lock-value.js";
+import { NO_EXPIRY } from "../values/operation.js";
 import type { BucketTable } from "./bucket-table.js";
 import { itemsOf } from "./items.js";
 import { type BackupFile, damaged } from "./manifest.js";
@@ -11,6 +13,11 @@ export interface SavedKey extends KeyValue {
   readonly bytes: number;
   /** Of a structure. */
   readonly parts: () => Parts;
+}
+
+/** A restore leaves locks out, because their values hold tokens that later holders may have passed (K5). */
+export function isLock({ kind, expiryMs, value }: KeyValue): boolean {
+  return kind === "string" && expiryMs !== NO_EXPIRY && isLockOfLibrary(value);
 }
 
 /** All keys of a data file, also outdated ones, in groups of about a megabyte. Throws a BackupError. */

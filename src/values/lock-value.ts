@@ -13,6 +13,7 @@ export interface LockValue {
 }
 
 const FORM = /^lock (\d{1,16}) (\w+) (.*)$/s;
+const DRAWN_OWNER = /^[0-9a-z]{1,7}_[0-9a-z]{1,7}_[0-9a-z]{1,7}$/;
 /** For the text of the holder. So the string never lies in pages. */
 export const MAX_LOCK_VALUE_BYTES = 1024;
 
@@ -25,6 +26,11 @@ export function decodeLock(bytes: Uint8Array): LockValue | null {
   if (bytes.length > 2 * MAX_LOCK_VALUE_BYTES) return null;
   const [, token, owner, value = ""] = FORM.exec(toByteString(bytes)) ?? [];
   return owner === undefined ? null : { token: Number(token), owner, value };
+}
+
+/** Stricter than `decodeLock`, which also takes a text such as "lock 3 front door". */
+export function isLockOfLibrary(bytes: Uint8Array): boolean {
+  return DRAWN_OWNER.test(decodeLock(bytes)?.owner ?? "");
 }
 
 /** 0: the key holds no lock. */

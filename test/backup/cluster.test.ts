@@ -178,6 +178,16 @@ describe("a restore", () => {
     expect(await cluster.ask(0, "MGET", "a:1", "b:1")).toEqual(["old", "new"].map(bulk));
   });
 
+  it("omits the locks of the library", async () => {
+    const [source, target, from] = [await TestCluster.start(1), await TestCluster.start(1), temporaryDirectory()];
+    await source.fill(0, pairs(1, "v"));
+    await source.ask(0, "SET", "lock", "lock 5 a_b_c ", "PXAT", String(FAR_MS));
+    await backup(source, join(from, "backup"));
+    const report = await restore(target, join(from, "backup"));
+    expect(report).toMatchObject({ code: 0, keys: 2, written: 1, expired: 1, different: 0 });
+    expect(await target.ask(0, "EXISTS", "lock")).toBe(0);
+  });
+
   it("omits what has expired since the backup", async () => {
     const [cluster, target, dir] = [await TestCluster.start(1), await TestCluster.start(1), temporaryDirectory()];
     await cluster.ask(0, "SET", "stays", "v");

@@ -4,7 +4,7 @@ import { answerShape, decodeCall } from "../../backup/cluster/calls.js";
 import { shareWork } from "../../backup/cluster/share-work.js";
 import { openBackup, type OpenedBackup, verifyBackup } from "../../backup/directory.js";
 import type { Manifest } from "../../backup/manifest.js";
-import { type SavedKey, savedKeys } from "../../backup/saved-keys.js";
+import { isLock, type SavedKey, savedKeys } from "../../backup/saved-keys.js";
 import { readVersions } from "../../backup/saved-versions.js";
 import { databaseKey, DATABASES, type Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -71,7 +71,8 @@ export async function restore(
     let count = 0;
     for await (const all of validKeys(backup, directory)) {
       const { wallMs, refusal } = services.service.now();
-      const keys = all.filter(({ expiryMs }) => expiryMs === NO_EXPIRY || refusal !== null || expiryMs > wallMs);
+      const live = all.filter(({ expiryMs }) => expiryMs === NO_EXPIRY || refusal !== null || expiryMs > wallMs);
+      const keys = live.filter((key) => !isLock(key));
       count += keys.length;
       await shareWork(keys, KEYS_AT_ONCE, (key) => write(writer, key));
     }

@@ -47,6 +47,18 @@ it("keeps the keys of a cluster in use, and warns that its versions are lower", 
   expect(await node.has("own")).toBe(true);
 });
 
+it("leaves out a lock that was held during the backup, and no other string", async () => {
+  const { first: node } = await openCluster(1);
+  const directory = join(temporaryDirectory(), "backup");
+  const old = await node.lock("lock", { ttlMs: 600_000 });
+  await node.set("text", "lock 3 front door", { ttlMs: 600_000 });
+  await node.backup(directory);
+  await Promise.all([old.release(), node.delete("text")]);
+  expect(await node.restore(directory)).toBe(1);
+  expect([await node.batch([old.fence]), await node.has("text")]).toEqual([false, true]);
+  expect((await node.tryLock("lock"))?.token).toBeGreaterThan(old.token);
+});
+
 it("stays above the backup and within 53 bits, whatever the clock shows", () => {
   const saved = { highest: 2e15, startedMs: Date.UTC(2027, 0), databases: [0] };
   for (const nowMs of [0, saved.startedMs, Date.UTC(9999, 0)]) {

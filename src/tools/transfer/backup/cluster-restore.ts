@@ -6,7 +6,7 @@ import { databaseKey, type Key } from "../../../base/key.js";
 import { isStructure, type KeyValue } from "../../../codec/key-value.js";
 import { openBackup, type OpenedBackup, verifyBackup } from "../../../backup/directory.js";
 import { backupsIn } from "../../../backup/rotation.js";
-import { type SavedKey, savedKeys } from "../../../backup/saved-keys.js";
+import { isLock, type SavedKey, savedKeys } from "../../../backup/saved-keys.js";
 import { readVersions } from "../../../backup/saved-versions.js";
 import { digestOfParts, type Parts, partsOf } from "../../../backup/structure-parts.js";
 import type { BackupFile } from "../../../backup/manifest.js";
@@ -317,7 +317,7 @@ class ClusterRestore {
       for (let at = 0; at < items.length; at += KEYS_AT_ONCE) {
         const some = items.slice(at, at + KEYS_AT_ONCE);
         const valid = some.filter((item) => this.#selection.has(item) && isValid(item));
-        const present = valid.filter((item) => !isExpired(item));
+        const present = valid.filter((item) => !isExpired(item) && !isLock(item));
         this.#expired += valid.length - present.length;
         this.#selection.onFound(present);
         await step(present.map(itemOf));
