@@ -714,7 +714,7 @@ export class PlogNode {
    * ```
    */
   async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
-    checkOptions("restore", options, { replace: true, signal: true }, []);
+    checkOptions("restore", options, { replace: true, signal: true }, [], directory);
     const [from, replace] = [resolvePath(pathOf("directory", directory)), flagOf("replace", options.replace)];
     return this.#life.runLong("restore", signalOf(options.signal), (services, signal) =>
       restore({ services, signal, maxValueBytes: this.#replica.maxValueBytes() }, from, { replace }),

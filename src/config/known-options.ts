@@ -70,25 +70,37 @@ const BOUND_NAMES =
   /^(start|end|begin|stop|from|to|after|before|min|max|since|until|gte?|lte?|prefix|match|pattern)(At|After|Before|Key|sWith)?$/;
 /** Their misspellings are recognized. Shorter names are close to too many words. */
 const NARROWING = ["prefix", "limit", "cursor"];
+const LIKE_FROM = /^(form|frm|fom|from.+)$/;
 
 /**
  * Like `warnOfUnknownOptions`, for a call that returns more without some option. It throws a TypeError for an unknown option
- * that may have been meant to narrow the result. If none of `bounds` is given, that is any option with data as its value.
+ * that looks like a bound, or is a misspelt one. If the call has `bounds` and none is given, it throws for any option with data
+ * as its value. An option that only repeats the call's `argument`, as in restore(o.from, o), is no error.
  */
-export function checkBounds<T>(call: string, options: T, known: OptionNames<T>, bounds: readonly (keyof T)[]): void {
+export function checkBounds<T>(
+  call: string,
+  options: T,
+  known: OptionNames<T>,
+  bounds: readonly (keyof T)[],
+  argument?: unknown,
+): void {
   const names = Object.keys(known);
   for (const [name, value] of typeof options === "object" && options !== null ? Object.entries(options) : []) {
-    if (names.includes(name) || !isData(value)) continue;
-    const meant = nearest(
-      name,
-      names.filter((one) => NARROWING.includes(one)),
-    );
-    const isBounded = bounds.some((bound) => options[bound] !== undefined);
+    if (names.includes(name) || !isData(value) || value === argument) continue;
+    const meant = meantBy(name, names);
+    const isBounded = bounds.length === 0 || bounds.some((bound) => options[bound] !== undefined);
     if (isBounded && !BOUND_NAMES.test(name) && meant === undefined) continue;
     const hint = meant === undefined ? `the options are ${names.join(", ")}` : `did you mean ${meant}?`;
     throw new TypeError(`${call} has no option \`${name}\`, and would take more than you may have meant; ${hint}`);
   }
   warnOfUnknownOptions(call, options, known);
+}
+
+/** The narrowing option of which `name` is a misspelling. */
+function meantBy(name: string, known: readonly string[]): string | undefined {
+  if (known.includes("from") && LIKE_FROM.test(name)) return "from";
+  const narrowing = known.filter((one) => NARROWING.includes(one));
+  return nearest(name, narrowing);
 }
 
 /** False for what can be no bound: flags, functions, and objects of classes, such as a signal or a logger. */

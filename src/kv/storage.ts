@@ -629,7 +629,7 @@ export class KvStore {
    * ```
    */
   restore(directory: string, options: RestoreOptions = {}): Promise<number> {
-    checkBounds("restore", options, RESTORE_NAMES, []);
+    checkBounds("restore", options, RESTORE_NAMES, [], directory);
     return restoreStore(this, directory, options);
   }
 

@@ -76,7 +76,7 @@ export class Logs {
    * ```
    */
   async read(entity: string, options: ReadLogOptions = {}): Promise<LogEntry[]> {
-    checkOptions("read", options, { from: true, limit: true }, ["from"]);
+    checkOptions("read", options, { from: true, limit: true }, [], entity);
     let index = wholeOf("from", options.from ?? 1, 1);
     const end = index + wholeOf("limit", options.limit ?? 1000, 0);
     const all: LogEntry[] = [];
@@ -155,7 +155,9 @@ export class Logs {
    * ```
    */
   follow(target: string | { readonly prefix: string }, options: FollowOptions = {}): AsyncIterableIterator<LogEvent> {
-    checkOptions("follow", options, { from: true, signal: true }, ["from"]);
+    const given: unknown = target;
+    const name = typeof given === "object" && given !== null && "prefix" in given ? given.prefix : given;
+    checkOptions("follow", options, { from: true, signal: true }, [], name);
     const [{ from }, inContext] = [options, callersContext()];
     const checked = {
       from: typeof from === "function" ? (entity: string) => inContext(() => from(entity)) : from,

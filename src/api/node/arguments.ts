@@ -107,13 +107,19 @@ export function checkArray(name: string, given: unknown): void {
   if (!Array.isArray(given)) throw new TypeError(`\`${name}\` is an array`);
 }
 
-/** `bounds`: the options without which the call takes everything. See `checkBounds`. */
-export function checkOptions<T>(call: string, options: T, known: OptionNames<T>, bounds?: readonly (keyof T)[]): void {
+/** With `bounds`, an unknown option can be an error. See `checkBounds`. */
+export function checkOptions<T>(
+  call: string,
+  options: T,
+  known: OptionNames<T>,
+  bounds?: readonly (keyof T)[],
+  argument?: unknown,
+): void {
   if (!isOptions(options)) {
     throw new TypeError(`the \`options\` of ${call} are an object: { ${Object.keys(known).join(", ")} }`);
   }
   if (bounds === undefined) warnOfUnknownOptions(call, options, known);
-  else checkBounds(call, options, known, bounds);
+  else checkBounds(call, options, known, bounds, argument);
 }
 
 /** The result has one character per byte. */

@@ -59,9 +59,7 @@ export class NodeView<Value> {
 
   /** @internal */
   constructor(node: Viewed, source: RangeSource, options: ViewOptions<"text" | "json" | Encoding<Value>>) {
-    checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true }, [
-      "prefix",
-    ]);
+    checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true }, []);
     const { prefix = "", encoding } = options;
     if (typeof prefix !== "string" || !prefix.isWellFormed()) throw new TypeError("`prefix` is well-formed text");
     this.#node = node;

@@ -1,4 +1,5 @@
 // An unknown option never widens a result. The compiler checks the lines with @ts-expect-error.
+import { join } from "node:path";
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import { openStore, type RangeOptions } from "../../../src/api/storage.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
@@ -25,10 +26,7 @@ it("refuses an unknown option that may be a bound, in each call that has bounds"
     (options) => node.range(options),
     (options) => node.keys(options),
     (options) => node.watch(options),
-    (options) => node.view({ encoding: "text", ...options }),
     (options) => node.stream("s").range(options),
-    (options) => node.logs.read("l", options),
-    (options) => node.restore("backup", options),
     (options) => view.range(options),
     (options) => view.watch(options),
     (options) => store.range(options),
@@ -47,6 +45,32 @@ it("still takes an object that a program also uses for other things", async () =
   const shared = { limit: 5, signal: new AbortController().signal, verbose: true, start: undefined };
   const bounded = { prefix: "bob/", tenant: "bob", id: 7 };
   for (const options of [shared, bounded]) expect(await node.range(options).toArray()).toHaveLength(2);
+});
+
+it("refuses only what looks like a bound in calls that need none", async () => {
+  const { node, store } = await openBoth();
+  expect(() => node.view({ encoding: "text", ...{ prefx: "bob/" } })).toThrow("did you mean prefix?");
+  await expect(node.logs.read("l", { form: 5 } as object)).rejects.toThrow("did you mean from?");
+  expect(() => node.logs.follow("l", { start: 5 } as object)).toThrow(/has no option/);
+  await expect(node.restore("backup", { prefix: "bob/" } as object)).rejects.toThrow(/has no option/);
+  expect(() => store.restore("backup", { prefix: "bob/" } as object)).toThrow(/has no option/);
+});
+
+it("takes the object from which the other arguments of a call come", async () => {
+  const { node, store } = await openBoth();
+  const scores = { min: 1, max: 2, limit: 5 };
+  expect(await node.sortedSet("z").between(scores.min, scores.max, scores)).toEqual([]);
+  const query = { entity: "l", group: "g", limit: undefined };
+  await expect(node.stream("s").pending(query.group, query)).rejects.not.toBeInstanceOf(TypeError);
+  expect(await node.logs.read(query.entity, query)).toEqual([]);
+  const followed = { prefix: "l", signal: new AbortController().signal };
+  await node.logs.follow(followed, followed).return?.();
+  expect(await node.view({ encoding: "json", ...{ name: "users" } }).get("absent")).toBe(null);
+  for (const target of [node, store]) {
+    const job = { from: join(temporaryDirectory(), "backup"), name: "nightly", replace: true };
+    await target.backup(job.from);
+    expect(await target.restore(job.from, job)).toBe(0);
+  }
 });
 
 it("lets the compiler refuse unknown options, and infer the type of values", async () => {

@@ -140,7 +140,7 @@ export class NodeSortedSet {
     max: number,
     options: { readonly limit?: number | undefined } = {},
   ): Promise<ScoredMember[]> {
-    checkOptions("between", options, { limit: true }, ["limit"]);
+    checkOptions("between", options, { limit: true });
     checkScore(min);
     checkScore(max);
     const limit = limitOf(options.limit);

@@ -309,7 +309,7 @@ export class NodeStream {
    * ```
    */
   async pending(group: Bytes, options: { readonly limit?: number | undefined } = {}): Promise<Delivery[]> {
-    checkOptions("pending", options, { limit: true }, ["limit"]);
+    checkOptions("pending", options, { limit: true });
     const [name, limit] = [textOf(group), limitOf(options.limit)];
     return this.#use("read", (stream, nowMs) =>
       groupOf(stream, name)
