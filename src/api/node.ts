@@ -67,7 +67,7 @@ import {
 import { NodeStream } from "./node/structures/stream.js";
 import { READY_POLL_MS } from "./node/start-gate.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
-import { warnOfUnknownOptions } from "../config/known-options.js";
+import { type OnlyKnown, warnOfUnknownOptions } from "../config/known-options.js";
 import { type NodeBatchOperation, type VersionsOptions, wantsVersions, writeBatch } from "./node/batch.js";
 import type { Encoding } from "./node/encodings.js";
 import { ManyKeys } from "./node/many-keys.js";
@@ -190,6 +190,16 @@ export class PlogNode {
   }
 
   /**
+   * Reads several keys at one moment, with versions and expiry times as `getWithVersion` returns them.
+   *
+   * @example
+   * ```js
+   * await node.set("a", "1");
+   * await node.getMany(["a", "b"], { versions: true }); // => [await node.getWithVersion("a"), null]
+   * ```
+   */
+  getMany(keys: readonly Bytes[], options: { readonly versions: true }): Promise<(Versioned | null)[]>;
+  /**
    * The values of several strings, as they were at one moment. Null stands for an absent key.
    *
    * @example
@@ -199,16 +209,6 @@ export class PlogNode {
    * ```
    */
   getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]>;
-  /**
-   * The same with versions and expiry times, as `getWithVersion` returns them.
-   *
-   * @example
-   * ```js
-   * await node.set("a", "1");
-   * await node.getMany(["a", "b"], { versions: true }); // => [await node.getWithVersion("a"), null]
-   * ```
-   */
-  getMany(keys: readonly Bytes[], options: { readonly versions: true }): Promise<(Versioned | null)[]>;
   async getMany(keys: readonly Bytes[], options?: VersionsOptions): Promise<(Versioned | Uint8Array | null)[]> {
     checkArray("keys", keys);
     const inner = Array.from(keys, keyOf);
@@ -460,6 +460,16 @@ export class PlogNode {
   }
 
   /**
+   * Applies a batch, and returns for each operation the version of its key afterwards; 0 = absent. Null: a check did not
+   * hold. Later batches cannot share its commit.
+   *
+   * @example
+   * ```js
+   * await node.batch([{ type: "put", key: "doc/7", value: "{}" }], { versions: true }); // => [1]
+   * ```
+   */
+  batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
+  /**
    * Applies all operations at one moment, in their order. False: a check or fence did not hold, and nothing was written. Unlike
    * transactions, batches that write the same keys do not conflict: they meet at one node, and share their commits.
    *
@@ -475,16 +485,6 @@ export class PlogNode {
    * ```
    */
   batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
-  /**
-   * The same, but it returns for each operation the version of its key after the batch; 0 = absent. Null: a check did not
-   * hold. Later batches cannot share its commit.
-   *
-   * @example
-   * ```js
-   * await node.batch([{ type: "put", key: "doc/7", value: "{}" }], { versions: true }); // => [1]
-   * ```
-   */
-  batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
   async batch(
     operations: readonly NodeBatchOperation[],
     options?: VersionsOptions,
@@ -594,9 +594,9 @@ export class PlogNode {
    * (await node.range({ prefix: "user:", cursor: page.cursor }).toArray()).length; // => 1
    * ```
    */
-  range<const Values extends boolean | undefined = true>(
-    options?: NodeRangeOptions & { readonly values?: Values },
-  ): NodeRange<NodeEntry<{ values: Values }>>;
+  range<const Options extends NodeRangeOptions>(
+    options?: OnlyKnown<Options, NodeRangeOptions>,
+  ): NodeRange<NodeEntry<Options>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
     return rangeOf(this.#many, options, (key, found) => ({ key, value: undefined, ...found }));
   }

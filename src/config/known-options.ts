@@ -11,6 +11,12 @@ export type OptionNames<T> = {
   readonly [K in keyof Required<T> as Exclude<K, symbol>]: true | OptionNames<NonNullable<T[K]>>;
 };
 
+/**
+ * A parameter from which the compiler infers `Given`, but which it checks as `Known`. So it refuses unknown options in an
+ * object literal, which it would accept for a parameter of the type `Given`.
+ */
+export type OnlyKnown<Given, Known> = [Given] extends [unknown] ? Known : Given;
+
 interface NameTree {
   readonly [name: string]: true | NameTree;
 }

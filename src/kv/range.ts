@@ -26,10 +26,7 @@ export interface RangeEntry<Value = Uint8Array> {
   readonly value: Value;
 }
 
-/**
- * The type of the values that these options give. Calls infer only `values`: if they inferred the type of all options, the
- * compiler would accept unknown ones.
- */
+/** The type of the values that these options give. */
 export type ValueOf<Options> = Options extends { readonly values: false } ? undefined : Uint8Array;
 
 /** The entries of a range. It holds nothing in the store, so it need not be finished or closed. */

@@ -1,4 +1,5 @@
 /** The reads that snapshots and transactions share, and the snapshot itself. */
+import type { OnlyKnown } from "../config/known-options.js";
 import type { Key } from "../base/key.js";
 import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
 import { type Bytes, keyOf } from "./values.js";
@@ -57,9 +58,7 @@ export class Reader {
    * snapshot.close();
    * ```
    */
-  range<const Values extends boolean | undefined = true>(
-    options?: RangeOptions & { readonly values?: Values },
-  ): Range<ValueOf<{ values: Values }>> {
+  range<const Options extends RangeOptions>(options?: OnlyKnown<Options, RangeOptions>): Range<ValueOf<Options>> {
     return new RangeIterator(this.#view.frozen(), queryOf("range", options));
   }
 

@@ -15,7 +15,13 @@
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
  * `getRecord` reject with a programming error, and all other methods throw it.
  */
-import { checkBounds, type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
+import {
+  checkBounds,
+  type OnlyKnown,
+  type OptionNames,
+  warnOfUnknownOptions,
+  warnOnce,
+} from "../config/known-options.js";
 import { openNativeStore } from "../storage/native/open-native.js";
 import {
   DEFAULT_MERGE,
@@ -525,9 +531,7 @@ export class KvStore {
    * jobs; // => ["mail", "print"]
    * ```
    */
-  range<const Values extends boolean | undefined = true>(
-    options?: RangeOptions & { readonly values?: Values },
-  ): Range<ValueOf<{ values: Values }>> {
+  range<const Options extends RangeOptions>(options?: OnlyKnown<Options, RangeOptions>): Range<ValueOf<Options>> {
     return new RangeIterator(this.#present, queryOf("range", options));
   }
 
@@ -555,9 +559,9 @@ export class KvStore {
    * for await (const { key, value } of store.entries({ gte: "g", lt: "h" })) console.log(key, value);
    * ```
    */
-  entries<const Values extends boolean | undefined = true>(
-    options?: RangeOptions & { readonly values?: Values },
-  ): Listing<Entry<ValueOf<{ values: Values }>>>;
+  entries<const Options extends RangeOptions>(
+    options?: OnlyKnown<Options, RangeOptions>,
+  ): Listing<Entry<ValueOf<Options>>>;
   entries(options?: RangeOptions): Listing<Entry<Uint8Array | undefined>> {
     if (options === undefined) return listingOf(iterateEntries(this.#store, this.#turn));
     const query = queryOf("entries", options);

@@ -1,5 +1,6 @@
 /** `node.view`: the calls on strings, for the keys under one prefix and values of one type. */
 import { PlogError } from "../../base/plog-error.js";
+import type { OnlyKnown } from "../../config/known-options.js";
 import { callersContext, copied } from "../../kv/callers.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../kv/no-options.js";
@@ -96,6 +97,16 @@ export class NodeView<Value> {
   }
 
   /**
+   * Reads several keys at one moment, with versions and expiry times.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.getMany(["7"], { versions: true }); // => [null]
+   * ```
+   */
+  getMany(keys: readonly string[], options: { readonly versions: true }): Promise<(Versioned<Value> | null)[]>;
+  /**
    * The values of several keys at one moment.
    *
    * @example
@@ -105,16 +116,6 @@ export class NodeView<Value> {
    * ```
    */
   getMany(keys: readonly string[]): Promise<(Value | null)[]>;
-  /**
-   * The same with versions and expiry times.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.getMany(["7"], { versions: true }); // => [null]
-   * ```
-   */
-  getMany(keys: readonly string[], options: { readonly versions: true }): Promise<(Versioned<Value> | null)[]>;
   async getMany(keys: readonly string[], options?: VersionsOptions): Promise<(Versioned<Value> | Value | null)[]> {
     checkArray("keys", keys);
     const names = [...keys];
@@ -200,9 +201,9 @@ export class NodeView<Value> {
    * for await (const { key, value } of users.range({ gte: "7", limit: 20 })) console.log(key, value.name);
    * ```
    */
-  range<const Values extends boolean | undefined = true>(
-    options?: NodeRangeOptions & { readonly values?: Values },
-  ): NodeRange<NodeEntry<{ values: Values }, string, Value>>;
+  range<const Options extends NodeRangeOptions>(
+    options?: OnlyKnown<Options, NodeRangeOptions>,
+  ): NodeRange<NodeEntry<Options, string, Value>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
     const inContext = callersContext();
     const show = (bytes: Uint8Array, found: Versioned | undefined): unknown => {

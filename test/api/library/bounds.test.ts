@@ -2,6 +2,8 @@
 import { join } from "node:path";
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import { openStore, type RangeOptions } from "../../../src/api/storage.js";
+import type { NodeEntry, NodeRange, NodeRangeOptions, NodeView, PlogNode } from "../../../src/index.js";
+import type { Range, ValueOf } from "../../../src/kv/range.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { fill, openCluster } from "../real-nodes.js";
 
@@ -92,4 +94,18 @@ it("lets the compiler refuse unknown options, and infer the type of values", asy
   expectTypeOf((await view.range({ prefix: "a", values: false }).toArray())[0]?.value).toEqualTypeOf<undefined>();
   expectTypeOf((await view.range({ prefix: "a" }).toArray())[0]?.value).toEqualTypeOf<string | undefined>();
   expectTypeOf((await view.range().toArray())[0]?.value).toEqualTypeOf<string | undefined>();
+});
+
+it("keeps the types that programs of 0.8.0 use", async () => {
+  const { node, store } = await openBoth();
+  const ofNode = <O extends NodeRangeOptions>(options: O): NodeRange<NodeEntry<O>> => node.range(options);
+  const ofStore = <O extends RangeOptions>(options: O): Range<ValueOf<O>> => store.range(options);
+  expectTypeOf(ofNode({ values: false })).toEqualTypeOf(node.range<{ values: false }>({ values: false }));
+  expectTypeOf(ofStore({ values: false })).toEqualTypeOf(store.range<{ values: false }>({ values: false }));
+  expectTypeOf(store.range({ values: false })).toEqualTypeOf<Range<undefined>>();
+  const shared = { prefix: "bob/", tenant: "bob" };
+  expect(await node.range(shared).toArray()).toEqual([]);
+  expectTypeOf<ReturnType<PlogNode["batch"]>>().toEqualTypeOf<Promise<boolean>>();
+  expectTypeOf<ReturnType<PlogNode["getMany"]>>().toEqualTypeOf<Promise<(Uint8Array | null)[]>>();
+  expectTypeOf<ReturnType<NodeView<string>["getMany"]>>().toEqualTypeOf<Promise<(string | null)[]>>();
 });
