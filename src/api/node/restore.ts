@@ -33,13 +33,8 @@ interface Target {
   readonly maxValueBytes: number;
 }
 
-interface Writer extends Target {
-  /** A key has got a version that it had reached in the saved cluster. */
-  readonly onOldVersion: () => void;
-}
-
 const OLD_VERSIONS =
-  "has higher versions than this cluster gives, so old versions and tokens can match again. " +
+  "If it is from another cluster, old versions and tokens can match again. " +
   "To avoid that, restore into an empty cluster whose nodes all run plogdb 0.8.0 or later";
 const KEYS_AT_ONCE = 256;
 const MOST_ATTEMPTS = 8;
@@ -62,19 +57,17 @@ export async function restore(
       await readVersions(directory, backup.manifest, () => signal.throwIfAborted()),
     );
     if (typeof low === "string") throw problemError(low);
-    let hasOldVersions = false;
-    const onOldVersion = (): void => {
-      if (!hasOldVersions) warn(directory, OLD_VERSIONS, "PLOGDB_OLD_VERSIONS");
-      hasOldVersions = true;
-    };
-    const writer = { ...target, onOldVersion };
+    if (low.length > 0) {
+      const text = `goes into database ${low.join(", ")}, whose versions were not raised. ${OLD_VERSIONS}`;
+      warn(directory, text, "PLOGDB_OLD_VERSIONS");
+    }
     let count = 0;
     for await (const all of validKeys(backup, directory)) {
       const { wallMs, refusal } = services.service.now();
       const live = all.filter(({ expiryMs }) => expiryMs === NO_EXPIRY || refusal !== null || expiryMs > wallMs);
       const keys = live.filter((key) => !isLock(key));
       count += keys.length;
-      await shareWork(keys, KEYS_AT_ONCE, (key) => write(writer, key));
+      await shareWork(keys, KEYS_AT_ONCE, (key) => write(target, key));
     }
     return count;
   } catch (error) {
@@ -123,7 +116,7 @@ async function* validKeys({ manifest, table }: OpenedBackup, directory: string):
   }
 }
 
-async function write(target: Writer, saved: SavedKey): Promise<void> {
+async function write(target: Target, saved: SavedKey): Promise<void> {
   const key = databaseKey(saved.database, saved.key);
   for (let attempt = 1; ; attempt++) {
     target.signal.throwIfAborted();
@@ -137,14 +130,9 @@ async function write(target: Writer, saved: SavedKey): Promise<void> {
   }
 }
 
-async function writeString(
-  { services, onOldVersion }: Writer,
-  key: Key,
-  { value, expiryMs, version }: SavedKey,
-): Promise<PlogError | null> {
+async function writeString({ services }: Target, key: Key, { value, expiryMs }: SavedKey): Promise<PlogError | null> {
   const operation = { kind: "set", value, expiryMs, condition: { kind: "none" }, returnOld: false } as const;
   const outcome = await writeKey(services.service, key, operation);
-  if (outcome.status === "ok" && outcome.version <= version) onOldVersion();
   if (outcome.status === "ok") return null;
   return outcome.status === "failed"
     ? new PlogError("BUSY", `its write failed (${outcome.reason})`)

@@ -34,7 +34,7 @@ export function floorOf({ highest, startedMs }: SavedVersions, nowMs: number): n
   return Math.ceil(Math.min(HIGHEST_FLOOR, Math.max(byTime, byBackup))) + 1;
 }
 
-/** Returns the databases of the backup whose new keys can get a saved version, or an error as the server replies it. */
+/** Returns the databases of the backup that were not raised, or an error as the server replies it. */
 export function raiseVersions(host: RaiseHost, saved: SavedVersions): Promise<readonly number[] | string> {
   return new Promise((resolve) => runTask(host.clock, raise(host, saved), resolve));
 }
@@ -50,8 +50,9 @@ function* raise({ service, clusterKeys, flush }: RaiseHost, saved: SavedVersions
   }
   // A cluster in use is not frozen without need.
   const wanted = empty.length === DATABASES ? empty : empty.filter((database) => saved.databases.includes(database));
-  if (wanted.length > 0 && !(yield* flush.raise(wanted, floorOf(saved, service.now().wallMs)))) return NOT_RAISED;
+  const floor = floorOf(saved, service.now().wallMs);
+  if (wanted.length > 0 && !(yield* flush.raise(wanted, floor))) return NOT_RAISED;
   const horizons = (yield* flush.horizons()) ?? before;
   if (typeof horizons === "string") return horizons;
-  return saved.databases.filter((database) => (horizons[database] ?? 0) * VERSIONS_PER_POSITION < saved.highest);
+  return saved.databases.filter((database) => (horizons[database] ?? 0) < floor);
 }

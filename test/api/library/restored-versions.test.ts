@@ -33,14 +33,15 @@ it("gives versions and tokens above those from after the backup, also in a secon
   }
 });
 
-it("keeps the keys of a cluster in use, and warns that its versions are lower", async () => {
+it("keeps the keys of a cluster in use, and warns whenever its versions were not raised", async () => {
   const [{ first: saved }, { first: node }] = await Promise.all([openCluster(1), openCluster(1)]);
   const directory = join(temporaryDirectory(), "backup");
   await saveAndGoOn(saved, directory);
   await node.set("own", "v");
+  await Promise.all(Array.from({ length: 20 }, () => node.set("balance", "above the saved version")));
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
   onTestFinished(() => warn.mockRestore());
-  await saved.restore(directory, { replace: true });
+  await (await openCluster(3)).first.restore(directory);
   expect(warn).not.toHaveBeenCalled();
   await node.restore(directory, { replace: true });
   expect(warn.mock.calls).toMatchObject([[expect.any(String), { code: "PLOGDB_OLD_VERSIONS" }]]);
