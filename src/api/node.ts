@@ -496,7 +496,8 @@ export class PlogNode {
 
   /**
    * Waits until the lock of a key is free, and takes it. The lock renews itself until you release it. The call outlasts
-   * failures of the cluster. `signal` ends the wait, and rejects it with the signal's reason.
+   * failures of the cluster. `signal` ends the wait, and rejects it with the signal's reason. BUSY: the cluster's writes
+   * are too slow for this `ttlMs`.
    *
    * @example
    * ```js

@@ -39,7 +39,7 @@ export interface Taken {
 }
 
 /** True while the holder may rely on a write that began at `sinceUs`. */
-export function isFresh(clock: Clock, { sinceUs, ttlMs }: Pick<Taken, "sinceUs" | "ttlMs">): boolean {
+function isFresh(clock: Clock, { sinceUs, ttlMs }: Pick<Taken, "sinceUs" | "ttlMs">): boolean {
   return clock.microseconds() - sinceUs < ttlMs * 1000 * TRUST_SHARE;
 }
 

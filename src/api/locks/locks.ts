@@ -11,7 +11,7 @@ import type { ExecutorCalls } from "../node/calls.js";
 import type { Lifetime } from "../node/lifetime.js";
 import type { ServingNode } from "../node/serving.js";
 import type { SingleKeys } from "../node/single-keys.js";
-import { isFresh, type LockHost, NodeLock } from "./lock.js";
+import { type LockHost, NodeLock } from "./lock.js";
 
 export interface LockOptions {
   /** For how long a dead holder blocks the others: 100 ms to a day. Default: 10,000. */
@@ -33,6 +33,8 @@ type Answer = { readonly token: number } | { readonly version: number };
 
 const TTL_MS = { least: 100, usual: 10_000, most: 86_400_000 } as const;
 const RETRY_MS = 100;
+/** A wait gives up when it has got the lock so often, each time too late to rely on it. */
+const MOST_LATE_GRANTS = 5;
 const CLOSED: WriteOutcome = { status: "not-applied", code: "FAILED", message: "the node was closed" };
 
 export class Locks {
@@ -67,6 +69,7 @@ export class Locks {
   async tryOnce(key: Key, options: LockOptions): Promise<NodeLock | null> {
     checkOptions("tryLock", options, { ttlMs: true });
     const result = await this.#life.count(this.#attempt(this.#wishOf(key, "", options), undefined));
+    if (result === "late") throw tooSlow();
     return result instanceof NodeLock ? result : null;
   }
 
@@ -77,18 +80,21 @@ export class Locks {
       throw new TypeError(`${call} has no \`timeoutMs\`: use signal: AbortSignal.timeout(ms)`);
     const signal = signalOf(options.signal);
     const wish = this.#wishOf(key, value, options);
-    for (;;) {
+    for (let lateGrants = 0; lateGrants < MOST_LATE_GRANTS; ) {
       try {
         signal?.throwIfAborted();
         const result = await this.#life.count(this.#attempt(wish, signal));
         if (result instanceof NodeLock) return result;
-        await this.#untilFree(key, result, signal);
+        if (result === "late") lateGrants++;
+        else await this.#untilFree(key, result, signal);
       } catch (error) {
         signal?.throwIfAborted();
         if (!(error instanceof PlogError && (error.retryable || error.code === "UNKNOWN"))) throw error;
         await sleep(this.#node.clock, RETRY_MS);
       }
     }
+    signal?.throwIfAborted();
+    throw tooSlow();
   }
 
   #wishOf(key: Key, value: string, { ttlMs = TTL_MS.usual }: LockOptions): Wish {
@@ -98,8 +104,8 @@ export class Locks {
     return { key, value, ttlMs: Math.ceil(ttlMs), owner: [draw(), draw(), draw()].join("_") };
   }
 
-  /** Returns the version of the key if another caller holds the lock. */
-  async #attempt(wish: Wish, signal: AbortSignal | undefined): Promise<NodeLock | number> {
+  /** Returns the version of the key if another caller holds the lock. "late": it was taken too slowly, and released. */
+  async #attempt(wish: Wish, signal: AbortSignal | undefined): Promise<NodeLock | number | "late"> {
     const { key, ttlMs } = wish;
     const { clock } = this.#node;
     const { closed } = this.#life;
@@ -111,10 +117,12 @@ export class Locks {
     // A life cannot begin while the time of the cluster is unknown.
     const answer = await this.#calls.run({ keys: [key], access: "write", run }, this.#calls.host.nowMs);
     if ("version" in answer) return answer.version;
-    if (!isFresh(clock, { sinceUs, ttlMs }))
-      throw new PlogError("BUSY", "taking the lock has used up most of its `ttlMs`", "unknown");
     const { token } = answer;
     const lock = new NodeLock(this.#host, { key, token, bytes: encodeLock({ ...wish, token }), ttlMs, sinceUs });
+    if (lock.signal.aborted) {
+      await lock[Symbol.asyncDispose]();
+      return "late";
+    }
     this.#held.add(lock);
     if (closed.aborted || signal?.aborted === true) await lock[Symbol.asyncDispose]();
     closed.throwIfAborted();
@@ -130,6 +138,10 @@ export class Locks {
       seen = found.version;
     }
   }
+}
+
+function tooSlow(): PlogError {
+  return new PlogError("BUSY", "taking the lock has used up most of its `ttlMs`: choose a longer one", "unknown");
 }
 
 export function lockIn(bytes: Uint8Array): LockValue {

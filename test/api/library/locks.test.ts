@@ -56,6 +56,13 @@ it("ends a wait by its signal, and leaves no lock behind", () =>
     await giveUp(100);
   }));
 
+it("gives up if the writes are too slow for its time to live, and leaves the lock free", () =>
+  simulate({ faults: [], diskUs: [90_000, 90_000] }, async (sim) => {
+    const node = sim.nodes[0] as PlogNode;
+    await expect(node.lock("lock", { ttlMs: 100 })).rejects.toThrow("choose a longer one");
+    expect(await node.tryLock("lock")).not.toBe(null);
+  }));
+
 it("refuses other values and wrong options", () =>
   withNodes(async (_sim, node) => {
     await Promise.all([node.set("text", "v"), node.hash("hash").set("f", "v")]);

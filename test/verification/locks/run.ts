@@ -53,11 +53,13 @@ class LockRun {
     const sim = this.#sim;
     while (!this.#over.aborted) {
       const highest = Math.max(0, ...this.tokens);
-      const lock = await node.lock(this.#key, { ttlMs: TTL_MS, signal: this.#over }).catch((error: unknown) => {
-        if (error !== this.#over.reason) throw error;
-        return null;
-      });
-      if (lock === null) return;
+      const lock = await orInDoubt(node.lock(this.#key, { ttlMs: TTL_MS, signal: this.#over })).catch(
+        (error: unknown) => {
+          if (error !== this.#over.reason) throw error;
+          return null;
+        },
+      );
+      if (lock === null) continue;
       if (lock.token <= highest || this.tokens.includes(lock.token))
         this.violations.push(`${this.#key}: the token ${lock.token} follows ${highest}, or was given twice`);
       this.tokens.push(lock.token);
