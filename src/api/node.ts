@@ -711,7 +711,8 @@ export class PlogNode {
    * ```js
    * await node.set("greeting", "hello");
    * await node.backup("monday");
-   * await node.restore("monday", { replace: true }); // => 1
+   * await node.delete("greeting");
+   * await node.restore("monday"); // => 1
    * ```
    */
   async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
