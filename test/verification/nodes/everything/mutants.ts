@@ -1,11 +1,13 @@
-/** The faults of writers beside Paxos. Only random seeds hunt them: each shows that the profile reaches a narrow window. */
+/**
+ * The faults of writers beside Paxos. Random seeds hunt them. A plan only fixes some of the profile's draws, which few seeds
+ * have together. The operations, the sizes and the moments of all faults are still drawn.
+ */
 import { OldRecords } from "../../../../src/replica/flush/old-records.js";
 import { TurnLoop } from "../../../../src/replica/loop/turn.js";
 import { Dropper } from "../../../../src/replica/moves/dropper.js";
 import { SlotIndex } from "../../../../src/replica/moves/slot-index.js";
 import { NativeStore } from "../../../../src/storage/native/native-store.js";
 import { around } from "../../swarm/mutants/replaced.js";
-import { BACKUP_MUTANTS } from "../backups/profile.js";
 import type { NodesMutant } from "../profile.js";
 
 type Patch = NodesMutant["apply"];
@@ -48,6 +50,10 @@ export const EVERYTHING_MUTANTS: readonly NodesMutant[] = [
   {
     name: "second-flush-deletes-new-record",
     rule: "D41",
+    plan: {
+      ...{ nodes: 3, changes: [], faults: [], thinkMs: 150 },
+      ...{ slowDiskMs: 50, hasEagerWriters: true, starved: null },
+    },
     apply: all(
       deletesAnyPosition,
       around(OldRecords, "onHidden", (onHidden, given) => during(noBatchEnds, () => onHidden(...given))),
@@ -56,17 +62,16 @@ export const EVERYTHING_MUTANTS: readonly NodesMutant[] = [
   {
     name: "given-up-copy-passes-for-complete",
     rule: "M16",
+    plan: { nodes: 1, changes: ["grow"], pausesMoves: true, faults: ["kill", "pause"], hasVictim: true },
     apply: dropsUnnoticed,
   },
   {
     name: "flush-deletes-imported-key",
     rule: "D41",
-    // Few seeds draw all of this: the receiver of a move dies, and is slow to delete flushed records.
     plan: {
       ...{ nodes: 1, changes: ["grow"], pausesMoves: false, starved: "flush" },
       ...{ faults: ["kill"], faultEveryMs: 3000, hasVictim: true },
     },
     apply: deletesAnyPosition,
   },
-  ...BACKUP_MUTANTS.slice(0, 1).map((mutant) => ({ ...mutant, name: `${mutant.name}-beside-everything` })),
 ];
