@@ -34,11 +34,13 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
     openStore: (disk, host, sink) => {
       const check = checks.get(disk) ?? newCheck(host.nodeId);
       checks.set(disk, check);
-      const store: SimulatedStore | null = medium.openStore(
+      const store = medium.openStore(
         disk,
         host,
-        sinkBehind(sink, (token, status) => store !== null && check.onDurable(store, token, status)),
+        sinkBehind(sink, (token, status) => load !== undefined && check.onDurable({ load }, token, status)),
       );
+      // A profile may later give the loads of the node a cost in time. Those of the check have none.
+      const load: SimulatedStore["load"] | undefined = store?.load.bind(store);
       if (store !== null) watch(store, check);
       return store;
     },

@@ -28,6 +28,8 @@ export interface DiskCheckParts {
   readonly onCopied: () => void;
 }
 
+type Loads = Pick<Store, "load">;
+
 type Change = { readonly token: number } & (
   | { readonly kind: "put"; readonly record: Recorded }
   | { readonly kind: "drop"; readonly through: number }
@@ -64,7 +66,7 @@ export class DiskCheck {
     this.#parts = parts;
   }
 
-  onOpened(store: Store): void {
+  onOpened(store: Pick<Store, "load" | "forEachKey">): void {
     const known = [...this.#durable.keys()];
     if (known.length > 0 && !this.#parts.mayHaveLost()) this.#compare(store, known, "after a restart");
     for (const key of known) this.#set(key, undefined);
@@ -114,7 +116,7 @@ export class DiskCheck {
   }
 
   /** The changes of a key become durable in order, so a batch also stands for the earlier ones of its keys (D14). */
-  onDurable(store: Store, token: number, status: StoreStatus): void {
+  onDurable(store: Loads, token: number, status: StoreStatus): void {
     const keys = this.#batches.get(token) ?? [];
     this.#batches.delete(token);
     if (status === "failed" || status === "closed") return; // the next opening shows what it has left
@@ -136,7 +138,7 @@ export class DiskCheck {
     if (isCopy && this.#parts.slots.voterOf(first) === undefined) this.#parts.onCopied();
   }
 
-  #apply(store: Store, key: Key, change: Change, next: Change | undefined): void {
+  #apply(store: Loads, key: Key, change: Change, next: Change | undefined): void {
     const held = this.#durable.get(key);
     if (change.kind === "put") {
       const { record } = change;
@@ -161,7 +163,7 @@ export class DiskCheck {
   }
 
   /** `successor`: the record that replaces `held` in the same batch. */
-  #mayVanish(store: Store, key: Key, held: Recorded, successor: Recorded | undefined): boolean {
+  #mayVanish(store: Loads, key: Key, held: Recorded, successor: Recorded | undefined): boolean {
     const { slots, mayHaveLost } = this.#parts;
     if (slots.voterOf(key) === undefined || mayHaveLost()) return true;
     if (held.head === null) return successor !== undefined;
@@ -177,7 +179,7 @@ export class DiskCheck {
     return isDataKey(name) && isMortal(held) && isFrozen;
   }
 
-  #compare(store: Store, keys: readonly Key[], when: string): void {
+  #compare(store: Loads, keys: readonly Key[], when: string): void {
     visitLoaded(store, keys, (key, found) => {
       const held = this.#durable.get(key);
       if (held === undefined || found.corrupt) return;
@@ -197,7 +199,7 @@ export class DiskCheck {
     return changes.some((one) => (one.kind === "drop" ? one.through >= held.position : isVoid(held, one.record)));
   }
 
-  #checkImport(store: Store, namespace: number, slots: Import): void {
+  #checkImport(store: Loads, namespace: number, slots: Import): void {
     const group = this.#parts.slots.groupIn(namespace);
     if (group === undefined || slots.followsLoss || this.#parts.mayHaveLost()) return;
     for (const [name, position] of this.#parts.live.inheritedBy(group.number, slots)) {
