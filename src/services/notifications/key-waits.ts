@@ -136,8 +136,10 @@ export class KeyWaits implements ReplySink, KeyWaiter {
     if (version === 0 || [...watched.waits].some((wait) => wait.version !== version)) this.#read(watched);
   }
 
-  /** Reads all keys now. */
+  /** Reads all keys now. A read that is under way may wait for a majority that is gone, so it no longer counts. */
   readAll(): void {
+    this.#reads.clear();
+    for (const watched of this.#byKey.values()) watched.reading = null;
     for (const watched of [...this.#byKey.values()]) this.#read(watched);
   }
 
