@@ -3,6 +3,7 @@
 // a kind of fault or operation never occurred.
 // @ts-check
 import { fork, spawnSync } from "node:child_process";
+import { createHash } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { Option } from "commander";
@@ -171,10 +172,13 @@ async function runSearch(search, options) {
   /** @type {number[]} */
   const failed = [];
   let [seeds, undecided] = [0, 0];
+  /** @type {string[]} in the order of the seeds */
+  const traces = [];
   /** @param {SeedResult} result */
   const add = ({ seed, violations, ...result }) => {
     if (++seeds % SEEDS_PER_PROGRESS_LINE === 0) console.error(`${new Date().toISOString()} ${seeds} seeds`);
     for (const name of /** @type {const} */ (["faults", "counts", "figures"])) addTo(sums[name], result[name]);
+    traces[seed - first] = result.traceHash;
     if (violations.length === 0) return true;
     const isUndecided = violations.every((violation) => violation.startsWith(UNDECIDED));
     const hasFailed = !isUndecided || ++undecided > Math.ceil((options.seeds - 1) / SEEDS_PER_UNDECIDED);
@@ -186,10 +190,8 @@ async function runSearch(search, options) {
     return options.keepGoing || failed.length < MAX_FAILED_SEEDS;
   };
 
-  let traceHash;
   if (options.seeds === 1) {
     let result = runSeed(search, first, plan, options.log);
-    traceHash = result.traceHash;
     if (result.violations.length > 0 && !options.log) result = runSeed(search, first, plan, true);
     for (const line of result.log.slice(options.log ? 0 : -LOG_LINES)) print(line);
     add(result);
@@ -202,7 +204,16 @@ async function runSearch(search, options) {
   }
   const missed = search.mustOccur(seeds, plan).filter((name) => !sums.faults[name] && !sums.counts[name]);
   for (const name of missed) print(`${name}: never occurred in ${seeds} seeds of ${search.name}`);
-  return { ...sums, seeds, undecided, failed, missed, traceHash };
+  return { ...sums, seeds, undecided, failed, missed, traceHash: hashOfAll(traces) };
+}
+
+/**
+ * Equal for two commits only if each seed has the same events in both.
+ * @param {readonly string[]} traces
+ */
+function hashOfAll(traces) {
+  if (traces.length === 1) return traces[0];
+  return createHash("sha256").update(traces.join(" ")).digest("hex").slice(0, 16);
 }
 
 async function main() {
