@@ -30,7 +30,7 @@ import { firstVoters } from "../../paxos/leader.js";
 import { mustAskAll } from "../../paxos/proposer.js";
 import { addVote, ALL, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import { nextQuery, readOutcome } from "../../paxos/reader.js";
-import { isWindowOpen } from "../../paxos/space.js";
+import { isWindowOpen } from "../../paxos/space-waits.js";
 import { mayLeaveOut, waitUntil } from "../../paxos/round.js";
 import { entryAbove } from "../../paxos/window.js";
 import { Draft } from "../../values/draft.js";

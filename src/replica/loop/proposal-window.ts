@@ -1,11 +1,11 @@
 /**
  * The window: how many bytes of values a replica may have proposed and not decided. It narrows as the stores fill, so that
- * all proposals of a group fit into them (D12). This file sizes it and counts its bytes. paxos/space.ts lets writes wait.
+ * all proposals of a group fit into them (D12). This file sizes it and counts its bytes. paxos/space-waits.ts lets writes wait.
  */
 import type { Context } from "../../paxos/context.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import { sizeOf } from "../../paxos/outline.js";
-import { isWindowOpen, mustAwaitSpace, windowBytesOf } from "../../paxos/space.js";
+import { isWindowOpen, mustAwaitSpace, windowBytesOf } from "../../paxos/space-waits.js";
 import type { StoreFacts } from "../../storage/store.js";
 import { valueBytes } from "../../values/operation.js";
 import type { Flight } from "../fast/flight.js";

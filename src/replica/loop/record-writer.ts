@@ -14,7 +14,7 @@ import type { Effects, RecordWrite } from "../../paxos/effects.js";
 import { type Entry, isLikelyLive } from "../../paxos/entry.js";
 import type { VotingRights } from "../../paxos/plog.js";
 import { votingRightsOf } from "../../paxos/key-instance.js";
-import { SHARE_FOR_MERGE } from "../../paxos/space.js";
+import { SHARE_FOR_MERGE } from "../../paxos/space-waits.js";
 import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { FlightRecord } from "../fast/output.js";
