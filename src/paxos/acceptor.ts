@@ -87,8 +87,8 @@ export function onPrepare(
   if (mustRead(plog.acceptedEntry, effects)) return;
   const order = compareBallots(message.ballot, plog.promised);
   if (order > 0) {
-    if (context.savesReserve && from !== context.self && isDataKey(instance.key)) {
-      if (!context.ignoredPrepares.isRepeated(message)) return;
+    if (context.space.savesReserve && from !== context.self && isDataKey(instance.key)) {
+      if (!context.space.ignoredPrepares.isRepeated(message)) return;
       if (isNewKey(instance) && !takeMemory(context, instance)) return;
     }
     if (!hasSpaceToPromise(context, instance)) return;

@@ -6,8 +6,7 @@
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "./ballot.js";
 import type { HandoffLog } from "./handoffs.js";
-import type { UsedReserve } from "../values/purpose.js";
-import type { IgnoredPrepares } from "./ignored-prepares.js";
+import type { Space } from "./space.js";
 
 export interface Context {
   readonly self: ReplicaId;
@@ -47,50 +46,12 @@ export interface Context {
   lossOpen: boolean;
   /** False once the store has failed. No record can become durable any more. */
   storeWorks: boolean;
-  /** The store has no space for new writes. It always takes promises and tombstones (D12 in engine.md). */
-  diskFull: boolean;
-  /** `diskFull` is true only because the keys have filled the memory (D37 in engine.md). */
-  lacksMemory: boolean;
-  /** The store takes the first record of a key only in the hash ranges below this one (D37). */
-  openRanges: number;
+  /** The free space of this replica and of its group. */
+  readonly space: Space;
   /** No request that a record up to this LSN lists can still be waiting. It is advice (P14). */
   restedLsn: number;
   /** Length of the largest entry that fits into the store (D1 in disk-format.md). */
   readonly maxEntryBytes: number;
-  /** The store is out of space, but merge will free some. So writes wait and are not refused. */
-  mergeFreesSpace: boolean;
-  /** The store has no space for new writes, but still takes values at once. So those under way can be decided. */
-  hasReserve: boolean;
-  /**
-   * Only the reserve of the store is left, and the peers decide without this replica. Promises and new keys would use that
-   * reserve up before anyone needs it, so they wait for a repeated Prepare (D12).
-   */
-  savesReserve: boolean;
-  readonly ignoredPrepares: IgnoredPrepares;
-  /** Whether a majority has space for values, as the peers report it. "low": after merge. */
-  groupSpace: "enough" | "low" | "full" | "no-memory";
-  /** How many bytes a proposer may have under way: for this replica's store, and for enough peers to form a majority. */
-  ownWindowBytes: number;
-  peersWindowBytes: number;
-  /** The object stays the same until a number changes. */
-  usedReserve: UsedReserve;
-  /** What the peers that answer and vote have reported. */
-  votingPeers: readonly { readonly usedReserve: UsedReserve; readonly windowBytes: number }[];
-  /** The peers with space are no majority. So while this replica is full, only work for the reserve reaches it. */
-  isNeeded: boolean;
-  /** What it may then still spend on new keys in closed hash ranges (D37). */
-  spareKeyBytes: number;
-  /** What it may spend on new keys in open hash ranges, until its memory is measured again. */
-  openKeyBytes: number;
-  /** Every majority has a full peer that may lack keys. `doubtsMajority` is true then. */
-  needsLackingPeer: boolean;
-  /** At least the size of the entries in this replica's rounds. The host counts it. */
-  proposedBytes: number;
-  /** When a write last waited for free space, or a call got no claim for lack of it. */
-  awaitedSpaceTick: number;
-  /** How often this replica had no space for an entry, and when that last happened. */
-  entriesNotStored: number;
-  notStoredTick: number;
   /**
    * True unless a majority answers and votes for all keys. Writes then use two phases, which propose nothing before a
    * majority has promised. So a write that finds no majority ends as NOT APPLIED (P10).

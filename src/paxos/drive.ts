@@ -61,7 +61,7 @@ export function drive(context: Context, instance: KeyInstance, effects: Effects)
   }
   endDecided(context, instance, effects);
   if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
-  if (context.needsLackingPeer) refuseUnpromised(context, instance, effects);
+  if (context.space.needsLackingPeer) refuseUnpromised(context, instance, effects);
   driveRestore(context, instance, effects);
   checkUndecided(context, instance, effects);
   endDecided(context, instance, effects);
@@ -229,8 +229,8 @@ function startTwoPhases(context: Context, instance: KeyInstance, effects: Effect
 function forwardDeletions(context: Context, instance: KeyInstance, effects: Effects): void {
   // Without memory, only operations that enlarge nothing have come so far (D37).
   const needsSpace =
-    !context.lacksMemory && instance.operations.some(({ operation }) => purposeOf(operation) === PURPOSE.adds);
-  if ((context.doubtsMajority && !context.needsLackingPeer) || needsSpace) return;
+    !context.space.lacksMemory && instance.operations.some(({ operation }) => purposeOf(operation) === PURPOSE.adds);
+  if ((context.doubtsMajority && !context.space.needsLackingPeer) || needsSpace) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const to = [leader, ...context.peerOrder].find((one) => one !== context.self && !isSuspected(context, one));
   if (to !== undefined) forward(context, instance, to, effects);
@@ -257,7 +257,7 @@ function propose(context: Context, instance: KeyInstance, start: Start, effects:
   const { entry, folded } = fold;
   if (entry !== null) {
     // Without the vote of this replica, the leader would be left with an entry that nobody can decide.
-    if ((start === startFastRound || context.isNeeded) && !hasSpaceToAccept(context, instance, entry))
+    if ((start === startFastRound || context.space.isNeeded) && !hasSpaceToAccept(context, instance, entry))
       startTwoPhases(context, instance, effects);
     else start(context, instance, entry, folded, effects);
   } else confirmFailures(context, instance, folded, effects);
@@ -311,7 +311,7 @@ function nextWake(context: Context, instance: KeyInstance, latest: number): numb
   if (instance.nextReads.length + instance.expiredReads.length + (read?.readers.length ?? 0) > 0) {
     wake = Math.min(wake, instance.nextReadDeadlineTick);
   }
-  if (instance.expiredReads.length > 0 && (context.isNeeded || context.needsLackingPeer)) {
+  if (instance.expiredReads.length > 0 && context.space.isNeeded) {
     const { tick, retryTimeoutTicks } = context;
     wake = Math.min(wake, instance.expiredUntilTick > tick ? instance.expiredUntilTick : tick + retryTimeoutTicks);
   }

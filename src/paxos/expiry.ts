@@ -23,11 +23,11 @@ const LATER = refusal("BUSY", "other writes to the key are under way, or the sto
 export function answerNothingDue(context: Context, instance: KeyInstance, effects: Effects): WriteOutcome | null {
   const { operations, forwarded, plog } = instance;
   if (instance.quarantined) return null; // `drive` refuses every operation of such a key
-  if (operations.length > 0 || forwarded.length > 0 || context.needsLackingPeer) return LATER;
+  if (operations.length > 0 || forwarded.length > 0 || context.space.needsLackingPeer) return LATER;
   if (isExpired(plog.chosen, context.wallMs)) return null;
   const newest = plog.acceptedEntry ?? plog.chosen;
   if (newest.expiryMs === NO_EXPIRY) return NOTHING_DUE;
-  if (context.diskFull || isExpired(newest, context.wallMs)) return LATER;
+  if (!context.space.hasEnough || isExpired(newest, context.wallMs)) return LATER;
   if (isOutline(newest)) return NOTHING_DUE; // its header names the expiry time
   if (isBallot(plog.promised)) persistPosition(instance, effects);
   else persistChosen(instance, plog.chosen, effects);
@@ -63,7 +63,7 @@ export function awaitTombstone(context: Context, instance: KeyInstance, reads: r
  */
 export function outlivesExpiry(context: Context, instance: KeyInstance): boolean {
   if (context.tick < instance.expiredUntilTick || isBallot(instance.plog.accepted)) return false;
-  return context.needsLackingPeer || (context.isNeeded && !hasSpaceToPromise(context, instance));
+  return context.space.needsLackingPeer || (context.space.isNeeded && !hasSpaceToPromise(context, instance));
 }
 
 /**

@@ -97,7 +97,7 @@ export function onSubmit(
   // A Submit can bring the commit notice that frees the position. Writes that waited here for that come first (P7).
   const [waiting] = instance.operations;
   const canStart =
-    waiting !== undefined && !waiting.confirming && !context.diskFull && !hasBlockedWrites(context, instance);
+    waiting !== undefined && !waiting.confirming && context.space.hasEnough && !hasBlockedWrites(context, instance);
   const isDueHere = canStart && waiting.waitsSince < plog.chosen.position;
   if (mayUseFastBallot(context, instance) && !isLate && !isDueHere) {
     grantFastBallot(context, instance, entry, from, firstVoters(context, from, entry), effects);

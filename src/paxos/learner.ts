@@ -32,9 +32,9 @@ function baseHashOf(plog: PLog): number {
  */
 function fitsStore(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
   const { key, plog } = instance;
-  if (isNewKey(instance) && (context.savesReserve || !takeMemory(context, instance))) return false;
+  if (isNewKey(instance) && (context.space.savesReserve || !takeMemory(context, instance))) return false;
   if (entry !== null && sizeOf(entry) > context.maxEntryBytes) return false;
-  if (!context.diskFull || context.hasReserve) return true;
+  if (context.space.mayAccept) return true;
   if (entry === null || isSmallOfCluster(key, sizeOf(entry))) return true;
   if (entry.tombstone && entry.transactions === NO_FIELDS) return true;
   // Small entries may end a transaction, so that its keys can be deleted (T16).
@@ -50,17 +50,14 @@ export function isNewKey({ writes, newInRange }: KeyInstance): boolean {
 /** Any record of a new key takes memory. If no majority decides without this replica, it has some to spare (D37). */
 export function takeMemory(context: Context, instance: KeyInstance): boolean {
   const bytes = instance.key.length + INDEX_BYTES_PER_KEY;
-  if (instance.newInRange < context.openRanges && context.openKeyBytes > 0) context.openKeyBytes -= bytes;
-  else if (context.isNeeded && context.spareKeyBytes > 0) context.spareKeyBytes -= bytes;
-  else return false;
+  if (!context.space.takeKeyMemory(instance.newInRange, bytes)) return false;
   instance.newInRange = -1;
   return true;
 }
 
 function hasSpaceFor(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
   if (fitsStore(context, instance, entry)) return true;
-  context.entriesNotStored++;
-  context.notStoredTick = context.tick;
+  context.space.onNotStored(context.tick);
   return false;
 }
 
@@ -215,7 +212,7 @@ export function advanceByNotice(context: Context, instance: KeyInstance, effects
   assert(entry !== null && entry.position === plog.chosen.position + 1, "a commit notice names an accepted entry");
   if (isOwnWithoutRound(context, instance, entry)) sendNotices(context, instance, effects);
   advance(instance, entry, plog.accepted);
-  const freesNow = (context.diskFull || isPageKey(instance.key)) && !isOutline(entry);
+  const freesNow = (!context.space.hasEnough || isPageKey(instance.key)) && !isOutline(entry);
   if (freesNow && context.storeWorks && entry.tombstone && entry.transactions === NO_FIELDS) {
     persistChosen(instance, entry, effects);
     return;

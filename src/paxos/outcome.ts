@@ -198,11 +198,6 @@ const STILL_BLOCKED = refusal(
   "a transaction has not released the key in time; the write was not applied and never will be; repeat it",
 );
 
-/** True if writes may have to wait for space. They never wait for memory. */
-export function lacksDiskSpace({ diskFull, lacksMemory, groupSpace }: Context): boolean {
-  return (diskFull && !lacksMemory) || groupSpace === "low" || groupSpace === "full";
-}
-
 /** For a write that waited for free space. */
 export const OUT_OF_SPACE: WriteOutcome = {
   status: "not-applied",
@@ -220,7 +215,7 @@ export function endOverdue(context: Context, instance: KeyInstance, effects: Eff
   const due = (pending: PendingOperation): boolean => {
     if (context.tick < pending.deadlineTick) return true;
     const late = pending.helpTick > 0 && !context.doubtsMajority ? STILL_BLOCKED : WRITE_NOT_DECIDED;
-    const refused = lacksDiskSpace(context) && pending.lastProposed === 0 ? OUT_OF_SPACE : late;
+    const refused = context.space.delaysWrites && pending.lastProposed === 0 ? OUT_OF_SPACE : late;
     finish(context, instance, pending, isOnlyHere(instance, pending) ? refused : UNKNOWN_TIME, effects);
     return false;
   };

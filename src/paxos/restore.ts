@@ -56,7 +56,7 @@ export function driveRestore(context: Context, instance: KeyInstance, effects: E
   const { plog, restore } = instance;
   if (restore === null || restore.sequence > 0) return;
   const isTooLarge = sizeOf(plog.chosen) > context.maxEntryBytes;
-  const lacksSpace = context.lacksMemory ? !hasSpaceToPromise(context, instance) : context.diskFull;
+  const lacksSpace = context.space.lacksMemory ? !hasSpaceToPromise(context, instance) : context.space.lacksDisk;
   if (plog.chosen.position < restore.position || isTooLarge || lacksSpace || !context.storeWorks) {
     if (context.tick >= restore.untilTick) instance.restore = null;
     return;

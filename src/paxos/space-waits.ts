@@ -2,7 +2,7 @@
  * Whether a write may be proposed, waits for space, or is refused (D12 in engine.md). A value that no majority can store
  * stays undecided, and can hide its key from reads. So new writes stop while the stores still have a margin, and a window
  * keeps the values under way within that margin. A lack of memory is a lack of space too (D37).
- * Writes with a purpose go on while the reserves of a majority have space for it.
+ * Writes with a purpose continue while the reserves of a majority have space for it.
  */
 import { addsData, mayEnlarge, purposeOf, valueBytes, type WriteOutcome } from "../values/operation.js";
 import type { Context } from "./context.js";
@@ -10,10 +10,10 @@ import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
 import type { KeyInstance, PendingOperation } from "./key-instance.js";
 import { isSmallOfCluster, MAX_SMALL_BYTES } from "./learner.js";
-import { finish, isOnlyHere, lacksDiskSpace, OUT_OF_SPACE, refusal } from "./outcome.js";
+import { finish, isOnlyHere, OUT_OF_SPACE, refusal } from "./outcome.js";
 import { isOutline, sizeOf } from "./outline.js";
-import { PURPOSE, type UsedReserve } from "../values/purpose.js";
-import { majorityOf } from "./quorum.js";
+import { PURPOSE } from "../values/purpose.js";
+import type { Lack, Shortage } from "./space.js";
 
 /**
  * The share of its remaining time for which a write waits until merge has freed space. It must exceed one half:
@@ -44,43 +44,35 @@ const NO_TURN = refusal(
   "the disks are busy with earlier writes; the write was not applied and never will be; repeat it",
 );
 
-export function windowBytesOf({ ownWindowBytes, peersWindowBytes }: Context): number {
-  return Math.min(ownWindowBytes, peersWindowBytes);
-}
-
-export function isWindowOpen(context: Context): boolean {
-  return context.proposedBytes < windowBytesOf(context);
-}
-
-export function ownSpace({ diskFull, lacksMemory, mergeFreesSpace }: Context): Context["groupSpace"] {
-  if (!diskFull) return "enough";
-  if (lacksMemory) return "no-memory";
-  return mergeFreesSpace ? "low" : "full";
-}
+const REFUSALS: Readonly<Record<Shortage, WriteOutcome>> = {
+  "own-disk": NO_SPACE,
+  "peers-disk": NO_SPACE_AT_PEERS,
+  "own-memory": NO_MEMORY,
+  "peers-memory": NO_MEMORY_AT_PEERS,
+};
 
 /** Refuses the new writes if merge cannot make space for them. */
 export function refuseIfFull(context: Context, instance: KeyInstance, effects: Effects): void {
-  if ((!context.diskFull && context.groupSpace === "enough") || isReserved(instance)) return;
-  const refuse = (outcome: WriteOutcome, isAffected: (pending: PendingOperation) => boolean): void => {
-    for (const pending of instance.operations.filter(isAffected)) {
-      // Its call goes on without a turn of its own, and may lose to others until its time is up (T8).
-      if (pending.operation.kind === "claim") context.awaitedSpaceTick = context.tick;
-      finish(context, instance, pending, outcome, effects);
-    }
-    instance.operations = instance.operations.filter(({ done }) => !done);
-  };
-  const needsMemory = (pending: PendingOperation): boolean =>
-    isProducer(pending) && mayEnlarge(pending.operation, heldBytes(instance.plog.chosen));
-  if (ownSpace(context) === "full") refuse(NO_SPACE, isProducer);
-  else if (context.groupSpace === "full") refuse(NO_SPACE_AT_PEERS, isProducer);
-  else if (context.lacksMemory) refuse(NO_MEMORY, needsMemory);
-  else if (context.groupSpace === "no-memory") refuse(NO_MEMORY_AT_PEERS, needsMemory);
+  const { shortage } = context.space;
+  if (shortage === null || isReserved(instance)) return;
+  for (const pending of instance.operations.filter(isProducer)) {
+    const { operation } = pending;
+    if (!isOfDisk(shortage) && !mayEnlarge(operation, heldBytes(instance.plog.chosen))) continue;
+    // Its call continues without a turn of its own, and may lose to others until its time is up (T8).
+    if (operation.kind === "claim") context.space.onAwaited(context.tick);
+    finish(context, instance, pending, REFUSALS[shortage], effects);
+  }
+  instance.operations = instance.operations.filter(({ done }) => !done);
+}
+
+function isOfDisk(shortage: Shortage | null): boolean {
+  return shortage === "own-disk" || shortage === "peers-disk";
 }
 
 /** A full peer gives no promise for a key that it cannot store. Nothing was proposed then, so the key stays readable. */
 export function refuseUnpromised(context: Context, instance: KeyInstance, effects: Effects): void {
   if (instance.round?.phase !== "prepare") return;
-  const outcome = context.groupSpace === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS;
+  const outcome = context.space.groupLevel === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS;
   for (const pending of instance.operations) {
     if (isOnlyHere(instance, pending) && hasWaited(context, pending))
       finish(context, instance, pending, outcome, effects);
@@ -95,33 +87,19 @@ function heldBytes(entry: Entry): number | null {
 }
 
 export function mustAwaitSpace(context: Context, instance: KeyInstance): boolean {
-  const isOpen = isWindowOpen(context);
-  if ((isOpen && !context.diskFull && context.groupSpace === "enough") || isReserved(instance)) return false;
+  const { space } = context;
+  if ((space.isWindowOpen && space.mayPropose) || isReserved(instance)) return false;
   if (instance.operations.some((pending) => lackOf(context, instance, pending) !== null)) return true;
-  // A store that takes no value at all leaves the entry to the peers.
-  const isLeftToPeers = context.diskFull && !context.hasReserve && context.proposedBytes < context.peersWindowBytes;
-  return !isOpen && !isLeftToPeers && isLargeCleanup(instance);
+  return !space.isWindowOpen && !space.mayLeaveToPeers && isLargeCleanup(instance);
 }
 
-/** What the write has to wait for. */
-function lackOf(
-  context: Context,
-  instance: KeyInstance,
-  pending: PendingOperation,
-): keyof UsedReserve | "window" | null {
+function lackOf({ space, replicas }: Context, instance: KeyInstance, pending: PendingOperation): Lack | null {
   if (!needsSpace(pending)) return null;
   const { operation } = pending;
   const purpose = purposeOf(operation);
-  if (purpose === PURPOSE.adds) return lacksDiskSpace(context) || !isWindowOpen(context) ? "window" : null;
-  // Values lie on the disk, so only a new key needs memory.
+  if (purpose === PURPOSE.adds) return space.delaysWrites || !space.isWindowOpen ? "window" : null;
   const isNewKey = instance.plog.chosen.tombstone && operation.purpose !== undefined;
-  const majority = Math.min(majorityOf(context.replicas), context.votingPeers.length + 1);
-  const all = [{ usedReserve: context.usedReserve, windowBytes: context.ownWindowBytes }, ...context.votingPeers];
-  const withMemory = all.filter(({ usedReserve }) => !isNewKey || purpose > usedReserve.memory);
-  if (withMemory.length < majority) return "memory";
-  const withBoth = withMemory.filter(({ usedReserve }) => purpose > usedReserve.disk);
-  if (withBoth.length < majority) return "disk";
-  return withBoth.filter(({ windowBytes }) => context.proposedBytes < windowBytes).length < majority ? "window" : null;
+  return space.lackInReserve(purpose, isNewKey ? "new" : "held", replicas);
 }
 
 /** True if the operations only clean up after transactions, and write a large value again for that. */
@@ -139,13 +117,13 @@ function isLargeCleanup({ plog: { chosen }, operations }: KeyInstance): boolean 
  * deadline ends as UNKNOWN, so it is refused while it still has time.
  */
 export function awaitSpace(context: Context, instance: KeyInstance, effects: Effects): void {
-  const { tick } = context;
+  const { tick, space } = context;
   // A store that is nearly full has a narrow window, also in the moments in which it has space.
-  const lacksSpace = lacksDiskSpace(context) || windowBytesOf(context) < context.maxEntryBytes;
-  const isFull = ownSpace(context) === "full" || context.groupSpace === "full";
+  const lacksSpace = space.delaysWrites || space.windowBytes < context.maxEntryBytes;
+  const isFull = isOfDisk(space.shortage);
   for (const pending of instance.operations) {
     const lack = lackOf(context, instance, pending);
-    if (lack === "memory" || lacksDiskSpace(context)) context.awaitedSpaceTick = tick;
+    if (lack === "memory" || space.delaysWrites) space.onAwaited(tick);
     if (lack === null) continue;
     const { operation } = pending;
     pending.hasLackedSpace ||= lacksSpace;

@@ -34,8 +34,7 @@ import {
 import { CUT_OFF_TICKS } from "./peers/majority.js";
 import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
 import { Replica } from "./replica.js";
-import { UNUSED_RESERVE } from "../values/purpose.js";
-import { IgnoredPrepares } from "../paxos/ignored-prepares.js";
+import { Space } from "../paxos/space.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
 const RECOVER_TICKS = 1000;
@@ -325,28 +324,9 @@ function newContext(
     lossAll: 0,
     lossOpen: false,
     storeWorks: true,
-    diskFull: false,
+    space: new Space(),
     maxEntryBytes: largestEntryBytes(facts),
-    mergeFreesSpace: false,
-    hasReserve: false,
-    savesReserve: false,
-    ignoredPrepares: new IgnoredPrepares(),
-    lacksMemory: false,
-    awaitedSpaceTick: -Infinity,
-    openRanges: Infinity,
     restedLsn: 0,
-    ownWindowBytes: Infinity,
-    peersWindowBytes: Infinity,
-    proposedBytes: 0,
-    usedReserve: UNUSED_RESERVE,
-    votingPeers: [],
-    isNeeded: false,
-    spareKeyBytes: 0,
-    openKeyBytes: Infinity,
-    needsLackingPeer: false,
-    entriesNotStored: 0,
-    notStoredTick: -Infinity,
-    groupSpace: "enough",
     doubtsMajority: false,
     mayBeBehind: false,
     suspected: Array.from({ length: replicas }, (_, replica) => replica !== self),

@@ -348,7 +348,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   get awaitedSpaceTick(): number {
-    return this.#context.awaitedSpaceTick;
+    return this.#context.space.awaitedTick;
   }
 
   refusalOfInput(): Refusal | null {
@@ -647,10 +647,10 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   /** On a full store, batches wait for merge and not for the disk. */
   #timeSymptoms(lateTicks: number): void {
-    const { tick, diskFull, lacksMemory } = this.#context;
+    const { tick, space } = this.#context;
     const ticks = Math.max(0, tick - this.#beatTick - (lateTicks > LATE_TICKS ? lateTicks : 0));
     this.#beatTick = tick;
-    const isFlushing = this.#turns.batches > 0 && (!diskFull || lacksMemory);
+    const isFlushing = this.#turns.batches > 0 && !space.lacksDisk;
     this.#sessions.pass(ticks, isFlushing ? this.#turns.endedThrough + 1 : 0);
   }
 

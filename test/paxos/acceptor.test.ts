@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
 import { entryAt, high, low, Unit } from "./unit.js";
+import { FULL, setSpace } from "../verification/model/space.js";
 
 const fast = fastBallot(0, 1);
 
@@ -138,7 +139,7 @@ describe("the acceptor", () => {
 
   it("promises only after a repeated Prepare while it saves its reserve (D12)", () => {
     const unit = new Unit(2);
-    Object.assign(unit.self.context, { diskFull: true, savesReserve: true });
+    setSpace(unit.self.context, { own: "full", reserve: "saved" });
     expect(unit.receiveAndFlush(1, unit.prepare(1, low))).toEqual([]);
     expect(unit.receiveAndFlush(1, unit.prepare(1, low))).toMatchObject([{ granted: true }]);
     expect(unit.receiveAndFlush(1, unit.prepare(1, ordinaryBallot(900, 1, 1)))).toEqual([]);
@@ -146,7 +147,7 @@ describe("the acceptor", () => {
 
   it("promises while it is out of space, but accepts no value (D12)", () => {
     const unit = new Unit(2);
-    unit.self.context.diskFull = true;
+    setSpace(unit.self.context, FULL);
     expect(unit.receiveAndFlush(1, unit.prepare(1, low))).toMatchObject([{ granted: true }]);
     expect(unit.receiveAndFlush(1, unit.accept(low, entryAt(1, "a")))).toEqual([]);
   });

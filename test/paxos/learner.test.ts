@@ -5,6 +5,7 @@ import { isIdle } from "../../src/paxos/key-instance.js";
 import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
 import { makeEntry } from "../../src/paxos/entry.js";
 import { entryAt, high, low, Unit } from "./unit.js";
+import { ENOUGH, FULL, setSpace } from "../verification/model/space.js";
 
 const fast = fastBallot(0, 1);
 
@@ -22,7 +23,7 @@ describe("a learner", () => {
     const unit = new Unit(2);
     unit.receiveAndFlush(0, unit.accept(fast, entryAt(1, "a")));
     unit.receiveAndFlush(0, { type: "chosen", key: unit.key, position: 1, ballot: fast });
-    unit.self.context.diskFull = true;
+    setSpace(unit.self.context, FULL);
     const deletion = makeEntry({ ...entryAt(2, ""), tombstone: true }, []);
     unit.receiveAndFlush(0, unit.accept(fast, deletion, { baseBallot: fast }));
     unit.receiveAndFlush(0, { type: "chosen", key: unit.key, position: 2, ballot: fast });
@@ -116,11 +117,11 @@ describe("a learner", () => {
 
   it("learns an entry in memory when it is out of space, and does not vote above it until space is free (D12)", () => {
     const unit = new Unit(2);
-    unit.self.context.diskFull = true;
+    setSpace(unit.self.context, FULL);
     unit.learn(entryAt(1, "a"));
     expect(unit.instance.plog.chosen.position).toBe(1);
     expect(unit.receiveAndFlush(1, unit.prepare(2, low))).toEqual([]);
-    unit.self.context.diskFull = false;
+    setSpace(unit.self.context, ENOUGH);
     expect(unit.receiveAndFlush(1, unit.prepare(2, low))).toMatchObject([{ granted: true }]);
     expect(unit.self.disk.records).toBe(2);
   });

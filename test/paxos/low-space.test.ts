@@ -6,17 +6,25 @@ import { newKeyInstance } from "../../src/paxos/key-instance.js";
 import { emptyPLog } from "../../src/paxos/plog.js";
 import { step } from "../../src/paxos/step.js";
 import { PURPOSE } from "../../src/values/purpose.js";
+import type { Context } from "../../src/paxos/context.js";
+import type { SpaceLevel } from "../../src/paxos/space-state.js";
+import { ENOUGH, FULL, LOW, setSpace } from "../verification/model/space.js";
+
+function needLackingPeer(context: Context, group: SpaceLevel): void {
+  setSpace(context, { group, need: "needs-lacking-peer" });
+  context.doubtsMajority = true;
+}
 
 describe("a replica", () => {
   it("refuses values and accepts deletions when it is out of space, without endless messages (D12)", () => {
     const scenario = new Scenario();
     scenario.invoke(0, set("a"));
     scenario.runWithout([2]);
-    scenario.replica(2).context.diskFull = true;
+    setSpace(scenario.replica(2).context, FULL);
     scenario.invoke(0, set("b"));
     scenario.run(); // replica 2 is behind and has no space for the missing entry
     expect(scenario.count().messages["behind"] ?? 0).toBeLessThanOrEqual(1);
-    scenario.replica(0).context.diskFull = true;
+    setSpace(scenario.replica(0).context, FULL);
     const refused = scenario.invoke(0, set("c"));
     const deleted = scenario.invoke(0, { kind: "delete" });
     scenario.run();
@@ -28,7 +36,8 @@ describe("a replica", () => {
   it("deletes a value for which it had no space, also while it avoids the leader (D12)", () => {
     const scenario = new Scenario();
     const { context } = scenario.replica(2);
-    context.diskFull = context.avoided[0] = true;
+    setSpace(context, FULL);
+    context.avoided[0] = true;
     scenario.invoke(0, set("a"));
     scenario.run();
     const deleted = scenario.invoke(2, { kind: "delete" });
@@ -40,22 +49,22 @@ describe("a replica", () => {
   it("notes a claim that it refuses, so that a late call can name the lack of space as its cause (D12)", () => {
     const scenario = new Scenario();
     const replica = scenario.replica(0);
-    replica.context.diskFull = true;
+    setSpace(replica.context, FULL);
     const operation = { kind: "claim", writer: { name: "call", sinceMs: 1 }, durationMs: 1000 } as const;
     const effects = new Effects();
     const instance = newKeyInstance(scenario.key, emptyPLog());
     const request = { replica: 0, incarnation: 1, counter: 1 };
     step(replica.context, instance, { type: "write", client: 1, request, operation, deadlineTick: 1000 }, effects);
     expect(effects.writeReplies).toMatchObject([{ outcome: { code: "DISKFULL" } }]);
-    expect(replica.context.awaitedSpaceTick).toBe(replica.context.tick);
+    expect(replica.context.space.awaitedTick).toBe(replica.context.tick);
   });
 
   it("does not begin a deletion that its only peer cannot store, and refuses it early (D12)", () => {
     const scenario = new Scenario();
-    scenario.replica(2).context.diskFull = true;
+    setSpace(scenario.replica(2).context, FULL);
     scenario.invoke(0, set("a"));
     scenario.run();
-    Object.assign(scenario.replica(0).context, { groupSpace: "full", needsLackingPeer: true, doubtsMajority: true });
+    needLackingPeer(scenario.replica(0).context, "full");
     scenario.replica(1).context.mayVote = false;
     const refused = scenario.invokeFor(0, RETRY_TIMEOUT * 300, { kind: "delete" });
     scenario.advance(RETRY_TIMEOUT * 280);
@@ -68,7 +77,7 @@ describe("a replica", () => {
 
   it("confirms a failed condition by a read, also if writes need two phases (P21)", () => {
     const scenario = new Scenario();
-    Object.assign(scenario.replica(0).context, { needsLackingPeer: true, doubtsMajority: true });
+    needLackingPeer(scenario.replica(0).context, "enough");
     const deleted = scenario.invoke(0, { kind: "delete" });
     scenario.advanceSlowly(RETRY_TIMEOUT, 1);
     expect(scenario.answers.get(deleted)).toMatch(/^FAILED/);
@@ -78,11 +87,12 @@ describe("a replica", () => {
   it.each([0, 2])("reads an expired value while no majority can store its tombstone (P25, at replica %i)", (reader) => {
     const scenario = new Scenario();
     const [roomy, full] = [scenario.replica(0).context, scenario.replica(2).context];
-    full.diskFull = true;
+    setSpace(full, FULL);
     scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
     scenario.run();
-    Object.assign(roomy, { groupSpace: "full", needsLackingPeer: true, doubtsMajority: true });
-    full.isNeeded = roomy.suspected[1] = full.suspected[1] = true;
+    needLackingPeer(roomy, "full");
+    setSpace(full, { ...FULL, need: "needs-this" });
+    roomy.suspected[1] = full.suspected[1] = true;
     const read = (): string | undefined => {
       const client = scenario.invokeFor(reader, RECOVER_TICKS * 2, null);
       scenario.advance(RECOVER_TICKS, [1]);
@@ -90,7 +100,7 @@ describe("a replica", () => {
     };
     scenario.advance(10, [1]);
     expect([read(), read()]).toEqual(['"a" at 1', '"a" at 1']);
-    full.diskFull = false; // the peer still counts as one that may lack keys
+    setSpace(full, { need: "needs-this" }); // the peer still counts as one that may lack keys
     scenario.advance(RECOVER_TICKS * 3, [1]);
     expect(read()).toMatch(/^absent/);
   });
@@ -104,11 +114,9 @@ describe("a replica", () => {
         const scenario = new Scenario();
         const { context } = scenario.replica(0);
         const usedReserve = { disk: 0, memory: 0, [part]: used };
-        const peer = { usedReserve, windowBytes: Infinity };
-        Object.assign(context, {
-          groupSpace: part === "memory" ? "no-memory" : "full",
-          votingPeers: [peer, peer],
-        });
+        const group = part === "memory" ? "no-memory" : "full";
+        const peer = { standing: { space: group, isBehind: false }, usedReserve, windowBytes: Infinity } as const;
+        setSpace(context, { group, votingPeers: [peer, peer] });
         const operation = { ...set("a"), purpose };
         const write = scenario.invokeFor(0, RETRY_TIMEOUT * 30, operation);
         scenario.advance(RETRY_TIMEOUT * 3);
@@ -131,11 +139,12 @@ describe("a replica", () => {
     const { context } = scenario.replica(0);
     scenario.invoke(0, set("a"));
     scenario.run();
-    context.peersWindowBytes = context.proposedBytes = 4096;
+    setSpace(context, { peersWindowBytes: 4096 });
+    context.space.onProposed(4096);
     const [deleted, waits] = [scenario.invoke(0, { kind: "delete" }), scenario.invoke(0, set("b"))];
     scenario.advance(RETRY_TIMEOUT * 2);
     expect([scenario.answers.get(deleted), scenario.answers.has(waits)]).toEqual(["OK at 2 (1)", false]);
-    context.proposedBytes = 0;
+    context.space.onRecounted(0);
     scenario.advance(RETRY_TIMEOUT * 2);
     expect(scenario.answers.get(waits)).toBe("OK at 3 (null)");
   });
@@ -143,17 +152,18 @@ describe("a replica", () => {
   it.each([
     ["DISKFULL", true],
     ["BUSY", false],
-  ])("refuses with %s behind a used window, if a lack of space came first: %s (D12)", (code, diskFull) => {
+  ])("refuses with %s behind a used window, if a lack of space came first: %s (D12)", (code, isLow) => {
     const scenario = new Scenario();
     const { context } = scenario.replica(0);
-    context.peersWindowBytes = context.proposedBytes = context.maxEntryBytes;
-    Object.assign(context, { diskFull, mergeFreesSpace: diskFull });
+    setSpace(context, isLow ? LOW : ENOUGH);
+    context.space.onProposed(Infinity);
     const late = scenario.invokeFor(0, RETRY_TIMEOUT * 30, set("a"));
     scenario.advance(RETRY_TIMEOUT * 15);
-    Object.assign(context, { diskFull: false, mergeFreesSpace: false });
+    expect(context.space.awaitedTick > 0).toBe(isLow);
+    setSpace(context, ENOUGH);
+    context.space.onProposed(Infinity);
     scenario.advance(RETRY_TIMEOUT * 10);
     expect(scenario.answers.get(late)).toBe(`NOT APPLIED ${code}`);
-    expect(context.awaitedSpaceTick > 0).toBe(diskFull);
   });
 
   it("lets values wait while merge frees space, and refuses them if that takes too long (D12)", () => {
@@ -161,19 +171,16 @@ describe("a replica", () => {
     // built on it was durable without it, so the node had to stop.
     const scenario = new Scenario();
     const { context } = scenario.replica(0);
-    context.diskFull = true;
-    context.mergeFreesSpace = true;
+    setSpace(context, LOW);
     const waits = scenario.invoke(0, set("a"));
     scenario.run();
     scenario.advance(RETRY_TIMEOUT);
     expect(scenario.answers.has(waits)).toBe(false);
-    context.diskFull = false;
-    context.mergeFreesSpace = false;
+    setSpace(context, ENOUGH);
     scenario.advance(RETRY_TIMEOUT * 2);
     scenario.run();
     expect(scenario.answers.get(waits)).toBe("OK at 1 (null)");
-    context.diskFull = true;
-    context.mergeFreesSpace = true;
+    setSpace(context, LOW);
     const late = scenario.invokeFor(0, RETRY_TIMEOUT * 4, set("b"));
     scenario.run();
     scenario.advance(RETRY_TIMEOUT * 5);
@@ -183,12 +190,12 @@ describe("a replica", () => {
   it("refuses a value that gets its space too late to be decided, and does not leave it unknown (D12)", () => {
     const scenario = new Scenario();
     const { context } = scenario.replica(0);
-    Object.assign(context, { diskFull: true, mergeFreesSpace: true });
+    setSpace(context, LOW);
     const late = scenario.invokeFor(0, RETRY_TIMEOUT * 30, set("a"));
     scenario.advance(RETRY_TIMEOUT * 19);
     expect(scenario.answers.has(late)).toBe(false);
     scenario.advance(RETRY_TIMEOUT * 9);
-    Object.assign(context, { diskFull: false, mergeFreesSpace: false });
+    setSpace(context, ENOUGH);
     scenario.advanceSlowly(RETRY_TIMEOUT * 4, RETRY_TIMEOUT * 5);
     expect(scenario.answers.get(late)).toBe("NOT APPLIED DISKFULL");
   });

@@ -2,6 +2,7 @@
 import { describe, expect, it } from "vitest";
 import { isIdle } from "../../src/paxos/key-instance.js";
 import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario } from "../verification/model/scenario.js";
+import { ENOUGH, LOW, setSpace } from "../verification/model/space.js";
 
 function undecided(): Scenario {
   const scenario = new Scenario();
@@ -190,11 +191,11 @@ describe("a replica whose peers are slow or silent", () => {
     for (const retryTimeout of [10, 60, 250]) {
       const scenario = new Scenario();
       for (const { context } of scenario.cluster.replicas) context.retryTimeoutTicks = retryTimeout;
-      for (const id of [1, 2]) Object.assign(scenario.replica(id).context, { diskFull: true, mergeFreesSpace: true });
+      for (const id of [1, 2]) setSpace(scenario.replica(id).context, LOW);
       const writer = scenario.invokeFor(0, 40_000, set("a"));
       scenario.advance(30_000);
       expect(scenario.answers.get(writer)).toBeUndefined();
-      for (const id of [1, 2]) Object.assign(scenario.replica(id).context, { diskFull: false, mergeFreesSpace: false });
+      for (const id of [1, 2]) setSpace(scenario.replica(id).context, ENOUGH);
       scenario.advance(Math.max(500, 3 * retryTimeout) + 1);
       expect(scenario.answers.get(writer)).toMatch(/^OK/);
     }

@@ -69,7 +69,7 @@ export class Expiry implements ReplySink {
 
   get debt(): DebtReport {
     if (this.#onlyCounts) return { waiting: this.#waiting };
-    return { waiting: this.#waiting, mostGrowth: MOST_GROWTH, lacksSpace: this.#host.context.diskFull };
+    return { waiting: this.#waiting, mostGrowth: MOST_GROWTH, lacksSpace: !this.#host.context.space.hasEnough };
   }
 
   /** True during a walk over the keys. A walk advances only with `beat`. */

@@ -176,7 +176,7 @@ export class FastPath {
   #mayStep({ isOpen, key, range }: Flight): boolean {
     const { context, slots, ranges } = this.host;
     if (ranges.databases.pauseOf(key) !== null) return false;
-    return isOpen && !context.diskFull && slots.stateOf(key) === OPEN && ranges.pauseOf(range, key) === null;
+    return isOpen && context.space.hasEnough && slots.stateOf(key) === OPEN && ranges.pauseOf(range, key) === null;
   }
 
   #noteWake({ wakeTick }: Flight): void {

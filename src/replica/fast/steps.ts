@@ -30,7 +30,6 @@ import { firstVoters } from "../../paxos/leader.js";
 import { mustAskAll } from "../../paxos/proposer.js";
 import { addVote, ALL, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import { nextQuery, readOutcome } from "../../paxos/reader.js";
-import { isWindowOpen } from "../../paxos/space-waits.js";
 import { mayLeaveOut, waitUntil } from "../../paxos/round.js";
 import { entryAbove } from "../../paxos/window.js";
 import { Draft } from "../../values/draft.js";
@@ -88,9 +87,8 @@ export class FastSteps {
 
   /** True if nothing is wrong with this replica and its group. No step is taken otherwise. */
   isUsual(): boolean {
-    const { mayVote, storeWorks, lossOpen, diskFull, groupSpace, doubtsMajority, level } = this.context;
-    const hasSpace = !diskFull && groupSpace === "enough";
-    return mayVote && storeWorks && !lossOpen && hasSpace && !doubtsMajority && level >= EXPIRY_LEVEL;
+    const { mayVote, storeWorks, lossOpen, space, doubtsMajority, level } = this.context;
+    return mayVote && storeWorks && !lossOpen && space.mayPropose && !doubtsMajority && level >= EXPIRY_LEVEL;
   }
 
   /** The flight has no further use for the entry. Views of roots and of fields of transactions outlive it. */
@@ -154,12 +152,12 @@ export class FastSteps {
   onWrite(flight: Flight, input: WriteInput): boolean {
     const { context } = this;
     const { tick, self } = context;
-    if (tick >= input.deadlineTick || !isWindowOpen(context)) return false;
+    if (tick >= input.deadlineTick || !context.space.isWindowOpen) return false;
     if (context.mayBeBehind || (flight.leader !== self && isSuspectedOrAvoided(context, flight.leader)))
       return this.#takeOver(flight, input);
     const proposal = proposalOf(context, flight, input);
     if (proposal === null || proposal.entry.bytes.length > this.#maxBytes) return false;
-    context.proposedBytes += flight.key.length + proposal.entry.bytes.length;
+    context.space.onProposed(flight.key.length + proposal.entry.bytes.length);
     if (flight.leader === self) {
       proposal.asked = this.#grant(flight, proposal.entry, self);
       if (proposal.asked === ALL) proposal.askAllTick = 0;
@@ -195,7 +193,7 @@ export class FastSteps {
     flight.wakeTick = Math.min(input.deadlineTick, untilTick);
     this.#promise(flight, ordinaryBallot(TAKEOVER_ROUND, context.self, context.incarnation), context.self);
     for (const to of context.peerOrder) writePrepare(this.output, to, flight);
-    context.proposedBytes += flight.proposedBytes();
+    context.space.onProposed(flight.proposedBytes());
     this.#counters.prepares += context.peerOrder.length;
     return true;
   }

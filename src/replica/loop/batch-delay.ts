@@ -14,7 +14,7 @@ const MOST_TICKS = 20;
 const MOST_BYTES = 32 << 10;
 
 export interface BatchDelayHost {
-  readonly context: Pick<Context, "tick" | "diskFull" | "aside" | "self">;
+  readonly context: Pick<Context, "tick" | "space" | "aside" | "self">;
   /** Recent time of a write with its flush, in microseconds; 0 = unknown. */
   flushUs(): number;
 }
@@ -39,10 +39,10 @@ export class BatchDelay {
 
   /** Called at the end of each turn. Returns the tick at which the batch is submitted, or 0 for now. */
   submitTick(batchBytes: number): number {
-    const { tick, diskFull, aside, self } = this.#host.context;
+    const { tick, space, aside, self } = this.#host.context;
     const isCancelled = this.#isCancelled;
     this.#isCancelled = false;
-    if (isCancelled || diskFull || batchBytes > MOST_BYTES) return 0;
+    if (isCancelled || !space.hasEnough || batchBytes > MOST_BYTES) return 0;
     // Nobody waits for a sick node. With a batch for each turn, a stall would soon end its learning of changes (S3).
     if (aside[self] === true && this.#held.pending > 0) return tick + MOST_TICKS;
     if (!this.#held.isUnawaited) return 0;

@@ -17,6 +17,7 @@ import { rangeOfBucket } from "../gate/survey.js";
 import type { HeldMessages } from "./held-messages.js";
 import { hasPin } from "./pinned-keys.js";
 import type { RecordWriter } from "./record-writer.js";
+import type { SpaceGauge } from "./space-gauge.js";
 
 export interface ChosenKey extends KeyEntry {
   /** The result of a poll under the present loss number, if the record also gives the vote back (P31). */
@@ -37,6 +38,7 @@ interface CopiedKeysParts {
   readonly ranges: HashRanges;
   readonly slots: OpenSlots;
   readonly records: RecordWriter;
+  readonly gauge: SpaceGauge;
   readonly held: HeldMessages;
   /** The key has an instance, or is being loaded for one. */
   readonly isInUse: (key: Key) => boolean;
@@ -76,9 +78,9 @@ export class CopiedKeys {
 
   /** Adds records to the open batch. */
   put(items: readonly ChosenKey[]): Copied {
-    const { store, records } = this.#parts;
+    const { store, gauge } = this.#parts;
     if (!this.isOpen) return { stored: 0, singles: items };
-    records.updateFreeSpace();
+    gauge.report();
     const keys = items.map(({ key }) => key);
     const before = this.#writing.size;
     const singles: ChosenKey[] = [];
@@ -147,7 +149,8 @@ export class CopiedKeys {
   /** Instances deal with a lack of space (D12), with large values (D14) and with transactions (C28). */
   #isPlain(entry: Entry): boolean {
     const { context, store } = this.#parts;
-    if (context.diskFull || !context.storeWorks || isAbsent(entry) || isPinning(entry.transactions)) return false;
+    if (!context.space.hasEnough || !context.storeWorks || isAbsent(entry) || isPinning(entry.transactions))
+      return false;
     return entry.bytes.length < Math.min(store.facts.largeValueBytes, context.maxEntryBytes);
   }
 

@@ -166,7 +166,8 @@ export class Loader {
     if (this.#waiting.size > 0) this.#waiting.delete(key);
     const instance = newKeyInstance(key, outcome.plog, outcome.kind === "damaged");
     instance.restedPosition = restedPositionOf(records, context.restedLsn);
-    if (context.diskFull && records.slots === 0 && !records.corrupt && isDataKey(key)) instance.newInRange = range;
+    if (!context.space.hasEnough && records.slots === 0 && !records.corrupt && isDataKey(key))
+      instance.newInRange = range;
     if (outcome.kind === "damaged") this.#host.onDamaged(key, outcome.reason);
     this.#host.onInstance(instance, range, waiting.inputs);
   }

@@ -14,16 +14,13 @@ import type { Effects, RecordWrite } from "../../paxos/effects.js";
 import { type Entry, isLikelyLive } from "../../paxos/entry.js";
 import type { VotingRights } from "../../paxos/plog.js";
 import { votingRightsOf } from "../../paxos/key-instance.js";
-import { SHARE_FOR_MERGE } from "../../paxos/space-waits.js";
 import { newestRecord } from "../../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../../storage/store.js";
 import type { FlightRecord } from "../fast/output.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { HeldMessages } from "./held-messages.js";
 import type { OpenInstance } from "./instance-table.js";
-import { MemoryReserve } from "./memory-reserve.js";
-import { keptBytesOf, LEFT_BY_PRODUCERS, mostReserveBytesOf, usedDiskReserve, windowFor } from "./proposal-window.js";
-import { HASH_RANGES } from "../../codec/collection.js";
+import type { SpaceGauge } from "./space-gauge.js";
 
 /** A larger batch is submitted at once, so that free space is checked again before more is proposed (D12). */
 const MAX_BATCH_BYTES = 1 << 20;
@@ -41,7 +38,7 @@ export interface RecordWriterParts {
   readonly store: Store;
   readonly held: HeldMessages;
   readonly slots: Pick<OpenSlots, "isOn" | "onRecorded">;
-  readonly requestTicks: number;
+  readonly gauge: SpaceGauge;
   readonly sizes: Sizes;
 }
 
@@ -50,19 +47,10 @@ export class RecordWriter {
   readonly #store: Store;
   readonly #held: HeldMessages;
   readonly #slots: RecordWriterParts["slots"];
+  readonly #gauge: SpaceGauge;
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   readonly #loaded: LoadedKey[] = [];
   readonly maxBatchBytes: number;
-  readonly #mostWindowBytes: number;
-  readonly #keptBytes: number;
-  readonly #mostReserveBytes: number;
-  /** After a shortage of this length, writes no longer wait for merge. They would only keep reads and deletions out. */
-  readonly #mergeTicks: number;
-  readonly #memoryReserve = new MemoryReserve();
-  #lowSinceTick = 0;
-  /** What `updateFreeSpace` has seen last. */
-  #headroomBytes = 0;
-  #memory: Store["memory"] | null = null;
   /**
    * One object that all chosen records reuse. V8 would convert each new object to another hidden class, because
    * `baseHash` is a floating-point number in other records.
@@ -84,17 +72,14 @@ export class RecordWriter {
   };
   #batchBytes = 0;
 
-  constructor({ context, store, held, slots, requestTicks, sizes }: RecordWriterParts) {
-    this.#mergeTicks = requestTicks * SHARE_FOR_MERGE;
+  constructor({ context, store, held, slots, gauge, sizes }: RecordWriterParts) {
     this.#context = context;
     this.#store = store;
     this.#held = held;
     this.#slots = slots;
+    this.#gauge = gauge;
     const extents = store.facts.volumes.map(({ extentBytes }) => extentBytes * MAX_BATCH_SHARE);
     this.maxBatchBytes = Math.min(MAX_BATCH_BYTES, sizes.batchBytes, ...extents);
-    this.#mostWindowBytes = sizes.windowBytes;
-    this.#keptBytes = keptBytesOf(store.facts);
-    this.#mostReserveBytes = mostReserveBytesOf(store.facts);
   }
 
   /**
@@ -230,47 +215,7 @@ export class RecordWriter {
     this.#batchBytes = 0;
     if (token === 0) return;
     this.#held.submitted(token);
-    this.updateFreeSpace();
-  }
-
-  /** Merge may have used space since the last batch. Whether the next one fits depends only on the headroom (D12). */
-  beginTurn(): void {
-    const store = this.#store;
-    if (this.#context.diskFull || store.memory !== this.#memory || store.headroomBytes() !== this.#headroomBytes)
-      this.updateFreeSpace();
-  }
-
-  /**
-   * Reports the store's free space to the consensus core (D12). If the store refused a batch, a record would be missing
-   * that later records depend on (P13, P30). So a value is proposed or accepted only while the store accepts it at
-   * once, and otherwise waits for merge.
-   */
-  updateFreeSpace(): void {
-    const context = this.#context;
-    const isFull = this.#store.isOutOfSpace();
-    const headroomBytes = (this.#headroomBytes = this.#store.headroomBytes());
-    const lacksDisk = isFull || headroomBytes === 0 || this.#store.isLowOnSpace();
-    if (this.#store.memory !== this.#memory) this.#memoryReserve.onMeasured(context, this.#store);
-    const { level, openShare } = (this.#memory = this.#store.memory);
-    const memory = this.#memoryReserve.used;
-    const disk = lacksDisk ? usedDiskReserve(headroomBytes, this.#keptBytes) : 0;
-    if (disk !== context.usedReserve.disk || memory !== context.usedReserve.memory)
-      context.usedReserve = { disk, memory };
-    if (!context.diskFull || context.lacksMemory || isFull) this.#lowSinceTick = context.tick;
-    context.lacksMemory = level === "full" && !lacksDisk;
-    context.diskFull = lacksDisk || context.lacksMemory;
-    // Peers that decide without this replica must leave it the reserve, for removals after one of them has failed.
-    const leftBytes = context.isNeeded ? 0 : LEFT_BY_PRODUCERS * this.#keptBytes;
-    context.hasReserve = context.diskFull && headroomBytes > leftBytes;
-    context.savesReserve = context.diskFull && !context.hasReserve && !context.isNeeded;
-    context.openRanges = Math.ceil(openShare * HASH_RANGES);
-    context.mergeFreesSpace = lacksDisk && !isFull && context.tick < this.#lowSinceTick + this.#mergeTicks;
-    const free = headroomBytes - this.#keptBytes;
-    const aboveReserve = Math.max(free - this.#mostReserveBytes, Math.min(free, this.#keptBytes));
-    const window = windowFor(lacksDisk ? free : aboveReserve, context.replicas * (this.#store.sharers ?? 1));
-    context.ownWindowBytes = Math.min(window, this.#mostWindowBytes);
-    // The end of a transaction gives merge something to free, so one entry at a time goes on.
-    if (isFull) context.ownWindowBytes ||= 1;
+    this.#gauge.report();
   }
 }
 

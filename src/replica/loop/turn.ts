@@ -43,6 +43,7 @@ import { type ChosenKey, type Copied, CopiedKeys } from "./copied-keys.js";
 import { Pauses } from "./pauses.js";
 import { ProposalWindow, proposedBytesOf } from "./proposal-window.js";
 import { RecordWriter } from "./record-writer.js";
+import { SpaceGauge } from "./space-gauge.js";
 import { isOutline } from "../../paxos/outline.js";
 import { isLoading } from "../../storage/bulk.js";
 import { OutlineReads } from "./outline-reads.js";
@@ -107,6 +108,7 @@ export class TurnLoop {
   readonly #delay: BatchDelay;
   readonly #effects = new Effects();
   readonly #records: RecordWriter;
+  readonly #gauge: SpaceGauge;
   readonly #window: ProposalWindow;
   readonly #wheel: TimingWheel<OpenInstance>;
   /** If there is a fast path, all inputs from outside queue there first. */
@@ -145,7 +147,8 @@ export class TurnLoop {
     this.#wheel = new TimingWheel<OpenInstance>(host.clock.tick());
     this.#watermark = host.store.watermark();
     const slots = (this.slots = new OpenSlots(host.slotNotes));
-    this.#records = new RecordWriter({ ...host, held: this.#held, slots });
+    const gauge = (this.#gauge = new SpaceGauge(host));
+    this.#records = new RecordWriter({ ...host, held: this.#held, slots, gauge });
     this.#window = new ProposalWindow(host.context, this.#instances, (open) => {
       if (!this.gate.stops(open.instance.key, TICK, open.range)) this.#step(open, TICK);
     });
@@ -163,7 +166,7 @@ export class TurnLoop {
     const [instances, loader, wheel] = [this.#instances, this.#loader, this.#wheel];
     const { ranges, context } = host;
     const copiedKeys = (this.#copiedKeys = new CopiedKeys({
-      ...{ context, store: host.store, ranges, slots, records: this.#records, held: this.#held },
+      ...{ context, store: host.store, ranges, slots, gauge, records: this.#records, held: this.#held },
       isInUse: (key) => this.hasInstance(key) || loader.has(key),
       onChange: this.#reportChange.bind(this),
       onRestored: (keys) => (host.counters.restored += keys),
@@ -288,7 +291,7 @@ export class TurnLoop {
 
   /** Merge frees space between turns, and the peers propose no value until they learn of it. Called periodically. */
   checkFreeSpace(): void {
-    if (!this.#stopped) this.#records.updateFreeSpace();
+    if (!this.#stopped) this.#gauge.report();
   }
 
   /** Called periodically. */
@@ -298,7 +301,7 @@ export class TurnLoop {
 
   /** True while values wait for merge. */
   get waitsForMerge(): boolean {
-    return this.#host.context.mergeFreesSpace;
+    return this.#host.context.space.awaitsMerge;
   }
 
   /** Queues an input for the end of this turn. */
@@ -496,7 +499,7 @@ export class TurnLoop {
     context.stallTicks = stall.at(context.tick);
     context.wallMs = time.earliestMs();
     context.turn++;
-    this.#records.beginTurn();
+    this.#gauge.reportIfChanged();
     this.#watermark = this.#host.store.watermark();
     this.#wheel.advance(context.tick, (open) => this.#inputs.push({ key: open.instance.key, input: TICK, only: null }));
     if (this.#queued() > 0) this.#host.onInput(context.tick);
@@ -577,7 +580,7 @@ export class TurnLoop {
     this.pinned.report(open.instance.key, open.instance.plog);
     const { round } = open.instance;
     step(context, open.instance, input, effects);
-    if (open.instance.round !== round) context.proposedBytes += proposedBytesOf(open.instance);
+    if (open.instance.round !== round) context.space.onProposed(proposedBytesOf(open.instance));
     this.pinned.report(open.instance.key, open.instance.plog);
     if (input.type === "read" || input.type === "write" || open.instance.undecidedChecks > 1) open.settling = null;
     if (open.instance.plog.chosen.version !== chosen.version && open.instance.plog.chosen.hash !== open.settling?.hash)

@@ -8,7 +8,7 @@ import type { StandingMessage } from "../../codec/control.js";
 import type { Context } from "../../paxos/context.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { GOOD_STANDING, isReady, type Peer } from "./peers.js";
-import { ownSpace } from "../../paxos/space-waits.js";
+import type { VotingPeer } from "../../paxos/space-state.js";
 import { PURPOSE } from "../../values/purpose.js";
 
 /** A peer does not count when heartbeats go unanswered for this long. An answer proves both directions of the link. */
@@ -39,18 +39,13 @@ export function canStandIn({ votes, space }: StandingMessage): boolean {
   return votes === "all" && space === "enough";
 }
 
-/** True if the peer may be unable to store even the deletion of a key. */
-function mayLackKeys({ standing }: Peer): boolean {
-  return standing.isBehind && standing.space !== "enough";
-}
-
 /** An earlier release keeps no reserve. So what it lacks counts as used up. */
-function withReserve(peer: Peer): Context["votingPeers"][number] {
+function withReserve(peer: Peer): VotingPeer {
   const { space } = peer.standing;
   if (peer.version >= RESERVE_VERSION || space === "enough") return peer;
   const usedReserve =
     space === "no-memory" ? { disk: 0, memory: PURPOSE.removes } : { disk: PURPOSE.removes, memory: 0 };
-  return { usedReserve, windowBytes: peer.windowBytes };
+  return { standing: peer.standing, usedReserve, windowBytes: peer.windowBytes };
 }
 
 export class Majority {
@@ -82,7 +77,7 @@ export class Majority {
 
   /** This replica's standing. The object stays the same until the standing changes. */
   get own(): StandingMessage {
-    const space = ownSpace(this.#host.context);
+    const space = this.#host.context.space.forPeers.own;
     const votes = this.#votes();
     const isBehind = this.#host.isBehind();
     if (votes !== this.#own.votes || space !== this.#own.space || isBehind !== this.#own.isBehind) {
@@ -114,34 +109,15 @@ export class Majority {
   /** Updates the context. */
   judge(peers: readonly Peer[]): void {
     const { context } = this.#host;
-    const needed = majorityOf(context.replicas);
-    let [possible, certain, withSpace, notFull, withDisk] = [0, 0, 0, 0, 0];
-    const count = (votes: StandingMessage["votes"], space: StandingMessage["space"]): void => {
-      if (votes === "none") return;
-      possible++;
-      if (votes === "all") certain++;
-      if (space === "enough") withSpace++;
-      if (space === "enough" || space === "low") notFull++;
-      if (space === "enough" || space === "no-memory") withDisk++;
-    };
-    count(this.own.votes, "enough"); // the core has fresher knowledge of this replica's space
-    for (const peer of peers) if (answers(peer)) count(peer.standing.votes, peer.standing.space);
-    this.#isPossible = possible >= needed;
-    if (this.#isPossible) this.#impossibleTicks = 0;
+    const { replicas, space } = context;
+    const { votes, isBehind } = this.own;
+    const votesHere = votes !== "none";
     const voters = peers.filter((peer) => answers(peer) && peer.standing.votes !== "none");
-    context.votingPeers = voters.map(withReserve);
-    context.needsLackingPeer = this.#isPossible && possible - voters.filter(mayLackKeys).length < needed;
-    context.doubtsMajority = (certain < needed && peers.length > 0) || context.needsLackingPeer;
-    context.mayBeBehind = this.#own.isBehind && context.incarnation > 1 && peers.length > 0;
-    if (withSpace >= needed || !this.#isPossible) context.groupSpace = "enough";
-    else if (notFull >= needed) context.groupSpace = "low";
-    else context.groupSpace = withDisk >= needed ? "no-memory" : "full";
-    const roomy = voters.filter(({ standing }) => standing.space === "enough");
-    context.isNeeded = roomy.length < needed;
-    // The window of a peer without space is its reserve.
-    context.peersWindowBytes =
-      (context.groupSpace === "enough" ? roomy : voters).map((peer) => peer.windowBytes).sort((a, b) => b - a)[
-        needed - 2
-      ] ?? Infinity;
+    const certain = voters.filter(({ standing }) => standing.votes === "all").length + (votes === "all" ? 1 : 0);
+    this.#isPossible = voters.length + (votesHere ? 1 : 0) >= majorityOf(replicas);
+    if (this.#isPossible) this.#impossibleTicks = 0;
+    space.onReport({ from: "peers", replicas, votesHere, votingPeers: voters.map(withReserve) });
+    context.doubtsMajority = (certain < majorityOf(replicas) && peers.length > 0) || space.needsLackingPeer;
+    context.mayBeBehind = isBehind && context.incarnation > 1 && peers.length > 0;
   }
 }

@@ -367,7 +367,7 @@ export class PeerSessions {
   /** Informs the peers that do not know this replica's present standing, window or reserve. */
   #reportStanding(): void {
     const { own } = this.majority;
-    const { ownWindowBytes: bytes, usedReserve } = this.#host.context;
+    const { ownWindowBytes: bytes, usedReserve } = this.#host.context.space.forPeers;
     for (const peer of this.peers) {
       if (peer.sentReserve !== usedReserve && peer.boundHere && peer.version >= RESERVE_VERSION) {
         peer.sentReserve = usedReserve;

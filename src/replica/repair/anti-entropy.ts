@@ -19,7 +19,6 @@ import { RangeJob } from "./range-job.js";
 import { Responder } from "./responder.js";
 import { Settler } from "./settler.js";
 import { Stream } from "./stream.js";
-import { HASH_RANGES } from "../../codec/collection.js";
 
 /** The default of `manyKeys`. */
 const SMALL_KEYS = 2000;
@@ -117,11 +116,6 @@ interface Pass {
   readonly slots: number;
 }
 
-/** Until then, an early pass would only find the same keys lacking. */
-function storesAll({ diskFull, hasReserve, openRanges }: AntiEntropyHost["context"]): boolean {
-  return !diskFull || (hasReserve && openRanges >= HASH_RANGES);
-}
-
 /** A query of digests has no number of its own. */
 function queryOfChunk(firstBucket: number): number {
   return -1 - firstBucket;
@@ -183,7 +177,7 @@ export class AntiEntropy {
   }
 
   #lacksKeys(): boolean {
-    return this.#peers.length > 0 && this.#host.context.notStoredTick >= this.#comparedTick;
+    return this.#peers.length > 0 && this.#host.context.space.notStoredTick >= this.#comparedTick;
   }
 
   #backlog(): number {
@@ -319,7 +313,8 @@ export class AntiEntropy {
     pace.takeBytes(counters.bytesFetched - this.#pacedBytes);
     this.#pacedBytes = counters.bytesFetched;
     this.#noticeReturned();
-    if (this.#lacksKeys() && storesAll(context))
+    // Without space, an early pass would only find the same keys lacking.
+    if (this.#lacksKeys() && context.space.mayRepairAll)
       this.#nextPassTick = Math.min(this.#nextPassTick, context.tick + GAP_TICKS);
     if (this.#contact.isMajority) this.#settler.beat();
     if (this.#stream !== null) this.#driveStream(this.#stream);
@@ -548,7 +543,7 @@ export class AntiEntropy {
   /** True if streaming all keys costs less than a seek for each key that this pass will find lacking. */
   #lacksMany({ findings, ranges }: Pass): boolean {
     if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
-    if (this.#host.context.lacksMemory) return false;
+    if (this.#host.context.space.lacksMemory) return false;
     if (this.#lacksAll()) return true;
     return (
       findings.lacking > this.#manyKeys * FEW_SEEKS_SHARE && findings.expected > this.#mostKeys / STREAMED_PER_SEEK
@@ -635,7 +630,7 @@ export class AntiEntropy {
       pass.followedAt = context.tick + CLOSED_TICKS;
     const isDone = !this.#mayHaveLearners && !context.lossOpen;
     const jittered = this.#verifyTicks + context.random.below(1 + (this.#verifyTicks >> 3));
-    const gapTicks = !this.hasCompared && storesAll(context) ? GAP_TICKS : jittered;
+    const gapTicks = !this.hasCompared && context.space.mayRepairAll ? GAP_TICKS : jittered;
     // The operator may decide at the other replica, and only a pass shows that here. Long passes keep their distance.
     const awaitsOperator = needsDecision(values);
     const retryTicks = awaitsOperator ? Math.max(GAP_TICKS, context.tick - pass.startedTick) : this.#retryTicks;

@@ -314,7 +314,7 @@ export class RangeJob {
       if (step === undefined || !pace.mayTake) break;
       pace.takeKey();
       if (this.#hasMemoryFor(step.key)) this.#do(step.key, step.action);
-      else context.notStoredTick = context.tick;
+      else context.space.onNotFetched(context.tick);
     }
     this.#steps.splice(0, at);
     if (this.#steps.length > 0) return;
@@ -327,9 +327,9 @@ export class RangeJob {
   /** A key without it stays lacking. Fetching it would only burden the peers (D37). */
   #hasMemoryFor(key: Key): boolean {
     const { context, store } = this.#host;
-    if (!context.lacksMemory || !isDataKey(key)) return true;
+    if (!context.space.lacksMemory || !isDataKey(key)) return true;
     const { slots, corrupt, bucket } = loadKey(store, key);
-    return slots > 0 || corrupt || rangeOfBucket(bucket) < context.openRanges;
+    return slots > 0 || corrupt || context.space.takesNewKeysIn(rangeOfBucket(bucket));
   }
 
   #do(key: Key, action: Action): void {

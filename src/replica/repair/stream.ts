@@ -83,8 +83,8 @@ export class Stream {
   }
 
   get isOver(): boolean {
-    const { loss, diskFull, mergeFreesSpace } = this.#host.context;
-    if (this.#loss !== loss || (diskFull && !mergeFreesSpace)) return true;
+    const { loss, space } = this.#host.context;
+    if (this.#loss !== loss || !space.mayCopy) return true;
     return this.#arrived.length === 0 && (this.#rest === "none" || this.#sources.length === 0);
   }
 
@@ -197,7 +197,7 @@ export class Stream {
     const { poll, query, arrivedTick } = page;
     const awaitsPoll = page.items === null && poll.isWaiting && !answerTime.endsWait(query, arrivedTick, context.tick);
     this.waitsForRanges = context.tick < arrivedTick + ANSWER_TICKS && !this.#host.takesCopies();
-    if (awaitsPoll || this.waitsForRanges || context.mergeFreesSpace || !pace.hasPortion) return false;
+    if (awaitsPoll || this.waitsForRanges || context.space.awaitsMerge || !pace.hasPortion) return false;
     page.items ??= page.poll.result();
     const items = page.items.splice(0, Math.min(PAGE.keys, pace.bulkKeys));
     if (items.length > 0) {
@@ -215,7 +215,7 @@ export class Stream {
 
   #stepSingles({ singles, from }: Arrived): void {
     const { pace, context } = this.#host;
-    while (singles[0] !== undefined && !context.mergeFreesSpace && pace.mayTake) {
+    while (singles[0] !== undefined && !context.space.awaitsMerge && pace.mayTake) {
       const { key, entry, votesFrom } = singles[0];
       const { position } = entry;
       singles.shift();

@@ -1,4 +1,5 @@
 /** What a node without a group reports: its store and its clock. Everything about replicas is empty. */
+import { Space } from "../../paxos/space.js";
 import type { Store } from "../../storage/store.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { ClusterTime } from "../common/cluster-time.js";
@@ -35,7 +36,7 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
       level: identity.level,
       tick: 0,
       suspected: [false],
-      entriesNotStored: 0,
+      space: new Space(),
     },
     time,
     identity,

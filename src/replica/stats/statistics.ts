@@ -24,7 +24,7 @@ import { keysThatFit, type MemoryState } from "../../storage/memory-limit.js";
 export interface Sources {
   /** spare: the node is in no group. */
   readonly state: "spare" | "loading" | "waiting" | "serving" | "failed" | "closed";
-  readonly context: PeerContext & Pick<Context, "level" | "replicas" | "entriesNotStored">;
+  readonly context: PeerContext & Pick<Context, "level" | "replicas" | "space">;
   readonly time: Pick<ClusterTime, "deviationMs">;
   readonly identity: Identity;
   readonly sessions: Pick<PeerSessions, "waitingFor" | "unfenced"> & ViewedSessions;
@@ -326,7 +326,7 @@ const STATISTICS = {
   ),
   callsRecalled: counter("Calls whose host gave no outcome.", (r) => r.transactions?.callsRecalled ?? 0, same),
   interruptions: counter("Times that messages to a peer began or ceased to be lost.", (r) => r.counters.interruptions),
-  entriesNotStored: counter("Times that the store had no space for an entry.", (r) => r.context.entriesNotStored),
+  entriesNotStored: counter("Times that the store had no space for an entry.", (r) => r.context.space.entriesNotStored),
   /** The limit of memory (D37). */
   memoryLevel: fact((r) => r.memory.level),
   memoryLimitBytes: fact((r) => r.memory.limitBytes),

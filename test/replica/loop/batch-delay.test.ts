@@ -11,6 +11,8 @@ import { emptyPLog } from "../../../src/paxos/plog.js";
 import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../verification/group/cluster.js";
 import { answered, keysOf, memoryDisk, read, restart, runUntil, set, started, statsOf, write } from "../harness.js";
 import { SEEK_US } from "../../../src/sim/memory-medium.js";
+import { Space } from "../../../src/paxos/space.js";
+import { FULL, setSpace } from "../../verification/model/space.js";
 
 const KEY = userKey("key");
 const REPLICAS = [0, 1, 2];
@@ -127,7 +129,7 @@ describe("no batch is delayed", () => {
 
 describe("the delay of a batch", () => {
   function withRecord(flushUs: number) {
-    const [context, held] = [{ tick: 100, diskFull: false, self: 0, aside: [false] }, new HeldMessages()];
+    const [context, held] = [{ tick: 100, space: new Space(), self: 0, aside: [false] }, new HeldMessages()];
     held.addInstance(new InstanceTable().add(newKeyInstance(KEY, emptyPLog(), false)), 1);
     return { context, held, delay: new BatchDelay({ context, flushUs: () => flushUs }, held) };
   }
@@ -160,7 +162,7 @@ describe("the delay of a batch", () => {
 
   it("does not apply while the store is low on space", () => {
     const { context, delay } = withRecord(0);
-    context.diskFull = true;
+    setSpace(context, FULL);
     expect(delay.submitTick(100)).toBe(0);
   });
 });

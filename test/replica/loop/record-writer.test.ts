@@ -6,7 +6,6 @@ import { USUAL_SIZES } from "../../../src/base/sizes.js";
 import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
-import { keptBytesOf } from "../../../src/replica/loop/proposal-window.js";
 import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
 import type { Context } from "../../../src/paxos/context.js";
 import { Effects, type RecordWrite } from "../../../src/paxos/effects.js";
@@ -17,12 +16,14 @@ import { NO_BALLOT } from "../../../src/paxos/ballot.js";
 import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
 import type { Store } from "../../../src/storage/store.js";
+import { SpaceGauge } from "../../../src/replica/loop/space-gauge.js";
 
 const ignore = (): void => undefined;
 
 function writerOf(context: Context, store: Store): RecordWriter {
   const slots = { isOn: false, onRecorded: ignore };
-  return new RecordWriter({ context, store, held: new HeldMessages(), slots, requestTicks: 3000, sizes: USUAL_SIZES });
+  const gauge = new SpaceGauge({ context, store, requestTicks: 3000, sizes: USUAL_SIZES });
+  return new RecordWriter({ context, store, held: new HeldMessages(), slots, gauge, sizes: USUAL_SIZES });
 }
 
 it("a header update keeps the form of the record on the disk, and a new record changes it", () => {
@@ -67,29 +68,4 @@ it("a header update keeps the form of the record on the disk, and a new record c
   effects.persist.push(write);
   writer.write(slot, effects);
   expect(deadline()).toBe(4e9);
-});
-
-it.each([
-  [false, 1.6, true],
-  [false, 1.4, false],
-  [true, 0.1, true],
-])(
-  "a full replica (needed: %s) with %d margins of headroom takes values and new keys: %s",
-  (isNeeded, margins, takes) => {
-    const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
-    const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, sink);
-    Object.assign(store, { isLowOnSpace: () => true, headroomBytes: () => margins * 2 * keptBytesOf(store.facts) });
-    const context = { tick: 0, replicas: 3, isNeeded, usedReserve: { disk: 0, memory: 0 } } as Context;
-    writerOf(context, store).updateFreeSpace();
-    expect([context.hasReserve, !context.savesReserve]).toEqual([takes, takes]);
-  },
-);
-
-it("the groups of a store divide its reserve of memory", () => {
-  const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
-  const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, sink);
-  Object.defineProperties(store, { sharers: { value: 4 }, memory: { value: { ...store.memory, reserveBytes: 1000 } } });
-  const context = { tick: 0, replicas: 3, usedReserve: { disk: 0, memory: 0 } } as Context;
-  writerOf(context, store).updateFreeSpace();
-  expect(context.spareKeyBytes).toBe(250);
 });

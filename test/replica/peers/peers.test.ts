@@ -1,7 +1,8 @@
 // Goal: suspicion (P10), the retry timeout, and leadership (P17). Method: the function, with measurements as input.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
 import { MemberHealth } from "../../../src/base/health.js";
 import type { Context } from "../../../src/paxos/context.js";
+import { Space } from "../../../src/paxos/space.js";
 import { Majority } from "../../../src/replica/peers/majority.js";
 import {
   isReady,
@@ -397,7 +398,8 @@ it.each([
   ["full", { disk: 3, memory: 0 }],
   ["no-memory", { disk: 0, memory: 3 }],
 ] as const)("a peer before protocol 16 has no reserve of what it lacks (%s)", (space, used) => {
-  const context = { tick: 0, replicas: 3, mayVote: true } as Context;
+  const context = { tick: 0, replicas: 3, mayVote: true, space: new Space() } as Context;
+  const onReport = vi.spyOn(context.space, "onReport");
   const peers = readyPeers();
   for (const [at, peer] of peers.entries())
     Object.assign(peer, { version: 15 + at, standing: { ...peer.standing, space } });
@@ -408,5 +410,6 @@ it.each([
     isRestoring: () => false,
     isBehind: () => false,
   }).judge(peers);
-  expect(context.votingPeers.map(({ usedReserve }) => usedReserve)).toEqual([used, { disk: 0, memory: 0 }]);
+  const votingPeers = [{ usedReserve: used }, { usedReserve: { disk: 0, memory: 0 } }];
+  expect(onReport.mock.lastCall).toMatchObject([{ votingPeers }]);
 });

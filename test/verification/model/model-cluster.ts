@@ -16,8 +16,7 @@ import type { Message } from "../../../src/paxos/message.js";
 import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
 import { type Input, step } from "../../../src/paxos/step.js";
 import { type Batch, Disk } from "./disk.js";
-import { UNUSED_RESERVE } from "../../../src/values/purpose.js";
-import { IgnoredPrepares } from "../../../src/paxos/ignored-prepares.js";
+import { Space } from "../../../src/paxos/space.js";
 
 export interface SentMessage {
   readonly from: ReplicaId;
@@ -145,28 +144,9 @@ export class ModelCluster {
       lossOpen: false,
       level: NEWEST_LEVEL,
       storeWorks: true,
-      diskFull: false,
+      space: new Space(),
       maxEntryBytes: Number.POSITIVE_INFINITY,
-      mergeFreesSpace: false,
-      hasReserve: false,
-      savesReserve: false,
-      ignoredPrepares: new IgnoredPrepares(),
-      lacksMemory: false,
-      awaitedSpaceTick: -Infinity,
-      openRanges: Infinity,
       restedLsn: 0,
-      ownWindowBytes: Infinity,
-      peersWindowBytes: Infinity,
-      proposedBytes: 0,
-      usedReserve: UNUSED_RESERVE,
-      votingPeers: [],
-      isNeeded: false,
-      spareKeyBytes: 0,
-      openKeyBytes: Infinity,
-      needsLackingPeer: false,
-      entriesNotStored: 0,
-      notStoredTick: -Infinity,
-      groupSpace: "enough",
       doubtsMajority: false,
       mayBeBehind: false,
       suspected: new Array<boolean>(replicas).fill(false),

@@ -150,7 +150,7 @@ export class Oracle implements Observer {
       this.#checked.set(name, chosen.position);
     }
     for (const write of effects.persist) {
-      if (replica.context.diskFull && write.entry !== null && !write.entry.tombstone) {
+      if (!replica.context.space.hasEnough && write.entry !== null && !write.entry.tombstone) {
         this.#fail(`D12: ${where} writes a value at position ${write.position} while the disk is full`);
       }
     }
@@ -391,8 +391,8 @@ export class Oracle implements Observer {
       ? value.text === text(outcome.value) && value.version === outcome.version && value.expiryMs === outcome.expiryMs
       : value.text === null;
     if (!same) this.#fail(`READ of position ${position} returned something else than the entry there`);
-    const { needsLackingPeer, isNeeded, diskFull, wallMs } = replica.context;
-    const mayOutlive = needsLackingPeer || (isNeeded && diskFull);
+    const { space, wallMs } = replica.context;
+    const mayOutlive = space.needsLackingPeer || (space.isNeeded && !space.hasEnough);
     if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= wallMs && !mayOutlive) {
       this.#fail(`P25: a read returned a value that has expired by the clock of its replica`);
     }

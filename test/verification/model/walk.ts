@@ -15,6 +15,7 @@ import { Oracle, Violation } from "./oracle.js";
 import { renderInput, renderOperation, renderRead, renderRecord, renderWrite, renderMessage } from "./render.js";
 import { bytes } from "./value-model.js";
 import { type SentMessage, type Observer, type Replica, type MutantHooks, ModelCluster } from "./model-cluster.js";
+import { ENOUGH, FULL, LOW, setSpace } from "./space.js";
 
 export interface WalkOptions {
   readonly seed: number;
@@ -223,9 +224,9 @@ class Walk {
         if (cluster.dropIdle(replica) > 0) this.log(`${replica.id} drops its idle key instances`);
         return;
       case "full":
-        replica.context.diskFull = random.chance(0.4);
-        replica.context.mergeFreesSpace = replica.context.diskFull && random.chance(0.5);
-        replica.context.doubtsMajority = !replica.context.diskFull; // advice may be wrong at any time (P10)
+        if (random.chance(0.4)) setSpace(replica.context, random.chance(0.5) ? LOW : FULL);
+        else setSpace(replica.context, ENOUGH);
+        replica.context.doubtsMajority = replica.context.space.hasEnough; // advice may be wrong at any time (P10)
         return;
       case "learner":
         replica.context.mayVote = random.chance(0.6);
@@ -316,8 +317,7 @@ class Walk {
     this.log("---- healing");
     this.isolated.clear();
     for (const replica of cluster.replicas) {
-      replica.context.diskFull = false;
-      replica.context.mergeFreesSpace = false;
+      setSpace(replica.context, ENOUGH);
       replica.context.mayVote = true;
       cluster.announceIncarnation(replica);
       for (const peer of cluster.replicas) replica.context.suspected[peer.id] = false;
