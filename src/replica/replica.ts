@@ -268,6 +268,8 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       counters: this.#counters,
       stall: this.#stall,
       sessions: this.#sessions,
+      waitsForFlush: (key, input, range) => this.flushes.stops(key, input, range),
+      onRecorded: (key, token) => this.moves.onRecorded(key, token),
       onInput: (tick) => this.#pulse.onInput(tick),
       onOwnReply: (message) => this.#inspections.onReply(context.self, message),
       onAlarm: (key, text) => this.#alarm(`${JSON.stringify(key.slice(1))}: ${text}`),

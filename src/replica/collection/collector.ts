@@ -2,6 +2,7 @@
  * Runs attempts to collect hash ranges: hold, freeze, compare the surveys of all replicas, and decide in the register
  * (F3 to F6). An attempt that fails at any step is decided as failed, so that the frozen replicas take part again.
  */
+import { assert } from "../../base/assert.js";
 import type { CollectionMessage, CollectionRefusal, RegisterValue, SurveyMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { CollectionHost } from "./host.js";
@@ -120,6 +121,7 @@ export class Collector {
   #freeze(attempt: Attempt): void {
     const { range, token, register } = attempt;
     const { context } = this.#host;
+    assert(attempt.phase === "holding", "an attempt freezes once");
     attempt.phase = "freezing";
     attempt.untilTick = context.tick + this.#options.attemptTimeoutTicks();
     const cutoff = cutoffAt(context.wallMs);
@@ -185,6 +187,7 @@ export class Collector {
 
   #decide(attempt: Attempt, horizon: number, result: AttemptResult, replica: ReplicaId | -1): void {
     const { range, register } = attempt;
+    assert(attempt.phase === "freezing", "an attempt is decided once");
     attempt.phase = "deciding";
     const value = { attempt: register.attempt + 1, horizon };
     this.#registers.decide(range, value, register.version, (decided) => {

@@ -9,7 +9,7 @@ import type { CollectionRefusal, FreezeMessage, HoldMessage, RegisterValue } fro
 import type { HeldState } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { absentEntry } from "../../paxos/entry.js";
-import { type HashRange, setHorizon } from "../gate/hash-range.js";
+import { enterPhase, type HashRange, setHorizon } from "../gate/hash-range.js";
 import type { HashRanges } from "../gate/ranges.js";
 import { type Findings, type HeldEntry, isDead, newestOf, survey, visitRange } from "../gate/survey.js";
 import type { CollectionHost } from "./host.js";
@@ -155,8 +155,7 @@ export class Participant {
   }
 
   #enter(range: HashRange, phase: HashRange["phase"]): void {
-    range.phase = phase;
-    range.sinceTick = this.#host.context.tick;
+    enterPhase(range, phase, this.#host.context.tick);
   }
 
   #save(range: HashRange, done: () => void): void {

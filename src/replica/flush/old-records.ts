@@ -2,6 +2,7 @@
  * Deletes the records that a flush has outdated, without any message (E6). The store hides them, and the first load of
  * such a key deletes it, so the walks here only have to load keys. A deletion names the horizon, and spares newer records.
  */
+import { assert } from "../../base/assert.js";
 import type { Account } from "../../base/budget.js";
 import { databaseNamespace, type Key } from "../../base/key.js";
 import { headOf, isChosenTombstone, kindOf } from "../../codec/record.js";
@@ -140,6 +141,7 @@ export class OldRecords implements HiddenRecords {
     for (const database of databases.all) {
       const horizon = horizons[database.number] ?? 0;
       if (horizon <= database.cleared) continue;
+      assert(horizon <= database.absent.position, "only a horizon in force is cleared");
       database.cleared = horizon;
       databases.save(database);
     }

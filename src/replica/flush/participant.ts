@@ -1,4 +1,5 @@
 /** The role of a replica in a flush: it holds writes, freezes and reports, and puts new horizons in force (E2 to E5). */
+import { assert } from "../../base/assert.js";
 import type { Account } from "../../base/budget.js";
 import { databaseNamespace, databaseOf, isUserKey, type Key } from "../../base/key.js";
 import { FLUSH_LEVEL } from "../../base/levels.js";
@@ -77,7 +78,6 @@ export class FlushParticipant {
     this.#host = host;
     this.#databases = host.ranges.databases;
     this.#old = new OldRecords({ ...host, databases: this.#databases });
-    host.turns.gate.waitsForFlush = (key, input, range) => this.stops(key, input, range);
   }
 
   get state(): FlushState {
@@ -202,6 +202,7 @@ export class FlushParticipant {
 
   #report(databases: readonly number[]): FrozenReport {
     const { store, ranges, context, losses } = this.#host;
+    assert(this.#among(databases).every(isFrozen), "a replica reports only while it is frozen");
     const mayHaveKeys = (number: number): boolean => {
       const { keys, next } = store.bulk.listNames(databaseNamespace(number), 0, 1);
       return keys.length > 0 || next < RANKS;
@@ -275,6 +276,7 @@ export class FlushParticipant {
     if (turns.endedThrough < this.#noteToken || isImporting()) return;
     for (const database of this.#databases.all) {
       if (database.absent.position === database.horizon) continue;
+      assert(database.horizon > database.absent.position, "the horizon of a database only rises");
       const kept = turns.pauses.cutBelow(database.number, database.horizon);
       if (kept === null) continue;
       database.absent = absentEntry(database.horizon);

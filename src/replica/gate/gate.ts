@@ -39,12 +39,13 @@ interface GateParts {
   readonly slots: Pick<OpenSlots, "stateOf" | "isOpen">;
   readonly ranges: Pick<HashRanges, "pauseOf">;
   readonly context: Pick<Context, "tick">;
-  readonly copiedKeys?: { has(key: Key): boolean };
+  readonly copiedKeys: { has(key: Key): boolean };
+  /** True if a flush holds or freezes the database of the key for this input. */
+  readonly waitsForFlush: (key: Key, input: Input, range: number) => boolean;
   readonly sendElsewhere: (request: WaitingInput) => void;
 }
 
 export class Gate {
-  waitsForFlush: (key: Key, input: Input, range: number) => boolean = () => false;
   readonly #parts: GateParts;
   /** Oldest first. No list is empty. */
   readonly #waiting = new Map<Reason, Waiting[]>();
@@ -55,7 +56,7 @@ export class Gate {
 
   /** True if the input must not reach a key instance now. `range` is unknown until the key's records are loaded. */
   stops(key: Key, input: Input, range: number | undefined): boolean {
-    if (this.#parts.copiedKeys?.has(key) === true) {
+    if (this.#parts.copiedKeys.has(key)) {
       if (mayWait(input)) this.#add("copied", key, input);
       return true;
     }
@@ -74,7 +75,7 @@ export class Gate {
   stopsInRange(key: Key, input: Input, range: number): boolean {
     const pause = this.#parts.ranges.pauseOf(range, key);
     const isPaused = pause === "frozen" || (pause === "held" && input.type === "write");
-    if (!isPaused && !this.waitsForFlush(key, input, range)) return false;
+    if (!isPaused && !this.#parts.waitsForFlush(key, input, range)) return false;
     if (mayWait(input)) this.#add(isPaused ? range : "flush", key, input);
     return true;
   }

@@ -2,6 +2,7 @@
  * What this replica stores of a hash range: its horizon, and the attempt for which the replica is frozen (F4). The
  * whole record is a header, which is always in memory. Without a record the horizon is 0 and the replica takes part.
  */
+import { assert } from "../../base/assert.js";
 import { type Key, nodeKey } from "../../base/key.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.js";
@@ -14,6 +15,15 @@ import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.js";
  * - resuming: the record with the new horizon is being written (F8)
  */
 export type Phase = "active" | "freezing" | "frozen" | "deleting" | "resuming";
+
+/** A hash range stays active when a hold ends. It is frozen at once if the replica takes over a peer's freeze (F14). */
+const NEXT_PHASES: Readonly<Record<Phase, readonly Phase[]>> = {
+  active: ["active", "freezing", "frozen"],
+  freezing: ["frozen", "active"],
+  frozen: ["deleting", "active"],
+  deleting: ["resuming"],
+  resuming: ["active"],
+};
 
 export interface HashRange {
   readonly number: number;
@@ -44,7 +54,14 @@ export function newHashRange(number: number): HashRange {
   };
 }
 
+export function enterPhase(range: HashRange, phase: Phase, tick: number): void {
+  assert(NEXT_PHASES[range.phase].includes(phase), `a hash range that is ${range.phase} does not become ${phase}`);
+  range.phase = phase;
+  range.sinceTick = tick;
+}
+
 export function setHorizon(range: HashRange, horizon: number): void {
+  assert(horizon >= range.horizon, "the horizon of a hash range only rises");
   range.horizon = horizon;
   range.absent = absentEntry(horizon);
 }

@@ -18,8 +18,6 @@ export class OpenSlots {
   /** How often the open slots have changed. A comparison with other replicas is valid only while they stay the same. */
   changes = 0;
   readonly group: number;
-  /** The RecordWriter calls it for each record and each deletion that enters the batch `token`. */
-  onRecorded: (key: Key, token: number) => void = () => undefined;
 
   constructor(own: OwnSlots) {
     this.group = own.group;

@@ -2,6 +2,7 @@
  * The hash ranges as this replica sees them: their horizons, which give the entry of an absent key, and their freezes. A
  * frozen replica promises, accepts, proposes, learns and answers nothing in the hash range (F4).
  */
+import { assert } from "../../base/assert.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import { type Entry, GENESIS } from "../../paxos/entry.js";
@@ -150,6 +151,16 @@ export class HashRanges {
     const range = this.#ranges.get(number);
     if (range === undefined || !this.#paused.has(range)) return null;
     return range.phase === "active" ? "held" : "frozen";
+  }
+
+  /**
+   * Called for each record that a key of hash range `number` gets. A replica freezes only while nothing is under way, and
+   * its report relies on that (F4, E3). After a loss of all state it may take over a peer's freeze at any time (F14, E8).
+   */
+  assertNotFrozen(key: Key, number: number, lossAll: number): void {
+    if (!this.isPaused || lossAll > 0) return;
+    assert(this.pauseOf(number, key) !== "frozen", "no key of a frozen hash range gets a record");
+    assert((this.databases.of(key)?.attempt ?? 0) === 0, "no key of a frozen database gets a record");
   }
 
   pause(range: HashRange): void {

@@ -2,6 +2,7 @@
  * Stores the chosen entries of a page without key instances (P37). Each gets the record that an instance would write. The
  * store shows a record only when it is durable, so until then the key's inputs wait at the gate.
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { KeyEntry } from "../../codec/entry-page.js";
 import { loadPLog } from "../../codec/key-records.js";
@@ -92,7 +93,7 @@ export class CopiedKeys {
   }
 
   #put(item: ChosenKey, found: LoadedKey): Verdict {
-    const { slots, ranges, isInUse } = this.#parts;
+    const { slots, ranges, isInUse, context } = this.#parts;
     const { key, entry } = item;
     if (!slots.isOpen(key) || ranges.databases.isFlushed(key, entry.position)) return "skip";
     if (this.has(key) || isInUse(key)) return "instance";
@@ -101,6 +102,7 @@ export class CopiedKeys {
     const verdict = this.judge(item, plog, found.slots === 0 ? 0 : newestRecord(found).position);
     if (verdict !== "store") return verdict;
     if (!this.#isPlain(entry) || hasPin(plog)) return "instance";
+    ranges.assertNotFrozen(key, rangeOfBucket(found.bucket), context.lossAll);
     this.#write(item, plog);
     return verdict;
   }
@@ -134,6 +136,7 @@ export class CopiedKeys {
   #write(item: ChosenKey, plog: PLog): void {
     const { context, records, held } = this.#parts;
     const { key, entry, votesFrom } = item;
+    assert(entry.position >= plog.chosen.position, "a copy takes no key back");
     const token = held.nextToken;
     const batch = this.#batches.get(token) ?? { keys: [], restored: 0 };
     if (batch.keys.push(key) === 1) this.#batches.set(token, batch);

@@ -37,7 +37,9 @@ export interface RecordWriterParts {
   readonly context: Context;
   readonly store: Store;
   readonly held: HeldMessages;
-  readonly slots: Pick<OpenSlots, "isOn" | "onRecorded">;
+  readonly slots: Pick<OpenSlots, "isOn">;
+  /** Called for each record and each deletion that enters the batch `token`, once slots have moved. */
+  readonly onRecorded: (key: Key, token: number) => void;
   readonly gauge: SpaceGauge;
   readonly sizes: Sizes;
 }
@@ -47,6 +49,7 @@ export class RecordWriter {
   readonly #store: Store;
   readonly #held: HeldMessages;
   readonly #slots: RecordWriterParts["slots"];
+  readonly #onRecorded: RecordWriterParts["onRecorded"];
   readonly #gauge: SpaceGauge;
   readonly #header = new Uint8Array(RECORD_HEADER_BYTES);
   readonly #loaded: LoadedKey[] = [];
@@ -72,11 +75,12 @@ export class RecordWriter {
   };
   #batchBytes = 0;
 
-  constructor({ context, store, held, slots, gauge, sizes }: RecordWriterParts) {
+  constructor({ context, store, held, slots, onRecorded, gauge, sizes }: RecordWriterParts) {
     this.#context = context;
     this.#store = store;
     this.#held = held;
     this.#slots = slots;
+    this.#onRecorded = onRecorded;
     this.#gauge = gauge;
     const extents = store.facts.volumes.map(({ extentBytes }) => extentBytes * MAX_BATCH_SHARE);
     this.maxBatchBytes = Math.min(MAX_BATCH_BYTES, sizes.batchBytes, ...extents);
@@ -177,7 +181,7 @@ export class RecordWriter {
   }
 
   #note(key: Key): void {
-    if (this.#slots.isOn) this.#slots.onRecorded(key, this.#held.nextToken);
+    if (this.#slots.isOn) this.#onRecorded(key, this.#held.nextToken);
   }
 
   /** The record that holds the chosen entry (P13). It is valid until the next call. */

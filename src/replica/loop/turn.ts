@@ -75,6 +75,10 @@ export interface TurnHost extends BatchDelayHost {
   readonly fastPath: boolean;
   readonly requestTicks: number;
   readonly sizes: Sizes;
+  /** See the gate. */
+  readonly waitsForFlush: (key: Key, input: Input, range: number) => boolean;
+  /** See RecordWriter. */
+  readonly onRecorded: (key: Key, token: number) => void;
   /** A turn has input about keys. */
   onInput(tick: number): void;
   /** An answer of this replica to itself. Returns true if it belonged to an inspection. */
@@ -176,6 +180,7 @@ export class TurnLoop {
       slots,
       ranges,
       context,
+      waitsForFlush: host.waitsForFlush,
       sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
     });
     this.pinned = new PinnedKeys(instances, host.store);
@@ -203,6 +208,7 @@ export class TurnLoop {
         else sessions.send(to, notice, this.#watermark);
       },
       record: (record, header, isNew) => {
+        if (isNew) ranges.assertNotFrozen(record.flight.key, record.flight.range, context.lossAll);
         this.#records.writeFlight(record, header, isNew);
         this.#records.submitIfLarge();
       },
@@ -592,8 +598,8 @@ export class TurnLoop {
       open.touchedTurn = context.turn;
       this.#touched.push(open);
     }
+    if (effects.persist.length > 0) this.#onRecord(open.instance.key, open.range);
     this.#records.write(open, effects);
-    if (effects.persist.length > 0) this.#host.ranges.databases.onRecord(open.instance.key);
     if (open.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
     const token =
       open.instance.durable === open.instance.writes || this.#held.hasEnded(open.lastToken) ? 0 : open.lastToken;
@@ -610,6 +616,12 @@ export class TurnLoop {
     if (effects.isBlocked) this.onBlocked(open.instance.key);
     if (effects.alarm !== null) this.#host.onAlarm(open.instance.key, effects.alarm);
     this.#records.submitIfLarge();
+  }
+
+  #onRecord(key: Key, range: number): void {
+    const { ranges, context } = this.#host;
+    ranges.assertNotFrozen(key, range, context.lossAll);
+    ranges.databases.onRecord(key);
   }
 
   /** Reports an expired value that was deleted without a tombstone, because its hash range was collected. */

@@ -3,6 +3,7 @@
  * it freezes a range that leaves the group, and copies and imports one that comes. While slots have never moved, it
  * does nothing.
  */
+import type { Key } from "../../base/key.js";
 import { isShortOfMemory } from "../../storage/memory-limit.js";
 import { MOVES_LEVEL } from "../../base/levels.js";
 import { bytesOfPage } from "../../codec/entry-page.js";
@@ -120,7 +121,6 @@ export class RangeMoves implements MovingReplica {
     // Another replica may still ask for a page of a key list from an earlier start. So each start numbers the editions of
     // its lists differently.
     const index = (this.#index = new SlotIndex({ ...batches, store, held: this.#held }, context.incarnation + 1));
-    open.onRecorded = index.note.bind(index);
     this.#pace = new Allowance(parts.budget.account("moves"), repair);
     this.reads = new ValueReads(store);
     this.#writer = new ImportWriter({ store, context, ranges, turns });
@@ -428,6 +428,11 @@ export class RangeMoves implements MovingReplica {
     const keys = isAwaited ? most : account.portion(STEP_KEY_US, STEP_KEYS.least, most);
     if (keys > 0) account.run(() => step(keys));
   };
+
+  /** A record or a deletion of the key has entered the batch `token` (M16). */
+  onRecorded(key: Key, token: number): void {
+    this.#index.note(key, token);
+  }
 
   get isImporting(): boolean {
     return this.#writer.isWriting;

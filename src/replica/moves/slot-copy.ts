@@ -7,6 +7,7 @@
  * If the old group has dropped the slots already, the source is a member of the replica's own group that has imported
  * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { bytesOfPage, type KeyEntry } from "../../codec/entry-page.js";
 import { PAGE } from "../common/page-reader.js";
@@ -385,6 +386,7 @@ export class SlotCopy {
   /** The round continues when the records are durable. False: there is no space, and the round asks again later. */
   #write(entries: readonly KeyEntry[], dropped: readonly Key[], areNew = false): boolean {
     if (entries.length === 0 && dropped.length === 0) return true;
+    assert(!this.#isOver, "a copy writes nothing after its import or its end");
     const isWritten = this.#host.write(entries, dropped, () => this.beat(this.#tick), areNew);
     if (!isWritten) this.#waitTick = this.#tick + this.#fullTicks;
     this.#fullTicks = isWritten ? FIRST_FULL_TICKS : Math.min(MAX_FULL_TICKS, this.#fullTicks * 2);
@@ -458,6 +460,7 @@ export class SlotCopy {
 
   /** Records the import. Nothing else is written to the slots until that record is durable. */
   #import(horizons: readonly SlotHorizon[]): void {
+    assert(!this.#isOver, "a copy imports its slots once");
     this.#isOver = true;
     this.#round = null;
     this.#host.import(horizons, () => undefined);

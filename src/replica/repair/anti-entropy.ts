@@ -1,8 +1,9 @@
 /**
  * Compares this replica with its peers in the background, pass after pass over all keys, and repairs this replica only.
  * One mechanism covers missed entries (P26), undecided positions without an instance (level 3 of P27), verification of
- * all data (P28), and the return to voting after a loss (P31). It yields to clients.
+ * all data (P28), and the return to voting after a loss (P31). It yields to clients. stage.ts names its stages.
  */
+import { assert } from "../../base/assert.js";
 import { DIGEST_BYTES, type DigestsReply, type ListReply, type AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { majorityOf } from "../../paxos/quorum.js";
@@ -18,6 +19,7 @@ import { Narrowing } from "./narrowing.js";
 import { RangeJob } from "./range-job.js";
 import { Responder } from "./responder.js";
 import { Settler } from "./settler.js";
+import { assertTransition, type ComparingStage, IDLE, isComparing, type Pass, passOf, type Stage } from "./stage.js";
 import { Stream } from "./stream.js";
 
 /** The default of `manyKeys`. */
@@ -83,39 +85,6 @@ export interface AntiEntropyStats {
   readonly lacksSlots: boolean;
 }
 
-interface Pass {
-  readonly findings: Findings;
-  readonly startedTick: number;
-  readonly loss: number;
-  /** All peers are connected and have confirmed the loss, so their lists are a poll (P31). */
-  isPoll: boolean;
-  /** The pass also examines keys that this replica is a learner for. */
-  readonly includesLearners: boolean;
-  /** If it restores those keys, the replica votes for all: each had a record at its start, and none awaits a decision. */
-  mayBeLast: boolean;
-  /** First bucket of the current chunk, and its end. */
-  chunk: number;
-  chunkEnd: number;
-  readonly digests: Map<ReplicaId, DigestsReply>;
-  readonly asked: Set<ReplicaId>;
-  askedTick: number;
-  /** The search for keys that this replica is a learner for. It begins when the peers' digests have arrived. */
-  search: LearnerSearch | null;
-  /** Ranges of the chunk without a job; null while they are not known yet. */
-  ranges: BucketRange[] | null;
-  /** Takes the place of the ranges in a large store. */
-  narrowing: Narrowing | null;
-  unrestored: number;
-  needsLoss: boolean;
-  isComplete: boolean;
-  /** Some keys were not compared with a majority, or an entry has not arrived. So a write may still be missing. */
-  hasGap: boolean;
-  /** If a peer has returned during this pass, the next pass is due at this tick. */
-  followedAt: number;
-  /** State of the slots at the beginning (OpenSlots.changes). */
-  readonly slots: number;
-}
-
 /** A query of digests has no number of its own. */
 function queryOfChunk(firstBucket: number): number {
   return -1 - firstBucket;
@@ -130,11 +99,10 @@ export class AntiEntropy {
   readonly #manyKeys: number;
   readonly #responder: Responder;
   readonly #settler: Settler;
-  #stream: Stream | null = null;
+  #stage = IDLE;
   #streamsLeft = MAX_STREAMS;
   /** The keys that streams have repaired since the last complete pass. */
   #streamed = 0;
-  #pass: Pass | null = null;
   #nextPassTick = 0;
   #retryTicks = RETRY_TICKS;
   #query = 0;
@@ -169,7 +137,17 @@ export class AntiEntropy {
   }
 
   get isComparing(): boolean {
-    return this.#pass !== null || this.#stream !== null || this.#settler.isWorking;
+    return this.#stage.name !== "idle" || this.#settler.isWorking;
+  }
+
+  get #stream(): Stream | null {
+    return this.#stage.name === "streaming" ? this.#stage.stream : null;
+  }
+
+  #enter(stage: Stage): void {
+    assertTransition(this.#stage, stage);
+    assert(this.#jobs.length === 0, "no job outlives its stage");
+    this.#stage = stage;
   }
 
   get hasCompared(): boolean {
@@ -186,10 +164,11 @@ export class AntiEntropy {
 
   get stats(): AntiEntropyStats {
     const { tick } = this.#host.context;
-    const work = this.#pass ?? this.#stream;
+    const pass = passOf(this.#stage);
+    const work = pass ?? this.#stream;
     const backlog = this.#backlog();
     const restoring = this.#mayHaveLearners || this.#host.context.lossOpen;
-    const bucketsDone = this.#pass?.chunk ?? this.#stream?.progress ?? DIGEST_BUCKETS;
+    const bucketsDone = pass?.chunk ?? this.#stream?.progress ?? DIGEST_BUCKETS;
     const share = bucketsDone / DIGEST_BUCKETS;
     const isRepairing = work !== null && (work === this.#stream || restoring || !this.hasCompared);
     const secondsLeft =
@@ -213,7 +192,7 @@ export class AntiEntropy {
   /** Starts a pass and calls `done` with its findings. */
   verifyNow(done: (found: Readonly<PassFindings>, isWhole: boolean) => void): void {
     this.#waiting.push(done);
-    this.#endPass(false);
+    this.#giveUpPass();
     this.#nextPassTick = this.#host.context.tick;
   }
 
@@ -226,7 +205,7 @@ export class AntiEntropy {
     if (!needsDecision(this.#found)) return false;
     this.#acceptedLoss = context.loss;
     this.restoreLearners();
-    this.#endPass(false);
+    this.#giveUpPass();
     this.#nextPassTick = context.tick;
     return true;
   }
@@ -250,7 +229,8 @@ export class AntiEntropy {
   restoreLearners(): void {
     this.#mayHaveLearners = true;
     this.#retryTicks = RETRY_TICKS;
-    if (this.#pass !== null && !(this.#pass.includesLearners && this.#pass.isPoll)) this.#endPass(false);
+    const pass = passOf(this.#stage);
+    if (pass !== null && !(pass.includesLearners && pass.isPoll)) this.#giveUpPass();
     this.#nextPassTick = this.#host.context.tick;
   }
 
@@ -258,8 +238,8 @@ export class AntiEntropy {
     this.#responder.onGone(peer);
     this.#stream?.onGone(peer);
     for (const job of this.#jobs) job.onGone(peer);
-    this.#pass?.narrowing?.onGone(peer);
-    this.#pass?.digests.delete(peer);
+    if (this.#stage.name === "narrowing") this.#stage.narrowing.onGone(peer);
+    passOf(this.#stage)?.digests.delete(peer);
     this.#contact.lose(peer, this.#host.context.tick);
   }
 
@@ -273,7 +253,7 @@ export class AntiEntropy {
         return;
       case "sums":
         this.#host.answerTime.onAnswer(message.query);
-        this.#pass?.narrowing?.onSums(peer, message);
+        if (this.#stage.name === "narrowing") this.#stage.narrowing.onSums(peer, message);
         return;
       case "page":
         this.#stream?.onPage(peer, message);
@@ -288,9 +268,9 @@ export class AntiEntropy {
   }
 
   #onDigests(peer: ReplicaId, reply: DigestsReply): void {
-    const pass = this.#pass;
+    const pass = this.#stage.name === "asking" ? this.#stage.pass : null;
     const end = reply.first + reply.digests.length / DIGEST_BYTES;
-    if (pass?.chunk !== reply.first || pass.chunkEnd !== end || pass.search !== null || pass.ranges !== null) {
+    if (pass?.chunk !== reply.first || pass.chunkEnd !== end) {
       this.#host.answerTime.onAnswer(queryOfChunk(reply.first));
       return;
     }
@@ -317,19 +297,22 @@ export class AntiEntropy {
     if (this.#lacksKeys() && context.space.mayRepairAll)
       this.#nextPassTick = Math.min(this.#nextPassTick, context.tick + GAP_TICKS);
     if (this.#contact.isMajority) this.#settler.beat();
-    if (this.#stream !== null) this.#driveStream(this.#stream);
-    else if (this.#pass === null && context.tick >= this.#nextPassTick && !this.#waitsForPeer()) this.#begin();
-    const pass = this.#pass;
+    if (this.#stage.name === "streaming") this.#driveStream(this.#stage.stream);
+    else if (this.#stage.name === "idle" && context.tick >= this.#nextPassTick && !this.#waitsForPeer()) this.#begin();
+    const pass = passOf(this.#stage);
     if (pass === null || this.#yields()) return;
+    if (isComparing(this.#stage)) this.#driveJobs(pass);
+    if (pass.loss !== context.loss) this.#giveUpPass();
+    else this.#advance();
+  }
+
+  #driveJobs(pass: Pass): void {
     // All jobs together would block the event loop for long, if most of their keys differ.
-    const account = this.#isRoutine() ? pace.account : null;
+    const account = this.#isRoutine() ? this.#host.pace.account : null;
     for (const job of this.#jobs) job.compare(account);
-    if (this.#lacksMany(pass)) this.#beginStream(pass);
-    if (this.#stream !== null) return;
+    if (isComparing(this.#stage) && this.#lacksMany(pass)) this.#beginStream(pass);
     for (const job of this.#jobs) job.act();
     this.#collectFinished(pass);
-    if (pass.loss !== context.loss) this.#endPass(false);
-    else this.#advance(pass);
   }
 
   /** After a peer has returned, the next pass starts soon. */
@@ -343,9 +326,10 @@ export class AntiEntropy {
       this.#retryTicks = RETRY_TICKS;
       const due = tick + (mayWait ? RETURNED_TICKS : 0);
       this.#nextPassTick = Math.min(this.#nextPassTick, due);
-      if (this.#pass === null) continue;
-      this.#pass.isComplete = false;
-      this.#pass.followedAt = Math.min(this.#pass.followedAt, due);
+      const pass = passOf(this.#stage);
+      if (pass === null) continue;
+      pass.isComplete = false;
+      pass.followedAt = Math.min(pass.followedAt, due);
     }
     this.#contact.judge(tick);
   }
@@ -393,7 +377,7 @@ export class AntiEntropy {
     // After a short wait all peers may have confirmed the loss. Then every key is written once instead of twice (P31).
     if (context.lossOpen && !isPoll && context.tick < this.#contact.firstTick + FENCE_TIMEOUT_TICKS) return;
     const includesLearners = this.#mayHaveLearners || context.lossOpen;
-    this.#pass = {
+    this.#nextChunk({
       findings: new Findings(),
       startedTick: context.tick,
       loss: context.loss,
@@ -404,18 +388,13 @@ export class AntiEntropy {
       chunkEnd: 0,
       digests: new Map(),
       asked: new Set(),
-      askedTick: 0,
-      search: null,
-      ranges: null,
-      narrowing: null,
       unrestored: 0,
       needsLoss: false,
       isComplete: true,
       hasGap: false,
       followedAt: Number.MAX_SAFE_INTEGER,
       slots: slots.changes,
-    };
-    this.#nextChunk(this.#pass);
+    });
   }
 
   #nextChunk(pass: Pass): void {
@@ -424,18 +403,16 @@ export class AntiEntropy {
     pass.chunk = pass.chunkEnd;
     pass.chunkEnd = Math.min(DIGEST_BUCKETS, pass.chunk + Math.max(CHUNK.leastBuckets, DIGEST_BUCKETS / chunks));
     if (pass.chunk === 0) pass.chunkEnd -= SHORTER.buckets * (this.#unanswered % SHORTER.sizes);
-    pass.search = null;
-    pass.ranges = pass.narrowing = null;
     pass.digests.clear();
     pass.asked.clear();
-    pass.askedTick = context.tick;
+    this.#enter({ name: "asking", pass, askedTick: context.tick });
     const count = pass.chunkEnd - pass.chunk;
     for (const peer of this.#peers) {
       if (!this.#host.isReady(peer)) continue;
       const sent = this.#host.send(peer, { type: "digests-query", loss: pass.loss, first: pass.chunk, count });
       if (sent) pass.asked.add(peer);
     }
-    if (pass.asked.size === 0) this.#endPass(false);
+    if (pass.asked.size === 0) this.#giveUpPass();
   }
 
   /** Selects the buckets that are compared key by key, as ranges with a bounded number of keys. */
@@ -460,7 +437,8 @@ export class AntiEntropy {
     for (const reply of pass.digests.values()) this.#mostKeys = Math.max(this.#mostKeys, reply.keys);
     if (context.lossOpen || (pass.includesLearners && corruptKeys > 0)) picked.fill(1);
     else if (pass.includesLearners) {
-      pass.search = new LearnerSearch(store, context, pass.chunk, picked, keys / DIGEST_BUCKETS);
+      const search = new LearnerSearch(store, context, pass.chunk, picked, keys / DIGEST_BUCKETS);
+      this.#enter({ name: "searching", pass, search });
       return;
     }
     this.#plan(pass, picked);
@@ -472,12 +450,12 @@ export class AntiEntropy {
     const peers = this.#readyPeers();
     pass.hasGap ||= !this.#hasWitnesses(pass);
     if (this.#mostKeys <= this.#manyKeys || peers.length === 0 || !peers.every((peer) => host.knowsParts(peer))) {
-      pass.ranges = rangesOf(picked, pass.chunk, this.#mostKeys);
+      this.#enter({ name: "listing", pass, ranges: rangesOf(picked, pass.chunk, this.#mostKeys) });
       return;
     }
     const newQuery = (): number => ++this.#query;
-    pass.ranges = [];
-    pass.narrowing = new Narrowing(host, { picked, first: pass.chunk, storeKeys: this.#mostKeys, peers, newQuery });
+    const narrowing = new Narrowing(host, { picked, first: pass.chunk, storeKeys: this.#mostKeys, peers, newQuery });
+    this.#enter({ name: "narrowing", pass, narrowing });
     pass.isPoll &&= this.#isPoll(peers);
   }
 
@@ -492,35 +470,45 @@ export class AntiEntropy {
     return peers.length === this.#peers.length && this.#host.isFenced();
   }
 
-  #advance(pass: Pass): void {
-    const { context, pace } = this.#host;
-    if (pass.search !== null) {
-      if (!pass.search.step()) return;
-      this.#plan(pass, pass.search.picked);
-      pass.search = null;
-    }
-    if (pass.ranges === null) {
-      if (!this.#host.answerTime.endsWait(queryOfChunk(pass.chunk), pass.askedTick, context.tick)) return;
-      // A peer without an answer is left out of this chunk.
-      pass.isComplete = false;
-      if (pass.digests.size === 0) this.#endPass(false);
-      else this.#divide(pass);
+  /** Takes the pass as far as it gets in this beat. */
+  #advance(): void {
+    const stage = this.#stage;
+    if (stage.name === "asking") {
+      this.#awaitDigests(stage.pass, stage.askedTick);
       return;
     }
-    const { ranges, narrowing } = pass;
+    if (stage.name === "searching" && stage.search.step()) this.#plan(stage.pass, stage.search.picked);
+    if (isComparing(this.#stage)) this.#compareChunk(this.#stage);
+  }
+
+  /** A peer without an answer in time is left out of this chunk. */
+  #awaitDigests(pass: Pass, askedTick: number): void {
+    const { answerTime, context } = this.#host;
+    if (!answerTime.endsWait(queryOfChunk(pass.chunk), askedTick, context.tick)) return;
+    pass.isComplete = false;
+    if (pass.digests.size === 0) this.#giveUpPass();
+    else this.#divide(pass);
+  }
+
+  #compareChunk(stage: ComparingStage): void {
+    const { pace } = this.#host;
+    const { pass } = stage;
     while (this.#jobs.length < MAX_JOBS && pace.mayList && this.#backlog() < MAX_BACKLOG) {
-      const range = ranges.shift() ?? narrowing?.takeRange();
+      const range = stage.name === "listing" ? stage.ranges.shift() : stage.narrowing.takeRange();
       if (range === undefined || range === null) break;
       pace.takeListed(range.keys);
       this.#startJob(pass, range);
     }
-    narrowing?.step();
+    if (stage.name === "narrowing") stage.narrowing.step();
     this.#collectFinished(pass);
-    if (this.#jobs.length > 0 || ranges.length > 0 || narrowing?.isOver === false) return;
-    pass.isComplete &&= narrowing?.isComplete !== false;
-    pass.hasGap ||= narrowing?.isComplete === false;
+    const hasRanges = stage.name === "listing" ? stage.ranges.length > 0 : !stage.narrowing.isOver;
+    if (this.#jobs.length > 0 || hasRanges) return;
+    if (stage.name === "narrowing" && !stage.narrowing.isComplete) {
+      pass.isComplete = false;
+      pass.hasGap = true;
+    }
     if (pass.chunkEnd < DIGEST_BUCKETS) this.#nextChunk(pass);
-    else this.#endPass(true);
+    else this.#finishPass(pass);
   }
 
   #startJob(pass: Pass, range: BucketRange): void {
@@ -541,8 +529,8 @@ export class AntiEntropy {
   }
 
   /** True if streaming all keys costs less than a seek for each key that this pass will find lacking. */
-  #lacksMany({ findings, ranges }: Pass): boolean {
-    if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys || ranges === null) return false;
+  #lacksMany({ findings }: Pass): boolean {
+    if (this.#streamsLeft === 0 || this.#mostKeys <= this.#manyKeys) return false;
     if (this.#host.context.space.lacksMemory) return false;
     if (this.#lacksAll()) return true;
     return (
@@ -564,16 +552,16 @@ export class AntiEntropy {
     if (sources.length === 0 || (includesLearners && !ready.every((peer) => host.knowsStates(peer)))) return;
     if (host.context.random.below(2) === 0) sources.reverse();
     sources.sort((a, b) => Number(host.isBehind(a)) - Number(host.isBehind(b)));
-    this.#endPass(false);
     const lacksAll = this.#lacksAll();
     this.#streamsLeft--;
-    this.#stream = new Stream(host, {
+    const stream = new Stream(host, {
       sources,
       lacking: lacksAll ? this.#mostKeys : findings.expected,
       sample: lacksAll ? [] : findings.sample,
       isPoll: () => includesLearners && this.#isPoll(this.#readyPeers().filter((peer) => host.knowsStates(peer))),
       newQuery: () => ++this.#query,
     });
+    this.#giveUpPass({ name: "streaming", stream });
   }
 
   #driveStream(stream: Stream): void {
@@ -582,7 +570,7 @@ export class AntiEntropy {
     if (!this.#mayHaveLearners) this.#streamed += stream.repaired;
     // A stream that was declined, or found nothing, would end in the same way again.
     if (stream.repaired === 0) this.#streamsLeft = 0;
-    this.#stream = null;
+    this.#enter(IDLE);
     this.#nextPassTick = this.#host.context.tick;
   }
 
@@ -600,18 +588,25 @@ export class AntiEntropy {
     }
   }
 
-  #endPass(isComplete: boolean): void {
-    const pass = this.#pass;
-    if (pass === null) return;
-    const { context } = this.#host;
-    this.#pass = null;
+  #leavePass(pass: Pass, next: Stage): void {
     this.#jobs.length = 0;
+    this.#enter(next);
     if (!pass.isComplete || pass.digests.size !== pass.asked.size) this.#unanswered++;
     else if (pass.digests.size === this.#peers.length) this.#unanswered = 0;
-    if (!isComplete) {
-      this.#nextPassTick = context.tick + this.#retryTicks;
-      return;
-    }
+  }
+
+  /** Ends the pass, if there is one, without a result. */
+  #giveUpPass(next: Stage = IDLE): void {
+    const pass = passOf(this.#stage);
+    if (pass === null) return;
+    this.#leavePass(pass, next);
+    this.#nextPassTick = this.#host.context.tick + this.#retryTicks;
+  }
+
+  #finishPass(pass: Pass): void {
+    assert(pass.chunkEnd === DIGEST_BUCKETS, "only a pass over all buckets has a result");
+    const { context } = this.#host;
+    this.#leavePass(pass, IDLE);
     const wasOpen = context.lossOpen;
     this.#passes++;
     this.#endedTick = context.tick;

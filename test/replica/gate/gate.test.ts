@@ -32,6 +32,8 @@ function offered(slot: number, pause: "held" | "frozen" | null, inputs: readonly
     slots: { stateOf: () => now.slot, isOpen: () => now.slot === OPEN },
     ranges: { pauseOf: () => pause },
     context: now,
+    copiedKeys: new Set(),
+    waitsForFlush: () => false,
     sendElsewhere: ({ input }) => elsewhere.push(input),
   });
   const passed = inputs.filter((input) => !gate.stops(KEY, input, RANGE));

@@ -21,9 +21,9 @@ import { SpaceGauge } from "../../../src/replica/loop/space-gauge.js";
 const ignore = (): void => undefined;
 
 function writerOf(context: Context, store: Store): RecordWriter {
-  const slots = { isOn: false, onRecorded: ignore };
+  const parts = { slots: { isOn: false }, onRecorded: ignore, sizes: USUAL_SIZES };
   const gauge = new SpaceGauge({ context, store, requestTicks: 3000, sizes: USUAL_SIZES });
-  return new RecordWriter({ context, store, held: new HeldMessages(), slots, gauge, sizes: USUAL_SIZES });
+  return new RecordWriter({ ...parts, context, store, held: new HeldMessages(), gauge });
 }
 
 it("a header update keeps the form of the record on the disk, and a new record changes it", () => {

@@ -7,19 +7,10 @@ import { TurnLoop } from "../../../../src/replica/loop/turn.js";
 import { Dropper } from "../../../../src/replica/moves/dropper.js";
 import { SlotIndex } from "../../../../src/replica/moves/slot-index.js";
 import { NativeStore } from "../../../../src/storage/native/native-store.js";
-import { around } from "../../swarm/mutants/replaced.js";
+import { all, around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 
 type Patch = NodesMutant["apply"];
-
-function all(...patches: readonly Patch[]): Patch {
-  return () => {
-    const removals = patches.map((apply) => apply());
-    return () => {
-      for (const remove of removals.toReversed()) remove();
-    };
-  };
-}
 
 function during<T>(patch: Patch, run: () => T): T {
   const remove = patch();
@@ -33,7 +24,6 @@ function during<T>(patch: Patch, run: () => T): T {
 const deletesAnyPosition = around(NativeStore, "drop", (drop, [key]) => drop(key));
 const noBatchEnds = around(TurnLoop, "hasEnded", () => false);
 
-/** A replica binds `note` when it opens, so the patch must be there all the time. */
 function dropsUnnoticed(): () => void {
   let isDropping = false;
   return all(

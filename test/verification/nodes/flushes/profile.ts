@@ -5,7 +5,8 @@ import { OldRecords } from "../../../../src/replica/flush/old-records.js";
 import { FlushParticipant } from "../../../../src/replica/flush/participant.js";
 import { FlushAttempt } from "../../../../src/services/keys/flush-attempt.js";
 import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
+import { all, around } from "../../swarm/mutants/replaced.js";
+import { writesWhileFrozen } from "../../swarm/mutants/unasserted.js";
 import { ALL_FAULTS } from "../faults.js";
 import { HEALTHY, type NodesMutant, type Profile, type World } from "../profile.js";
 import { FlushWorkload } from "./workload.js";
@@ -26,33 +27,41 @@ const MUTANTS: readonly NodesMutant[] = [
     plan: { ...BUSY, faults: ["kill"] },
     apply: around(FlushParticipant, "pinnedIn", () => []),
   },
-  { name: "flush-stops-no-input", rule: "E3", plan: BUSY, apply: around(FlushParticipant, "stops", () => false) },
+  {
+    name: "flush-stops-no-input",
+    rule: "E3",
+    plan: BUSY,
+    apply: all(
+      writesWhileFrozen,
+      around(FlushParticipant, "stops", () => false),
+    ),
+  },
   {
     name: "flush-horizon-too-low",
     rule: "E4",
     plan: BUSY,
-    apply: around(FlushAttempt, "horizonAbove", (above, all) => above(...all) - 4),
+    apply: around(FlushAttempt, "horizonAbove", (above, given) => above(...given) - 4),
   },
   { name: "flush-hides-nothing", rule: "E6", plan: BUSY, apply: around(OldRecords, "isHidden", () => false) },
 ];
 
 function probes(world: World): (() => () => void)[] {
   return [
-    around(FlushRegister, "write", (write, all) => {
+    around(FlushRegister, "write", (write, given) => {
       // Often the writer itself, whose replicas are frozen now.
       if (world.plan.faults.includes("kill") && world.random.chance(0.15)) {
         world.count("death at a decision");
         world.crash(oneOf(world.random, world.cluster.hosts).id);
       }
-      return write(...all);
+      return write(...given);
     }),
     around(FlushParticipant, "restore", (restore, [notes]) => {
       if (notes.state.horizons.some((horizon) => horizon > 0)) world.count("horizon restored");
       restore(notes);
     }),
-    around(Participant, "deleteDead", (deleteDead, all) => {
+    around(Participant, "deleteDead", (deleteDead, given) => {
       world.count("collection");
-      return deleteDead(...all);
+      return deleteDead(...given);
     }),
   ];
 }

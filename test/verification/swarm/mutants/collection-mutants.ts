@@ -21,7 +21,8 @@ import {
 } from "./collection-scenarios.js";
 import type { MutantSuite } from "./mutant-suite.js";
 import { drawPlan, type PlanOptions } from "../plan.js";
-import { replaced } from "./replaced.js";
+import { all, around, replaced } from "./replaced.js";
+import { writesWhileFrozen } from "./unasserted.js";
 import { runPlan } from "../run.js";
 import { byScenario, bySeeds, type Kill } from "./seeds.js";
 
@@ -91,23 +92,23 @@ export const COLLECTION_MUTANTS: readonly CollectionMutant[] = [
     rule: "F4: a frozen replica continues to vote",
     plan: SWARM,
     atEachStep: writeDuringCollection,
-    apply: () => replaced(Gate.prototype, "stopsInRange", () => () => false),
+    apply: all(
+      writesWhileFrozen,
+      around(Gate, "stopsInRange", () => false),
+    ),
   },
   {
     name: "forget_frozen_answers",
     rule: "F4, F10: a frozen replica answers state queries and reads",
     plan: PROCESSES,
     atEachStep: crashes,
-    apply: () =>
-      replaced(
-        Gate.prototype,
-        "stopsInRange",
-        (original) =>
-          function (this: Gate, key, input, range) {
-            const isQuery = input.type === "message" && ["state-query", "state-reply"].includes(input.message.type);
-            return !isQuery && input.type !== "read" && input.type !== "tick" && original.call(this, key, input, range);
-          },
-      ),
+    apply: all(
+      writesWhileFrozen,
+      around(Gate, "stopsInRange", (stops, [key, input, range]) => {
+        const isQuery = input.type === "message" && ["state-query", "state-reply"].includes(input.message.type);
+        return !isQuery && input.type !== "read" && input.type !== "tick" && stops(key, input, range);
+      }),
+    ),
   },
   {
     name: "forget_frozen_in_memory",
