@@ -19,8 +19,7 @@ const OVERRATING = `
   );
   const { measure } = PeerLoad.prototype;
   PeerLoad.prototype.measure = function (...all) {
-    const rates = measure.apply(this, all);
-    return rates?.others > 0 ? { ...rates, others: 1000 } : null;
+    return measure.apply(this, all) > 0 ? 1000 : null;
   };
   const { record } = Histogram.prototype;
   Histogram.prototype.record = function (...all) {
@@ -71,7 +70,7 @@ it("a restarted server warms up only beside a busy node, unless its setting forb
 
     for (const node of [n2, n3]) overrate(node);
     appendFileSync(n2.plan.configFile, "warmUp: false\n");
-    await n3.kill(); // it would warm up as a follower
+    await n3.kill();
     await n2.kill();
     await beside(n1, [["GET", "key"]], async () => {
       await Promise.all([n2.start(), n3.start()]);

@@ -1,11 +1,10 @@
 /**
- * Decides when a server rehearses, and how fast (S6). A process is slow until V8 has compiled its code. That concerns a node
- * that has restarted, and one that has only followed, but only if the other nodes have a load that it may have to take over.
+ * Decides when a restarted server rehearses, and how fast (S6). A process is slow until V8 has compiled its code. That
+ * matters only if the other nodes have a load, of which it is about to get a share.
  */
 import { setFlagsFromString } from "node:v8";
 import { every, type TimerHandle } from "../../base/clock.js";
 import { GROWTH_LEVEL } from "../../base/levels.js";
-import { MOST_WAIT_US } from "../../base/load-signal.js";
 import type { Services } from "../../services/services.js";
 import type { ServerContext } from "../state/server-context.js";
 import { PeerLoad } from "./peer-load.js";
@@ -16,22 +15,12 @@ const REQUESTS = 8000;
 const LOOK_MS = 250;
 /** Within so many looks, the heartbeats tell whether the peers have any clients. */
 const IDLE_LOOKS = 2;
-/**
- * The load of all other nodes together that is worth a warm-up. A follower may never get it, so it lets bursts pass. Under
- * pressure (B1) its warm-up would take its time from clients, so it waits longer.
- */
-const WORTH = {
-  restarted: { perSecond: 150, windowMs: 750, windows: 1, windowsUnderPressure: 1 },
-  follower: { perSecond: 500, windowMs: 5000, windows: 2, windowsUnderPressure: 12 },
-} as const;
-/** The weight of one look in the mean wait, which so covers about two seconds. */
-const LOOK_WEIGHT = 1 / 8;
+/** The load of all other nodes together that is worth a warm-up. */
+const WORTH = { perSecond: 150, windowMs: 750 } as const;
 /** Requests per step. A long warm-up would disturb for longer, because V8 compiles until its end. */
 const STEP = { ms: 10, usual: 32, yielding: 1 } as const;
 /** With a longer wait for an event loop of the group, the warm-up yields to clients (B1). */
 const YIELD_WAIT_US = 10_000;
-/** Each request of its own clients delays a follower's rehearsal. So a busy node pauses, and a rare request hardly matters. */
-const PAUSE = { msPerRequest: 50, mostMs: 1000 } as const;
 /** Clients return after this time even if the node is not warm. */
 const MOST_DELAY_MS = 20_000;
 
@@ -52,13 +41,7 @@ export class WarmUp {
   #rehearsal: Requests | null = null;
   /** Looks since the node has joined. */
   #looks = 0;
-  #busyWindows = 0;
-  #meanWaitUs = 0;
   #caughtUpTick: number | null = null;
-  /** The requests of clients until the last step, and those of them that came during the rehearsal. */
-  #served = 0;
-  #servedMeanwhile = 0;
-  #pausedUntilTick = 0;
 
   constructor(context: ServerContext, node: Services, rehearse = (): Requests => new Rehearsal(context, node)) {
     this.#rehearse = rehearse;
@@ -75,36 +58,34 @@ export class WarmUp {
     return incarnation > 1 && peers.length > 1;
   }
 
-  #isWarm(): boolean {
-    return (this.#rehearsal?.sent ?? 0) + Math.max(this.#context.counters.readHits, this.#servedMeanwhile) >= REQUESTS;
-  }
-
-  #limitDelay(tick: number): void {
-    this.#context.vitals.isWarming &&= tick < (this.#caughtUpTick ??= tick) + MOST_DELAY_MS;
+  /** Its own clients warm a node as well. They return after MOST_DELAY_MS in any case. */
+  #isOver(): boolean {
+    const { readLatency, writeLatency } = this.#context.vitals;
+    const requests = (this.#rehearsal?.sent ?? 0) + readLatency.count + writeLatency.count;
+    return requests >= REQUESTS || this.#node.clock.tick() >= (this.#caughtUpTick ?? Infinity) + MOST_DELAY_MS;
   }
 
   #look(): void {
-    const [{ service, clock }, { vitals }] = [this.#node, this.#context];
-    if (this.#isWarm()) this.close();
-    if (this.#isWarm() || !service.isJoined) return;
-    if (++this.#looks === 1) vitals.isWarming = this.#hasRestarted();
+    const { service } = this.#node;
+    if (!service.isJoined) return;
+    if (++this.#looks === 1) this.#context.vitals.isWarming = this.#hasRestarted();
+    const verdict = this.#judge();
+    if (verdict === "begin") this.#begin();
+    else if (verdict === "needless") this.close();
+  }
+
+  #judge(): "begin" | "wait" | "needless" {
+    const { service, clock } = this.#node;
+    if (!this.#context.vitals.isWarming || this.#isOver()) return "needless";
     // Catching up comes first, and takes other paths than usual work.
-    if (vitals.isWarming && !service.stats().hasCompared) return;
-    this.#limitDelay(clock.tick());
+    if (!service.stats().hasCompared) return "wait";
+    this.#caughtUpTick ??= clock.tick();
     // An older node would not know that the hidden keys begin at a horizon, and take their records for damaged (F13).
-    if (!service.budget.signal.havePeersClients || service.clusterLevel < GROWTH_LEVEL) {
-      vitals.isWarming &&= this.#looks < IDLE_LOOKS;
-      return;
-    }
-    this.#meanWaitUs += LOOK_WEIGHT * (service.budget.signal.waitUs - this.#meanWaitUs);
-    const worth = vitals.isWarming ? WORTH.restarted : WORTH.follower;
-    const rates = this.#load.measure(clock.tick(), worth.windowMs);
-    if (rates === null) return;
-    const isUnused = vitals.isWarming || rates.own < 1000 / PAUSE.msPerRequest;
-    this.#busyWindows = isUnused && rates.others >= worth.perSecond ? this.#busyWindows + 1 : 0;
-    const windows = this.#meanWaitUs > MOST_WAIT_US ? worth.windowsUnderPressure : worth.windows;
-    if (this.#busyWindows >= windows) this.#begin();
-    else vitals.isWarming = false;
+    if (!service.budget.signal.havePeersClients || service.clusterLevel < GROWTH_LEVEL)
+      return this.#looks < IDLE_LOOKS ? "wait" : "needless";
+    const perSecond = this.#load.measure(clock.tick(), WORTH.windowMs);
+    if (perSecond === null) return "wait";
+    return perSecond >= WORTH.perSecond ? "begin" : "needless";
   }
 
   #begin(): void {
@@ -113,7 +94,6 @@ export class WarmUp {
     this.#tell(
       "warms up, because other nodes are busy. Its requests on hidden keys can show as undecided writes and repairs.",
     );
-    this.#takeNewRequests();
     this.#timer.cancel();
     this.#timer = every(this.#node.clock, STEP.ms, () => this.#step(rehearsal));
   }
@@ -123,33 +103,16 @@ export class WarmUp {
   }
 
   #step(rehearsal: Requests): void {
-    const [{ service, clock, config }, { vitals }] = [this.#node, this.#context];
-    this.#limitDelay(clock.tick());
-    if (this.#isWarm() || rehearsal.hasFailed) {
+    const { service, config } = this.#node;
+    if (this.#isOver() || rehearsal.hasFailed) {
+      this.#context.vitals.isWarming = false;
       if (!rehearsal.cleanUp()) return;
       this.#tell("has ended its warm-up.");
       this.close();
       return;
     }
-    // Its own clients warm a node as well, and would only lose the time that the rehearsal takes.
-    const pauses = this.#hasOwnClients(clock.tick()) && !vitals.isWarming;
-    if (pauses || service.health.of(config.nodeId) !== undefined || this.#context.restoreHold.isHeld) return;
+    if (service.health.of(config.nodeId) !== undefined || this.#context.restoreHold.isHeld) return;
     rehearsal.send(service.budget.signal.waitUs > YIELD_WAIT_US ? STEP.yielding : STEP.usual);
-  }
-
-  /** The load signal cannot tell, because it counts the rehearsal too. */
-  #hasOwnClients(tick: number): boolean {
-    const requests = this.#takeNewRequests();
-    this.#servedMeanwhile += requests;
-    const pauseMs = Math.max(0, this.#pausedUntilTick - tick) + requests * PAUSE.msPerRequest;
-    this.#pausedUntilTick = tick + Math.min(pauseMs, PAUSE.mostMs);
-    return pauseMs > 0;
-  }
-
-  #takeNewRequests(): number {
-    const [{ readLatency, writeLatency }, before] = [this.#context.vitals, this.#served];
-    this.#served = readLatency.count + writeLatency.count;
-    return Math.max(0, this.#served - before);
   }
 
   /** The next warm-up of this node cleans up the keys of an interrupted one. */

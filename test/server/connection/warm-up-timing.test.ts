@@ -28,7 +28,7 @@ function start(incarnation: number) {
     cleanUp: () => (rehearsal.isClean = true),
   };
   new WarmUp(
-    { vitals, counters: { readHits: 0 }, restoreHold: { isHeld: false } } as unknown as ServerContext,
+    { vitals, restoreHold: { isHeld: false } } as unknown as ServerContext,
     { clock, service, config: { nodeId: "n2" }, queries: { reports } } as unknown as Services,
     () => rehearsal,
   );
@@ -55,48 +55,35 @@ it("a restarted node settles at once beside a light load, and beside a substanti
   expect([busy.rehearsal, busy.vitals.isWarming]).toMatchObject([{ sent: 8000, isClean: true }, false]);
 });
 
-it("it yields to clients, pauses while it is sick, ends at a failure, and delays its node for at most 20 s", async () => {
+it("it yields to clients, pauses while it is sick, and ends at a failure", async () => {
   const { run, vitals, signal, sick, rehearsal } = start(2);
   signal.waitUs = 11_000;
   await run(2000, { others: 200 });
   expect(await run(1000)).toBe(100);
   sick.set("n2", {});
-  expect([await run(17_000), vitals.isWarming]).toEqual([0, true]);
-  expect([await run(500), vitals.isWarming]).toEqual([0, false]);
+  expect([await run(10_000), vitals.isWarming]).toEqual([0, true]);
   sick.clear();
   expect(await run(1000)).toBe(100);
   rehearsal.hasFailed = true;
   expect([await run(1000), rehearsal.isClean]).toEqual([0, true]);
 });
 
-it("a follower warms up beside a lasting load, only while its own clients send little, and ends when they have warmed it", async () => {
-  const { run, vitals, signal, rehearsal } = start(1);
-  expect(await run(20_500, { others: 400 })).toBe(0);
-  expect((await run(4000, { others: 5000 })) + (await run(11_000)), "it lets a burst pass").toBe(0);
-  expect(await run(20_000, { others: 600, own: 30 })).toBe(0);
-  expect(await run(11_000, { others: 600 })).toBeGreaterThan(0);
-  signal.waitUs = 11_000;
-  expect([await run(1000), vitals.isWarming]).toEqual([100, false]);
-  expect(await run(2000, { own: 100 })).toBe(0);
-  await run(1000);
-  await run(STEP_MS, { own: 100 });
-  expect(await run(1000), "it continues beside single requests").toBeGreaterThan(90);
-  expect(rehearsal.isClean).toBe(false);
-  await run(1000, { own: 8000 });
-  expect(rehearsal.isClean).toBe(true);
+it("it ends after 20 s, or when the node's own clients have warmed it", async () => {
+  const [slow, used] = [start(2), start(2)];
+  for (const { run, signal } of [slow, used]) {
+    signal.waitUs = 11_000;
+    await run(2000, { others: 200 });
+  }
+  await used.run(1000, { own: 8000 });
+  expect([used.rehearsal.isClean, used.vitals.isWarming]).toEqual([true, false]);
+  expect([await slow.run(17_000), slow.rehearsal.isClean]).toEqual([1700, false]);
+  await slow.run(1500);
+  expect([await slow.run(1000), slow.rehearsal.isClean, slow.vitals.isWarming]).toEqual([0, true, false]);
 });
 
-it("a follower waits for the end of pressure, but not for much longer than a minute", async () => {
-  const [relieved, pressed] = [start(1), start(1)];
-  for (const { run, signal } of [relieved, pressed]) {
-    signal.waitUs = 3000;
-    expect(await run(40_000, { others: 5000 })).toBe(0);
-  }
-  relieved.signal.waitUs = 500;
-  expect(await relieved.run(7000, { others: 600 })).toBeGreaterThan(0);
-  for (let look = 0; look < 60; look++) {
-    pressed.signal.waitUs = look % 3 === 0 ? 500 : 4000;
-    expect(await pressed.run(250, { others: 5000 }), "a calm moment is no end of pressure").toBe(0);
-  }
-  expect(await pressed.run(12_000, { others: 5000 })).toBeGreaterThan(0);
+it("a node that only follows sends itself no requests, whatever the load of the others", async () => {
+  const [fresh, settled] = [start(1), start(2)];
+  await settled.run(2000, { others: 100 });
+  for (const { run, vitals } of [fresh, settled])
+    expect([await run(70_000, { others: 5000 }), vitals.isWarming]).toEqual([0, false]);
 });

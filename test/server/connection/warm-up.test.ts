@@ -21,7 +21,7 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
   const listener = cluster.connect(1);
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(LoadSignal.prototype, "havePeersClients", "get").mockReturnValue(true);
-  vi.spyOn(PeerLoad.prototype, "measure").mockReturnValue({ own: 0, others: 1000 });
+  vi.spyOn(PeerLoad.prototype, "measure").mockReturnValue(1000);
   const sendSome: Rehearsal["send"] = Reflect.get(Rehearsal.prototype, "send");
   const send = vi.spyOn(Rehearsal.prototype, "send").mockImplementation(() => undefined);
   await cluster.stop(2);
