@@ -6,7 +6,7 @@
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "./ballot.js";
 import type { HandoffLog } from "./handoffs.js";
-import type { Space } from "./space.js";
+import type { Space } from "./space/space.js";
 
 export interface Context {
   readonly self: ReplicaId;

@@ -35,7 +35,7 @@ import {
 import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.js";
 import { driveRestore } from "./restore.js";
 import { abandonRound, limitPause } from "./round.js";
-import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised } from "./space-waits.js";
+import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised } from "./space/waits.js";
 import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
 import { isOutline, mustRead } from "./outline.js";
 import { PURPOSE } from "../values/purpose.js";

@@ -34,7 +34,7 @@ import {
 import { CUT_OFF_TICKS } from "./peers/majority.js";
 import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
 import { Replica } from "./replica.js";
-import { Space } from "../paxos/space.js";
+import { Space } from "../paxos/space/space.js";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
 const RECOVER_TICKS = 1000;

@@ -7,7 +7,7 @@ import { emptyPLog } from "../../src/paxos/plog.js";
 import { step } from "../../src/paxos/step.js";
 import { PURPOSE } from "../../src/values/purpose.js";
 import type { Context } from "../../src/paxos/context.js";
-import type { SpaceLevel } from "../../src/paxos/space-state.js";
+import type { SpaceLevel } from "../../src/paxos/space/state.js";
 import { ENOUGH, FULL, LOW, setSpace } from "../verification/model/space.js";
 
 function needLackingPeer(context: Context, group: SpaceLevel): void {

@@ -12,7 +12,7 @@ import { decodePage, type NewPage, type Page, PageCache } from "../../values/str
 import type { Loaded } from "../transactions/commits.js";
 import { PageCounters } from "../../replica/common/page-figures.js";
 import { lacksSpace, type PagesParts } from "./parts.js";
-import { NO_MEMORY } from "../../paxos/space-waits.js";
+import { NO_MEMORY } from "../../paxos/space/waits.js";
 import type { Purpose } from "../../values/purpose.js";
 
 export interface PageRefusal {

@@ -1,11 +1,11 @@
 /**
- * Counts the bytes in the window: the values that a replica has proposed and not decided (D12). paxos/space-state.ts sizes
- * the window, and paxos/space-waits.ts lets writes wait for it.
+ * Counts the bytes in the window: the values that a replica has proposed and not decided (D12). paxos/space/state.ts sizes
+ * the window, and paxos/space/waits.ts lets writes wait for it.
  */
 import type { Context } from "../../paxos/context.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import { sizeOf } from "../../paxos/outline.js";
-import { mustAwaitSpace } from "../../paxos/space-waits.js";
+import { mustAwaitSpace } from "../../paxos/space/waits.js";
 import { valueBytes } from "../../values/operation.js";
 import type { Flight } from "../fast/flight.js";
 import type { InstanceTable, OpenInstance } from "./instance-table.js";

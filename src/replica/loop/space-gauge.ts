@@ -2,8 +2,8 @@
 import type { Sizes } from "../../base/sizes.js";
 import { HASH_RANGES } from "../../codec/collection.js";
 import type { Context } from "../../paxos/context.js";
-import type { MemoryFigures, StoreLimits, StoreReport } from "../../paxos/space-state.js";
-import { SHARE_FOR_MERGE } from "../../paxos/space-waits.js";
+import type { MemoryFigures, StoreLimits, StoreReport } from "../../paxos/space/state.js";
+import { SHARE_FOR_MERGE } from "../../paxos/space/waits.js";
 import type { Store } from "../../storage/store.js";
 
 export interface SpaceGaugeParts {

@@ -8,7 +8,7 @@ import type { StandingMessage } from "../../codec/control.js";
 import type { Context } from "../../paxos/context.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { GOOD_STANDING, isReady, type Peer } from "./peers.js";
-import type { VotingPeer } from "../../paxos/space-state.js";
+import type { VotingPeer } from "../../paxos/space/state.js";
 import { PURPOSE } from "../../values/purpose.js";
 
 /** A peer does not count when heartbeats go unanswered for this long. An answer proves both directions of the link. */

@@ -19,7 +19,16 @@ import { Narrowing } from "./narrowing.js";
 import { RangeJob } from "./range-job.js";
 import { Responder } from "./responder.js";
 import { Settler } from "./settler.js";
-import { assertTransition, type ComparingStage, IDLE, isComparing, type Pass, passOf, type Stage } from "./stage.js";
+import {
+  assertTransition,
+  type ComparingStage,
+  IDLE,
+  isComparing,
+  type Pass,
+  passOf,
+  type Stage,
+  streamOf,
+} from "./stage.js";
 import { Stream } from "./stream.js";
 
 /** The default of `manyKeys`. */
@@ -140,10 +149,6 @@ export class AntiEntropy {
     return this.#stage.name !== "idle" || this.#settler.isWorking;
   }
 
-  get #stream(): Stream | null {
-    return this.#stage.name === "streaming" ? this.#stage.stream : null;
-  }
-
   #enter(stage: Stage): void {
     assertTransition(this.#stage, stage);
     assert(this.#jobs.length === 0, "no job outlives its stage");
@@ -159,22 +164,23 @@ export class AntiEntropy {
   }
 
   #backlog(): number {
-    return this.#jobs.reduce((sum, job) => sum + job.backlog, this.#stream?.backlog ?? 0);
+    return this.#jobs.reduce((sum, job) => sum + job.backlog, streamOf(this.#stage)?.backlog ?? 0);
   }
 
   get stats(): AntiEntropyStats {
     const { tick } = this.#host.context;
     const pass = passOf(this.#stage);
-    const work = pass ?? this.#stream;
+    const stream = streamOf(this.#stage);
+    const work = pass ?? stream;
     const backlog = this.#backlog();
     const restoring = this.#mayHaveLearners || this.#host.context.lossOpen;
-    const bucketsDone = pass?.chunk ?? this.#stream?.progress ?? DIGEST_BUCKETS;
+    const bucketsDone = pass?.chunk ?? stream?.progress ?? DIGEST_BUCKETS;
     const share = bucketsDone / DIGEST_BUCKETS;
-    const isRepairing = work !== null && (work === this.#stream || restoring || !this.hasCompared);
+    const isRepairing = work !== null && (work === stream || restoring || !this.hasCompared);
     const secondsLeft =
       isRepairing && share > 0 ? Math.ceil(((tick - work.startedTick) * (1 / share - 1)) / 1000) : null;
     return {
-      progress: isRepairing ? { step: work === this.#stream ? "copying" : "comparing", share, secondsLeft } : null,
+      progress: isRepairing ? { step: work === stream ? "copying" : "comparing", share, secondsLeft } : null,
       restoring,
       passes: this.#passes,
       bucketsDone,
@@ -216,7 +222,7 @@ export class AntiEntropy {
 
   /** True if a peer's query or a job of this replica waits until no hash range is frozen here (F14, F15). */
   get waitsForRanges(): boolean {
-    return [this.#responder, this.#stream, ...this.#jobs].some((one) => one?.waitsForRanges);
+    return [this.#responder, streamOf(this.#stage), ...this.#jobs].some((one) => one?.waitsForRanges);
   }
 
   /** The node stops: callers that wait for a pass get the findings of the last one. */
@@ -236,7 +242,7 @@ export class AntiEntropy {
 
   onGone(peer: ReplicaId): void {
     this.#responder.onGone(peer);
-    this.#stream?.onGone(peer);
+    streamOf(this.#stage)?.onGone(peer);
     for (const job of this.#jobs) job.onGone(peer);
     if (this.#stage.name === "narrowing") this.#stage.narrowing.onGone(peer);
     passOf(this.#stage)?.digests.delete(peer);
@@ -256,7 +262,7 @@ export class AntiEntropy {
         if (this.#stage.name === "narrowing") this.#stage.narrowing.onSums(peer, message);
         return;
       case "page":
-        this.#stream?.onPage(peer, message);
+        streamOf(this.#stage)?.onPage(peer, message);
         return;
       case "order":
       case "values":
@@ -281,7 +287,7 @@ export class AntiEntropy {
 
   #onList(peer: ReplicaId, reply: ListReply): void {
     this.#host.answerTime.onAnswer(reply.query);
-    this.#stream?.onList(peer, reply);
+    streamOf(this.#stage)?.onList(peer, reply);
     this.#jobs.find((job) => job.query === reply.query)?.onList(peer, reply);
   }
 

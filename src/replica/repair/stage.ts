@@ -72,6 +72,10 @@ export function passOf(stage: Stage): Pass | null {
   return "pass" in stage ? stage.pass : null;
 }
 
+export function streamOf(stage: Stage): Stream | null {
+  return stage.name === "streaming" ? stage.stream : null;
+}
+
 export function isComparing(stage: Stage): stage is ComparingStage {
   return stage.name === "listing" || stage.name === "narrowing";
 }

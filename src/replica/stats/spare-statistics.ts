@@ -1,5 +1,5 @@
 /** What a node without a group reports: its store and its clock. Everything about replicas is empty. */
-import { Space } from "../../paxos/space.js";
+import { Space } from "../../paxos/space/space.js";
 import type { Store } from "../../storage/store.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import type { ClusterTime } from "../common/cluster-time.js";

@@ -11,7 +11,7 @@ import { emptyPLog } from "../../../src/paxos/plog.js";
 import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../verification/group/cluster.js";
 import { answered, keysOf, memoryDisk, read, restart, runUntil, set, started, statsOf, write } from "../harness.js";
 import { SEEK_US } from "../../../src/sim/memory-medium.js";
-import { Space } from "../../../src/paxos/space.js";
+import { Space } from "../../../src/paxos/space/space.js";
 import { FULL, setSpace } from "../../verification/model/space.js";
 
 const KEY = userKey("key");

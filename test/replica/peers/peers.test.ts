@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from "vitest";
 import { MemberHealth } from "../../../src/base/health.js";
 import type { Context } from "../../../src/paxos/context.js";
-import { Space } from "../../../src/paxos/space.js";
+import { Space } from "../../../src/paxos/space/space.js";
 import { Majority } from "../../../src/replica/peers/majority.js";
 import {
   isReady,

@@ -16,7 +16,7 @@ import type { Message } from "../../../src/paxos/message.js";
 import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
 import { type Input, step } from "../../../src/paxos/step.js";
 import { type Batch, Disk } from "./disk.js";
-import { Space } from "../../../src/paxos/space.js";
+import { Space } from "../../../src/paxos/space/space.js";
 
 export interface SentMessage {
   readonly from: ReplicaId;

@@ -1,19 +1,12 @@
 /**
  * Answers all questions about the free space of a replica and of its group (D12 and D37 in engine.md). It holds the state
- * that space-state.ts computes from reports, and counts what the replica has spent or refused since. space-waits.ts
+ * that state.ts computes from reports, and counts what the replica has spent or refused since. waits.ts
  * applies the answers to the writes of a key.
  */
-import type { Purpose, UsedReserve } from "../values/purpose.js";
+import type { Purpose, UsedReserve } from "../../values/purpose.js";
 import { IgnoredPrepares } from "./ignored-prepares.js";
-import { majorityOf } from "./quorum.js";
-import {
-  ENOUGH_SPACE,
-  lacksDisk,
-  nextSpace,
-  type SpaceLevel,
-  type SpaceReport,
-  type SpaceState,
-} from "./space-state.js";
+import { majorityOf } from "../quorum.js";
+import { ENOUGH_SPACE, lacksDisk, nextSpace, type SpaceLevel, type SpaceReport, type SpaceState } from "./state.js";
 
 /** Why writes that add data are refused at once. */
 export type Shortage = "own-disk" | "peers-disk" | "own-memory" | "peers-memory";
