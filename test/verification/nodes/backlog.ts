@@ -94,15 +94,17 @@ export class BacklogWorkload implements Workload {
     yield* this.#addBallast();
     const lacksKeys = (host: Host): boolean => this.#servers.get(host)?.node.stats().lacksKeys === true;
     const roomy = (): Host[] => hosts.filter((host) => !isFullHost(host));
+    // The peers of a single full node refuse nothing, so further jobs would only fill their disks.
     const isUnequal = (): boolean =>
-      hosts.length === 3 && roomy().length === 2 && hosts.some((host) => isFullHost(host) && lacksKeys(host));
+      roomy().length === hosts.length - 1 && hosts.some((host) => isFullHost(host) && lacksKeys(host));
     for (let refusals = 0; refusals < 10 && !isUnequal(); )
       refusals = (yield* this.#produce(roomy()[0])) ? 0 : refusals + 1;
     // Until the full node takes nothing more from its peers.
     const further = isUnequal() ? oneOf(this.#world.random, [0, 25]) : 0;
     for (let count = 0; count < further; count++) yield* this.#produce(roomy()[0]);
     const [survivor, victim] = roomy();
-    if (isUnequal() && survivor !== undefined && victim !== undefined) yield* this.#deleteWithout(victim, survivor);
+    if (hosts.length === 3 && isUnequal() && survivor !== undefined && victim !== undefined)
+      yield* this.#deleteWithout(victim, survivor);
     this.#waitsFor = "the consumers do not drain the queue";
     const workers = [this.#keepProducing(), this.#consume(), this.#consume(), this.#consume()];
     yield* waitForAll<unknown>(workers.map((task) => (done) => runTask(this.#clock, task, done)));
