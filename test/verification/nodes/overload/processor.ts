@@ -3,13 +3,27 @@
  * process busy for what it did with the store. So input waits, and batches grow under load, as on an event loop.
  */
 import { assert } from "../../../../src/base/assert.js";
+import { StreamSource } from "../../../../src/replica/repair/stream-source.js";
 import type { NodeProcess } from "../../../../src/sim/nodes.js";
 import type { VirtualTime } from "../../../../src/sim/virtual-time.js";
+import { around } from "../../swarm/mutants/replaced.js";
 
 /** A small machine: three of them serve about 9,000 requests per second. */
 const COST_US = { event: 40, load: 60, bulk: 8, put: 120, header: 30, drop: 10, walk: 20 } as const;
 /** The load of a few keys stands for their requests and messages too. */
 const BULK_KEYS = 128;
+
+let isMakingPage = false;
+
+/** A page of a stream is read in loads of a few keys, but they bring no requests and messages. */
+export const pricesPagesInBulk = around(StreamSource, "onQuery", (onQuery, given) => {
+  isMakingPage = true;
+  try {
+    onQuery(...given);
+  } finally {
+    isMakingPage = false;
+  }
+});
 
 export class Processor {
   /** Records that the process has written. */
@@ -33,7 +47,7 @@ export class Processor {
     clock.microseconds = () => microseconds() + this.#usedUs;
     store.load = this.#priced(
       store.load.bind(store),
-      (keys) => keys.length * (keys.length < BULK_KEYS ? COST_US.load : COST_US.bulk),
+      (keys) => keys.length * (keys.length < BULK_KEYS && !isMakingPage ? COST_US.load : COST_US.bulk),
     );
     store.updateHeader = this.#priced(store.updateHeader.bind(store), () => COST_US.header);
     store.drop = this.#priced(store.drop.bind(store), () => COST_US.drop);

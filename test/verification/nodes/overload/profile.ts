@@ -6,6 +6,7 @@ import { REQUEST_MS } from "../../../../src/sim/nodes.js";
 import { oneOf } from "../../draw.js";
 import { replaced } from "../../swarm/mutants/replaced.js";
 import { HEALTHY, type Profile } from "../profile.js";
+import { pricesPagesInBulk } from "./processor.js";
 import { EVENTS, type OverloadEvent, OverloadWorkload } from "./workload.js";
 
 /** Without an event, the seed draws one. */
@@ -22,6 +23,7 @@ export function overloadProfile(event?: OverloadEvent): Profile {
       tuning: { requestMs: REQUEST_MS, collection: DEFAULT_COLLECTION },
     }),
     workload: (world) => new OverloadWorkload(world, event ?? oneOf(world.random, EVENTS)),
+    probes: () => [pricesPagesInBulk],
     mustOccur: EVENTS,
     mutants: [
       {
