@@ -16,6 +16,7 @@ import { countsAsLive, isIdle, type KeyInstance } from "../../../src/paxos/key-i
 import { onPersisted } from "../../../src/paxos/learner.js";
 import { type Notice, needsAnswer } from "../../../src/paxos/message.js";
 import { leaderOf } from "../../../src/paxos/plog.js";
+import { Space } from "../../../src/paxos/space/space.js";
 import { type Input, step } from "../../../src/paxos/step.js";
 import { type FastHost, FastPath } from "../../../src/replica/fast/fast-path.js";
 import type { Flight } from "../../../src/replica/fast/flight.js";
@@ -166,6 +167,9 @@ const numbersOf = ({ lastQuery, lastRequest, lateVoters, handoffsSent }: Context
 /** A step that declines must have no effect at all. */
 function comparedStep(steps: FastSteps, flight: Flight, row: Row, run: () => boolean): boolean {
   const { context, output, effects, changes } = steps;
+  // The general step must find the window as the fast one did, so the latter's bytes are counted afterwards.
+  const { space } = context;
+  let proposedBytes = 0;
   const copy = { ...context, handoffsSent: [...context.handoffsSent], handoffsTaken: TAKEN_LOGS };
   const instance = flight.toInstance(context);
   const { wakeTick } = flight;
@@ -173,7 +177,9 @@ function comparedStep(steps: FastSteps, flight: Flight, row: Row, run: () => boo
   const [recorder, votes] = [new Recorder(), new Recorder()];
   taken = [];
   steps.output = recorder;
+  space.onProposed = (bytes) => void (proposedBytes += bytes);
   const isFast = run();
+  space.onProposed = Space.prototype.onProposed;
   steps.output = output;
   for (const [record] of recorder.records) if (record.proposer !== -1) writeVote(votes, record);
   const fast = {
@@ -198,6 +204,7 @@ function comparedStep(steps: FastSteps, flight: Flight, row: Row, run: () => boo
   expectSame(what, fast, generalStep(copy, instance, isFast ? input : null, wakeTick));
   expectSame(`the state after ${what}`, flight.toInstance(context), withoutPast(instance));
   expectSame(`the context after ${what}`, numbersOf(context), numbersOf(copy));
+  space.onProposed(proposedBytes);
   recorder.replay(output);
   return isFast;
 }
