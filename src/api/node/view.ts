@@ -49,7 +49,7 @@ type PrefixOptions = WatchOptions & { readonly prefix?: string | undefined };
 
 /**
  * Its calls do what those of {@link PlogNode} do. Keys are text without the prefix. A call that meets a value which the
- * encoding cannot read rejects with WRONG_TYPE, and names the key. Only a watch goes on.
+ * encoding cannot read rejects with WRONG_TYPE, and names the key. Only a watch continues.
  */
 export class NodeView<Value> {
   readonly #node: Viewed;
@@ -243,7 +243,7 @@ export class NodeView<Value> {
     return mapWatch(inner, (state) => this.#stateOf(state));
   }
 
-  /** A watch goes on behind what it cannot read. Otherwise each new one would end at the same key. */
+  /** A watch continues after a value that it cannot decode. Otherwise each new one would end at the same key. */
   #stateOf(state: KeyState): ViewState<Value> | undefined {
     let key: string | undefined;
     try {

@@ -1,6 +1,6 @@
 /**
  * The one table of single keys that calls of this node wait for: blocking commands (parking.ts) and waits for a version
- * (key-waits.ts). It tells them when a key may have changed without a report of this node's replicas (C22).
+ * (key-waits.ts). It notifies them when a key may have changed without a report of this node's replicas (C22).
  */
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";

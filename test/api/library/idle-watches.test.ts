@@ -55,7 +55,7 @@ it("notices a change of its own group's key that came over a link which it lacks
   });
 });
 
-it("tells only the watches of a key's prefixes about it", async () => {
+it("reports a change only to the watches of the key's prefixes", async () => {
   await simulate({ faults: [] }, async (sim) => {
     const node = sim.nodes[0] as PlogNode;
     const watches = ["t/", "t/1/", "t/10/", "t/2/", "u"].map((prefix) => node.watch({ prefix }));

@@ -23,7 +23,7 @@ it("renews itself, and keeps its token for the writes of any node", () =>
     expect(await one.batch([(await next).fence])).toBe(true);
   }));
 
-it("tells a holder that is cut off before another one gets the lock", () =>
+it("aborts the signal of a partitioned holder before another one gets the lock", () =>
   withNodes(async (sim, one, two) => {
     const lock = await one.lock("lock", TTL);
     let isTold = false;
@@ -34,7 +34,7 @@ it("tells a holder that is cut off before another one gets the lock", () =>
     expect(await two.batch([lock.fence, PUT])).toBe(false);
   }));
 
-it("tells a holder whose key was deleted, and does not make the key again", () =>
+it("aborts the signal of a holder whose key was deleted, and does not create the key again", () =>
   withNodes(async (sim, one, two) => {
     const lock = await one.lock("lock", TTL);
     await two.delete("lock");
