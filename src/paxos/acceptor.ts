@@ -8,6 +8,7 @@ import { type Ballot, compareBallots, isBallot, isFastBallot, type ReplicaId, sa
 import type { Context } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
+import { revivesValue } from "./expiry.js";
 import type { KeyInstance } from "./key-instance.js";
 import {
   catchUpTo,
@@ -150,7 +151,7 @@ export function onAccept(
     answerAccept(instance, message.proposer, ballot, entry, same, effects);
     return;
   }
-  const granted = mayAccept(context, instance, ballot);
+  const granted = mayAccept(context, instance, ballot, entry);
   if (granted) {
     // Without space there is no answer, as if the message were lost.
     if (!hasSpaceToAccept(context, instance, entry)) return;
@@ -159,14 +160,15 @@ export function onAccept(
   answerAccept(instance, message.proposer, ballot, entry, granted, effects);
 }
 
-function mayAccept(context: Context, instance: KeyInstance, ballot: Ballot): boolean {
+function mayAccept(context: Context, instance: KeyInstance, ballot: Ballot, entry: Entry): boolean {
   const { plog } = instance;
   if (isFastBallot(ballot)) {
     // A fast ballot is accepted only at an untouched position, and only if it belongs to the position's leader (P3).
     return (
       !isBallot(plog.promised) &&
       !isBallot(plog.accepted) &&
-      ballot.replica === leaderOf(instance.key, plog.chosen, context.replicas)
+      ballot.replica === leaderOf(instance.key, plog.chosen, context.replicas) &&
+      !revivesValue(context, plog.chosen, entry)
     );
   }
   return compareBallots(ballot, plog.promised) >= 0;

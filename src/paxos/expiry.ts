@@ -67,6 +67,15 @@ export function outlivesExpiry(context: Context, instance: KeyInstance): boolean
 }
 
 /**
+ * True if `entry` would keep a value that has expired by the last full second. No fast ballot is granted to such an
+ * entry, because a list may have left the key out (L10).
+ */
+export function revivesValue({ wallMs }: Context, base: Entry, entry: Entry): boolean {
+  if (base.expiryMs === NO_EXPIRY || entry.tombstone) return false;
+  return isExpired(base, wallMs - (wallMs % 1000)) && !hasExpired(base, entry);
+}
+
+/**
  * True if the value of `before` had expired when `after` replaced it. No clock is needed: each change raises
  * the version by one, and so does the expiry of the previous value. So an extra version shows the expiry. If this
  * replica missed entries between the two, only a tombstone without any applied request shows it.

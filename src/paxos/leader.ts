@@ -8,6 +8,7 @@ import { type Ballot, fastBallot, NO_BALLOT, type ReplicaId } from "./ballot.js"
 import { type Context, isFirstDelivery, isSuspectedOrAvoided } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
+import { revivesValue } from "./expiry.js";
 import type { KeyInstance } from "./key-instance.js";
 import { catchUpTo, hasSpaceToAccept, sendBehind } from "./learner.js";
 import type { SubmitMessage } from "./message.js";
@@ -88,7 +89,7 @@ export function onSubmit(
     return;
   }
   const { plog } = instance;
-  if (!hasSpaceToAccept(context, instance, entry)) {
+  if (!hasSpaceToAccept(context, instance, entry) || revivesValue(context, plog.chosen, entry)) {
     refuseSubmit(instance, from, message, NO_BALLOT, effects);
     return;
   }

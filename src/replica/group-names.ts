@@ -2,13 +2,13 @@
 import { SLOTS } from "../base/hash-slot.js";
 import { DATABASES, databaseNamespace, type Key } from "../base/key.js";
 import type { SlotInterval } from "../map/cluster-map.js";
-import type { LoadContext } from "../codec/key-records.js";
 import { visitLoaded } from "../storage/loaded-key.js";
 import type { Store } from "../storage/store.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
-import { CHOSEN, type DeadMarks, LIVE, markOf } from "./gate/dead-marks.js";
+import type { PassedTime } from "./expiry/passed-time.js";
+import { CHOSEN, type DeadMarks, isDeadMark, LIVE, type MarkContext, markOf } from "./gate/dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
 /** Rising, and without overlaps. */
@@ -29,6 +29,11 @@ export interface NameSpan {
   readonly low: string;
   readonly high: string;
   readonly reverse: boolean;
+}
+
+/** The part of a span behind a bound, as StoredRange names it. */
+export function restOf(span: NameSpan, bound: string): NameSpan {
+  return span.reverse ? { ...span, high: bound } : { ...span, low: bound };
 }
 
 /** The version of a key that may also be absent, expired or of another type. */
@@ -75,8 +80,11 @@ export interface NameSource {
   /** Without it, the replica names no dead keys. */
   readonly records?: {
     readonly store: Pick<Store, "load">;
-    readonly context: LoadContext;
+    readonly context: MarkContext;
+    readonly passed: PassedTime;
   };
+  /** Makes work in the background yield to the client of a range (B2). */
+  readonly onRequest?: () => void;
   /** Only the names of an open database count (E6). */
   readonly flushPhaseOf?: (database: number) => "frozen" | "clearing" | "open";
 }
@@ -119,8 +127,11 @@ export class GroupNames {
     return page;
   }
 
-  /** Of the filter, only `type` counts. Keys that are dead here do not count towards the limit (L9). Null as for `tally`. */
-  range(filter: KeyFilter, slots: Slots, span: NameSpan, limit: number): MemberRange | null {
+  /**
+   * Of the filter, only `type` counts. Keys that are dead here do not count towards the limit (L9). Null as for `tally`.
+   * `passedMs` is as for `markOf`.
+   */
+  range(filter: KeyFilter, slots: Slots, span: NameSpan, limit: number, passedMs = 0): MemberRange | null {
     const { reverse } = span;
     const range = {
       keys: [] as Key[],
@@ -135,7 +146,10 @@ export class GroupNames {
       const stored = this.source.names.rangeNames(low, high, reverse, size, maskOf(slots));
       if (stored === null) return null;
       const kinds = stored.keys.map((_, at) => this.#liveKind(stored.facts, at));
-      const dead = this.#deadHere(stored.keys.filter((_, at) => kinds[at] === null));
+      const dead = this.#deadHere(
+        stored.keys.filter((_, at) => kinds[at] === null),
+        passedMs,
+      );
       range.rest = stored.rest;
       for (const [at, key] of stored.keys.entries()) {
         const kind = kinds[at] ?? null;
@@ -159,24 +173,24 @@ export class GroupNames {
   }
 
   /** The marks of those whose newest entry here is dead. */
-  #deadHere(keys: readonly Key[]): ReadonlyMap<Key, string> {
-    const marks = keys.length === 0 ? [] : this.deadMarks(keys)?.marks;
+  #deadHere(keys: readonly Key[], passedMs: number): ReadonlyMap<Key, string> {
+    const marks = keys.length === 0 ? [] : this.deadMarks(keys, passedMs)?.marks;
     const dead = new Map<Key, string>();
     for (const [at, key] of keys.entries()) {
       const mark = marks?.[at] ?? LIVE;
-      if (mark !== LIVE) dead.set(key, mark);
+      if (isDeadMark(mark)) dead.set(key, mark);
     }
     return dead;
   }
 
   /** Null: the replica cannot tell (L9). */
-  deadMarks(keys: readonly Key[]): DeadMarks | null {
+  deadMarks(keys: readonly Key[], passedMs: number): DeadMarks | null {
     const { records, hasMutePeer } = this.source;
     if (records === undefined || hasMutePeer) return null;
     const { store, context } = records;
-    const answer = { positions: [] as number[], marks: [] as string[] };
+    const answer = { replica: context.self, positions: [] as number[], marks: [] as string[] };
     visitLoaded(store, keys, (_key, loaded) => {
-      const [position, mark] = markOf(loaded, context);
+      const [position, mark] = markOf(loaded, context, passedMs);
       answer.positions.push(position);
       answer.marks.push(mark);
     });

@@ -21,6 +21,7 @@ import { NodeError } from "./common/node-error.js";
 import { connectPulse } from "./connect-pulse.js";
 import { repairDamaged } from "./damaged-records.js";
 import { Expiry } from "./expiry/expiry.js";
+import { PassedTime } from "./expiry/passed-time.js";
 import { FlushParticipant } from "./flush/participant.js";
 import { FlushReminders } from "./flush/reminders.js";
 import { GroupKeys } from "./group-keys.js";
@@ -65,6 +66,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   readonly #input: PeerInput;
   readonly #repair: Repair;
   readonly #expiry: Expiry;
+  readonly #passed: PassedTime;
   readonly #record: IdentityRecord;
   readonly #losses: Losses;
   readonly #collection: Collection;
@@ -115,6 +117,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       account: parts.budget.account("expiry"),
       areCollected: () => this.#collection.takesExpired,
     });
+    this.#passed = new PassedTime({ context, store, turns, time: parts.time });
     this.#inspections = new Inspections(context, clock, identity);
     const [save, leave] = [this.#saveIdentity.bind(this), this.#leave.bind(this)];
     followMap({ parts, sessions: this.#sessions, isOver: () => this.#isOver(), save, leave });
@@ -403,10 +406,11 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       names: this.#parts.store.bulk,
       slots: this.#turns.slots,
       wallMs: this.now().wallMs,
-      records: { store: this.#parts.store, context: this.#context },
+      records: { store: this.#parts.store, context: this.#context, passed: this.#passed },
       hasAllVotes: mayVote && !lossOpen,
       isConfirmed: ready.length + 1 >= majorityOf(replicas),
       hasMutePeer: ready.some(({ version }) => version < RELAY_VERSION),
+      onRequest: () => this.#parts.budget.onRequest(),
       flushPhaseOf: (database) => this.flushes.phaseOf(database),
     });
   }

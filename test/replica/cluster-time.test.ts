@@ -195,3 +195,38 @@ it("of six nodes in groups does not follow two wrong clocks, early or late", () 
   pass();
   expect(off()).toEqual([0, 0]);
 });
+
+describe("a time that was promised to have passed (L10)", () => {
+  beforeEach(() => time.addPeers(["n1", "n2", "n3"]));
+
+  it("holds while the time is unknown or in doubt", () => {
+    time.holdFrom(START_MS);
+    expect(time.earliestMs()).toBe(START_MS);
+    hear("n2", -HOUR_MS);
+    expect(time.earliestMs()).toBe(START_MS);
+  });
+
+  it("holds when the own clock was set back, as soon as a right one is known", () => {
+    clock.offMs = -HOUR_MS;
+    time.holdFrom(START_MS);
+    expect(time.earliestMs()).toBe(0);
+    hear("n2", 0);
+    expect(time.earliestMs()).toBe(START_MS);
+  });
+
+  it("ends no new value early beside clocks that are a little behind", () => {
+    hear("n2", 0);
+    hear("n3", 0);
+    time.holdFrom(clock.trueMs + 300);
+    expect(off()).toEqual([300, 300]);
+  });
+
+  it("is given up if it came from clocks that were ahead", () => {
+    time.holdFrom(START_MS + HOUR_MS);
+    expect(time.earliestMs()).toBe(0);
+    hear("n2", 0);
+    hear("n3", 0);
+    expect(off()).toEqual([0, 0]);
+    expect(time.heldMs).toBe(0);
+  });
+});

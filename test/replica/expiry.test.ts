@@ -263,3 +263,22 @@ describe.each(ENGINES)("values whose records do not name their deadlines, on the
     for (const replica of [0, 1, 2]) expect(scanned(cluster, replica)).toEqual(forever.toSorted());
   });
 });
+
+it.each([
+  ["stays expired after a promise that its time has passed", true, null],
+  ["lives on without that promise", false, "v"],
+])("after a restart beside a wrong clock, a value %s (L10)", (_, isPromised, value) => {
+  onTestFinished(replaced(Expiry.prototype, "beat", () => () => undefined));
+  const [cluster, key] = [started(1), userKey("lease")];
+  cluster.run(500);
+  write(cluster, 0, key, setFor(cluster, 100));
+  cluster.run(1200);
+  const passedMs = Math.floor(wallMsAt(cluster.time.nowUs - 10_000) / 1000) * 1000;
+  if (isPromised) cluster.enterNode(0, (node) => node.groupNames(0)?.source.records?.passed.raise(passedMs));
+  cluster.run(10);
+  for (const replica of [0, 1, 2]) cluster.kill(replica);
+  for (const replica of [0, 1]) cluster.start(replica);
+  cluster.jumpWall(1, -3_600_000);
+  cluster.run(1000);
+  expect(textOf(read(cluster, 0, key))).toBe(value);
+});

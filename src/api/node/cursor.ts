@@ -1,8 +1,7 @@
 /** The cursor of a range: its direction, the bound at which it continues, and a checksum, as base64url. */
 import { hashKey } from "../../base/hash.js";
 import { rawKey } from "../../base/key.js";
-import type { NameSpan } from "../../replica/group-names.js";
-import { restOf } from "../../services/keys/ranges.js";
+import { type NameSpan, restOf } from "../../replica/group-names.js";
 import { invalid } from "./arguments.js";
 
 const HEAD_BYTES = 5;

@@ -6,13 +6,14 @@ import { PlogError } from "../../base/plog-error.js";
 import { runTask, type Task } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
-import type { NameSpan } from "../../replica/group-names.js";
+import { ALL_SLOTS, type NameSpan } from "../../replica/group-names.js";
 import { sleep } from "../../services/common/timers.js";
 import type { PrefixWatchHost } from "../../services/keys/prefix-watch.js";
 import {
   type KeyVersion,
   type PageQuery,
   type RangePage,
+  readExpiring,
   readRange,
   spanOfPrefix,
 } from "../../services/keys/ranges.js";
@@ -59,7 +60,9 @@ export class ManyKeys implements RangeSource {
   pages(prefix: string): Pages {
     const [span, filter] = [spanOfPrefix(userKey(prefix)), { database: 0, pattern: patternOfPrefix(prefix) }];
     return async (cursor) => {
-      const page = await this.#call(span, ({ clusterKeys }) => clusterKeys.page(filter, cursor, KEYS_PER_PAGE));
+      const page = await this.#call(span, ({ clusterKeys }) =>
+        clusterKeys.page(filter, cursor, KEYS_PER_PAGE, ALL_SLOTS, "skip"),
+      );
       for (const key of page.keys) this.#calls.host.shown.note(key, 0);
       return page;
     };
@@ -110,6 +113,10 @@ export class ManyKeys implements RangeSource {
           ({ commits }, answer) => commits.load(keys, "strong", answer),
           (first) => done(typeof first === "string" ? [DOWN] : first),
         ),
+      readExpiring: (keys, done) =>
+        void this.#run((services) => readExpiring(services, keys))
+          .catch(() => DOWN)
+          .then((first) => done("code" in first ? [DOWN] : first)),
       isOvertaken: () => isOvertaken,
       onBegun,
     };

@@ -2,9 +2,9 @@
 import { type Key, userKey } from "../../base/key.js";
 import { listingOf } from "../../kv/listing.js";
 import { queryOf, RANGE_NAMES, type RangeOptions } from "../../kv/range.js";
-import type { NameSpan } from "../../replica/group-names.js";
+import { type NameSpan, restOf } from "../../replica/group-names.js";
 import { MOST_NAMES } from "../../services/keys/questions.js";
-import { type KeyVersion, type PageQuery, type RangePage, restOf, spanOfPrefix } from "../../services/keys/ranges.js";
+import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.js";
 import { cursorOf, spanFrom } from "./cursor.js";
 import { nameOf } from "./keys.js";
 import type { Versioned } from "./versioned.js";

@@ -97,6 +97,7 @@ export class ClusterTime {
   /** Distance between the two bounds. */
   #doubtMs = Infinity;
   #isInDoubt = false;
+  #heldMs = 0;
 
   /** `report` gets a line for the log when a clock deviates, and when it is right again. */
   constructor(clock: Clock, self: string, report: (text: string) => void) {
@@ -175,15 +176,37 @@ export class ClusterTime {
     return ticks;
   }
 
-  /** Values with an expiry time up to this have expired. 0 while a majority of the clocks is unknown. */
+  /** Values with an expiry time up to this have expired. While a majority of the clocks is unknown, it is `heldMs`. */
   earliestMs(): number {
-    return Math.max(0, Math.round(this.#refresh() + this.#earliest.offsetMs));
+    const ticks = this.#refresh();
+    return Math.max(this.#heldAt(ticks), Math.round(ticks + this.#earliest.offsetMs));
   }
 
   /** The time from which new expiry times count. */
   latestMs(): number {
     const ticks = this.#refresh();
+    return Math.max(this.#heldAt(ticks), this.#latestAt(ticks));
+  }
+
+  #latestAt(ticks: number): number {
     return this.isKnown ? Math.round(ticks + this.#latest.offsetMs) : this.#clock.wallMs();
+  }
+
+  /** This time has passed. No bound falls below it again, unless most clocks are set back (L10). */
+  holdFrom(passedMs: number): void {
+    this.#heldMs = Math.max(this.#heldMs, passedMs);
+  }
+
+  /** The time of `holdFrom`, or 0 if it does not apply. */
+  get heldMs(): number {
+    return this.#heldAt(this.#refresh());
+  }
+
+  /** A time that lies ahead of the clocks came from wrong ones. It would let new values expire at once. */
+  #heldAt(ticks: number): number {
+    if (this.#heldMs === 0 || this.#heldMs <= this.#latestAt(ticks) + DEVIATION_MS) return this.#heldMs;
+    if (this.isKnown) this.#heldMs = 0;
+    return 0;
   }
 
   now(): Now {

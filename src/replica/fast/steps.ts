@@ -26,6 +26,7 @@ import {
 } from "../../paxos/context.js";
 import { Effects } from "../../paxos/effects.js";
 import { type Entry, isAbsent, isExpired, liveValueOf } from "../../paxos/entry.js";
+import { revivesValue } from "../../paxos/expiry.js";
 import { firstVoters } from "../../paxos/leader.js";
 import { mustAskAll } from "../../paxos/proposer.js";
 import { addVote, ALL, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
@@ -274,8 +275,9 @@ export class FastSteps {
     return flight.isUntouched() && ballot.replica === flight.leader && flight.leader !== this.context.self;
   }
 
-  /** An entry is accepted only directly above the chosen one (P4). */
+  /** An entry is accepted only directly above the chosen one (P4). The general path judges a late renewal (L10). */
   #isNext(flight: Flight, entry: Entry): boolean {
+    if (revivesValue(this.context, flight.chosen, entry)) return false;
     return entry.position === flight.position + 1 && entry.bytes.length <= this.#maxBytes && !isAbsent(entry);
   }
 

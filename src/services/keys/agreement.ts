@@ -69,6 +69,17 @@ export function joinRanges(groups: readonly (readonly MemberRange[])[], { revers
   return { keys, versions, rest, expiries: keys.map((key) => found.get(key)?.expiry ?? 0) };
 }
 
+/** `next` begins at the rest of `first`. Both come from `joinRanges`. */
+export function appendRange(first: MemberRange | null, next: MemberRange): MemberRange {
+  if (first === null) return next;
+  return {
+    keys: [...first.keys, ...next.keys],
+    versions: [...first.versions, ...next.versions],
+    expiries: [...(first.expiries ?? []), ...(next.expiries ?? [])],
+    rest: next.rest,
+  };
+}
+
 export interface JoinedTally {
   /** The keys in the intervals on which the members agree. */
   readonly count: number;

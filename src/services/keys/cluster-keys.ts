@@ -5,30 +5,35 @@
 import { z } from "zod";
 import { slotOfName } from "../../base/hash-slot.js";
 import { databaseOf, type Key } from "../../base/key.js";
-import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
+import { runTask, type Task, waitFor } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { SlotInterval } from "../../map/cluster-map.js";
-import { type DeadMarks, isProvenDead } from "../../replica/gate/dead-marks.js";
+import { type DeadMarks, EXPIRED, isDeadMark, isProvenDead, LIVE } from "../../replica/gate/dead-marks.js";
 import {
   ALL_SLOTS,
+  DOUBTFUL,
   hasSlot,
   type MemberPage,
   type MemberRange,
   type NameSpan,
   type MemberTally,
+  restOf,
   type Slots,
 } from "../../replica/group-names.js";
 import { type KeyFilter, partOfPage, type RankedPage, RANKS } from "../../values/key-lists.js";
-import { type JoinedPage, joinPages, joinRanges, joinTallies, partsOf } from "./agreement.js";
+import { appendRange, type JoinedPage, joinPages, joinRanges, joinTallies, partsOf } from "./agreement.js";
+import { AllMembers } from "./all-members.js";
 import { answerEarlierOrder, earlierOrderShape, type Estimate } from "./earlier-releases.js";
 import { findAbsent } from "./existing-keys.js";
-import { GroupPoll } from "./group-poll.js";
+import { type Poll, pollGroups } from "./group-poll.js";
 import {
   type Answer,
-  answerAsMember,
+  answerDurably,
   CLEARING,
+  type GroupPart,
   type KeysHost,
   MOST_NAMES,
+  NO_PAGE,
   type Question,
   questionShape,
 } from "./questions.js";
@@ -49,28 +54,43 @@ const COUNT_ROUNDS = 8;
 /** A random key is drawn from this many neighbours. */
 const RANDOM_AMONG = 16;
 const MOST_READ_KEYS = 8;
+/** A page ends after so many answers full of expired values, even if it has no key. */
+const MOST_PASSES = 16;
 
 const CLOSING: ListProblem = { code: "LOADING", message: "the node is closing" };
 const NO_MAP: ListProblem = { code: "LOADING", message: "this node does not know yet which nodes hold the keys" };
 
-type Wish = Omit<Question, "group" | "slots">;
+/** What a list does with many expired values. A read writes the tombstone of each (P25), and L10 needs none. */
+export type Expired = "read" | "skip";
+
+type Wish = Omit<Question, keyof GroupPart>;
+
+interface MarkedKey {
+  readonly key: Key;
+  readonly isDead: boolean;
+  readonly marks: readonly string[];
+}
 
 const requestShape = z.union([questionShape, earlierOrderShape]);
 
 export class ClusterKeys {
   readonly #host: KeysHost;
+  readonly #all: AllMembers;
   readonly #waitingWalks: (() => void)[] = [];
   #walks = 0;
   #isClosed = false;
 
   constructor(host: KeysHost) {
     this.#host = host;
+    this.#all = new AllMembers(host);
     host.calls.serveTask("keys", requestShape, (request) => this.#serve(request));
   }
 
   *#serve(request: z.infer<typeof requestShape>): Task<unknown> {
     const host = this.#host;
-    return "filter" in request ? answerAsMember(host, request) : yield* answerEarlierOrder(request, this, host.layout);
+    return "filter" in request
+      ? yield* answerDurably(host, request)
+      : yield* answerEarlierOrder(request, this, host.layout);
   }
 
   /** Lists in progress end with an error. */
@@ -84,7 +104,13 @@ export class ClusterKeys {
   }
 
   /** The matches among about `count` keys that have the fixed start of the pattern. */
-  *page(filter: KeyFilter, from: number, count: number, slots = ALL_SLOTS): Task<RankedPage | ListProblem> {
+  *page(
+    filter: KeyFilter,
+    from: number,
+    count: number,
+    slots = ALL_SLOTS,
+    expired: Expired = "read",
+  ): Task<RankedPage | ListProblem> {
     const page = { keys: [] as Key[], ranks: [] as number[], next: from };
     for (let [left, bytes] = [count, 0]; left >= 1 && page.next < RANKS && bytes < PAGE_BYTES; ) {
       const joined = yield* this.#askForNames(filter, page.next, left, slots);
@@ -93,6 +119,7 @@ export class ClusterKeys {
       const absent = yield* this.absentAmong(
         keys.filter((key) => joined.doubtful.has(key)),
         filter,
+        expired,
       );
       if ("code" in absent) return absent;
       for (const [at, key] of keys.entries()) {
@@ -202,8 +229,12 @@ export class ClusterKeys {
     return [...found][Math.floor(random() * found.size)] ?? null;
   }
 
-  *absentAmong(keys: readonly Key[], filter: KeyFilter): Task<ReadonlySet<Key> | ListProblem> {
-    const dead = yield* this.deadAmong(keys, filter);
+  *absentAmong(
+    keys: readonly Key[],
+    filter: KeyFilter,
+    expired: Expired = "read",
+  ): Task<ReadonlySet<Key> | ListProblem> {
+    const dead = yield* this.deadAmong(keys, filter, expired);
     const unread = keys.filter((key) => !dead.has(key));
     if (unread.length === 0) return dead;
     const absent = yield* waitFor<ReadonlySet<Key> | ListProblem>((done) =>
@@ -212,25 +243,53 @@ export class ClusterKeys {
     return "code" in absent ? absent : new Set([...dead, ...absent]);
   }
 
-  /** Some of the keys that are absent: those for which the records of a majority prove it. It reads none of them (L9). */
-  *deadAmong(keys: readonly Key[], { database }: KeyFilter): Task<ReadonlySet<Key>> {
-    const isMarks = (answer: Answer | Estimate): answer is DeadMarks => "marks" in answer;
+  /** Some of the keys that are absent: those for which the records of the members prove it. It reads none of them (L9, L10). */
+  *deadAmong(keys: readonly Key[], { database }: KeyFilter, expired: Expired): Task<ReadonlySet<Key>> {
     const dead = new Set<Key>();
     if (keys.length <= this.mostToRead() || this.#problem() !== null) return dead;
-    // The last rank costs a member of an earlier release nothing.
-    const wish = { filter: { database }, page: { from: RANKS - 1, limit: 1 } };
-    const questions = this.#byGroup(ALL_SLOTS).flatMap((part) => {
-      const own = keys.filter((key) => databaseOf(key) === database && hasSlot(part.slots, slotOfName(key)));
+    const parts = this.#byGroup(ALL_SLOTS);
+    const marked = (yield* this.#markAll(this.#poll.bind(this), parts, keys, { filter: { database } })) ?? [];
+    for (const { key, isDead } of marked) if (isDead) dead.add(key);
+    const mayCount = expired === "skip" ? (mark: string) => mark !== LIVE : isDeadMark;
+    const open = marked.filter(({ isDead, marks }) => !isDead && marks.some(mayCount));
+    if (open.length <= this.mostToRead()) return dead;
+    // For a tombstone, the answer of its leader may be all that is missing.
+    const hasExpired = expired === "skip" && open.some(({ marks }) => marks.includes(EXPIRED));
+    const passedMs = hasExpired ? yield* this.#all.promiseTime(parts, database) : 0;
+    const wish = { filter: { database }, passedMs };
+    const openKeys = open.map(({ key }) => key);
+    const again = (yield* this.#markAll(this.#all.poll.bind(this.#all), parts, openKeys, wish)) ?? [];
+    for (const { key, isDead } of again) if (isDead) dead.add(key);
+    return dead;
+  }
+
+  /** What the members say about each key. Null: too few have answered. */
+  *#markAll(
+    poll: Poll,
+    parts: readonly GroupPart[],
+    keys: readonly Key[],
+    wish: Pick<Wish, "filter" | "passedMs">,
+  ): Task<readonly MarkedKey[] | null> {
+    const isMarks = (answer: Answer | Estimate): answer is DeadMarks => "marks" in answer;
+    const questions = parts.flatMap((part) => {
+      const own = keys.filter(
+        (key) => databaseOf(key) === wish.filter.database && hasSlot(part.slots, slotOfName(key)),
+      );
       return Array.from({ length: Math.ceil(own.length / MOST_NAMES) }, (_, at) => {
         const named = { keys: own.slice(at * MOST_NAMES, (at + 1) * MOST_NAMES) };
-        return { ...part, ...wish, named };
+        return { ...part, ...wish, page: NO_PAGE, named };
       });
     });
-    const answers = yield* this.#poll(questions, isMarks);
-    if ("code" in answers) return dead;
-    for (const [number, { named }] of questions.entries())
-      for (const [at, key] of named.keys.entries()) if (this.isDead(answers[number] ?? [], at)) dead.add(key);
-    return dead;
+    const answers = yield* poll(questions, isMarks);
+    if ("code" in answers) return null;
+    return questions.flatMap(({ named }, number) => {
+      const members = answers[number] ?? [];
+      return named.keys.map((key, at) => ({
+        key,
+        isDead: this.isDead(members, at),
+        marks: members.map(({ marks }) => marks[at] ?? LIVE),
+      }));
+    });
   }
 
   /** So few keys are read at once. A read also decides its key, so that later lists are not in doubt about it. */
@@ -238,22 +297,36 @@ export class ClusterKeys {
     return MOST_READ_KEYS;
   }
 
-  isDead(majority: readonly DeadMarks[], at: number): boolean {
-    return isProvenDead(majority, at);
+  isDead(members: readonly DeadMarks[], at: number): boolean {
+    return isProvenDead(members, at);
   }
 
   /** About the first `count` keys of a span that may exist. Of the filter, only `database` and `type` count. ranges.ts reads them. */
   *namesIn(span: NameSpan, filter: KeyFilter, count: number): Task<MemberRange | ListProblem> {
-    const isRange = (answer: Answer | Estimate): answer is MemberRange =>
-      "rest" in answer && (answer.rest === null || (span.low < answer.rest && answer.rest < span.high));
-    // The last rank costs a member of an earlier release nothing.
-    const wanted = (share: number): Wish => ({
-      filter,
-      span,
-      page: { from: RANKS - 1, limit: Math.min(count, share) },
-    });
-    const answers = yield* this.#askAll(wanted, isRange, count, ALL_SLOTS);
-    return "code" in answers ? answers : (this.#problem() ?? joinRanges(answers, span));
+    const answers = yield* this.#askAll(rangeWish(span, filter, count), isRangeIn(span), count, ALL_SLOTS);
+    if ("code" in answers) return answers;
+    const listed = joinRanges(answers, span);
+    const hasExpired = countExpired(listed, this.#host.service.now().wallMs) > this.mostToRead();
+    const further = hasExpired ? yield* this.#namesBehindExpired(span, filter, count) : null;
+    return this.#problem() ?? further ?? listed;
+  }
+
+  /** Like `namesIn`, but all members pass their expired values (L10). Null: one of them cannot. */
+  *#namesBehindExpired(span: NameSpan, filter: KeyFilter, count: number): Task<MemberRange | null> {
+    const parts = this.#byGroup(ALL_SLOTS);
+    const passedMs = yield* this.#all.promiseTime(parts, filter.database);
+    let found: MemberRange | null = null;
+    for (let step = 0, rest = span; passedMs > 0 && step < MOST_PASSES; step++) {
+      const wish = rangeWish(rest, filter, count)(shareOf(count, parts));
+      const questions = parts.map((part) => ({ ...part, ...wish, passedMs }));
+      const answers = yield* this.#all.poll(questions, isRangeIn(rest));
+      if ("code" in answers) break;
+      found = appendRange(found, joinRanges(answers, rest));
+      const sure = found.versions.filter((version) => version !== DOUBTFUL).length;
+      if (found.rest === null || sure >= count || found.keys.length >= MOST_NAMES) break;
+      rest = restOf(span, found.rest);
+    }
+    return found;
   }
 
   *#askForNames(filter: KeyFilter, from: number, count: number, slots: Slots): Task<JoinedPage | ListProblem> {
@@ -274,7 +347,7 @@ export class ClusterKeys {
       const problem = this.#problem();
       if (problem !== null) return problem;
       const parts = this.#byGroup(slots);
-      const wish = wishFor(Math.min(MOST_NAMES, Math.ceil(count / parts.length) + SPARE_NAMES));
+      const wish = wishFor(shareOf(count, parts));
       const questions = parts.map((part) => ({ ...part, ...wish }));
       const answers = yield* this.#poll(questions, isWanted, clock.tick() - sinceTick);
       if (!("code" in answers)) return answers;
@@ -295,16 +368,10 @@ export class ClusterKeys {
   ): Task<readonly (readonly Wanted[])[] | ListProblem> {
     const leftMs = Math.max(this.#host.requestMs - waitedMs, RETRY_MS);
     const silenceMs = Math.min(SILENCE_MS + 2 * waitedMs, leftMs);
-    const polls = questions.map((question) => new GroupPoll(this.#host, question, isWanted));
-    const answers: (readonly Wanted[])[] = [];
-    for (const result of yield* waitForAll(polls.map((poll) => poll.begin.bind(poll, silenceMs)))) {
-      if ("code" in result) return result;
-      answers.push(result);
-    }
-    return answers;
+    return yield* pollGroups(this.#host, questions, isWanted, silenceMs);
   }
 
-  #byGroup(wanted: Slots): readonly Pick<Question, "group" | "slots">[] {
+  #byGroup(wanted: Slots): readonly GroupPart[] {
     const byGroup = new Map<number, SlotInterval[]>();
     for (const range of this.#host.layout.ranges) {
       for (const { first, last } of wanted) {
@@ -315,4 +382,22 @@ export class ClusterKeys {
     }
     return [...byGroup].map(([group, slots]) => ({ group, slots }));
   }
+}
+
+function rangeWish(span: NameSpan, filter: KeyFilter, count: number): (share: number) => Wish {
+  return (share) => ({ filter, span, page: { ...NO_PAGE, limit: Math.min(count, share) } });
+}
+
+function isRangeIn({ low, high }: NameSpan): (answer: Answer | Estimate) => answer is MemberRange {
+  return (answer): answer is MemberRange =>
+    "rest" in answer && (answer.rest === null || (low < answer.rest && answer.rest < high));
+}
+
+function shareOf(count: number, parts: readonly GroupPart[]): number {
+  return Math.min(MOST_NAMES, Math.ceil(count / parts.length) + SPARE_NAMES);
+}
+
+/** The keys whose second of expiry has ended. */
+function countExpired({ expiries = [] }: MemberRange, wallMs: number): number {
+  return expiries.filter((second) => second > 0 && (second + 1) * 1000 <= wallMs).length;
 }

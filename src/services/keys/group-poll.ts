@@ -1,9 +1,10 @@
-/** Asks a majority of a group one question. Each member is asked at most once, and only if it is needed. */
+/** Asks a majority of a group one question, or all its members. Each member is asked at most once, and only if it is needed. */
+import { runTask, type Task, waitForAll } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { decodeMessage, encodeMessage } from "../common/node-message.js";
 import { earlierOrder, type Estimate, readEarlierAnswer } from "./earlier-releases.js";
-import { type Answer, answerAsMember, answerShape, type KeysHost, type Question } from "./questions.js";
+import { type Answer, answerAsMember, answerDurably, answerShape, type KeysHost, type Question } from "./questions.js";
 
 /** Without a majority of answers after this time, all other members are asked too. */
 const HEDGE_MS = 30;
@@ -11,6 +12,27 @@ const NO_RANGES: ListProblem = {
   code: "LOADING",
   message: "ranges of keys need plogdb 0.8.0 or later at a majority of each group",
 };
+
+/** Returns the answers to each question, or the first problem. */
+export type Poll = <Wanted extends Answer>(
+  questions: readonly Question[],
+  isWanted: (answer: Answer | Estimate) => answer is Wanted,
+) => Task<readonly (readonly Wanted[])[] | ListProblem>;
+
+export function* pollGroups<Wanted extends Answer | Estimate>(
+  host: KeysHost,
+  questions: readonly Question[],
+  isWanted: (answer: Answer | Estimate) => answer is Wanted,
+  silenceMs: number,
+): Task<readonly (readonly Wanted[])[] | ListProblem> {
+  const polls = questions.map((question) => new GroupPoll(host, question, isWanted));
+  const answers: (readonly Wanted[])[] = [];
+  for (const result of yield* waitForAll(polls.map((poll) => poll.begin.bind(poll, silenceMs)))) {
+    if ("code" in result) return result;
+    answers.push(result);
+  }
+  return answers;
+}
 
 export class GroupPoll<Wanted extends Answer | Estimate> {
   readonly #host: KeysHost;
@@ -35,13 +57,20 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
     this.#question = question;
     this.#isWanted = isWanted;
     this.#unasked = members.toSorted((a, b) => costOf(a) - costOf(b));
-    this.#needed = service.groupNames(question.group)?.source.hasMutePeer === true ? 1 : this.quorumOf(members.length);
+    const hasMutePeer = service.groupNames(question.group)?.source.hasMutePeer === true;
+    if (question.promiseMs !== undefined || question.passedMs !== undefined) this.#needed = this.allOf(members.length);
+    else this.#needed = hasMutePeer ? 1 : this.quorumOf(members.length);
     const message = `no majority of ${members.join(", ")} answers, which hold a part of the keys`;
     this.#problem = { code: "NOQUORUM", message };
   }
 
   quorumOf(members: number): number {
     return majorityOf(members);
+  }
+
+  /** Any member can hold a renewal that the others lack (L10). */
+  allOf(members: number): number {
+    return Math.max(1, members);
   }
 
   /** A member is not waited for after `silenceMs`. `done` may be called at once. */
@@ -67,6 +96,10 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
   #ask(member: string): void {
     const [{ calls, layout, nodeId }, question] = [this.#host, this.#question];
     this.#open++;
+    if (member === nodeId && question.promiseMs !== undefined) {
+      runTask(this.#host.clock, answerDurably(this.#host, question), (answer) => this.#take(answer));
+      return;
+    }
     if (member === nodeId) {
       // The others work meanwhile.
       this.#isOwnDue = true;

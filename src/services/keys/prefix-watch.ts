@@ -12,7 +12,7 @@ import { shownKind } from "../../values/content.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { ExpiringKeys } from "../common/expiring-keys.js";
 import { MOST_NAMES } from "./questions.js";
-import { type KeyVersion, type PageQuery, problemAt, type RangePage, spanOfPrefix } from "./ranges.js";
+import { type KeyVersion, type PageQuery, problemAt, PROVEN_ABSENT, type RangePage, spanOfPrefix } from "./ranges.js";
 
 /** More reported keys than this, or more bytes of their names, do not wait for the caller. */
 const [MAX_UNREAD_KEYS, MAX_UNREAD_BYTES] = [100_000, 16 << 20];
@@ -25,6 +25,10 @@ const UNSURE = -Infinity;
 /** Noted for a key of which the caller has only the name. It may hold no string. */
 const NAMED = Infinity;
 const READ_KEYS = 512;
+/** After a read whose keys mostly needed no tombstone. So the keys of a mass expiry take few round trips. */
+const READ_DEAD_KEYS = 4096;
+/** With fewer suspects, their tombstones cost less than the questions that would save them (L10). */
+const MANY_SUSPECTS = 32;
 /** Before a further attempt, and before a listing, because gaps come in groups. */
 const PAUSE_MS = 100;
 const PASSING: readonly string[] = ["NOQUORUM", "BUSY", "LOADING", "ELSEWHERE"];
@@ -48,6 +52,8 @@ export interface PrefixWatchHost {
   list(query: PageQuery, done: (page: RangePage | ListProblem) => void): void;
   /** Strong reads of the first keys, at least one. */
   read(keys: readonly Key[], done: (first: readonly Loaded[]) => void): void;
+  /** The same for keys of which many may have expired. Default: `read`. */
+  readExpiring?(keys: readonly Key[], done: (first: readonly Loaded[]) => void): void;
   /** True if the caller has listed keys without waiting for `onBegun`. */
   isOvertaken?(): boolean;
   /** Called at least once. From now on, what a listing finds is not taken for the state at the start. */
@@ -74,6 +80,7 @@ export class PrefixWatch {
   readonly #suspects = new Set<Key>();
   /** The keys of the read under way, and whether they were reported. */
   #reading: ReadonlyMap<Key, boolean> | null = null;
+  #readKeys = READ_KEYS;
   #taker: ((states: readonly KeyVersion[]) => void) | null = null;
   /** What is still to be compared. */
   #unlisted: NameSpan[];
@@ -300,7 +307,7 @@ export class PrefixWatch {
     const suspected = new Set<Key>();
     // In turn, because a read can end after its first keys.
     const sources = [this.#suspects.values(), this.#reported.values()];
-    while (reading.size < READ_KEYS && this.#suspects.size + this.#reported.size > 0) {
+    while (reading.size < this.#readKeys && this.#suspects.size + this.#reported.size > 0) {
       for (const source of sources) {
         const key = source.next().value;
         if (key === undefined) continue;
@@ -311,9 +318,13 @@ export class PrefixWatch {
     }
     if (reading.size === 0) return;
     this.#reading = reading;
-    this.#host.read([...reading.keys()], (first) => {
+    const done = (first: readonly Loaded[]): void => {
       if (!this.#isClosed) this.#onRead(reading, suspected, first);
-    });
+    };
+    const keys = [...reading.keys()];
+    const mayHaveExpired = [...suspected].filter((key) => this.#expiring !== null && this.#known?.has(key) === true);
+    if (mayHaveExpired.length >= MANY_SUSPECTS && this.#host.readExpiring) this.#host.readExpiring(keys, done);
+    else this.#host.read(keys, done);
   }
 
   #onRead(reading: ReadonlyMap<Key, boolean>, suspected: ReadonlySet<Key>, first: readonly Loaded[]): void {
@@ -336,6 +347,8 @@ export class PrefixWatch {
       if (reading.get(key) === true) this.#report(key);
       if (suspected.has(key)) this.#suspects.add(key); // also if it was reported, because `onReady` waits for it
     }
+    const unread = first.filter((one) => one === PROVEN_ABSENT);
+    this.#readKeys = unread.length >= READ_KEYS / 2 ? READ_DEAD_KEYS : READ_KEYS;
     if (refused.length > 0) this.#afterPause(() => (this.#reading = null));
     else this.#reading = null;
     this.#schedule();

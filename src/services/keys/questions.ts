@@ -3,6 +3,7 @@ import { z } from "zod";
 import type { Clock } from "../../base/clock.js";
 import { SLOTS } from "../../base/hash-slot.js";
 import { DATABASES } from "../../base/key.js";
+import type { Task } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { KnownMap } from "../../node/index.js";
 import type { DeadMarks } from "../../replica/gate/dead-marks.js";
@@ -16,6 +17,9 @@ import { keyShape } from "../common/node-message.js";
 
 /** A member examines at most this many names for one answer, so that its clients wait only a millisecond or two. */
 export const MOST_NAMES = 1024;
+
+/** A member waits this long for its clock and its disk, before it answers with an earlier promise. */
+const PROMISE_MS = 500;
 
 /** The deletion takes longer for a larger database, so lists wait without a time limit (E6). */
 export const CLEARING: ListProblem = {
@@ -56,10 +60,23 @@ export const questionShape = z.object({
   span: z.object({ low: boundShape, high: boundShape, reverse: z.boolean() }).optional(),
   /** The member says which of these keys are dead, and `page` has no meaning. Releases before 0.9.0 ignore this field. */
   named: z.object({ keys: z.array(keyShape).max(MOST_NAMES) }).optional(),
+  /** The member promises that this time has passed (L10), and `page` has no meaning. Releases before 0.9.0 ignore this field. */
+  promiseMs: countShape.optional(),
+  /** All members must answer, and have promised this time. For `span` and `named`, values that have expired by then are dead. */
+  passedMs: countShape.optional(),
 });
 export type Question = z.infer<typeof questionShape>;
+export type GroupPart = Pick<Question, "group" | "slots">;
 
-export type Answer = MemberPage | MemberRange | MemberTally | DeadMarks | ListProblem;
+/** For a question that a member of an earlier release takes for a list. The last rank costs it nothing. */
+export const NO_PAGE = { from: RANKS - 1, limit: 1 } as const;
+
+export interface TimePromise {
+  /** Below the time of the question if the member could not promise that. */
+  readonly promisedMs: number;
+}
+
+export type Answer = MemberPage | MemberRange | MemberTally | DeadMarks | TimePromise | ListProblem;
 
 export const answerShape: z.ZodType<Answer> = z.union([
   z.object({
@@ -68,7 +85,8 @@ export const answerShape: z.ZodType<Answer> = z.union([
     rest: boundShape.nullable(),
     expiries: numbersShape.optional(),
   }),
-  z.object({ positions: numbersShape, marks: z.array(z.string()) }),
+  z.object({ replica: countShape, positions: numbersShape, marks: z.array(z.string()) }),
+  z.object({ promisedMs: countShape }),
   z.object({
     ranks: numbersShape,
     keys: z.array(keyShape),
@@ -80,9 +98,20 @@ export const answerShape: z.ZodType<Answer> = z.union([
   z.object({ code: z.enum(["ERR", "LOADING", "NOQUORUM", "BUSY"]), message: z.string() }),
 ]);
 
+/** Like `answerAsMember`, but waits until a promise is durable. */
+export function* answerDurably(host: KeysHost, question: Question): Task<Answer> {
+  const { clock } = host;
+  for (const untilTick = clock.tick() + PROMISE_MS; ; ) {
+    const answer = answerAsMember(host, question);
+    const isEarly = "promisedMs" in answer && answer.promisedMs < (question.promiseMs ?? 0);
+    if (!isEarly || clock.tick() >= untilTick) return answer;
+    yield (resume) => clock.after(1, resume);
+  }
+}
+
 /** Answers as a member of the group. After any problem but ERR, another member or a later question may succeed. */
 export function answerAsMember({ service, nodeId }: KeysHost, question: Question): Answer {
-  const { group, slots, filter, page, span, named } = question;
+  const { group, slots, filter, page, span, named, promiseMs, passedMs = 0 } = question;
   const names = service.groupNames(group);
   if (names?.source.hasAllVotes !== true) {
     return { code: "LOADING", message: `the list could be incomplete, because ${nodeId} does not have all data yet` };
@@ -94,10 +123,17 @@ export function answerAsMember({ service, nodeId }: KeysHost, question: Question
   const phase = names.source.flushPhaseOf?.(filter.database) ?? "open";
   if (phase === "clearing") return CLEARING;
   if (phase === "frozen") return { code: "BUSY", message: "a flush is not decided yet, try again later" };
+  if (span !== undefined || named !== undefined) names.source.onRequest?.();
+  const passed = names.source.records?.passed;
+  if (promiseMs !== undefined) {
+    if (passed?.raise(promiseMs) === true) return { promisedMs: passed.ms };
+    return { code: "BUSY", message: `${nodeId} has no space for a promise` };
+  }
+  if (passedMs > (passed?.ms ?? 0)) return { code: "LOADING", message: `${nodeId} has not promised that time` };
   if (named !== undefined)
-    return names.deadMarks(named.keys) ?? { code: "LOADING", message: `${nodeId} cannot judge its records` };
+    return names.deadMarks(named.keys, passedMs) ?? { code: "LOADING", message: `${nodeId} cannot judge its records` };
   if (span !== undefined) {
-    const range = names.range(filter, slots, span, page?.limit ?? 1);
+    const range = names.range(filter, slots, span, page?.limit ?? 1, passedMs);
     return range ?? { code: "LOADING", message: `${nodeId} has not put its keys in order yet` };
   }
   try {

@@ -3,7 +3,7 @@ import { clientBytes, databaseOf, type Key, rawKey } from "../../base/key.js";
 import { type Task, waitFor } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { Commits, Loaded } from "../../executor/transactions/commits.js";
-import { DOUBTFUL, type MemberRange, type NameSpan } from "../../replica/group-names.js";
+import { DOUBTFUL, type MemberRange, type NameSpan, restOf } from "../../replica/group-names.js";
 import { endOfPrefix } from "../../storage/native/ordered-pages.js";
 import type { Content } from "../../values/content.js";
 import { hasType } from "../../values/key-lists.js";
@@ -44,11 +44,6 @@ export function spanOfPrefix(prefix: Key): NameSpan {
   return { low: prefix, high: endOfPrefix(prefix) ?? "", reverse: false }; // the byte of a database is not the highest
 }
 
-/** The part of a span behind a bound, as StoredRange names it. */
-export function restOf(span: NameSpan, bound: string): NameSpan {
-  return span.reverse ? { ...span, high: bound } : { ...span, low: bound };
-}
-
 /** The span must not be empty. */
 export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery): Task<RangePage | ListProblem> {
   const { span, wants } = query;
@@ -56,18 +51,19 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
   const listed = yield* clusterKeys.namesIn(span, filter, query.limit);
   if ("code" in listed) return listed;
   const doubtful = listed.keys.filter((_, at) => listed.versions[at] === DOUBTFUL);
-  const dead = yield* clusterKeys.deadAmong(doubtful, filter);
+  const dead = yield* clusterKeys.deadAmong(doubtful, filter, "skip");
   const names = without(listed, dead);
-  const limit = dead.size === 0 ? query.limit : Math.min(query.limit, reachOf(names, query.needed));
+  const reach = reachOf(names, Math.min(query.limit, query.needed ?? Infinity));
   const leastKnown = { names: 0, versions: 1, values: Infinity }[wants];
   const versionAt = (at: number): number => names.versions[at] ?? DOUBTFUL;
-  const unread = names.keys.filter((_, at) => at < limit && versionAt(at) < leastKnown);
+  const unread = names.keys.filter((_, at) => at < reach && versionAt(at) < leastKnown);
   const [entries, loaded]: [KeyVersion[], Loaded[]] = [[], []];
   const endBefore = (key: Key): RangePage => ({ entries, rest: restOf(span, span.reverse ? `${key}\0` : key) });
   let [taken, bytes] = [0, 0];
   for (const [at, key] of names.keys.entries()) {
     const needsRead = key === unread[taken];
-    if (at === limit || (needsRead && taken === loaded.length && bytes >= PAGE_BYTES)) return endBefore(key);
+    if (at === reach || entries.length === query.limit) return endBefore(key);
+    if (needsRead && taken === loaded.length && bytes >= PAGE_BYTES) return endBefore(key);
     if (needsRead && taken === loaded.length)
       loaded.push(...(yield* waitFor<readonly Loaded[]>((done) => commits.load(unread.slice(taken), "strong", done))));
     const state = needsRead ? loaded[taken++] : undefined;
@@ -89,7 +85,7 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
 }
 
 /** The number of first keys that surely hold `needed` entries. Doubtful keys do not count, so expired ones are read together. */
-function reachOf({ versions }: MemberRange, needed = Infinity): number {
+function reachOf({ versions }: MemberRange, needed: number): number {
   let sure = 0;
   for (const [at, version] of versions.entries()) if (version !== DOUBTFUL && ++sure >= needed) return at + 1;
   return Infinity;
@@ -101,6 +97,25 @@ function without(range: MemberRange, dead: ReadonlySet<Key>): MemberRange {
   const kept = keys.map((key) => !dead.has(key));
   const isKept = (_: unknown, at: number): boolean => kept[at] === true;
   return { keys: keys.filter(isKept), versions: versions.filter(isKept), expiries: expiries?.filter(isKept), rest };
+}
+
+/** The state of a key that was not read, because the records of the members prove its absence. */
+export const PROVEN_ABSENT: Loaded = { status: "ok", isStrong: true, content: null, stamp: 0, position: 0 };
+
+/** Strong reads of the first keys, at least one. Those that have expired together need no tombstones (L10). */
+export function* readExpiring({ clusterKeys, commits }: RangeHost, keys: readonly Key[]): Task<readonly Loaded[]> {
+  const dead = yield* clusterKeys.deadAmong(keys, { database: databaseOf(keys[0] ?? rawKey("")) }, "skip");
+  const unread = keys.filter((key) => !dead.has(key));
+  const loaded =
+    unread.length === 0 ? [] : yield* waitFor<readonly Loaded[]>((done) => commits.load(unread, "strong", done));
+  const states: Loaded[] = [];
+  let taken = 0;
+  for (const key of keys) {
+    const state = dead.has(key) ? PROVEN_ABSENT : loaded[taken++];
+    if (state === undefined) break;
+    states.push(state);
+  }
+  return states;
 }
 
 export function problemAt(key: Key, { code, message }: ListProblem): ListProblem {

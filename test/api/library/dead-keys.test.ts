@@ -3,7 +3,6 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { type PlogNode, simulate } from "../../../src/api/simulation.js";
 import { Node } from "../../../src/node/node.js";
 import { type DeadMarks, isProvenDead } from "../../../src/replica/gate/dead-marks.js";
-import { Expiry } from "../../../src/replica/expiry/expiry.js";
 import { fill } from "../real-nodes.js";
 
 const DEAD = 400;
@@ -30,34 +29,19 @@ it("passes the keys that were deleted before a crash of all nodes", async () => 
   });
 });
 
-it.each<[string, (node: PlogNode) => Promise<unknown>, unknown]>([
-  ["range", (node) => node.range({ prefix: "job/" }).toArray(), []],
-  ["keys", (node) => node.keys({ prefix: "job/" }).toArray(), []],
-  ["deletePrefix", (node) => node.deletePrefix("job/"), 0],
-])("ends each expired value that %s leaves out, so that no late renewal brings it back", async (_, call, result) => {
-  const removal = vi.spyOn(Expiry.prototype, "beat").mockReturnValue();
-  onTestFinished(() => removal.mockRestore());
-  await simulate({ faults: [] }, async (sim) => {
-    const node = sim.nodes[0] as PlogNode;
-    const keys = deadKeys.slice(0, 20);
-    const positions = (): Promise<number[]> =>
-      Promise.all(keys.map(async (key) => Math.max(...(await node.inspect(key)).map((one) => one.chosenIndex))));
-    await Promise.all(keys.map((key) => node.set(key, "", { ttlMs: 100 })));
-    await sim.sleep(1500);
-    const before = await positions();
-    expect(await call(node)).toEqual(result);
-    expect(await positions()).toEqual(before.map((position) => position + 1));
-  });
-});
-
 it.each<[string, [number, string], [number, string], boolean]>([
   ["a chosen tombstone above a value", [2, "chosen"], [1, ""], true],
-  ["a tombstone that both have accepted at one ballot", [2, "0 1 1"], [2, "0 1 1"], true],
-  ["a tombstone at two ballots", [2, "0 1 1"], [2, "1 2 1"], false],
-  ["a tombstone that only one has accepted", [2, "0 1 1"], [0, "chosen"], false],
+  ["a tombstone that both have accepted at one ballot", [2, "fast 1 1"], [2, "fast 1 1"], true],
+  ["a tombstone at a fast ballot without its leader", [2, "fast 2 1"], [2, "fast 2 1"], false],
+  ["a tombstone at an ordinary ballot of the third replica", [2, "1 2 1"], [2, "1 2 1"], true],
+  ["a value that has expired after the promised time", [2, "expired"], [2, "expired"], false],
+  ["a tombstone at two ballots", [2, "fast 1 1"], [2, "1 2 1"], false],
+  ["a tombstone that only one has accepted", [2, "fast 1 1"], [0, "chosen"], false],
   ["a value above a chosen tombstone", [2, "chosen"], [3, ""], false],
   ["a member without a vote", [2, "chosen"], [-1, ""], false],
 ])("judges %s", (_, one, other, isDead) => {
-  const answers = [one, other].map(([position, mark]): DeadMarks => ({ positions: [position], marks: [mark] }));
+  const answers = [one, other].map(
+    ([position, mark], replica): DeadMarks => ({ replica, positions: [position], marks: [mark] }),
+  );
   expect(isProvenDead(answers, 0)).toBe(isDead);
 });

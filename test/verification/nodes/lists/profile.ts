@@ -1,5 +1,6 @@
 /** The profiles "lists" and "ranges" of `npm run sim`, and mutants that each break one rule of docs/internals/lists.md. */
 import { RunLists } from "../../../../src/executor/lists/run-lists.js";
+import { isDeadMark } from "../../../../src/replica/gate/dead-marks.js";
 import { GroupNames } from "../../../../src/replica/group-names.js";
 import { ClusterKeys } from "../../../../src/services/keys/cluster-keys.js";
 import { GroupPoll } from "../../../../src/services/keys/group-poll.js";
@@ -94,7 +95,9 @@ const RANGE_MUTANTS: readonly NodesMutant[] = [
     name: "undecided-tombstones-count",
     rule: "L9",
     plan: BUSY,
-    apply: around(ClusterKeys, "isDead", (_isDead, [majority, at]) => majority.some(({ marks }) => marks[at] !== "")),
+    apply: around(ClusterKeys, "isDead", (_isDead, [majority, at]) =>
+      majority.some(({ marks }) => isDeadMark(marks[at] ?? "")),
+    ),
   },
   { name: "watch-ignores-gaps", rule: "L8", plan: CUT, apply: around(PrefixWatch, "onGap", () => undefined) },
   { name: "watch-keeps-deleted-keys", rule: "L8", plan: CUT, apply: around(PrefixWatch, "missingIn", () => []) },
