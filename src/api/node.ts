@@ -38,6 +38,7 @@ import {
   nodeNamesOf,
   pathOf,
   prefixOf,
+  refuseOptions,
   type SetOptions,
   setOptionsOf,
   signalOf,
@@ -287,7 +288,9 @@ export class PlogNode {
    * await node.deletePrefix("tenant/7/"); // => 1
    * ```
    */
-  async deletePrefix(prefix: Bytes): Promise<number> {
+  deletePrefix(prefix: Bytes): Promise<number>;
+  async deletePrefix(prefix: Bytes, ...surplus: readonly unknown[]): Promise<number> {
+    refuseOptions("deletePrefix", surplus);
     if (prefixOf(prefix) === "") throw invalid("deletePrefix needs a prefix, because an empty one means all keys");
     return deleteAll(this.#many.pages(prefixOf(prefix)), (key) => this.delete(key));
   }
@@ -834,7 +837,7 @@ warnOfSurplusOptions(PlogNode.prototype, {
   range: 1,
   view: 1,
   batch: 2,
-  deletePrefix: 1,
+  deletePrefix: 2,
   lock: 2,
   tryLock: 2,
   election: 1,

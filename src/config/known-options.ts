@@ -73,9 +73,11 @@ function isPartOf(known: string, name: string): boolean {
 
 /** What other libraries, and other calls of this one, call the bounds of a range. */
 const BOUND_NAMES =
-  /^(start|end|begin|stop|from|to|after|before|min|max|since|until|gte?|lte?|prefix|match|pattern)(At|After|Before|Key|sWith)?$/;
+  /^(start|end|begin|stop|from|to|after|before|above|below|lower|upper|min|max|since|until|gte?|lte?|prefix|match|pattern)(At|After|Before|Bound|Key|sWith)?$/;
 /** Their misspellings are recognized. Shorter names are close to too many words. */
 const NARROWING = ["prefix", "limit", "cursor"];
+/** As in the options of ioredis and Keyv. */
+const LIKE_PREFIX = /^(.+Prefix|namespace)$/;
 const LIKE_FROM = /^(form|frm|fom|from.+)$/;
 
 /**
@@ -93,7 +95,8 @@ export function checkBounds<T>(
   const names = Object.keys(known);
   for (const [name, value] of typeof options === "object" && options !== null ? Object.entries(options) : []) {
     if (names.includes(name) || !isData(value) || value === argument) continue;
-    const meant = meantBy(name, names);
+    const lacksPrefix = names.includes("prefix") && Reflect.get(options as object, "prefix") === undefined;
+    const meant = lacksPrefix && LIKE_PREFIX.test(name) ? "prefix" : meantBy(name, names);
     const isBounded = bounds.length === 0 || bounds.some((bound) => options[bound] !== undefined);
     if (isBounded && !BOUND_NAMES.test(name) && meant === undefined) continue;
     const hint = meant === undefined ? `the options are ${names.join(", ")}` : `did you mean ${meant}?`;

@@ -122,6 +122,12 @@ export function checkOptions<T>(
   else checkBounds(call, options, known, bounds, argument);
 }
 
+/** With a mere warning, a call with `limit` or `dryRun` would delete more than its caller has meant. */
+export function refuseOptions(call: string, [options]: readonly unknown[]): void {
+  const [name] = isOptions(options) ? Object.keys(options as object) : [];
+  if (name !== undefined) throw new TypeError(`${call} has no option \`${name}\`, so it has deleted nothing`);
+}
+
 /** The result has one character per byte. */
 export function prefixOf(prefix: unknown = ""): string {
   if (!(prefix instanceof Uint8Array) && !(typeof prefix === "string" && prefix.isWellFormed())) {

@@ -4,7 +4,7 @@ import type { OnlyKnown } from "../../config/known-options.js";
 import { callersContext, copied } from "../../kv/callers.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { warnOfSurplusOptions } from "../../kv/no-options.js";
-import { checkArray, checkOptions, keyOf, type NodeExpiry, type SetOptions } from "./arguments.js";
+import { checkArray, checkOptions, keyOf, type NodeExpiry, type SetOptions, refuseOptions } from "./arguments.js";
 import { type KeyOperation, type VersionsOptions, wantsVersions } from "./batch.js";
 import { type Encoding, encodingOf, TEXT } from "./encodings.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
@@ -188,7 +188,9 @@ export class NodeView<Value> {
    * await users.deletePrefix(""); // => 0
    * ```
    */
-  async deletePrefix(prefix: string): Promise<number> {
+  deletePrefix(prefix: string): Promise<number>;
+  async deletePrefix(prefix: string, ...surplus: readonly unknown[]): Promise<number> {
+    refuseOptions("deletePrefix", surplus);
     return this.#node.deletePrefix(this.#whole(prefix));
   }
 
@@ -326,7 +328,7 @@ warnOfSurplusOptions(NodeView.prototype, {
   get: 1,
   getWithVersion: 1,
   getMany: 2,
-  deletePrefix: 1,
+  deletePrefix: 2,
   has: 1,
   set: 3,
   compareAndSet: 4,

@@ -13,6 +13,7 @@ const WIDENING: object[] = [
   { prefix: undefined, tenant: "bob" },
   { prefix: "b", startAfter: "bob/" },
   { prefix: "bob/", end: ["bob", 1] },
+  { prefix: "b", lowerBound: "bob/" },
 ];
 
 async function openBoth() {
@@ -52,10 +53,22 @@ it("still takes an object that a program also uses for other things", async () =
 it("refuses only what looks like a bound in calls that need none", async () => {
   const { node, store } = await openBoth();
   expect(() => node.view({ encoding: "text", ...{ prefx: "bob/" } })).toThrow("did you mean prefix?");
+  for (const other of [{ keyPrefix: "bob/" }, { namespace: "bob" }])
+    expect(() => node.view({ encoding: "text", ...other })).toThrow("did you mean prefix?");
   await expect(node.logs.read("l", { form: 5 } as object)).rejects.toThrow("did you mean from?");
   expect(() => node.logs.follow("l", { start: 5 } as object)).toThrow(/has no option/);
   await expect(node.restore("backup", { prefix: "bob/" } as object)).rejects.toThrow(/has no option/);
   expect(() => store.restore("backup", { prefix: "bob/" } as object)).toThrow(/has no option/);
+});
+
+it("deletes nothing if deletePrefix gets an option", async () => {
+  const { node, view } = await openBoth();
+  await fill(node, "bob/", 2);
+  for (const target of [node, view]) {
+    const deletion = Reflect.apply(target.deletePrefix, target, ["bob/", { dryRun: true }]);
+    await expect(deletion).rejects.toThrow("has no option `dryRun`");
+  }
+  expect(await node.deletePrefix("bob/")).toBe(2);
 });
 
 it("takes the object from which the other arguments of a call come", async () => {
