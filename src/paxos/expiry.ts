@@ -59,9 +59,11 @@ export function awaitTombstone(context: Context, instance: KeyInstance, reads: r
 
 /**
  * True if the tombstone needs a replica without space, and was not begun in time. Reads then get the value, as they
- * would from a replica whose clock is behind. Nobody has seen the key absent, because that takes a chosen entry (P25).
+ * would from a replica whose clock is behind. Nobody has seen the key absent, because that takes a chosen entry (P25),
+ * or a promise that its time has passed (L10).
  */
 export function outlivesExpiry(context: Context, instance: KeyInstance): boolean {
+  if (isExpired(instance.plog.chosen, context.passedMs)) return false;
   if (context.tick < instance.expiredUntilTick || isBallot(instance.plog.accepted)) return false;
   return context.space.needsLackingPeer || (context.space.isNeeded && !hasSpaceToPromise(context, instance));
 }

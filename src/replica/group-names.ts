@@ -7,7 +7,6 @@ import type { Store } from "../storage/store.js";
 import type { NameAccess, StoredNames } from "../storage/names.js";
 import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
-import type { PassedTime } from "./expiry/passed-time.js";
 import { CHOSEN, type DeadMarks, isDeadMark, LIVE, type MarkContext, markOf } from "./gate/dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 
@@ -81,7 +80,8 @@ export interface NameSource {
   readonly records?: {
     readonly store: Pick<Store, "load">;
     readonly context: MarkContext;
-    readonly passed: PassedTime;
+    /** The time that the replica has promised to have passed (expiry/passed-time.ts). */
+    readonly passed: { readonly ms: number; raise(wantedMs: number): boolean };
   };
   /** Makes work in the background yield to the client of a range (B2). */
   readonly onRequest?: () => void;

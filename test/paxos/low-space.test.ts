@@ -100,6 +100,8 @@ describe("a replica", () => {
     };
     scenario.advance(10, [1]);
     expect([read(), read()]).toEqual(['"a" at 1', '"a" at 1']);
+    roomy.passedMs = full.passedMs = WALL_MS + 5; // now a list may have left the key out (L10)
+    expect(read()).toBeUndefined();
     setSpace(full, { need: "needs-this" }); // the peer still counts as one that may lack keys
     scenario.advance(RECOVER_TICKS * 3, [1]);
     expect(read()).toMatch(/^absent/);

@@ -214,6 +214,15 @@ describe("a time that was promised to have passed (L10)", () => {
     expect(time.earliestMs()).toBe(START_MS);
   });
 
+  it("holds by one right clock among six nodes, while most clocks are unknown", () => {
+    time.addPeers(["n4", "n5", "n6"]);
+    clock.offMs = -HOUR_MS;
+    time.holdFrom(START_MS);
+    hear("n2", 0);
+    expect(time.isKnown).toBe(false);
+    expect(time.earliestMs()).toBe(START_MS);
+  });
+
   it("ends no new value early beside clocks that are a little behind", () => {
     hear("n2", 0);
     hear("n3", 0);

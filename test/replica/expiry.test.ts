@@ -281,4 +281,7 @@ it.each([
   cluster.jumpWall(1, -3_600_000);
   cluster.run(1000);
   expect(textOf(read(cluster, 0, key))).toBe(value);
+  cluster.enterNode(0, (node) =>
+    expect(node.groupNames(0)?.source.records?.context).toHaveProperty("passedMs", isPromised ? passedMs : 0),
+  );
 });

@@ -98,6 +98,8 @@ export class ClusterTime {
   #doubtMs = Infinity;
   #isInDoubt = false;
   #heldMs = 0;
+  /** The offset of the known peer whose clock is furthest ahead. */
+  #foremostMs = -Infinity;
 
   /** `report` gets a line for the log when a clock deviates, and when it is right again. */
   constructor(clock: Clock, self: string, report: (text: string) => void) {
@@ -152,6 +154,7 @@ export class ClusterTime {
     const errorOf = (peer: PeerClock): number => Math.max(0, peer.errorMs - PRECISION_MS);
     const least = known.map((peer) => peer.offsetMs - errorOf(peer)).sort((a, b) => a - b);
     const greatest = known.map((peer) => peer.offsetMs + errorOf(peer)).sort((a, b) => a - b);
+    this.#foremostMs = greatest.at(-1) ?? -Infinity;
     const unknown = all.filter((peer) => peer === null);
     const silent = all.length - known.length - unknown.length;
     const most = Math.floor(all.length / 2); // the number of clocks that may be wrong
@@ -202,11 +205,14 @@ export class ClusterTime {
     return this.#heldAt(this.#refresh());
   }
 
-  /** A time that lies ahead of the clocks came from wrong ones. It would let new values expire at once. */
+  /**
+   * A time that lies ahead of the clocks came from wrong ones. It would let new values expire at once. Until a majority
+   * of the clocks is known, any of them can confirm it.
+   */
   #heldAt(ticks: number): number {
     if (this.#heldMs === 0 || this.#heldMs <= this.#latestAt(ticks) + DEVIATION_MS) return this.#heldMs;
     if (this.isKnown) this.#heldMs = 0;
-    return 0;
+    return this.#heldMs <= ticks + this.#foremostMs + DEVIATION_MS ? this.#heldMs : 0;
   }
 
   now(): Now {

@@ -12,7 +12,7 @@ import type { TurnLoop } from "../loop/turn.js";
 const KEY = nodeKey("passed-time");
 
 export interface PassedTimeHost {
-  readonly context: Pick<Context, "space" | "storeWorks">;
+  readonly context: Pick<Context, "passedMs" | "space" | "storeWorks">;
   readonly store: Store;
   readonly time: ClusterTime;
   readonly turns: Pick<TurnLoop, "putApart" | "endedThrough">;
@@ -28,7 +28,7 @@ export class PassedTime {
     this.#host = host;
     this.#records = new LocalRecords(host.store, ["ms"]);
     this.#records.load([KEY], (_key, record) => (this.#durableMs = record?.ms ?? 0));
-    host.time.holdFrom(this.#durableMs);
+    this.#hold(this.#durableMs);
   }
 
   /** The promise is durable, and so is each vote from before it. 0: there is none. */
@@ -46,8 +46,13 @@ export class PassedTime {
     const { context, time, turns } = this.#host;
     if (wantedMs <= this.ms || this.#saving !== null || time.earliestMs() < wantedMs) return true;
     if (context.space.lacksDisk) return false;
-    time.holdFrom(wantedMs);
+    this.#hold(wantedMs);
     this.#saving = { ms: wantedMs, token: turns.putApart(() => this.#records.put(KEY, { ms: wantedMs })) };
     return true;
+  }
+
+  #hold(passedMs: number): void {
+    this.#host.time.holdFrom(passedMs);
+    this.#host.context.passedMs = passedMs;
   }
 }
