@@ -113,6 +113,16 @@ void DiskModel::Read(uint64_t address, uint64_t bytes) {
   Run({&command, 1});
 }
 
+void DiskModel::FailRead(uint64_t address) {
+  ++stats_.failed_reads;
+  WriteBackUntil(now_ns_);
+  const uint64_t start = std::max(now_ns_ + options_.command_us * kNsPerUs, free_ns_);
+  free_ns_ = start + PositionNs(start, address) + options_.failed_read_us * kNsPerUs;
+  now_ns_ = free_ns_;
+  head_track_ = TrackOf(address);
+  reads_ahead_ = false;
+}
+
 void DiskModel::Write(uint64_t address, uint64_t bytes) {
   const DiskCommand command{address, bytes, true};
   Run({&command, 1});

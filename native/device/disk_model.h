@@ -29,6 +29,8 @@ struct DiskModelOptions {
   // immediately, nearest blocks first.
   bool write_cache = true;
   uint64_t cache_bytes = uint64_t{64} << 20;
+  // The disk tries a bad sector for so long, and does nothing else meanwhile. This is the usual limit of SCT ERC.
+  uint64_t failed_read_us = 7'000'000;
 };
 
 struct DiskCommand {
@@ -39,6 +41,7 @@ struct DiskCommand {
 
 struct DiskModelStats {
   uint64_t reads = 0;
+  uint64_t failed_reads = 0;  // not among `reads`
   uint64_t writes = 0;
   uint64_t flushes = 0;  // with the write cache only
   uint64_t bytes_read = 0;
@@ -63,6 +66,8 @@ class DiskModel {
   void Read(uint64_t address, uint64_t bytes);
   void Write(uint64_t address, uint64_t bytes);
   void Flush();
+  // A read that ends with an error at this address.
+  void FailRead(uint64_t address);
   // Issues all commands now; the disk sees queue_depth of them at a time. With the write cache, writes enter it in the
   // given order, and reads overtake cached writes.
   void Run(std::span<const DiskCommand> commands);

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "sim/wrapped_device.h"
+#include "device/wrapped_device.h"
 
 namespace plogdb {
 namespace {

@@ -105,6 +105,11 @@ void SimDisk::Spend(uint64_t offset, uint64_t bytes, bool write) {
   model_->Run(commands_);
 }
 
+Status SimDisk::FailRead(uint64_t offset, const char* why) {
+  if (model_ != nullptr) model_->FailRead(placement_.Address(offset));
+  return Status(StatusCode::kIoError, why);
+}
+
 // Returns whether the range is within the remaining part of the disk.
 bool SimDisk::Reaches(uint64_t offset, uint64_t bytes) {
   if (Hits(&faults_.truncate_in)) end_ = (1 + random_.Below(pages_.size())) * kBlockBytes;
@@ -189,10 +194,10 @@ Status SimDisk::Read(uint64_t offset, std::span<uint8_t> out) {
   const std::lock_guard<std::mutex> lock(mutex_);
   if (power_ != nullptr && power_->NextCall() != SimPower::Cut::kNone) return NoPower();
   if (!Reaches(offset, out.size())) return Status(StatusCode::kIoError, "simulated: read past the end");
-  if (IsUnreadable(offset, out)) return Status(StatusCode::kIoError, "simulated: bad blocks");
+  if (IsUnreadable(offset, out)) return FailRead(offset, "simulated: bad blocks");
   if (Hits(&faults_.fail_read_in)) {
     ++hits_.reads_failed;
-    return Status(StatusCode::kIoError, "simulated: read error");
+    return FailRead(offset, "simulated: read error");
   }
   Spend(offset, out.size(), false);
   if (!out.empty() && Hits(&faults_.flip_read_in)) {

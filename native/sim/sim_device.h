@@ -1,6 +1,7 @@
 // A disk in memory with the faults of real disks. At a power loss, unflushed writes are lost, reordered or torn at 512
 // bytes. Bits rot, writes are lost or misdirected, calls fail, and the power can fail during a call. A seed makes every
-// run repeatable. With a DiskModel, calls also take the time of a mechanical disk on the model's virtual clock.
+// run repeatable. With a DiskModel, calls also take the time of a mechanical disk on the model's virtual clock, and
+// a failed read takes seconds.
 #pragma once
 
 #include <array>
@@ -164,6 +165,7 @@ class SimDisk {
   };
 
   void Spend(uint64_t offset, uint64_t bytes, bool write);
+  Status FailRead(uint64_t offset, const char* why);
   bool Reaches(uint64_t offset, uint64_t bytes);
   static void ReadPage(const PagePtr& page, size_t within, std::span<uint8_t> out);
   void CopyOut(uint64_t offset, std::span<uint8_t> out) const;

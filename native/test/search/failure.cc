@@ -17,7 +17,9 @@ class FailureScenario {
   FailureScenario(const Script& script, Fault* fault)
       : script_(script), fixture_(MakeFixture(script, {})), faulty_(fixture_->factory.get(), fault), fault_(fault) {
     fixture_->options.device_factory = &faulty_;
+    fault_->clock_us = &fixture_->clock_us;
   }
+  ~FailureScenario() { fault_->clock_us = nullptr; }
 
   // Returns the violation, or nothing.
   std::string Run(uint64_t seed) {

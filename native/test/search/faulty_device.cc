@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "sim/wrapped_device.h"
+#include "device/wrapped_device.h"
 
 namespace plogdb::test {
 namespace {
@@ -14,8 +14,9 @@ class FaultyDevice : public WrappedDevice {
       : WrappedDevice(std::move(below)), disk_(std::move(disk)), fault_(fault) {}
 
   Status Read(uint64_t offset, std::span<uint8_t> out) override {
-    if (fault_->Hits(FaultKind::kRead)) return Status(StatusCode::kIoError, "injected read failure");
-    return WrappedDevice::Read(offset, out);
+    if (!fault_->Hits(FaultKind::kRead)) return WrappedDevice::Read(offset, out);
+    if (fault_->clock_us != nullptr) *fault_->clock_us += DiskModelOptions{}.failed_read_us;
+    return Status(StatusCode::kIoError, "injected read failure");
   }
   Status Write(uint64_t offset, std::span<const uint8_t> data) override {
     if (fault_->Hits(FaultKind::kWrite)) return Status(StatusCode::kIoError, "injected write failure");

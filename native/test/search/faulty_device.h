@@ -18,6 +18,7 @@ struct Fault {
   bool lasting = false;
   uint64_t calls = 0;  // calls of this kind so far
   uint64_t hits = 0;
+  uint64_t* clock_us = nullptr;  // a failed read moves it, as on the model of a disk
 
   bool Hits(FaultKind call) {
     if (call != kind || nth == 0) return false;

@@ -1,4 +1,4 @@
-// A device that passes all calls on, for test devices that change only some of them.
+// A device that passes all calls on, for devices that change only some of them.
 #pragma once
 
 #include <memory>
@@ -18,6 +18,7 @@ class WrappedDevice : public BlockDevice {
   Status Flush() override { return below_->Flush(); }
   bool grows() const override { return below_->grows(); }
   Status Allocate(uint64_t offset, uint64_t bytes) override { return below_->Allocate(offset, bytes); }
+  bool shares_blocks() const override { return below_->shares_blocks(); }
   SpaceState StateOf(uint64_t offset, uint64_t bytes) override { return below_->StateOf(offset, bytes); }
   uint64_t SpareBytes() const override { return below_->SpareBytes(); }
   Status Extend(uint64_t bytes) override { return below_->Extend(bytes); }
@@ -25,8 +26,11 @@ class WrappedDevice : public BlockDevice {
   IoMode io_mode() const override { return below_->io_mode(); }
   bool wants_zero_fill() const override { return below_->wants_zero_fill(); }
 
+  // Releases the device below, and with it the lock. None of the methods above may be called afterwards.
+  void Close() { below_.reset(); }
+
  private:
-  const std::unique_ptr<BlockDevice> below_;
+  std::unique_ptr<BlockDevice> below_;
 };
 
 }  // namespace plogdb
