@@ -39,20 +39,21 @@ void CacheLoader::Step(uint64_t most_bytes, bool overlaps) {
   const uint32_t extent = extents_.back();
   const uint32_t first = volume_.geometry.first_data_block(extent) + blocks_read_;
   const uint32_t left = volume_.geometry.end_block(extent) - first;
-  const uint32_t blocks = std::min(static_cast<uint32_t>(most_bytes / kBlockBytes), left);
-  const size_t bytes = size_t{blocks} * kBlockBytes;
+  const size_t bytes = std::min<size_t>(most_bytes, size_t{left} * kBlockBytes);
   buffer->Reserve(bytes);
-  const std::span<const uint8_t> chunk = buffer->first(bytes);
-  const bool read = volume_.device->Read(uint64_t{first} * kBlockBytes, buffer->first(bytes)).ok();
+  const size_t read = volume_.device->ReadAround(uint64_t{first} * kBlockBytes, buffer->first(bytes)).bytes;
+  const std::span<const uint8_t> chunk = buffer->first(read);
+  if (chunk.empty()) return End();  // the store is closing
+  const auto blocks = static_cast<uint32_t>(read / kBlockBytes);
   Join();
   const bool was_full = !fits_;
-  if (!read || blocks_read_ == 0) walker_.Forget();
-  if (read && overlaps) taker_ = std::thread([=, this] { Take(first, chunk); });
-  if (read && !overlaps) Take(first, chunk);
+  if (blocks_read_ == 0) walker_.Forget();
+  if (overlaps) taker_ = std::thread([=, this] { Take(first, chunk); });
+  if (!overlaps) Take(first, chunk);
   blocks_read_ += blocks;
   // The opening has read the summary, which follows the last record.
   const auto last = chunk.last(kBlockBytes);
-  const bool has_ended = read && (IsZero(last) || std::memcmp(last.data(), &kSummaryMagic, sizeof(kSummaryMagic)) == 0);
+  const bool has_ended = IsZero(last) || std::memcmp(last.data(), &kSummaryMagic, sizeof(kSummaryMagic)) == 0;
   if (blocks == left || has_ended) {
     extents_.pop_back();
     blocks_read_ = 0;

@@ -7,7 +7,6 @@
 #include "background/tombstone_sweep.h"
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "device/read_around.h"
 
 namespace plogdb {
 namespace {
@@ -24,10 +23,10 @@ constexpr uint64_t kMaxWalkedRecords = 1'000'000;
 constexpr uint64_t kWalkEntries = 4096;    // visited in one step
 constexpr uint64_t kWalkUnits = 128;       // a step also ends with so many units
 constexpr uint32_t kReadsBeforeWalk = 16;  // extents to read after a walk found too many uncached values
-constexpr uint32_t kMostUnreadable = 16;   // blocks per chunk; records after them stay in place
 constexpr uint64_t kIdleUs = 100'000;      // callers count as idle after this time without writes
 constexpr uint64_t kPollUs = 5'000;
 constexpr uint64_t kSealPollUs = 100'000;  // no event shows that the open extent can be sealed early
+constexpr uint64_t kFailingPollUs = 1'000'000;
 
 }  // namespace
 
@@ -76,6 +75,10 @@ bool Merger::MayRead(uint64_t now_us, uint64_t* due_us) {
     bytes_.Charge(chunk_bytes_);
     operations_.Charge(1);
     return true;
+  }
+  if (now_us < resume_us_) {
+    *due_us = resume_us_;
+    return false;
   }
   const bool idle = now_us >= last_caller_us_ + kIdleUs;
   if (!idle && credit_ < static_cast<double>(chunk_bytes_)) {
@@ -177,16 +180,14 @@ void Merger::WalkIndex() {
 
 void Merger::ReadChunk() {
   const uint32_t end = volume_.geometry.end_block(victim_.extent);
-  const uint32_t blocks = std::min(static_cast<uint32_t>(chunk_bytes_ / kBlockBytes), end - next_block_);
-  const size_t bytes = size_t{blocks} * kBlockBytes;
+  const size_t bytes = std::min<size_t>(chunk_bytes_, size_t{end - next_block_} * kBlockBytes);
   buffer_.Reserve(bytes);
-  const uint64_t offset = uint64_t{next_block_} * kBlockBytes;
-  stats_.bytes_read += bytes;
-  if (credit_ > 0) credit_ = std::max(0.0, credit_ - static_cast<double>(bytes));
   oldest_watermark_ = OldestWatermark();
-  if (!volume_.device->Read(offset, buffer_.first(bytes)).ok()) {
-    (void)ReadAround(volume_.device, offset, buffer_.first(bytes), kMostUnreadable);
-  }
+  const PartialRead read = volume_.device->ReadAround(uint64_t{next_block_} * kBlockBytes, buffer_.first(bytes));
+  const auto blocks = static_cast<uint32_t>(read.bytes / kBlockBytes);
+  resume_us_ = read.resume_us;
+  stats_.bytes_read += read.bytes;
+  if (credit_ > 0) credit_ = std::max(0.0, credit_ - static_cast<double>(read.bytes));
   for (uint32_t i = 0; i < blocks; ++i) {
     const auto block = std::span<const uint8_t>(buffer_.first(bytes)).subspan(size_t{i} * kBlockBytes, kBlockBytes);
     walker_.Take(next_block_ + i, block, [this](const ParsedRecord& record) { Take(record); });
@@ -234,17 +235,43 @@ void Merger::Stop() {
   volume_.extents->EndVictim(std::exchange(victim_, Victim{}).extent, false);
 }
 
+// An extent stays in the list while the writer has not sealed it, or while there is no space for its records.
+Victim Merger::PickFailing(uint64_t now_us, uint64_t* due_us) {
+  std::erase_if(failing_, [this](uint32_t extent) {
+    const BlockSpan blocks{volume_.geometry.first_data_block(extent), volume_.geometry.end_block(extent)};
+    return !volume_.device->FirstBad(blocks) || volume_.extents->IsEvacuated(extent);
+  });
+  for (const uint32_t extent : failing_) {
+    const Victim victim = volume_.extents->PickFailing(extent);
+    if (victim.extent != kNoExtent) return victim;
+    *due_us = now_us + kFailingPollUs;
+  }
+  return {};
+}
+
 bool Merger::Begin(uint64_t now_us, bool waiting, uint64_t* due_us) {
+  const Victim failing = urgent_ ? Victim{} : PickFailing(now_us, due_us);
+  evacuates_ = failing.extent != kNoExtent;
+  if (evacuates_) {
+    Start(failing, false);
+    return true;
+  }
   if (volume_.extents->Deficit() == 0 && !waiting) return false;
   const bool walks = ShouldWalk();
   if (walks && !MayRead(now_us, due_us)) return false;
   const bool for_space = waiting || volume_.extents->IsShortOfExtents();
-  victim_ = for_space ? volume_.extents->PickVictim() : volume_.extents->PickOldest();
-  if (victim_.extent == kNoExtent) {
+  const Victim victim = for_space ? volume_.extents->PickVictim() : volume_.extents->PickOldest();
+  if (victim.extent == kNoExtent) {
     if (volume_.extents->SealWanted()) writer_->RequestSeal();
     if (!for_space) *due_us = now_us + kSealPollUs;
     return false;
   }
+  Start(victim, walks);
+  return true;
+}
+
+void Merger::Start(Victim victim, bool walks) {
+  victim_ = victim;
   live_ = victim_.live;
   if (reads_before_walk_ > 0) --reads_before_walk_;
   walker_.Forget();
@@ -254,7 +281,6 @@ bool Merger::Begin(uint64_t now_us, bool waiting, uint64_t* due_us) {
   walked_cached_ = 0;
   walked_uncached_ = 0;
   next_block_ = walks ? volume_.geometry.end_block(victim_.extent) : volume_.geometry.first_data_block(victim_.extent);
-  return true;
 }
 
 bool Merger::Step(uint64_t now_us, bool allowed, bool waiting, uint64_t* due_us) {
@@ -270,6 +296,10 @@ bool Merger::Step(uint64_t now_us, bool allowed, bool waiting, uint64_t* due_us)
   writer_->SetUrgent(urgent_);
   seeks_ = writer_->stats().flush_us > kSeekingFlushUs;
   if (!allowed && !urgent_ && !volume_.extents->HoldsNeededMemory()) return false;
+  if (busy() && evacuates_ && urgent_) {  // another extent may free more
+    if (writer_->copies_waiting() > 0) return false;
+    Stop();
+  }
   if (victim_.extent == kNoExtent && !Begin(now_us, waiting, due_us)) return false;
   if (volume_.extents->LiveRecords(victim_.extent) == 0) {
     next_block_ = volume_.geometry.end_block(victim_.extent);

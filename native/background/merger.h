@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -36,8 +37,11 @@ class Merger {
 
   void SetOptions(const MergeOptions& options, uint64_t now_us);
 
-  // Returns an extent whose remaining records must be checked one by one, or kNoExtent.
+  // Returns an extent whose remaining records must be examined, or kNoExtent.
   uint32_t TakeDamaged() { return std::exchange(damaged_, kNoExtent); }
+
+  // Empties the extent although that may free nothing, if it has a bad block (D43).
+  void Evacuate(uint32_t extent) { failing_.insert(extent); }
 
   // Reads at most one chunk. `allowed`: the options permit merge now; a store that is low on space merges even if they
   // do not. `waiting`: callers wait for space. False when there is nothing to do before *due_us.
@@ -53,6 +57,8 @@ class Merger {
   bool MayRead(uint64_t now_us, uint64_t* due_us);
   void UpdateCredit(uint64_t now_us);
   bool Begin(uint64_t now_us, bool waiting, uint64_t* due_us);
+  Victim PickFailing(uint64_t now_us, uint64_t* due_us);
+  void Start(Victim victim, bool walks);
   bool ShouldWalk() const;
   void WalkIndex();
   void TakeFromIndex(const KeyEntry& entry);
@@ -71,7 +77,10 @@ class Merger {
   AlignedBuffer buffer_;
 
   Victim victim_;
-  double live_ = 0;  // live share of the latest extent
+  std::set<uint32_t> failing_;  // extents to evacuate
+  bool evacuates_ = false;      // the victim was picked as one of them
+  uint64_t resume_us_ = 0;      // after a slow failure
+  double live_ = 0;             // live share of the latest extent
   uint32_t next_block_ = 0;
   bool second_pass_ = false;
   std::deque<BatchUnit> copies_;  // copies that the writer does not have yet

@@ -1,5 +1,5 @@
-// Runs merge, scrub, bulk reads and the load of the cache for all volumes, on its own thread, or in stepped mode when
-// the caller calls Step (D22). It decides when each of them may work.
+// Runs merge, scrub, bulk reads and the load of the cache, and decides when each of them may work. Each volume has a
+// thread for that, so a disk that stalls holds up no other (D42). In stepped mode, the caller calls Step instead (D22).
 #pragma once
 
 #include <atomic>
@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "background/cache_loader.h"
+#include "background/examiner.h"
 #include "background/merger.h"
 #include "background/scrubber.h"
 #include "background/seek_probe.h"
@@ -33,9 +34,10 @@ struct BackgroundTotals {
 // Thread-safe, except for Start, Stop, IndexNames and Step. Callers use Step only in stepped mode.
 class BackgroundScheduler {
  public:
-  // `on_idle` is called when batches wait for space and merge has nothing to do.
+  // `on_idle` is called when batches wait for space and merge has nothing to do. `on_bad_block` gets volume and number
+  // of the first kReportedBadBlocks of each volume.
   BackgroundScheduler(const std::vector<VolumeWriter*>& writers, KeyIndex* index, Reader* reader, const Clock& clock,
-                      std::function<void()> on_idle);
+                      std::function<void()> on_idle, std::function<void(uint32_t, uint64_t)> on_bad_block);
   ~BackgroundScheduler() { Stop(); }
 
   void Start();
@@ -48,10 +50,11 @@ class BackgroundScheduler {
   void IndexNames();
   // Sets whether batches wait for space on any volume.
   void SetWaiting(bool waiting);
-  // Merge may have work: copies are durable, or the free space has changed.
-  void Wake() { wake_event_.Signal(); }
+  // There may be work: copies are durable, or the free space has changed.
+  void Wake(uint32_t volume) { volumes_[volume].wake_event.Signal(); }
+  void Wake();
   // True while merge waits for its copies to become durable.
-  bool awaits_copies() const { return awaits_copies_.load(std::memory_order_relaxed); }
+  bool awaits_copies(uint32_t volume) const { return volumes_[volume].awaits_copies.load(std::memory_order_relaxed); }
 
   // True if the index has memory to return, and no step is due for that.
   bool ShouldTrim() const {
@@ -65,36 +68,56 @@ class BackgroundScheduler {
 
  private:
   struct Volume {
-    Volume(VolumeWriter* of, KeyIndex* index)
+    Volume(VolumeWriter* of, KeyIndex* index, Reader* reader)
         : parts(of->volume()),
           writer(of),
           merger(of, index),
           sweep(parts, index),
           scrubber(of, index),
+          examiner(parts, index, reader),
           loader(parts, index),
           probe(parts) {}
 
     const VolumeParts parts;
     VolumeWriter* const writer;
+    WakeEvent wake_event;
+    std::atomic<bool> awaits_copies{false};
+    std::thread thread;
+
+    // Guarded by the scheduler's mutex_.
+    bool has_new_options = true;
+    bool is_load_wanted = false;
+    BackgroundTotals published;  // without the rates
+
+    // These belong to the volume's thread.
     Merger merger;
     TombstoneSweep sweep;
     Scrubber scrubber;
+    Examiner examiner;
     CacheLoader loader;
     SeekProbe probe;
+    MergeOptions merge_options;
+    AlignedBuffer buffer;
     uint64_t turns = 0;
+    uint64_t reported_bad_blocks = 0;
   };
 
-  void TakeOptions(uint64_t now_us);
+  bool StepVolume(Volume* volume, uint64_t* due_us);
+  bool StepStore(bool worked, uint64_t* due_us);
+  void TakeOptions(Volume* volume, uint64_t now_us);
   bool Trim(uint64_t now_us, uint64_t* due_us);
-  bool MergeAllowed() const;
-  bool Merge(Volume* volume, bool allowed, bool waiting, uint64_t* due_us);
+  bool MergeAllowed(const MergeOptions& options) const;
+  bool Merge(Volume* volume, bool allowed, uint64_t* due_us);
   bool ReadWithinBudget(Volume* volume, uint64_t* due_us);
-  void SampleLoad(uint64_t now_us, BackgroundTotals* totals);
-  void Examine(const VolumeParts& volume, uint32_t extent);
+  void TakeBadBlocks(Volume* volume);
+  bool Examine(Volume* volume);
+  void Publish(Volume* volume);
+  void SampleLoad(uint64_t now_us, double progress, BackgroundTotals* totals);
   void Sample(uint64_t now_us);
 
   const Clock clock_;
   const std::function<void()> on_idle_;
+  const std::function<void(uint32_t, uint64_t)> on_bad_block_;
   std::deque<Volume> volumes_;
   KeyIndex* const index_;
   Reader* const reader_;
@@ -103,27 +126,20 @@ class BackgroundScheduler {
 
   // Relaxed: hints.
   std::atomic<bool> waiting_{false};
-  std::atomic<bool> awaits_copies_{false};
   std::atomic<bool> have_names_yielded_{false};
 
   mutable std::mutex mutex_;  // guards all below
   MergeOptions merge_;
   ScrubOptions scrub_;
-  bool changed_ = true;
-  bool load_wanted_ = false;
+  uint64_t load_began_us_ = 0;
   BackgroundTotals totals_;
 
-  WakeEvent wake_event_;
   std::atomic<bool> stop_{false};  // sequentially consistent: set before the last signal
   bool threaded_ = false;
-  std::thread thread_;
   std::atomic<bool> has_begun_names_{false};
   std::thread names_thread_;
 
-  // These belong to the driving thread.
-  MergeOptions merge_now_;
-  AlignedBuffer buffer_;
-  uint64_t load_began_us_ = 0;
+  std::mutex store_mutex_;  // one thread at a time trims and samples; guards all below, and comes before mutex_
   uint64_t sampled_us_ = 0;
   uint64_t sampled_work_ = 0;
   uint64_t sampled_live_ = 0;

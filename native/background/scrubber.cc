@@ -33,7 +33,7 @@ bool Scrubber::NextExtent() {
     next_block_ = volume_.geometry.first_data_block(extent);
     live_before_ = volume_.extents->LiveRecords(extent);
     found_ = 0;
-    bad_ = false;
+    intact_.emplace(volume_.geometry, extent);
     walker_.Forget();
     return true;
   }
@@ -44,22 +44,20 @@ bool Scrubber::NextExtent() {
 
 void Scrubber::ReadChunk() {
   const uint32_t left = volume_.geometry.end_block(extent_) - next_block_;
-  const uint32_t blocks = std::min(static_cast<uint32_t>(kScrubChunkBytes / kBlockBytes), left);
-  const size_t bytes = size_t{blocks} * kBlockBytes;
+  const size_t bytes = std::min<size_t>(kScrubChunkBytes, size_t{left} * kBlockBytes);
   buffer_.Reserve(bytes);
-  stats_.bytes += bytes;
-  const bool read = volume_.device->Read(uint64_t{next_block_} * kBlockBytes, buffer_.first(bytes)).ok();
-  if (!read) {
-    bad_ = true;
-    walker_.Forget();
-  }
-  for (uint32_t i = 0; read && i < blocks; ++i) {
+  const PartialRead read = volume_.device->ReadAround(uint64_t{next_block_} * kBlockBytes, buffer_.first(bytes));
+  const auto blocks = static_cast<uint32_t>(read.bytes / kBlockBytes);
+  stats_.bytes += read.bytes;
+  rest_until_us_ = read.resume_us;
+  for (uint32_t i = 0; i < blocks; ++i) {
     const auto block = std::span<const uint8_t>(buffer_.first(bytes)).subspan(size_t{i} * kBlockBytes, kBlockBytes);
     // An invalid block may be one that is just being written. If it held live records, End notices that they are
     // missing.
     walker_.Take(next_block_ + i, block, [this](const ParsedRecord& record) {
       const auto key = AsBytes(record.key);
       if (record.corrupt || !index_->Judge(key, KeyHash(key), record.lsn, record.place, false).live) return;
+      intact_->Add(record.place);
       ++found_;
       ++stats_.records;
     });
@@ -71,14 +69,15 @@ void Scrubber::ReadChunk() {
 void Scrubber::End() {
   const uint32_t live_now = volume_.extents->LiveRecords(extent_);
   const bool grew = live_now > live_before_ || (volume_.extents->IsOpen(extent_) && live_now != live_before_);
-  if (bad_ || (found_ < live_now && !grew)) damaged_ = extent_;
-  if (bad_ || found_ < live_now) quiet_until_us_ = 0;
+  if (found_ < live_now && !grew) damaged_ = std::move(intact_);
+  if (found_ < live_now) quiet_until_us_ = 0;
   Stop();
 }
 
 void Scrubber::Stop() {
   if (extent_ != kNoExtent) volume_.extents->EndScrub(extent_);
   extent_ = kNoExtent;
+  intact_.reset();
 }
 
 bool Scrubber::Step(uint64_t now_us, uint64_t* due_us) {
@@ -89,11 +88,11 @@ bool Scrubber::Step(uint64_t now_us, uint64_t* due_us) {
   }
   // Merge has emptied the extent. A slow scrub would block its reuse for minutes.
   if (extent_ != kNoExtent && volume_.extents->LiveRecords(extent_) == 0) Stop();
+  if (now_us < rest_until_us_) {
+    *due_us = rest_until_us_;
+    return false;
+  }
   if (extent_ == kNoExtent) {
-    if (now_us < rest_until_us_) {
-      *due_us = rest_until_us_;
-      return false;
-    }
     const bool is_due = next_extent_ > 0 || BeginPass(now_us);
     if (!is_due || !NextExtent()) {
       rest_until_us_ = now_us + kRestUs;

@@ -1,10 +1,12 @@
 // Reads all extents with live records again and again, at a limited rate, and checks blocks and live records (D19). It
-// reports an extent with missing records, and the scheduler then checks each record of that extent.
+// reports an extent with missing records, and the examiner then looks for them.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <utility>
 
+#include "background/intact_records.h"
 #include "base/align.h"
 #include "base/rate_limiter.h"
 #include "format/record_walker.h"
@@ -33,8 +35,8 @@ class Scrubber {
     bytes_.SetRate(rate_);
   }
 
-  // Returns an extent with live records that were not found intact, or kNoExtent.
-  uint32_t TakeDamaged() { return std::exchange(damaged_, kNoExtent); }
+  // If an extent has live records that were not found intact, returns those that were.
+  std::optional<IntactRecords> TakeDamaged() { return std::exchange(damaged_, std::nullopt); }
 
   // Reads at most one chunk. False when there is nothing to do before *due_us.
   bool Step(uint64_t now_us, uint64_t* due_us);
@@ -60,9 +62,9 @@ class Scrubber {
   uint32_t next_block_ = 0;
   uint32_t live_before_ = 0;
   uint32_t found_ = 0;
-  bool bad_ = false;  // a chunk was unreadable
-  uint32_t damaged_ = kNoExtent;
-  uint64_t rest_until_us_ = 0;
+  std::optional<IntactRecords> intact_;  // of extent_
+  std::optional<IntactRecords> damaged_;
+  uint64_t rest_until_us_ = 0;      // after a pass, or after a slow failure
   uint64_t bytes_before_pass_ = 0;  // written to the volume before the last pass began
   uint64_t quiet_until_us_ = 0;     // if little is written, no pass begins before this time
   ScrubStats stats_;

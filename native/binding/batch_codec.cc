@@ -38,7 +38,8 @@ size_t Place(std::span<const uint8_t> value, Slab* slab) {
 
 // The message holds the reason of a failure, or the damaged key.
 bool HasText(const Completion& completion) {
-  return completion.kind == CompletionKind::kFailed || completion.kind == CompletionKind::kDamaged;
+  return completion.kind == CompletionKind::kFailed || completion.kind == CompletionKind::kDamaged ||
+         completion.kind == CompletionKind::kBadBlock;
 }
 
 std::span<const uint8_t> ValueOf(const Completion& completion) {

@@ -46,6 +46,7 @@ constexpr Constant kConstants[] = {
     {"eventBatch", AsDouble(CompletionKind::kBatch)},
     {"eventRead", AsDouble(CompletionKind::kRead)},
     {"eventFailed", AsDouble(CompletionKind::kFailed)},
+    {"eventBadBlock", AsDouble(CompletionKind::kBadBlock)},
     {"eventDamaged", AsDouble(CompletionKind::kDamaged)},
     {"eventBulkRead", AsDouble(CompletionKind::kBulkRead)},
     {"eventKind", kEventKind},

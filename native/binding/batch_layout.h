@@ -69,6 +69,7 @@ inline constexpr int32_t kGetNoRoom = -4;
 
 // Result of drain: the first kEventsFirst bytes hold the offset at which the used part of the slab ends (f64). The
 // events follow. The value of a failure event is its message in UTF-8, and the value of a damage event is the key.
+// A bad block has its offset as the tag, and the volume's path as the value.
 inline constexpr size_t kEventsSlabEnd = 0;
 inline constexpr size_t kEventsFirst = 8;
 inline constexpr size_t kEventKind = 0;         // u32: CompletionKind
@@ -143,6 +144,7 @@ inline constexpr Statistic kStatistics[] = {
     {"statIdleBytes", Field<&StoreStats::idle_bytes>},
     {"statKeyBytes", Field<&StoreStats::key_bytes>},
     {"statHighestPosition", Field<&StoreStats::highest_position>},
+    {"statBadBlocks", Field<&StoreStats::bad_blocks>},
 };
 inline constexpr size_t kStatClasses = std::size(kStatistics);
 inline constexpr size_t kStatCount = kStatClasses + 256;

@@ -95,7 +95,7 @@ struct ScrubOptions {
 };
 
 struct StoreOptions {
-  std::vector<VolumeOptions> volumes;  // 1 to kMaxVolumes; same number and order at every opening
+  std::vector<VolumeOptions> volumes;  // 1 to kMaxVolumes; the same ones at every opening, in any order
   Durability durability = Durability::kFlush;
   uint64_t cache_bytes = uint64_t{64} << 20;
   uint64_t least_cache_bytes = UINT64_MAX;        // if it is lower, the index counts against cache_bytes (D15)
@@ -147,9 +147,9 @@ struct LostPlace {
 struct OpenReport {
   bool fresh = false;  // this opening formatted the store
   std::array<uint8_t, 16> storage_id{};
-  std::vector<VolumeReport> volumes;
-  uint64_t recovered_watermark = 0;  // D18
-  uint64_t recovered_keys = 0;       // corrupt ones included
+  std::vector<VolumeReport> volumes;  // by their number in the store
+  uint64_t recovered_watermark = 0;   // D18
+  uint64_t recovered_keys = 0;        // corrupt ones included
   uint64_t corrupt_keys = 0;
   // Number of losses without a known key. It counts lost_places, and obsolete records that seem current because a newer
   // record is lost.
@@ -182,18 +182,21 @@ struct ReadOp {
   uint64_t tag = 0;
 };
 
+inline constexpr uint64_t kReportedBadBlocks = 64;  // of each volume; further ones are only counted
+
 // Bulk reads wait for the budget of background reads, and their values are not cached (D31).
 enum class ReadClass : uint8_t { kUrgent, kBulk };
 
 // kDamaged: a read, merge or scrub found a damaged live record. Each record is reported once per opening (D19).
-enum class CompletionKind : uint8_t { kBatch = 0, kRead = 1, kFailed = 2, kDamaged = 3, kBulkRead = 4 };
+// kBadBlock: the disk cannot read a block (D42).
+enum class CompletionKind : uint8_t { kBatch = 0, kRead = 1, kFailed = 2, kDamaged = 3, kBulkRead = 4, kBadBlock = 5 };
 
 struct Completion {
   CompletionKind kind = CompletionKind::kBatch;
   StatusCode status = StatusCode::kOk;
-  uint64_t token = 0;     // kBatch: its token; kRead: its tag; kDamaged: the record's position
+  uint64_t token = 0;     // kBatch: its token; kRead: its tag; kDamaged: the record's position; kBadBlock: its offset
   ValueRef value{};       // kRead with status kOk
-  std::string message{};  // kFailed: the reason; kDamaged: the key
+  std::string message{};  // kFailed: the reason; kDamaged: the key; kBadBlock: the volume's path
 };
 
 struct SlotView {
@@ -293,6 +296,7 @@ struct StoreStats {
   uint64_t scrub_bytes = 0;
   uint64_t scrub_records = 0;
   uint64_t damaged_records = 0;  // found by reads, merge and scrub
+  uint64_t bad_blocks = 0;       // that have failed since the opening began
   uint64_t summary_bytes = 0;    // written
   uint64_t tombstones = 0;       // of deleted keys, as long as older records of these keys can be on the disk (D13)
   uint64_t cache_limit = 0;

@@ -10,7 +10,7 @@
 
 namespace plogdb {
 
-// The methods up to HasMisses are thread-safe. The others belong to the background thread.
+// The methods up to HasMisses are thread-safe. The others belong to the volume's background thread.
 class Arm {
  public:
   explicit Arm(const VolumeWriter* writer) : writer_(writer) {}

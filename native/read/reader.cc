@@ -18,6 +18,11 @@ CompletionKind KindOf(ReadClass read_class) {
   return read_class == ReadClass::kBulk ? CompletionKind::kBulkRead : CompletionKind::kRead;
 }
 
+bool IsUnreadable(const VolumeParts& volume, const ReadRequest& request) {
+  const uint64_t first = request.plan.place.block;
+  return volume.device->FirstBad({first, first + request.blocks()}).has_value();
+}
+
 }  // namespace
 
 Reader::Reader(const std::vector<VolumeWriter*>& writers, KeyIndex* index, CompletionQueue* completions,
@@ -67,9 +72,16 @@ void Reader::Add(std::vector<ReadRequest> requests, ReadClass read_class) {
   Recruit();
 }
 
-bool Reader::MayBegin() const {
+// A disk that stalls must not hold all threads, so a quarter of them is left to the other volumes (D42).
+bool Reader::MayBegin(const Volume& volume) const {
+  if (volume.urgent.empty()) return false;
+  if (volume.busy_threads == 0) return true;
   if (loading_.load(std::memory_order_relaxed) && busy_threads_ >= kReadsWhileLoading) return false;
-  return std::ranges::any_of(volumes_, [](const Volume& volume) { return !volume.urgent.empty(); });
+  return volumes_.size() == 1 || volume.busy_threads < most_threads_ * 3 / 4;
+}
+
+bool Reader::MayBegin() const {
+  return std::ranges::any_of(volumes_, [this](const Volume& volume) { return MayBegin(volume); });
 }
 
 bool Reader::IsLoadAwaited() const {
@@ -88,7 +100,7 @@ void Reader::Recruit() {
 ReadSpan Reader::TakeUrgent() {
   for (;;) {
     Volume& volume = volumes_[next_volume_++ % volumes_.size()];
-    if (!volume.urgent.empty()) return volume.urgent.Take(volume.parts.geometry, volume.arm.rotates());
+    if (MayBegin(volume)) return volume.urgent.Take(volume.parts.geometry, volume.arm.rotates());
   }
 }
 
@@ -99,11 +111,14 @@ void Reader::Loop() {
     wake_.wait(lock, [this] { return stop_ || MayBegin(); });
     if (stop_) return;
     ReadSpan span = TakeUrgent();
+    Volume& volume = volumes_[span.requests[0].volume];
+    ++volume.busy_threads;
     ++busy_threads_;
     Recruit();
     lock.unlock();
     Serve(std::move(span), ReadClass::kUrgent, &buffer);
     lock.lock();
+    --volume.busy_threads;
     --busy_threads_;
   }
 }
@@ -136,16 +151,21 @@ void Reader::Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer) {
   Volume& volume = volumes_[span.requests[0].volume];
   const uint64_t began_us = clock_.Now();
   const bool is_common = span.requests.size() > 1 || span.with_neighbours;
-  const bool has_span = is_common && ReadBlocks(volume.parts, span.first, span.bytes(), buffer);
-  if (has_span && span.with_neighbours) CachePages(volume.parts, span, buffer->first(span.bytes()));
+  size_t ready = is_common ? ReadFrom(volume.parts, span, 0, buffer) : 0;
+  if (span.with_neighbours) CachePages(volume.parts, span.first, buffer->first(ready));
   AlignedBuffer alone;
   std::vector<Completion> results;
   for (ReadRequest& request : span.requests) {
     const size_t offset = size_t{request.plan.place.block - span.first} * kBlockBytes;
+    const size_t end = offset + size_t{request.blocks()} * kBlockBytes;
+    // A slow failure has ended the common read.
+    if (ready > 0 && end > ready && !IsUnreadable(volume.parts, request)) {
+      ready = ReadFrom(volume.parts, span, std::max(ready, offset), buffer);
+    }
     ValueRef value;
     StatusCode status = StatusCode::kOk;
-    if (!has_span || !TakeRecord(request, buffer->first(span.bytes()).subspan(offset), &value))
-      status = ReadMoving(&request, has_span ? &alone : buffer, &value);
+    if (end > ready || !TakeRecord(request, buffer->first(ready).subspan(offset), &value))
+      status = ReadMoving(&request, is_common ? &alone : buffer, &value);
     if (status != StatusCode::kOk) {
       ReportDamage(request);
     } else if (read_class == ReadClass::kUrgent) {
@@ -160,10 +180,19 @@ void Reader::Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer) {
   completions_->PushAll(std::move(results));
 }
 
-void Reader::CachePages(const VolumeParts& volume, const ReadSpan& span, std::span<const uint8_t> blocks) {
+// Reads the span from byte `from` on, and returns the end of what the buffer has now. 0: it has got nothing.
+size_t Reader::ReadFrom(const VolumeParts& volume, const ReadSpan& span, size_t from, AlignedBuffer* buffer) {
+  buffer->Reserve(span.bytes());
+  disk_reads_.fetch_add(1, std::memory_order_relaxed);
+  const auto rest = buffer->first(span.bytes()).subspan(from);
+  const size_t bytes = volume.device->ReadAround(uint64_t{span.first} * kBlockBytes + from, rest).bytes;
+  return bytes == 0 ? 0 : from + bytes;
+}
+
+void Reader::CachePages(const VolumeParts& volume, uint32_t first, std::span<const uint8_t> blocks) {
   RecordWalker walker(volume);
-  for (uint32_t i = 0; i < span.end - span.first; ++i) {
-    walker.Take(span.first + i, blocks.subspan(size_t{i} * kBlockBytes, kBlockBytes), [this](const ParsedRecord& it) {
+  for (uint32_t i = 0; i < blocks.size() / kBlockBytes; ++i) {
+    walker.Take(first + i, blocks.subspan(size_t{i} * kBlockBytes, kBlockBytes), [this](const ParsedRecord& it) {
       if (it.header[0] == kPageClass) (void)index_->Offer(it, true);
     });
   }
@@ -207,23 +236,23 @@ void Reader::ReportDamage(const ReadRequest& request) {
                       .message = request.key});
 }
 
-void Reader::Check(const ReadRequest& request) {
-  AlignedBuffer buffer;
+void Reader::Check(const ReadRequest& request, std::span<const uint8_t> blocks) {
   ValueRef value;
-  if (!ReadRecord(request, &buffer, &value)) ReportDamage(request);
+  if (!TakeRecord(request, blocks, &value)) ReportDamage(request);
 }
 
-bool Reader::ReadBlocks(const VolumeParts& volume, uint32_t first, size_t bytes, AlignedBuffer* buffer) {
-  buffer->Reserve(bytes);
-  disk_reads_.fetch_add(1, std::memory_order_relaxed);
-  const auto read = [&] { return volume.device->Read(uint64_t{first} * kBlockBytes, buffer->first(bytes)).ok(); };
-  // A read error can be temporary. After a second one, the blocks count as damaged.
-  return read() || read();
+bool Reader::ReportIfUnreadable(const ReadRequest& request) {
+  const bool is_unreadable = IsUnreadable(volumes_[request.volume].parts, request);
+  if (is_unreadable) ReportDamage(request);
+  return is_unreadable;
 }
 
 bool Reader::ReadRecord(const ReadRequest& request, AlignedBuffer* buffer, ValueRef* value) {
   const size_t bytes = size_t{request.blocks()} * kBlockBytes;
-  return ReadBlocks(volumes_[request.volume].parts, request.plan.place.block, bytes, buffer) &&
+  buffer->Reserve(bytes);
+  disk_reads_.fetch_add(1, std::memory_order_relaxed);
+  const uint64_t offset = uint64_t{request.plan.place.block} * kBlockBytes;
+  return volumes_[request.volume].parts.device->Read(offset, buffer->first(bytes)).ok() &&
          TakeRecord(request, buffer->first(bytes), value);
 }
 

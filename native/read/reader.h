@@ -1,4 +1,4 @@
-// Reads values that are not cached. A pool of threads serves the callers that wait, and the background thread serves
+// Reads values that are not cached. A pool of threads serves the callers that wait, and the background threads serve
 // bulk reads. In stepped mode, the caller does both. Every record is checked completely (D16).
 #pragma once
 
@@ -42,8 +42,10 @@ class Reader {
   // The cache is being loaded, and callers wait for values that it lacks.
   bool IsLoadAwaited() const;
 
-  // Reads a record only to check it, and reports damage.
-  void Check(const ReadRequest& request);
+  // Reports damage unless `blocks`, which begin with the record's first one, hold the intact record.
+  void Check(const ReadRequest& request, std::span<const uint8_t> blocks);
+  // Reports damage if a part of the record lies in a bad block, and returns whether it does.
+  bool ReportIfUnreadable(const ReadRequest& request);
 
   Arm* arm(uint32_t volume) { return &volumes_[volume].arm; }
   uint64_t damaged() const { return damaged_.load(std::memory_order_relaxed); }
@@ -57,18 +59,20 @@ class Reader {
     Arm arm;
     ReadQueue urgent;
     ReadQueue bulk;
+    size_t busy_threads = 0;
   };
 
   void Loop();
+  bool MayBegin(const Volume& volume) const;
   bool MayBegin() const;
   void Recruit();
   ReadSpan TakeUrgent();
   void Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer);
-  void CachePages(const VolumeParts& volume, const ReadSpan& span, std::span<const uint8_t> blocks);
+  void CachePages(const VolumeParts& volume, uint32_t first, std::span<const uint8_t> blocks);
   void ReportDamage(const ReadRequest& request);
   StatusCode ReadMoving(ReadRequest* request, AlignedBuffer* buffer, ValueRef* value);
   bool ReadRecord(const ReadRequest& request, AlignedBuffer* buffer, ValueRef* value);
-  bool ReadBlocks(const VolumeParts& volume, uint32_t first, size_t bytes, AlignedBuffer* buffer);
+  size_t ReadFrom(const VolumeParts& volume, const ReadSpan& span, size_t from, AlignedBuffer* buffer);
   bool TakeRecord(const ReadRequest& request, std::span<const uint8_t> blocks, ValueRef* value) const;
 
   std::deque<Volume> volumes_;

@@ -9,7 +9,6 @@
 #include "base/assert.h"
 #include "base/in_parallel.h"
 #include "base/mutant.h"
-#include "device/read_around.h"
 #include "format/run_builder.h"
 
 namespace plogdb {
@@ -114,49 +113,42 @@ std::span<uint8_t> ExtentReader::ReadExtent(uint32_t volume, uint32_t extent, bo
   const uint32_t first_block = geometry.first_data_block(extent);
   buffer_.Reserve(size);
   const auto bytes = buffer_.first(size);
-  unreadable_ = {0, 0};
-  if (whole) {
-    for (const uint64_t at : ReadInParallel(volume, first_block, bytes)) {
-      ReadSingly(volume, first_block + static_cast<uint32_t>(at / kBlockBytes),
-                 bytes.subspan(at, std::min(kScanChunkBytes, size - at)));
-    }
-    return bytes;
-  }
   uint64_t got = 0;
+  if (whole) {
+    // Parallel reads use the full speed of the disk for a single large extent.
+    InParallel(context_->reads_at_once, (size + kScanChunkBytes - 1) / kScanChunkBytes, [&](uint32_t, size_t chunk) {
+      const uint64_t at = chunk * kScanChunkBytes;
+      const auto part = bytes.subspan(at, std::min(kScanChunkBytes, size - at));
+      ReadAround(volume, first_block + static_cast<uint32_t>(at / kBlockBytes), part);
+    });
+    got = size;
+  }
   for (bool zero = false; got < size && !zero;) {
     const auto part = bytes.subspan(got, std::min(got == 0 ? kProbeBytes : kScanChunkBytes, size - got));
-    const uint32_t from = first_block + static_cast<uint32_t>(got / kBlockBytes);
-    if (!ReadBlocks(volume, from, part)) ReadSingly(volume, from, part);
+    ReadAround(volume, first_block + static_cast<uint32_t>(got / kBlockBytes), part);
     zero = IsZero(part);
     got += part.size();
   }
+  NoteUnreadable(volume, {first_block, first_block + got / kBlockBytes});
   return bytes.first(got);
 }
 
-// Returns the offsets of unreadable chunks. Parallel reads use the full speed of the disk for a single large extent.
-std::vector<uint64_t> ExtentReader::ReadInParallel(uint32_t volume, uint32_t first_block, std::span<uint8_t> out) {
-  const size_t chunks = (out.size() + kScanChunkBytes - 1) / kScanChunkBytes;
-  std::vector<uint8_t> failed(chunks, 0);
-  InParallel(context_->reads_at_once, chunks, [&](uint32_t, size_t chunk) {
-    const uint64_t at = chunk * kScanChunkBytes;
-    const auto part = out.subspan(at, std::min<uint64_t>(kScanChunkBytes, out.size() - at));
-    failed[chunk] = ReadBlocks(volume, first_block + static_cast<uint32_t>(at / kBlockBytes), part) ? 0 : 1;
-  });
-  std::vector<uint64_t> list;
-  for (size_t chunk = 0; chunk < chunks; ++chunk) {
-    if (failed[chunk] != 0) list.push_back(chunk * kScanChunkBytes);
+// Recovery needs every readable block, however long the others take.
+void ExtentReader::ReadAround(uint32_t volume, uint32_t block, std::span<uint8_t> out) const {
+  TrackedDevice* const device = (*context_->volumes)[volume].device;
+  for (size_t done = 0; done < out.size();) {
+    done += device->ReadAround(uint64_t{block} * kBlockBytes + done, out.subspan(done)).bytes;
   }
-  return list;
 }
 
-// Reads block by block after a read of the whole chunk failed.
-void ExtentReader::ReadSingly(uint32_t volume, uint32_t from, std::span<uint8_t> out) {
-  BlockDevice* const device = (*context_->volumes)[volume].device;
-  const Unreadable found = ReadAround(device, uint64_t{from} * kBlockBytes, out, UINT32_MAX);
-  if (found.blocks == 0) return;
-  if (unreadable_.to == 0) unreadable_.from = from + found.begin;
-  unreadable_.to = from + found.end;
-  context_->unreadable.store(true, std::memory_order_relaxed);
+void ExtentReader::NoteUnreadable(uint32_t volume, BlockSpan read) {
+  unreadable_ = {0, 0};
+  while (const auto bad = (*context_->volumes)[volume].device->FirstBad(read)) {
+    if (unreadable_.to == 0) unreadable_.from = static_cast<uint32_t>(bad->from);
+    unreadable_.to = static_cast<uint32_t>(bad->to);
+    context_->unreadable.store(true, std::memory_order_relaxed);
+    read.from = bad->to;
+  }
 }
 
 void ExtentReader::ReadFirst(uint32_t volume, uint32_t extent, ExtentEnds* ends) {

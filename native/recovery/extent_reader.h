@@ -190,8 +190,8 @@ class ExtentReader {
   ExtentPlace PlaceOf(uint32_t volume, uint32_t extent) const;
   bool ReadBlocks(uint32_t volume, uint32_t block, std::span<uint8_t> out);
   std::span<uint8_t> ReadExtent(uint32_t volume, uint32_t extent, bool whole);
-  std::vector<uint64_t> ReadInParallel(uint32_t volume, uint32_t first_block, std::span<uint8_t> out);
-  void ReadSingly(uint32_t volume, uint32_t from, std::span<uint8_t> out);
+  void ReadAround(uint32_t volume, uint32_t block, std::span<uint8_t> out) const;
+  void NoteUnreadable(uint32_t volume, BlockSpan read);
   bool TailChanged(const ExtentPlace& place, const ExtentScan& scan, std::span<uint8_t> bytes);
   bool ApplySummary(const ExtentPlace& place, const SummaryView& view, ExtentFinding* found);
   void TakeRecords(const ExtentPlace& place, ExtentScan* scan, ExtentFinding* found);

@@ -367,7 +367,7 @@ void Recovery::RestoreExtents(uint32_t volume, const WriterStart& start) {
       state = ExtentState::kSealed;
     }
     ExtentMap* map = volumes_[volume].extents;
-    map->Restore(extent, state, facts.kept());
+    map->Restore(extent, state, facts.kept(volumes_[volume].geometry.first_data_block(extent)));
     if (facts.generation != 0) map->SetGeneration(extent, facts.generation, facts.FirstWatermark());
     if (facts.generation == 0 && facts.unreadable.to > 0) map->SetUnreadable(extent);
   }

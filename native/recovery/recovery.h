@@ -58,8 +58,10 @@ class Recovery {
     // True if it is known which run, if any, came before the extent's first one.
     bool knows_before() const { return before || history.first_id == generation || generation == 1; }
     // True if the extent must never be reused. Damaged records with known keys hold it only while they are current.
-    bool kept() const {
-      return evidence || (damaged && !dead() && (!unknown.empty() || generation_lost || unreadable.to > 0));
+    // But unreadable blocks at its beginning can hide a later generation, and those at its end further runs.
+    bool kept(uint32_t first_block) const {
+      const bool hides = tail_unreadable || unreadable.from == first_block;
+      return evidence || (damaged && !dead() && (!unknown.empty() || generation_lost || hides));
     }
     const FoundRun& newest() const { return history.newest; }
   };

@@ -40,10 +40,12 @@ uint32_t ExtentMap::FindFree(bool complete) const {
   return best;
 }
 
-uint32_t ExtentMap::ChooseNext(uint32_t present) {
+uint32_t ExtentMap::ChooseNext(uint32_t present, uint32_t wanted) {
   const std::lock_guard<std::mutex> lock(mutex_);
-  if (present != kNoExtent && (IsComplete(extents_[present]) || free_ == incomplete_)) return present;
-  uint32_t best = FindFree(true);
+  const bool stays = present != kNoExtent && (IsComplete(extents_[present]) || free_ == incomplete_);
+  if (stays && wanted == kNoExtent) return present;
+  PLOGDB_ASSERT(wanted == kNoExtent || extents_[wanted].state == ExtentState::kFree, "D3");
+  uint32_t best = wanted == kNoExtent ? FindFree(true) : wanted;
   if (best == kNoExtent) best = FindFree(false);
   if (best == kNoExtent) return kNoExtent;
   if (present == kNoExtent) {
@@ -55,6 +57,11 @@ uint32_t ExtentMap::ChooseNext(uint32_t present) {
   next_ = best;
   Activate(best);
   return best;
+}
+
+bool ExtentMap::IsCompleteAndFree(uint32_t extent) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return extents_[extent].state == ExtentState::kFree && IsComplete(extents_[extent]);
 }
 
 // Returns the number of free extents. An extent that is not fully allocated counts only if the file system has space

@@ -12,6 +12,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "device/tracked_device.h"
 #include "format/format.h"
 #include "include/store.h"
 #include "space/tombstone_total.h"
@@ -95,8 +96,10 @@ class ExtentMap {
   // Chooses the next extent, or returns kNoExtent if none is free. The free extent with the oldest generation comes
   // first, because its obsolete records prevent tombstones from being dropped (D13). Extents that were never written
   // come last. `present` is the next extent so far, if any. It is replaced only if it is not fully allocated and
-  // another free extent is.
-  uint32_t ChooseNext(uint32_t present = kNoExtent);
+  // another free extent is, or by `wanted`, for which IsCompleteAndFree must be true.
+  uint32_t ChooseNext(uint32_t present = kNoExtent, uint32_t wanted = kNoExtent);
+  // True if the extent is fully allocated and free, and is not the next one.
+  bool IsCompleteAndFree(uint32_t extent) const;
   void Open(uint32_t extent);
   void Seal(uint32_t extent);
   void Keep(uint32_t extent);
@@ -158,6 +161,15 @@ class ExtentMap {
   Victim PickVictim();
   // Like PickVictim, but returns the oldest extent. Used when a store has enough space, but too many tombstones (D13).
   Victim PickOldest();
+  // Like PickVictim, for an extent with a bad block. It may never become free, so the volume must be able to do without
+  // the space of the copies (D43).
+  Victim PickFailing(uint32_t extent);
+  // True if merge has nothing to move out of the extent: it is empty, or the rest of its records cannot be moved.
+  bool IsEvacuated(uint32_t extent) const;
+  // True if the volume can do without the rest of the open extent.
+  bool CanSpareOpenExtent() const;
+  // If it can, batches no longer count on that space, and the writer must seal the extent.
+  bool GiveUpOpenExtent();
   bool IsShortOfExtents() const;
   // True if tombstones hold memory that new keys need (D37).
   bool HoldsNeededMemory() const;
@@ -268,6 +280,7 @@ class ExtentMap {
   double SupersededShare(const Extent& extent) const;
   bool IsShortLocked() const { return FreeLocked() < WantedFreeLocked() || !FitsManyAhead() || IsLowOnSpaceLocked(); }
   Victim BeginVictim(uint32_t extent);
+  bool FitsWithoutOpenExtent() const;
   bool CanMergeWait() const;
   bool EarlySealWanted() const;
   bool SealWantedLocked() const;
@@ -312,7 +325,7 @@ class ExtentMap {
 
 // A volume, for the parts of the engine that work on it.
 struct VolumeParts : VolumePlace {
-  BlockDevice* device = nullptr;
+  TrackedDevice* device = nullptr;
   ExtentMap* extents = nullptr;
   Superblock* super = nullptr;  // after the opening, only for the thread that drives the writer
 

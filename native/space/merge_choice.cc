@@ -282,6 +282,43 @@ Victim ExtentMap::PickOldest() {
   return possible ? BeginVictim(oldest) : Victim{};
 }
 
+// Dead space counts only where it is worth a merge.
+Victim ExtentMap::PickFailing(uint32_t extent) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const Extent& failing = extents_[extent];
+  if (writable_ == 0 || failing.state != ExtentState::kSealed) return {};
+  double available = FreeLocked() + static_cast<double>(FreeInOpenExtent()) / geometry_.extent_blocks();
+  for (const Extent& it : Active()) {
+    if (&it != &failing && IsMovable(it) && Gain(it) > kMinGain) available += Gain(it);
+  }
+  return available >= WantedFreeLocked() + LiveShare(failing) ? BeginVictim(extent) : Victim{};
+}
+
+bool ExtentMap::IsEvacuated(uint32_t extent) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return extents_[extent].live_records == 0 || extents_[extent].stuck_at != 0;
+}
+
+// True if the space level stays below `hard` even when the open extent is full.
+bool ExtentMap::FitsWithoutOpenExtent() const {
+  const uint32_t free = FreeLocked();
+  if (free < kReservedExtents || HeadroomWith(0) < margin_bytes_ + ReserveBytes()) return false;
+  return FitsInto(LowSpaceNeed(), 0, free - kReservedExtents) && FitsInto(ManyAheadNeed(), 0, free - kReservedExtents);
+}
+
+bool ExtentMap::CanSpareOpenExtent() const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return FitsWithoutOpenExtent();
+}
+
+// What is reserved already must fit into extents that are fully allocated (D25).
+bool ExtentMap::GiveUpOpenExtent() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (!FitsWithoutOpenExtent() || !FitsInto({}, 0, free_ - incomplete_)) return false;
+  free_blocks_ = 0;
+  return true;
+}
+
 Victim ExtentMap::BeginVictim(uint32_t extent) {
   ++extents_[extent].reads;
   victim_ = extent;
@@ -294,14 +331,10 @@ bool ExtentMap::IsShortOfExtents() const {
   return IsShortLocked() || MissingForReuse() > 0;
 }
 
-// Merge can wait if only one free extent is missing, and if it does not work to keep a growing file small. The space
-// level must stay below `hard` even when the open extent is full. Space that waiting copies have reserved counts as
-// used.
+// Merge can wait if only one free extent is missing, and if it does not work to keep a growing file small. Space that
+// waiting copies have reserved counts as used.
 bool ExtentMap::CanMergeWait() const {
-  const uint32_t free = FreeLocked();
-  if (free + 1 != WantedFreeLocked() || MissingForReuse() > 0) return false;
-  if (HeadroomWith(0) < margin_bytes_ + ReserveBytes()) return false;
-  return FitsInto(LowSpaceNeed(), 0, free - kReservedExtents) && FitsInto(ManyAheadNeed(), 0, free - kReservedExtents);
+  return FreeLocked() + 1 == WantedFreeLocked() && MissingForReuse() == 0 && FitsWithoutOpenExtent();
 }
 
 // The schedule empties the extent evenly while the open one fills. So almost every run finds copies for its padding.

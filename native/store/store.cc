@@ -154,10 +154,24 @@ void StoreImpl::EndStalled(StatusCode code) {
   Queue(&first.split, first.batch);
 }
 
-void StoreImpl::OnRunEnded(bool space_changed) {
+void StoreImpl::OnRunEnded(uint32_t volume, bool space_changed) {
   if (scheduler_ == nullptr) return;
   if (any_stalled_) ServeStalled();
-  if (space_changed || scheduler_->awaits_copies() || scheduler_->ShouldTrim()) scheduler_->Wake();
+  if (space_changed || scheduler_->awaits_copies(volume) || scheduler_->ShouldTrim()) scheduler_->Wake(volume);
+}
+
+// What an opening finds, the first steps of scheduler and writers take up.
+void StoreImpl::OnBadBlockFound() {
+  if (scheduler_ == nullptr) return;
+  scheduler_->Wake();
+  for (uint32_t volume = 0; volume < volumes_.size(); ++volume) OnWriterWork(volume);
+}
+
+void StoreImpl::ReportBadBlock(uint32_t volume, uint64_t block) {
+  completions_.Push({.kind = CompletionKind::kBadBlock,
+                     .status = StatusCode::kCorrupt,
+                     .token = block * kBlockBytes,
+                     .message = volumes_[volume]->options.path});
 }
 
 void StoreImpl::LimitMemory(const MemoryLimit& limit) {
@@ -238,6 +252,7 @@ void StoreImpl::Stats(StoreStats* out) const {
   for (const auto& volume : volumes_) {
     AddWriterStats(volume->writer->stats(), out);
     volume->extents->AddStats(out);
+    out->bad_blocks += volume->device->found();
   }
   const BackgroundTotals background = scheduler_->Totals();
   out->merge_bytes_read = background.merge.bytes_read;
@@ -301,6 +316,7 @@ void StoreImpl::Close() {
     state_ = StoreState::kClosed;
   }
   FinishStalled();
+  for (const auto& volume : volumes_) volume->device->StopSearching();
   if (scheduler_ != nullptr) scheduler_->Stop();
   for (const auto& volume : volumes_) {
     if (volume->writer == nullptr) continue;
@@ -317,7 +333,7 @@ void StoreImpl::Close() {
     while (!stalled_.empty()) EndStalled(StatusCode::kClosed);
   }
   if (reader_ != nullptr) reader_->Stop();
-  for (const auto& volume : volumes_) volume->device.reset();
+  for (const auto& volume : volumes_) volume->device->Close();
 }
 
 }  // namespace plogdb

@@ -14,6 +14,7 @@
 #include "background/scheduler.h"
 #include "base/wake_event.h"
 #include "device/direct_device.h"
+#include "device/tracked_device.h"
 #include "format/superblock.h"
 #include "include/store.h"
 #include "read/reader.h"
@@ -90,8 +91,8 @@ class StoreImpl : public Store, private WriterObserver {
 
   // In this order, each member outlives those that use it.
   struct Volume {
-    std::string path;
-    std::unique_ptr<BlockDevice> device;
+    VolumeOptions options;
+    std::unique_ptr<TrackedDevice> device;
     VolumeIdentity identity;
     bool had_reach = false;  // before this opening
     Geometry geometry;
@@ -147,7 +148,9 @@ class StoreImpl : public Store, private WriterObserver {
 
   void OnWriteFailed(const std::string& why) override;
   void OnWriterWork(uint32_t volume) override;
-  void OnRunEnded(bool space_changed) override;
+  void OnRunEnded(uint32_t volume, bool space_changed) override;
+  void OnBadBlockFound();
+  void ReportBadBlock(uint32_t volume, uint64_t block);
 
   const StoreOptions options_;
   DirectDeviceFactory direct_;

@@ -110,11 +110,13 @@ Status StoreImpl::OpenDevices() {
   DeviceFactory* factory = options_.device_factory == nullptr ? &direct_ : options_.device_factory;
   for (const VolumeOptions& wanted : options_.volumes) {
     auto volume = std::make_unique<Volume>();
-    volume->path = wanted.path;
+    volume->options = wanted;
     bool created = false;
     const uint64_t bytes = VolumeBytesFor(wanted.bytes);
-    Status status = factory->Open(wanted.path, bytes, &volume->device, &created);
+    std::unique_ptr<BlockDevice> device;
+    Status status = factory->Open(wanted.path, bytes, &device, &created);
     if (!status.ok()) return status;
+    volume->device = std::make_unique<TrackedDevice>(std::move(device), shared_.clock, [this] { OnBadBlockFound(); });
     if (options_.durability == Durability::kDevice) status = volume->device->PrepareForUnflushedWrites();
     if (!status.ok()) return status;
     status = ReadVolumeIdentity(volume->device.get(), wanted.path, bytes, &volume->identity);
@@ -132,13 +134,13 @@ Status StoreImpl::Format() {
   std::copy(options_.node_id.begin(), options_.node_id.end(), super.node_id.begin());
   for (size_t i = 0; i < volumes_.size(); ++i) {
     Volume& volume = *volumes_[i];
-    const uint64_t bytes = VolumeBytesFor(options_.volumes[i].bytes);
+    const uint64_t bytes = VolumeBytesFor(volume.options.bytes);
     const Geometry geometry = MakeGeometry(bytes);
     // A large volume on a small disk may start with less than merge wants to keep free.
     const uint64_t least =
         std::min(ExtentMap::BytesToStart(geometry), uint64_t{kReservedExtents + 4} * geometry.extent_bytes);
     if (volume.device->grows() && volume.device->SpareBytes() < least) {
-      return Status(StatusCode::kDiskFull, "too little free space for " + volume.path +
+      return Status(StatusCode::kDiskFull, "too little free space for " + volume.options.path +
                                                ": a store of this size needs " + std::to_string(least >> 20) +
                                                " MiB to start with; choose a smaller one");
     }
@@ -158,7 +160,8 @@ Status StoreImpl::Identify(OpenReport* report) {
   std::vector<ListedVolume> listed;
   for (size_t i = 0; i < volumes_.size(); ++i) {
     const Volume& volume = *volumes_[i];
-    listed.push_back({volume.path, VolumeBytesFor(options_.volumes[i].bytes), volume.device->bytes(), volume.identity});
+    listed.push_back(
+        {volume.options.path, VolumeBytesFor(volume.options.bytes), volume.device->bytes(), volume.identity});
   }
   const bool is_new = std::ranges::any_of(listed, &ListedVolume::is_blank);
   Status status = CheckVolumeList(listed, options_.node_id);
@@ -174,8 +177,8 @@ Status StoreImpl::Identify(OpenReport* report) {
     }
     volume.had_reach = super.reach != kWholeVolume;
     if (status.ok()) status = EraseEarlierCopies(volume.device.get(), super);
-    if (status.ok() && options_.volumes[i].grows) {
-      status = GrowVolume(volume.device.get(), options_.volumes[i].bytes, &super);
+    if (status.ok() && volume.options.grows) {
+      status = GrowVolume(volume.device.get(), volume.options.bytes, &super);
     }
     if (!status.ok()) return status;
     volume.geometry = GeometryOf(super);
@@ -191,7 +194,7 @@ Status StoreImpl::SettleReach(const RecoveryResult& recovered, OpenReport* repor
     if (Reaches(volume.identity.super, recovered.used_extents[i]) || !volume.had_reach) continue;
     if (MutantOn(Mutant::kGuardIgnored)) continue;
     report->had_stale_reach = true;
-    return Status(StatusCode::kCorrupt, volume.path + " has data beyond the reach that its superblock states");
+    return Status(StatusCode::kCorrupt, volume.options.path + " has data beyond the reach that its superblock states");
   }
   for (size_t i = 0; i < volumes_.size(); ++i) {
     Volume& volume = *volumes_[i];
@@ -243,8 +246,9 @@ Status StoreImpl::Recover(OpenReport* report) {
     writers.push_back(writer.get());
   }
   reader_ = std::make_unique<Reader>(writers, &index_, &completions_, shared_.clock);
-  scheduler_ =
-      std::make_unique<BackgroundScheduler>(writers, &index_, reader_.get(), shared_.clock, [this] { ServeStalled(); });
+  scheduler_ = std::make_unique<BackgroundScheduler>(
+      writers, &index_, reader_.get(), shared_.clock, [this] { ServeStalled(); },
+      [this](uint32_t volume, uint64_t block) { ReportBadBlock(volume, block); });
   scheduler_->SetMerge(options_.merge);
   scheduler_->SetScrub(options_.scrub);
   Report(recovered, report);
@@ -262,8 +266,8 @@ void StoreImpl::Report(const RecoveryResult& recovered, OpenReport* report) cons
   report->recovered_keys = stats.keys;
   report->corrupt_keys = stats.corrupt_keys;
   for (const auto& volume : volumes_) {
-    report->volumes.push_back({volume->path, volume->geometry.volume_bytes, volume->geometry.extent_bytes, kBlockBytes,
-                               volume->device->io_mode()});
+    report->volumes.push_back({volume->options.path, volume->geometry.volume_bytes, volume->geometry.extent_bytes,
+                               kBlockBytes, volume->device->io_mode()});
   }
 }
 

@@ -23,7 +23,8 @@ VolumeWriter::VolumeWriter(const WriterShared* shared, const VolumeParts& volume
       at_(std::move(start)),
       next_extent_durable_(at_.next_extent != kNoExtent),
       summaries_(volume, std::move(start.summaries)),
-      preparer_(volume, Position(), std::move(start.untouched)) {}
+      preparer_(volume, Position(), std::move(start.untouched)),
+      patcher_(volume) {}
 
 WriterStats VolumeWriter::stats() const {
   const std::lock_guard<std::mutex> lock(stats_mutex_);
@@ -66,6 +67,7 @@ bool VolumeWriter::Step(uint64_t* due_us) {
     StartRun();
     return true;
   }
+  if (TendBadBlocks()) return true;
   bool seal = false;
   switch (queue_.Take(MakeRequest(), &run_->units)) {
     case TakeResult::kUnits:
@@ -94,6 +96,31 @@ bool VolumeWriter::Step(uint64_t* due_us) {
     return true;
   }
   (void)Succeeded(OpenNextExtent());
+  return true;
+}
+
+// A bad block in the open extent has that extent sealed, so that merge can empty it. Once an extent with a bad block is
+// free, it becomes the next one, and the block is overwritten (D43).
+bool VolumeWriter::TendBadBlocks() {
+  if (patcher_.due_us() == UINT64_MAX || Now() < patcher_.due_us()) return false;
+  if (patcher_.Patch(Position())) return true;
+  patcher_.Rest(Now());
+  if (at_.extent == kNoExtent) return false;
+  if (patcher_.HasBadRuns(Position()) && SealEarly()) return true;
+  if (!keeps_next_) wanted_next_ = patcher_.FindFreeExtent();
+  checkpoint_wanted_ |= wanted_next_ != kNoExtent;
+  return false;
+}
+
+// The open extent needs space for its summary, which lets later openings pass the bad block by. The next one needs
+// space for the batches that are waiting (D25).
+bool VolumeWriter::SealEarly() {
+  if (!next_extent_usable() || !volume_.extents->CanSpareOpenExtent()) return false;
+  for (const uint32_t extent : {at_.extent, at_.next_extent}) {
+    if (!preparer_.Ensure(extent, volume_.geometry.end_block(extent))) return false;
+  }
+  if (!volume_.extents->GiveUpOpenExtent()) return false;
+  WriteEmptyRun(RunKind::kSeal);
   return true;
 }
 
@@ -133,6 +160,9 @@ Status VolumeWriter::OpenNextExtent() {
     Status status = StateReach(volume_.device, used, volume_.super);
     if (!status.ok()) return status;
   }
+  // An opening would take bad blocks behind the last run for a loss (D17).
+  while (patcher_.Patch(Position())) {
+  }
   volume_.extents->Open(at_.next_extent);
   at_.extent = at_.next_extent;
   at_.next_block = volume_.geometry.first_data_block(at_.extent);
@@ -140,6 +170,7 @@ Status VolumeWriter::OpenNextExtent() {
   preparer_.OnOpened(at_.extent);
   at_.next_extent = kNoExtent;
   next_extent_durable_ = false;
+  keeps_next_ = false;
   return Status::Ok();
 }
 
@@ -160,7 +191,8 @@ uint32_t VolumeWriter::ReserveEchoBlocks(RunKind kind, uint64_t stream_bytes, Ru
 
 // Lays out the run in memory, directly after the previous run. Checkpoints and seals have no units.
 void VolumeWriter::Compose(RunKind kind, Run* run) {
-  const uint32_t next_extent = volume_.extents->ChooseNext(at_.next_extent);
+  keeps_next_ |= wanted_next_ != kNoExtent;
+  const uint32_t next_extent = volume_.extents->ChooseNext(at_.next_extent, std::exchange(wanted_next_, kNoExtent));
   if (next_extent != at_.next_extent) {
     at_.next_extent = next_extent;
     next_extent_durable_ = MutantOn(Mutant::kNextExtentNotNamed) && at_.next_extent != kNoExtent;
@@ -213,7 +245,7 @@ void VolumeWriter::StartRun() {
   if (run_->records > 0) return Write(run_);
   run_->Apply(shared_->index, volume_, &summaries_);
   EndUnits(run_, StatusCode::kOk);
-  shared_->observer->OnRunEnded(true);
+  shared_->observer->OnRunEnded(volume_.number, true);
 }
 
 void VolumeWriter::Write(Run* run) {
@@ -302,7 +334,7 @@ void VolumeWriter::FinishRun() {
   if (phase_ == Phase::kIdle) WriteSummariesInStep(*run);
   if (phase_ == Phase::kIdle) ZeroFill(false);
   // This run may have made the store low on space. Merge must learn that even if no caller waits.
-  shared_->observer->OnRunEnded(run->first_of_generation || freed || volume_.extents->IsLowOnSpace());
+  shared_->observer->OnRunEnded(volume_.number, run->first_of_generation || freed || volume_.extents->IsLowOnSpace());
 }
 
 void VolumeWriter::CountRun(const Run& run, uint64_t now) {
@@ -354,7 +386,7 @@ bool VolumeWriter::Succeeded(const Status& status) {
   shared_->observer->OnWriteFailed(status.message());
   EndUnits(run_, StatusCode::kFailed);
   if (std::exchange(has_ahead_, false)) EndUnits(ahead_, StatusCode::kFailed);
-  shared_->observer->OnRunEnded(true);
+  shared_->observer->OnRunEnded(volume_.number, true);
   return false;
 }
 
@@ -416,7 +448,7 @@ bool VolumeWriter::Idle(uint64_t* due_us) {
   }
   const bool worked =
       AllocateAhead() || (phase_ == Phase::kIdle && WriteSummary()) || (phase_ == Phase::kIdle && ZeroFill(true));
-  *due_us = std::min(*due_us, preparer_.due_us());
+  *due_us = std::min({*due_us, preparer_.due_us(), patcher_.due_us()});
   return worked;
 }
 
@@ -447,7 +479,7 @@ bool VolumeWriter::AllocateAhead() {
   // On a full file system, the open extent may lack space while others have it.
   if (volume_.extents->AwaitsAllocation() && volume_.extents->SealWanted())
     seal_requested_.store(true, std::memory_order_relaxed);
-  if (changed) shared_->observer->OnRunEnded(true);
+  if (changed) shared_->observer->OnRunEnded(volume_.number, true);
   return changed;
 }
 

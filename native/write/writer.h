@@ -22,6 +22,7 @@
 #include "include/block_device.h"
 #include "index/key_index.h"
 #include "space/extent_map.h"
+#include "write/block_patcher.h"
 #include "write/completion_queue.h"
 #include "write/echo_queue.h"
 #include "write/io_thread.h"
@@ -79,8 +80,8 @@ class WriterObserver {
   virtual void OnWriteFailed(const std::string& why) = 0;
   // The writer has work that did not come from a caller.
   virtual void OnWriterWork(uint32_t volume) = 0;
-  // `space_changed`: the store may have more or less free space than before.
-  virtual void OnRunEnded(bool space_changed) = 0;
+  // `space_changed`: the volume may have more or less free space than before.
+  virtual void OnRunEnded(uint32_t volume, bool space_changed) = 0;
 
  protected:
   ~WriterObserver() = default;
@@ -178,6 +179,9 @@ class VolumeWriter {
   void EndUnits(std::vector<BatchUnit>* units, StatusCode status);
   bool Succeeded(const Status& status);
 
+  bool TendBadBlocks();
+  bool SealEarly();
+
   bool Idle(uint64_t* due_us);
   WritePosition Position() const {
     return {at_.extent, at_.next_block, next_extent_usable() ? at_.next_extent : kNoExtent};
@@ -214,6 +218,9 @@ class VolumeWriter {
   uint64_t composed_summary_bytes_ = 0;  // of runs that are not durable yet
   uint64_t summary_allowance_ = 0;       // bytes of summaries that may be written between runs
   SpacePreparer preparer_;
+  BlockPatcher patcher_;
+  uint32_t wanted_next_ = kNoExtent;  // a free extent with bad blocks, which the next run names as the next extent
+  bool keeps_next_ = false;           // the next extent was chosen that way
   bool checkpoint_wanted_ = false;
   uint64_t last_run_us_ = 0;
 };

@@ -257,6 +257,8 @@ export interface StoreStats {
   /** Part of `bytesWritten`: summaries of sealed extents (D17). */
   readonly summaryBytes: number;
   readonly diskReads: number;
+  /** Blocks of 4 KiB that the disks could not read, since the store was opened. Absent: it has no disks. */
+  readonly badBlocks?: number;
   /** Moving average of a write with its flush, in microseconds. */
   readonly flushUs: number;
   /** Small reads take milliseconds, as on a mechanical disk. */

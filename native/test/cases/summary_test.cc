@@ -78,14 +78,16 @@ std::string Describe(const RecoveryResult& result, KeyIndex* index, const std::v
 // Runs only recovery, which writes nothing.
 Recovered Recover(Fixture* fixture, const std::vector<std::string>& keys, const RecoveryOptions& options) {
   const Geometry geometry = MakeGeometry(uint64_t{8} << 20);
-  std::vector<std::unique_ptr<BlockDevice>> devices(fixture->options.volumes.size());
+  std::vector<std::unique_ptr<TrackedDevice>> devices(fixture->options.volumes.size());
   std::vector<std::unique_ptr<ExtentMap>> maps;
   std::vector<VolumeParts> volumes;
   Superblock whole{};
   for (uint32_t i = 0; i < devices.size(); ++i) {
     bool created = false;
     const std::string& path = fixture->options.volumes[i].path;
-    if (!fixture->factory->Open(path, geometry.volume_bytes, &devices[i], &created).ok()) return {"cannot open", 0};
+    std::unique_ptr<BlockDevice> device;
+    if (!fixture->factory->Open(path, geometry.volume_bytes, &device, &created).ok()) return {"cannot open", 0};
+    devices[i] = std::make_unique<TrackedDevice>(std::move(device), Clock{}, [] {});
     maps.push_back(std::make_unique<ExtentMap>(geometry));
     volumes.push_back(
         {{fixture->report.storage_id, i, devices.size(), geometry}, devices[i].get(), maps.back().get(), &whole});

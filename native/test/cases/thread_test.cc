@@ -7,6 +7,7 @@
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <functional>
 #include <mutex>
 #include <string>
 #include <thread>
@@ -14,6 +15,7 @@
 
 #include "base/assert.h"
 #include "device/direct_device.h"
+#include "device/wrapped_device.h"
 #include "format/format.h"
 #include "sim/sim_device.h"
 #include "test/fixture.h"
@@ -271,6 +273,91 @@ CASE("threads: a failed large run fails all later ones, and acknowledged records
       }
     }
   }
+}
+
+// Simulated disks whose failed reads do not return while `holds` is set.
+class StallingDisks : public DeviceFactory {
+ public:
+  explicit StallingDisks(DeviceFactory* below) : below_(below) {}
+
+  Status Open(const std::string& path, uint64_t bytes, std::unique_ptr<BlockDevice>* out, bool* created) override {
+    Status status = below_->Open(path, bytes, out, created);
+    if (status.ok()) *out = std::make_unique<Device>(std::move(*out), this);
+    return status;
+  }
+
+  std::atomic<bool> holds{true};
+  std::atomic<uint64_t> tries{0};
+
+ private:
+  class Device : public WrappedDevice {
+   public:
+    Device(std::unique_ptr<BlockDevice> below, StallingDisks* disks) : WrappedDevice(std::move(below)), disks_(disks) {}
+
+    Status Read(uint64_t offset, std::span<uint8_t> out) override {
+      Status status = WrappedDevice::Read(offset, out);
+      if (!status.ok()) ++disks_->tries;
+      while (!status.ok() && disks_->holds) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+      return status;
+    }
+
+   private:
+    StallingDisks* const disks_;
+  };
+
+  DeviceFactory* const below_;
+};
+
+void WaitUntil(const std::function<bool()>& condition) {
+  for (int i = 0; !condition(); ++i) {
+    PLOGDB_ASSERT(i < 120'000, "the condition comes true");
+    std::this_thread::sleep_for(std::chrono::milliseconds(1));
+  }
+}
+
+std::vector<std::string> KeysOfVolume(uint32_t volume, size_t count) {
+  std::vector<std::string> keys = MakeKeys(4 * count);
+  std::erase_if(keys, [&](const std::string& key) { return VolumeOfKey(KeyHash(AsBytes(key)), 2) != volume; });
+  keys.resize(count);
+  return keys;
+}
+
+CASE("threads: while one disk tries a bad sector, the other volume merges and reads, and no read tries it too (D42)") {
+  ThreadedStore sim(8);
+  StallingDisks disks(&sim.factory);
+  sim.options.device_factory = &disks;
+  sim.options.volumes.push_back({"disk1", uint64_t{8} << 20});
+  sim.options.cache_bytes = 0;
+  REQUIRE(sim.Open());
+  const std::vector<std::string> lost = KeysOfVolume(0, 20);
+  std::vector<PutSpec> batch;
+  for (const std::string& key : lost) batch.push_back({OpKind::kPut, key, 1, 1, 0, "in one block"});
+  REQUIRE(sim.Submit(batch));
+  sim.WaitForAll();
+  const auto disk = sim.factory.Find("disk0");
+  disk->MakeUnreadable(disk->Find(AsBytes("in one block"))[0] / kBlockBytes);
+  sim.store->SetScrub({1 << 20});
+  WaitUntil([&] { return disks.tries > 0; });
+  for (const std::string& key : lost) CHECK(sim.store->Read(AsBytes(key), 1, 0).ok());
+
+  // Every extent keeps a live record, so these puts need merge.
+  const std::vector<std::string> others = KeysOfVolume(1, 120);
+  for (uint64_t i = 1; i < others.size(); ++i) {
+    CHECK(sim.Submit(
+        {{OpKind::kPut, others[0], i, i, 0, MakeValue(i, 100'000)}, {OpKind::kPut, others[i], 1, 1, 0, "v"}}));
+    sim.WaitForAll();
+    CHECK(sim.caller.completions.back().status == StatusCode::kOk);
+  }
+  CHECK(sim.store->Read(AsBytes(others[1]), 1, 1).ok());
+  sim.caller.WaitFor(sim.store.get(), sim.token + 1);
+  CHECK(sim.caller.completions.back().token == 1 && sim.caller.completions.back().status == StatusCode::kOk);
+  CHECK(disks.tries == 1);
+
+  disks.holds = false;
+  // For each key a read and a report, and the report of the block.
+  sim.caller.WaitFor(sim.store.get(), sim.token + 1 + 2 * lost.size() + 1);
+  sim.store->Close();
+  CHECK(disks.tries == 2);
 }
 
 // Merge must wake up when a store gets low on space, even if no batch is waiting.

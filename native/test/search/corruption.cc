@@ -20,8 +20,9 @@ Disks DisksOf(Fixture* fixture) {
 
 }  // namespace
 
-Subject MakeSubject(size_t volumes, uint64_t seed) {
+Subject MakeSubject(size_t volumes, uint64_t seed, uint64_t extents) {
   Subject subject;
+  subject.script.extents = extents;
   subject.script.volumes = volumes;
   subject.script.extent_bytes = kSmallExtent;
   SimRandom random(seed);

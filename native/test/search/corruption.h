@@ -25,7 +25,7 @@ struct Subject {
 };
 
 // Overwrites and deletes keys of all sizes until two extents of each volume are full. Needs ExtentSize(kSmallExtent).
-Subject MakeSubject(size_t volumes, uint64_t seed);
+Subject MakeSubject(size_t volumes, uint64_t seed, uint64_t extents = 8);
 
 struct LossCounts {
   uint64_t stores = 0;

@@ -37,6 +37,7 @@ struct Script {
   Load load = Load::kSequence;
   size_t volumes = 1;
   uint64_t extent_bytes = 0;
+  uint64_t extents = 8;  // of each volume
   uint64_t cache_bytes = 0;
   bool zero_fill = false;
   bool echoes = false;                            // D27
@@ -48,7 +49,7 @@ struct Script {
   std::vector<Action> actions;
   size_t explore_from = 0;  // first action to explore; shorter sequences cover the earlier ones
 
-  uint64_t volume_bytes() const { return 8 * extent_bytes; }
+  uint64_t volume_bytes() const { return extents * extent_bytes; }
 };
 
 // Returns the sequence `index` below kSequences: first the empty one, then those of one, two and three operations.

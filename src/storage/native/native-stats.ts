@@ -24,6 +24,7 @@ export function readStats(from: Float64Array, closed: boolean): StoreStats {
     bytesWritten: at(LAYOUT.statBytesWritten),
     summaryBytes: at(LAYOUT.statSummaryBytes),
     diskReads: at(LAYOUT.statDiskReads),
+    badBlocks: at(LAYOUT.statBadBlocks),
     flushUs: at(LAYOUT.statFlushUs),
     rotates: at(LAYOUT.statRotates) === 1,
     state: closed ? "closed" : (STATES[at(LAYOUT.statState)] ?? "failed"),

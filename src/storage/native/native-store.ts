@@ -11,6 +11,7 @@ import { type Key, rawKey } from "../../base/key.js";
 import { empty } from "../../base/lists.js";
 import { copyOfBytes } from "../../base/small-bytes.js";
 import type { HandleOwner, OpenHandle } from "./addon.js";
+import type { BadBlock } from "./bad-blocks.js";
 import { LAYOUT } from "./layout.js";
 import { resultAt } from "../loaded-key.js";
 import { NativeBulk } from "./native-bulk.js";
@@ -90,6 +91,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
   memory = UNLIMITED_MEMORY;
   /** @internal */
   readonly bulk: NativeBulk;
+  /** @internal */
+  onBadBlock: (block: BadBlock) => void = () => undefined;
   readonly #handle: OpenHandle;
   readonly #sink: StoreSink;
   readonly #host: StoreHost;
@@ -340,6 +343,11 @@ export class NativeStore implements ReleasedStore, HandleOwner {
     if (reason === LAYOUT.wakeClosed) this.#finishClose();
   }
 
+  /** @internal For events whose wake-up came before this object existed. */
+  takeEvents(): void {
+    if (this.#phase === "open") this.#drain();
+  }
+
   #drain(): void {
     const slab = this.#slab;
     for (;;) {
@@ -378,6 +386,8 @@ export class NativeStore implements ReleasedStore, HandleOwner {
       this.bulk.onRead(tag, value);
     } else if (kind === LAYOUT.eventDamaged) {
       this.#sink.onDamaged(rawKey(Buffer.from(value ?? EMPTY).toString("latin1")), tag);
+    } else if (kind === LAYOUT.eventBadBlock) {
+      this.onBadBlock({ path: Buffer.from(value ?? EMPTY).toString("utf8"), offset: tag });
     } else if (this.#failedBy === "nobody") {
       this.#failedBy = "engine";
       this.#sink.onFailed(Buffer.from(value ?? EMPTY).toString("utf8"));

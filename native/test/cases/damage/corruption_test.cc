@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "test/harness.h"
+#include "test/search/bad_block.h"
 #include "test/search/corruption.h"
 
 namespace plogdb::test {
@@ -76,6 +77,26 @@ CASE("damage: sectors of zeros and of random bytes are reported") {
   });
   Print("sectors", verdict);
   CHECK(verdict.corrupt_keys > 0);
+}
+
+SLOW_CASE("damage: bad blocks anywhere cost few tries, and no power loss meanwhile makes things worse (D42, D43)") {
+  const ExtentSize small(kSmallExtent);
+  const Subject subject = MakeSubject(1, settings().seed + 3, 16);
+  const uint64_t blocks = (kUsedBytes + kSmallExtent) / kBlockBytes;
+  BadBlockCounts counts;
+  ForSome(blocks * 12, 13, [&](uint64_t number) {
+    const uint64_t block = number / 12;
+    const BlockSpan bad{block, block + (number % 2 == 0 ? 1 : 3)};
+    const BadBlockCase one{bad, static_cast<Finder>(number % 3), number % 12 >= 6};
+    const std::string what = "blocks " + std::to_string(bad.from) + " to " + std::to_string(bad.to) + ", finder " +
+                             std::to_string(number % 3) + (one.has_callers ? ", with callers" : "");
+    CHECK_NO_VIOLATION(what, JudgeBadBlocks(subject, one, &counts));
+  });
+  std::printf("     %" PRIu64 " stores, %" PRIu64 " images, %" PRIu64 " corrupt keys, %" PRIu64
+              " records moved, %" PRIu64 " stores without a bad block in the end\n",
+              counts.stores, counts.images, counts.corrupt_keys, counts.records_moved, counts.replaced);
+  CHECK(counts.corrupt_keys > 0 && counts.puts > 0 && counts.records_moved > 0);
+  CHECK(counts.replaced > counts.stores / 4);
 }
 
 CASE("damage: the watermark or a damage report reveals a volume restored from an old copy (D18)") {
