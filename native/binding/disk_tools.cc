@@ -213,6 +213,8 @@ Napi::Object DescribeVolume(Napi::Env env, const ListedVolume& volume, const Sta
   Napi::Object format = Napi::Object::New(env);
   format.Set("nodeId", NodeIdOf(super));
   format.Set("storeId", Napi::Buffer<uint8_t>::Copy(env, super.store_id.data(), super.store_id.size()));
+  format.Set("number", super.volume);
+  format.Set("count", super.volume_count);
   format.Set("reachBytes", static_cast<double>(ExtentsWithin(geometry, super.reach) * super.extent_bytes));
   format.Set("superblocks", copies);
   result.Set("format", format);

@@ -35,9 +35,12 @@ Status CheckMember(std::span<const ListedVolume> volumes, size_t number, const s
     return refuse("is one of " + std::to_string(super.volume_count) + " volumes, but " +
                   std::to_string(volumes.size()) + " were given");
   }
-  if (super.volume != number) {
-    return refuse("is volume " + std::to_string(super.volume) + " of its store, not " + std::to_string(number) +
-                  " (swapped or copied)");
+  if (super.volume >= volumes.size())
+    return refuse("has the number " + std::to_string(super.volume) + ", which no volume of its store has");
+  for (const ListedVolume& earlier : volumes.first(number)) {
+    if (earlier.identity.super.volume != super.volume) continue;
+    return refuse("and " + earlier.path + " are both volume " + std::to_string(super.volume) +
+                  " of their store: one is a copy, and another volume is missing");
   }
   if (super.volume_bytes > volume.device_bytes) return refuse("is shorter than when it was formatted");
   return Status::Ok();

@@ -21,6 +21,7 @@ struct ListedVolume {
 
 std::string NodeIdOf(const Superblock& super);
 
+// The order of the list does not matter: each volume knows its number.
 // A list with a blank volume is a new store. Its other volumes may be formatted, by an attempt that was interrupted.
 Status CheckVolumeList(std::span<const ListedVolume> volumes, const std::string& node_id);
 

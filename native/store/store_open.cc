@@ -168,6 +168,7 @@ Status StoreImpl::Identify(OpenReport* report) {
   if (status.ok() && is_new) status = Format();
   if (!status.ok()) return status;
   report->fresh |= is_new;
+  std::ranges::sort(volumes_, {}, [](const auto& volume) { return volume->identity.super.volume; });
   for (size_t i = 0; i < volumes_.size(); ++i) {
     Volume& volume = *volumes_[i];
     Superblock& super = volume.identity.super;

@@ -20,6 +20,7 @@ import { runMachine } from "./workers/machine.js";
 import { loadAddon } from "../storage/native/addon.js";
 import { EXIT, type ExitCode } from "../tools/common/exit.js";
 import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-signal.js";
+import { warningsAboutDisks } from "./doctor/disk.js";
 import { warningsAboutSizes } from "./doctor/sizes.js";
 
 /** `plogdb server --check`: checks the configuration, its certificates and its disks, and changes nothing. */
@@ -27,7 +28,9 @@ export function checkServer(config: string, flags: FlagValues): ExitCode {
   const loaded = loadConfig(config, process.env, flags);
   checkConfig(loaded);
   checkDirectories(loaded);
-  for (const warning of [...(loaded.warnings ?? []), ...checkDisks(loaded), ...warningsAboutSizes(loaded)])
+  const { data, warnings } = checkDisks(loaded);
+  const ofDisks = [...warnings, ...warningsAboutDisks(data, loaded)];
+  for (const warning of [...(loaded.warnings ?? []), ...ofDisks, ...warningsAboutSizes(loaded)])
     process.stderr.write(`plogdb: warning: ${warning}\n`);
   process.stdout.write(`${config} is valid\n`);
   return EXIT.ok;
@@ -39,10 +42,13 @@ export interface ServerOptions {
   readonly flags: FlagValues;
   /** The id of the worker that this process is. */
   readonly asWorker?: string | undefined;
+  /** `cluster replace` has given the former disks up. */
+  readonly replacesDisks?: boolean;
 }
 
-function readConfig({ config: file, flags, asWorker }: ServerOptions): ServerConfig {
-  const config = loadConfig(file, process.env, flags);
+function readConfig({ config: file, flags, asWorker, replacesDisks }: ServerOptions): ServerConfig {
+  const loaded = loadConfig(file, process.env, flags);
+  const config = replacesDisks === true ? { ...loaded, storage: { ...loaded.storage, replacesDisks } } : loaded;
   const own = asWorker === undefined ? config : workerConfigs(config).find(({ nodeId }) => nodeId === asWorker);
   if (own !== undefined) return own;
   throw new ConfigError([

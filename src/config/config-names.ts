@@ -34,6 +34,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   storage: {
     sizeBytes: true,
     keepsSize: true,
+    replacesDisks: true,
     preallocate: true,
     ordered: true,
     durability: true,

@@ -142,6 +142,8 @@ export interface ServerConfig {
     readonly sizeBytes: number;
     /** The size was not given, so an existing store keeps its own. */
     readonly keepsSize?: boolean;
+    /** @internal The former disks were given up, so their volumes are not looked for. */
+    readonly replacesDisks?: boolean;
     /** Allocates files completely at the start, instead of in steps. */
     readonly preallocate?: boolean;
     /** Has no effect. */

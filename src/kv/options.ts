@@ -47,8 +47,8 @@ export interface DamagedRecord {
 
 export interface StoreOptions {
   /**
-   * A directory, a file or a block device; a missing directory is created. An array names several volumes, always in
-   * the same order.
+   * A directory, a file or a block device; a missing directory is created. An array names several volumes, in any
+   * order.
    */
   readonly path: string | readonly string[];
   /**

@@ -25,7 +25,7 @@ import {
 import type { MapNode } from "../map/cluster-map.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
 import type { Node } from "../node/node.js";
-import { GUARDS_VOTES, openNativeStore } from "../storage/native/open-native.js";
+import { GUARDS_VOTES, openNativeStore, REPLACES_DISKS } from "../storage/native/open-native.js";
 import { callLimitsOf } from "../executor/limits.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./common/open-error.js";
@@ -122,7 +122,7 @@ export async function openRunningNode(
   }
   storeAddresses(names, opened.notes);
   const { node: service, map, layout, relay } = opened;
-  const placeWarnings = overrides.openStore === undefined ? placeWarningsOf(opened.store.facts) : [];
+  const placeWarnings = overrides.openStore === undefined ? placeWarningsOf(opened.store.facts, settings.data) : [];
   for (const { text } of placeWarnings) log.warn(text);
   if (overrides.openStore === undefined)
     for (const text of unusedSpaceOf(opened.store.facts.volumes, settings.storage.sizeBytes)) log.warn(text);
@@ -160,6 +160,7 @@ function storeOpener({ nodeId, data, storage }: NodeSettings): Machine["openStor
     nodeId,
     digestOffset: RECORD_HASH_OFFSET,
     [GUARDS_VOTES]: true,
+    [REPLACES_DISKS]: storage.replacesDisks ?? false,
     volumes: data,
     sizeBytes: storage.sizeBytes,
     keepsSize: storage.keepsSize ?? false,

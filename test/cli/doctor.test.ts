@@ -1,12 +1,13 @@
 // Goal: doctor names what will cause trouble, and nothing on a good machine. Method: its judgements on the text of Linux's own
 // files, and a run on a directory and on configurations.
-import { readdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { checkDisk, judgeCache, judgeFileSystem, judgeFlush, judgeZones } from "../../src/cli/doctor/disk.js";
+import { checkDisk, judgeCache, judgeFileSystem, judgeFlaws, judgeFlush } from "../../src/cli/doctor/disk.js";
 import { checkClientPorts, doctor, type DoctorOptions } from "../../src/cli/doctor/doctor.js";
 import { checkRunningNode } from "../../src/cli/doctor/health.js";
 import { loadConfig } from "../../src/config/index.js";
+import { type DeviceFacts, flawsOf, writeCacheOf } from "../../src/storage/places/devices.js";
 import { accessOf } from "../../src/tools/common/access.js";
 import { TestCluster } from "../support/test-cluster.js";
 import type { Finding } from "../../src/cli/doctor/finding.js";
@@ -47,11 +48,38 @@ it("warns of writes without a flush, unless the disk's cache is protected", () =
   expect(judgeCache("d", "none", null)).toMatchObject([{ level: "problem" }]);
 });
 
-it("names shingled disks", () => {
-  expect(judgeZones("d", undefined, "device")).toEqual([]);
-  expect(judgeZones("d", "host-managed", "device")).toMatchObject([{ level: "problem" }]);
-  expect(judgeZones("d", "host-managed", "file")).toMatchObject([{ level: "note" }]);
-  expect(judgeZones("d", "host-aware", "device")).toMatchObject([{ level: "note" }]);
+const SOUND: DeviceFacts = {
+  isRaw: true,
+  isReadOnly: false,
+  logicalSectorBytes: 4096,
+  physicalSectorBytes: 4096,
+  isMisaligned: false,
+  zones: undefined,
+};
+
+it.each<[Partial<DeviceFacts>, string[], string[]]>([
+  [{}, [], []],
+  [{ zones: "host-managed" }, ["problem"], ["note"]],
+  [{ zones: "host-aware" }, ["note"], ["note"]],
+  [{ isReadOnly: true }, ["problem"], ["note"]],
+  [{ logicalSectorBytes: 16_384, physicalSectorBytes: 16_384 }, ["problem"], ["note"]],
+  [{ physicalSectorBytes: 16_384 }, ["note"], ["note"]],
+  [{ isMisaligned: true }, ["note"], ["note"]],
+])("judges a device with %o, as a volume and below a file", (facts, ofDevice, ofFile) => {
+  const levels = (isRaw: boolean): string[] =>
+    judgeFlaws("d", flawsOf({ ...SOUND, ...facts, isRaw })).map(({ level }) => level);
+  expect(levels(true)).toEqual(ofDevice);
+  expect(levels(false)).toEqual(ofFile);
+});
+
+it("believes a disk that reports a write cache, although the kernel was told otherwise", () => {
+  const disk = temporaryDirectory();
+  mkdirSync(join(disk, "queue"));
+  writeFileSync(join(disk, "queue/write_cache"), "write through\n");
+  expect(writeCacheOf(disk)).toBe("write through");
+  mkdirSync(join(disk, "device/scsi_disk/0:0:0:0"), { recursive: true });
+  writeFileSync(join(disk, "device/scsi_disk/0:0:0:0/cache_type"), "write back, no read (daft)\n");
+  expect(writeCacheOf(disk)).toBe("write back");
 });
 
 it.skipIf(!loopDevicesWork())("judges the cache, size and content of a block device", async () => {

@@ -1,5 +1,6 @@
 // The store on a healthy disk: what becomes visible when, reuse of space, identity and locks. What callers can rely on
 // for each operation is in the contract of test/storage, which also runs on this engine.
+#include <algorithm>
 #include <cstring>
 #include <numeric>
 #include <string>
@@ -173,7 +174,25 @@ CASE("identity: a volume of another format is refused with both numbers, and lef
   CHECK(fixture.disk()->ReadSectors(geometry.super_offset(kSuperCopies - 1)) == block);
 }
 
-CASE("identity: foreign, swapped, copied, missing volumes and other nodes are refused (D9)") {
+CASE("identity: volumes open in any order (D9)") {
+  Opened<UncachedFixture> fixture(3);
+  const std::vector<VolumeOptions> first = fixture.options.volumes;
+  const std::vector<std::string> keys = MakeKeys(20);
+  for (const std::string& key : keys) CHECK(fixture.Put(key, 0, 0, key) == StatusCode::kOk);
+  for (uint64_t round = 1; std::ranges::next_permutation(fixture.options.volumes, {}, &VolumeOptions::path).found;
+       ++round) {
+    REQUIRE(fixture.Open().ok());
+    CHECK(!fixture.report.fresh && fixture.report.unknown_losses == 0);
+    for (size_t i = 0; i < first.size(); ++i) CHECK(fixture.report.volumes[i].path == first[i].path);
+    for (const std::string& key : keys) {
+      CHECK(fixture.Holds(key, round - 1, key));
+      CHECK(fixture.Put(key, round, round, key) == StatusCode::kOk);
+    }
+  }
+  CHECK(fixture.Holds(keys[0], 5, keys[0]));
+}
+
+CASE("identity: foreign, copied, missing volumes and other nodes are refused (D9)") {
   Opened<Fixture> fixture(2);
   // Both volumes need data; otherwise, a missing one would look like an interrupted creation.
   CHECK(fixture.Put("a", 1, 0, "x") == StatusCode::kOk && fixture.Put("b", 1, 0, "x") == StatusCode::kOk);
@@ -185,8 +204,6 @@ CASE("identity: foreign, swapped, copied, missing volumes and other nodes are re
     return status.code() == code && !status.message().empty();
   };
   fixture.options.node_id = "n2";
-  CHECK(refused(StatusCode::kForeign));
-  std::swap(fixture.options.volumes[0], fixture.options.volumes[1]);
   CHECK(refused(StatusCode::kForeign));
   fixture.options.volumes.pop_back();
   CHECK(refused(StatusCode::kForeign));

@@ -62,5 +62,5 @@ export async function replaceDisks(options: AdminOptions, id: string, output: Ou
   output.line(
     `${id} starts on an empty disk. It serves at once, and votes for each key when all other nodes have reported theirs`,
   );
-  return await runServer({ config, stopWithStdin: false, flags: {} });
+  return await runServer({ config, stopWithStdin: false, flags: {}, replacesDisks: true });
 }

@@ -5,13 +5,30 @@
 import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { type KvStore, openStore } from "../../api/storage.js";
-import { type Durability, formatSize } from "../../config/index.js";
+import { type Durability, formatSize, type ServerConfig } from "../../config/index.js";
+import { countInDirectory } from "../../config/workers.js";
+import { namesIn } from "../workers/directories.js";
 import { type Finding, note, ok, problem, unknown } from "./finding.js";
 import { QUIET } from "../../storage/native/disk-tools.js";
 import { VOLUME_FILE } from "../../storage/native/open-native.js";
-import { attributeOf, deviceBytesOf, diskAt, HOST_MANAGED, zonesOf } from "../../storage/places/disks.js";
+import {
+  deviceFactsOf,
+  type Flaw,
+  flawsOf,
+  flawsOfCache,
+  flawsOfName,
+  writeCacheOf,
+} from "../../storage/places/devices.js";
+import { deviceBytesOf, diskAt } from "../../storage/places/disks.js";
 import { existingAbove, isInMemory, mountOf, realPlaceOf } from "../../storage/places/mounts.js";
-import { contentOf, COPIES_ON_WRITE, copiesOnWrite, doubtOf, mistakeAt } from "../../storage/places/place.js";
+import {
+  contentOf,
+  COPIES_ON_WRITE,
+  copiesOnWrite,
+  doubtOf,
+  isTemporary,
+  mistakeAt,
+} from "../../storage/places/place.js";
 
 const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;
@@ -39,32 +56,67 @@ const UNFIT: Readonly<Record<string, string>> = {
 
 /** `sizeBytes`: planned for this volume. */
 export async function checkDisk(path: string, sizeBytes: number, durability: Durability): Promise<Finding[]> {
-  const existing = existingAbove(path);
-  const [facts, disk] = [statSync(existing), diskAt(existing)];
-  if (existing !== path && !facts.isDirectory()) return [problem(path, `${existing} is no directory`, CHECK_PATH)];
-  const ofDisk = [
-    ...judgeCache(path, durability, attributeOf(disk, "queue/write_cache") ?? null),
-    ...judgeZones(path, zonesOf(disk), facts.isBlockDevice() ? "device" : "file"),
-  ];
-  if (facts.isBlockDevice()) {
-    const action = "measure an unused device with: plogdb bench disk --destroy --dir DEVICE";
-    return [...judgeVolume(path, sizeBytes), ...ofDisk, unknown(path, "is a device, and is not measured here", action)];
-  }
-  const mistake = mistakeAt(path);
+  const mistake = mistakeOfPath(path);
   if (mistake !== null) return [problem(path, mistake, CHECK_PATH)];
-  if (!facts.isDirectory() && !facts.isFile())
-    return [problem(path, "is no directory, file or block device", CHECK_PATH)];
-  const [folder, volume] = facts.isFile() ? [dirname(realPlaceOf(path)), path] : [existing, join(path, VOLUME_FILE)];
-  const mount = mountOf(realPlaceOf(path));
-  const doubt = doubtOf(realPlaceOf(path), mount);
+  const existing = existingAbove(path);
+  if (statSync(existing).isBlockDevice()) {
+    const action = "measure an unused device with: plogdb bench disk --destroy --dir DEVICE";
+    return [...judgePlace(path, sizeBytes, durability), unknown(path, "is a device, and is not measured here", action)];
+  }
   return [
     ...(existing === path ? [] : [note(path, `does not exist yet, so the findings are about ${existing}`, CHECK_PATH)]),
+    judgeFileSystem(path, fileSystemAt(path)),
+    ...judgePlace(path, sizeBytes, durability),
+    ...(await measure(path, folderOf(path))),
+  ];
+}
+
+/** For `server --check`: what doctor objects to without a write. `data`: paths that a start would accept. */
+export function warningsAboutDisks(data: readonly string[], { storage }: Pick<ServerConfig, "storage">): string[] {
+  return data
+    .flatMap((path) => {
+      const findings = judgePlace(path, storage.sizeBytes / data.length, storage.durability);
+      const place = realPlaceOf(path);
+      if (statSync(existingAbove(path)).isBlockDevice() || isTemporary(place, mountOf(place))) return findings;
+      return [judgeFileSystem(path, fileSystemAt(path)), ...findings];
+    })
+    .filter(({ level }) => level === "problem" || level === "note")
+    .map(({ about, text, action }) => `${about}: ${text}; ${action}`);
+}
+
+function mistakeOfPath(path: string): string | null {
+  const existing = existingAbove(path);
+  const facts = statSync(existing);
+  if (existing !== path && !facts.isDirectory()) return `${existing} is no directory`;
+  if (facts.isBlockDevice()) return null;
+  return mistakeAt(path) ?? (facts.isDirectory() || facts.isFile() ? null : "is no directory, file or block device");
+}
+
+function fileSystemAt(path: string): string {
+  const mount = mountOf(realPlaceOf(path));
+  return isInMemory(mount) && !(mount.type in UNFIT) ? "ramfs" : mount.type;
+}
+
+/** The existing directory in or below which the volume's file lies. */
+function folderOf(path: string): string {
+  const existing = existingAbove(path);
+  return statSync(existing).isFile() ? dirname(realPlaceOf(path)) : existing;
+}
+
+function judgePlace(path: string, sizeBytes: number, durability: Durability): Finding[] {
+  const existing = existingAbove(path);
+  const facts = statSync(existing);
+  const flaws = [...flawsOf(deviceFactsOf(existing)), ...flawsOfName(path)];
+  const ofDisk = [...judgeCache(path, durability, writeCacheOf(diskAt(existing))), ...judgeFlaws(path, flaws)];
+  if (flaws.some(({ isFatal }) => isFatal)) return ofDisk;
+  if (facts.isBlockDevice()) return [...judgeVolume(path, sizeBytes), ...ofDisk];
+  const volume = facts.isFile() ? path : join(path, VOLUME_FILE);
+  const doubt = mistakeAt(path) ?? doubtOf(realPlaceOf(path));
+  return [
     ...(doubt === null ? [] : [note(path, doubt, CHECK_PATH)]),
-    judgeFileSystem(path, isInMemory(mount) && !(mount.type in UNFIT) ? "ramfs" : mount.type),
     ...(existsSync(volume) ? judgeVolume(volume, sizeBytes) : []),
-    judgeSpace(path, folder, volume, sizeBytes),
+    judgeSpace(path, folderOf(path), volume, sizeBytes),
     ...ofDisk,
-    ...(await measure(path, folder)),
   ];
 }
 
@@ -92,12 +144,8 @@ function judgeVolume(path: string, sizeBytes: number): Finding[] {
   }
 }
 
-/** A file system on a zoned disk puts the writes in order itself. */
-export function judgeZones(path: string, zones: string | undefined, volume: "device" | "file"): Finding[] {
-  if (zones === undefined) return [];
-  if (zones === "host-managed" && volume === "device") return [problem(path, `is ${HOST_MANAGED}`, "use another disk")];
-  const text = `the disk is shingled or zoned (${zones}), so overwriting can stall for seconds`;
-  return [note(path, text, "test it with plogdb bench disk --steady, or use another disk")];
+export function judgeFlaws(path: string, flaws: readonly Flaw[]): Finding[] {
+  return flaws.map(({ isFatal, text, action }) => (isFatal ? problem : note)(path, text, action));
 }
 
 export function judgeFileSystem(path: string, type: string): Finding {
@@ -111,7 +159,9 @@ export function judgeFileSystem(path: string, type: string): Finding {
 
 function judgeSpace(path: string, folder: string, volume: string, sizeBytes: number): Finding {
   const { bavail, bsize } = statfsSync(folder);
-  const used = existsSync(volume) ? statSync(volume).blocks * 512 : 0;
+  const ofWorkers = namesIn(path).filter((name) => countInDirectory(name) !== null);
+  const files = [volume, ...ofWorkers.map((name) => join(path, name, VOLUME_FILE))].filter((file) => existsSync(file));
+  const used = files.reduce((sum, file) => sum + statSync(file).blocks * 512, 0);
   const free = Math.floor((bavail * bsize + used) / MIB) * MIB;
   if (free >= sizeBytes) return ok(path, `${formatSize(free)} available for a volume of ${formatSize(sizeBytes)}`);
   const text = `${formatSize(free)} available, but the volume may take ${formatSize(sizeBytes)}`;
@@ -123,9 +173,7 @@ export function judgeCache(path: string, durability: Durability, cache: string |
   if (durability === "none") {
     return [problem(path, "durability none loses acknowledged writes", "set storage.durability: flush")];
   }
-  if (durability === "flush" || cache === "write through") return [];
-  const text = "durability device, and the disk does not say that its write cache is protected";
-  return [problem(path, text, "set storage.durability: flush, unless you know that the cache survives a power cut")];
+  return durability === "flush" ? [] : flawsOfCache(cache).map(({ text, action }) => problem(path, text, action));
 }
 
 async function measure(path: string, folder: string): Promise<Finding[]> {

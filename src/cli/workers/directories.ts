@@ -61,7 +61,7 @@ function checkDirectory(path: string, workers: number): void {
   throw new CommandError(EXIT.data, `${missing} is missing, but other workers have data; ${fix}`);
 }
 
-function namesIn(path: string): readonly string[] {
+export function namesIn(path: string): readonly string[] {
   try {
     return readdirSync(path);
   } catch {

@@ -97,6 +97,9 @@ export interface FoundVolume {
   readonly format?: {
     readonly nodeId: string;
     readonly storeId: Uint8Array;
+    /** Its place among the `count` volumes of the store, from 0. */
+    readonly number: number;
+    readonly count: number;
     /** All records lie before this offset (D38). */
     readonly reachBytes: number;
     /** The offsets at which a copy can be. */

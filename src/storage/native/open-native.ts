@@ -8,6 +8,7 @@ import { makeDirectory } from "../make-directory.js";
 import { type AddonOptions, type HandleOwner, isFailure, loadAddon, makeHandle } from "./addon.js";
 import { DURABILITY, toError, toFacts } from "./addon-answer.js";
 import { MEDIUM, type Medium } from "./disk-tools.js";
+import { findVolumes, VOLUME_FILE } from "./find-volumes.js";
 import { LAYOUT } from "./layout.js";
 import { NativeStore } from "./native-store.js";
 import { watchVolumes } from "./volume-watch.js";
@@ -21,18 +22,20 @@ import {
   type StoreFacts,
   type StoreSink,
 } from "../store.js";
-import { diskAt, HOST_MANAGED, zonesOf } from "../places/disks.js";
+import { deviceFactsOf, flawsOf } from "../places/devices.js";
 import { existingAbove, realPlaceOf } from "../places/mounts.js";
 import { checkNewPlace, contentOf, mistakeAt } from "../places/place.js";
 import { setImmediate } from "../real-timers.js";
 
 /** The headers are those of a replica, and no put may take a vote back (D40). Programs cannot set this. */
 export const GUARDS_VOTES = Symbol("guards votes");
+/** The operator has given the former disks up, so their volumes are not looked for. */
+export const REPLACES_DISKS = Symbol("replaces disks");
 
 export interface NativeStoreOptions {
   /**
    * Directories, files or block devices. A directory is created if it is missing, and its volume is the file
-   * `volume.plog` in it.
+   * `volume.plog` in it. The order does not matter.
    */
   readonly volumes: readonly string[];
   /**
@@ -67,13 +70,15 @@ export interface NativeStoreOptions {
   readonly digestOffset?: number;
   /** @internal */
   readonly [GUARDS_VOTES]?: boolean;
+  /** @internal */
+  readonly [REPLACES_DISKS]?: boolean;
   readonly [MEDIUM]?: Medium | undefined;
 }
 
 /** Called once, with an error or with the store. */
 export type OnOpened = (error: StoreOpenError | null, store: NativeStore | null) => void;
 
-export const VOLUME_FILE = "volume.plog";
+export { VOLUME_FILE };
 /** Holds the owners of handles whose stores are still being opened, so that they are not garbage collected. */
 const opening = new Set<HandleOwner>();
 
@@ -86,8 +91,10 @@ export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, on
     const addon = loadAddon();
     const addonOptions = toAddonOptions(options);
     const { handle, attach } = makeHandle(addon);
+    let hasEarlyEvents = false;
     const opened: HandleOwner = {
       onWake: (reason) => {
+        hasEarlyEvents ||= reason !== LAYOUT.wakeOpened;
         if (reason !== LAYOUT.wakeOpened) return;
         opening.delete(opened);
         const answer = handle.finishOpen();
@@ -97,6 +104,8 @@ export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, on
         }
         const store = new NativeStore(handle, toFacts(answer, addonOptions), sink);
         attach(store);
+        // Background work can find damage before this thread hears of the opening. The engine does not wake it twice.
+        if (hasEarlyEvents) setImmediate(() => store.takeEvents());
         const paths = addonOptions.volumes.map(({ path }) => path);
         if (options[MEDIUM] === undefined) watchVolumes(paths, new WeakRef(store));
         onOpened(null, store);
@@ -138,10 +147,12 @@ export function checkList(options: ListOptions): number {
 function toAddonOptions(options: NativeStoreOptions): AddonOptions {
   const bytes = checkList(options);
   const medium = options[MEDIUM];
+  const isSought = medium === undefined && options[REPLACES_DISKS] !== true;
+  const listed = isSought ? findVolumes(options.volumes, options.nodeId) : options.volumes;
   const volumes =
     medium === undefined
-      ? volumePaths(options.volumes, "open").map((path) => ({ path, bytes, grows: options.keepsSize !== true }))
-      : options.volumes.map((path) => ({ path, bytes }));
+      ? volumePaths(listed, "open").map((path) => ({ path, bytes, grows: options.keepsSize !== true }))
+      : listed.map((path) => ({ path, bytes }));
   return {
     volumes,
     medium,
@@ -188,8 +199,7 @@ function volumePath(given: string, purpose: Purpose): string {
       const isNew = isDirectory && !existsSync(file);
       if (isNew || (facts.isFile() && mistakeAt(path) !== null && contentOf(path).kind === "empty"))
         checkNewPlace(path);
-      if (facts.isBlockDevice() && zonesOf(diskAt(path)) === "host-managed")
-        throw new StoreOpenError("bad-path", path, `${path} is ${HOST_MANAGED}; nothing was written, use another disk`);
+      if (facts.isBlockDevice()) checkDevice(path);
       accessSync(isNew ? path : file, isNew ? constants.W_OK | constants.X_OK : constants.R_OK | constants.W_OK);
       return file;
     }
@@ -197,6 +207,12 @@ function volumePath(given: string, purpose: Purpose): string {
     throw error instanceof StoreOpenError ? error : pathError(path, error);
   }
   throw new StoreOpenError("bad-path", path, `${path} is neither a directory, nor a file, nor a block device`);
+}
+
+function checkDevice(path: string): void {
+  const flaw = flawsOf(deviceFactsOf(path)).find(({ isFatal }) => isFatal);
+  if (flaw === undefined) return;
+  throw new StoreOpenError("bad-path", path, `${path} ${flaw.text}; nothing was written, ${flaw.action}`);
 }
 
 function pathError(path: string, error: unknown): StoreOpenError {

@@ -38,6 +38,12 @@ export function diskAt(path: string): string | null {
   return source.startsWith("/dev/") && existsSync(source) ? diskOf(statSync(source)) : null;
 }
 
+/** The device or partition behind an existing path. Null: there is none, or its file system does not name it. */
+export function deviceAt(path: string): string | null {
+  const link = linkOf(statSync(path));
+  return existsSync(link) ? link : null;
+}
+
 /** The disks below all layers of LVM, encryption and RAID. Without such layers, the disk itself. */
 export function lowestDisks(disk: string): string[] {
   const folder = join(disk, "slaves");

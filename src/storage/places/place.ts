@@ -9,6 +9,17 @@ import { StoreOpenError } from "../errors.js";
 import { loadAddon } from "../native/addon.js";
 import type { Content } from "../native/disk-tools.js";
 import type { StoreFacts } from "../store.js";
+import {
+  deviceFactsOf,
+  flawsOf,
+  flawsOfCache,
+  flawsOfName,
+  isBlockDeviceAt,
+  isKernelName,
+  isStableName,
+  writeCacheOf,
+} from "./devices.js";
+import { diskAt } from "./disks.js";
 import { configuredPoints, isInMemory, isWithin, type Mount, mountOf, realPlaceOf } from "./mounts.js";
 
 /** By convention, these folders contain nothing but mount points. */
@@ -58,7 +69,7 @@ export function checkNewPlace(path: string): void {
 }
 
 /** A user who names the directory for temporary files does not expect the data to last. */
-function isTemporary(place: string, mount: Mount): boolean {
+export function isTemporary(place: string, mount: Mount): boolean {
   const folder = realPlaceOf(tmpdir());
   return isWithin(place, folder) && isWithin(folder, mount.point);
 }
@@ -82,7 +93,7 @@ export function contentOf(file: string): Content {
 }
 
 export interface PlaceWarning {
-  readonly kind: "memory" | "not-mounted" | "copy-on-write";
+  readonly kind: "memory" | "not-mounted" | "copy-on-write" | "device";
   readonly text: string;
 }
 
@@ -102,9 +113,30 @@ function warningsAbout({ path }: { readonly path: string }): PlaceWarning[] {
   ];
 }
 
-/** With durability "none", the data are not meant to last. */
-export function placeWarningsOf({ volumes, durability }: StoreFacts): PlaceWarning[] {
-  return durability === "none" ? [] : volumes.flatMap(warningsAbout);
+function warningsAboutDevice(path: string, { durability, fresh }: StoreFacts, listed: readonly string[]): string[] {
+  if (!existsSync(path)) return [];
+  const flaws = [
+    ...flawsOf(deviceFactsOf(path)),
+    ...(durability === "device" ? flawsOfCache(writeCacheOf(diskAt(path))) : []),
+    ...flawsOfName(path),
+  ];
+  const texts = flaws.map(({ text, action }) => `${path} ${text}; ${action}`);
+  if (isKernelName(path) && !listed.some((one) => resolve(one) === path))
+    texts.push(`${path} is not listed, but is used: it has a volume of this store, and its disk has changed its name`);
+  if (fresh && isBlockDeviceAt(path) && !isStableName(path))
+    texts.push(
+      `${path} was empty, and is now formatted; if this store had data, its disk is missing or has another name`,
+    );
+  return texts;
+}
+
+/** `listed`: the paths in the options. With durability "none", the data are not meant to last. */
+export function placeWarningsOf(facts: StoreFacts, listed: readonly string[]): PlaceWarning[] {
+  if (facts.durability === "none") return [];
+  return facts.volumes.flatMap((volume) => [
+    ...warningsAbout(volume),
+    ...warningsAboutDevice(volume.path, facts, listed).map((text) => ({ kind: "device", text }) as const),
+  ]);
 }
 
 /** For programs, which may have no log. */

@@ -5,6 +5,7 @@ import { workerConfigs } from "../../config/workers.js";
 import { asOpenError } from "../../services/common/open-error.js";
 import { StoreOpenError } from "../../storage/errors.js";
 import type { VolumeList } from "../../storage/native/disk-tools.js";
+import { findVolumes } from "../../storage/native/find-volumes.js";
 import { inspectVolumes } from "../../storage/native/inspect-volumes.js";
 import { mistakeAt } from "../../storage/places/place.js";
 import { CommandError, EXIT } from "../common/exit.js";
@@ -24,21 +25,40 @@ function isOutOfReach({ code, path }: StoreOpenError): boolean {
   return (!existsSync(path) || statSync(path).isDirectory()) && mistakeAt(path) !== null;
 }
 
-/** Throws if a start would refuse the disks. Returns warnings. */
-export function checkDisks(config: ServerConfig): string[] {
-  if (process.platform !== "linux") return [];
+function presentNamesOf({ data, nodeId }: ServerConfig): readonly string[] {
   try {
-    for (const node of workerConfigs(config)) {
+    return findVolumes(data, nodeId);
+  } catch (error) {
+    throw asOpenError(error);
+  }
+}
+
+export interface CheckedDisks {
+  /** The paths that a start would use. Empty: they cannot be checked here. */
+  readonly data: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+/** Throws if a start would refuse the disks. */
+export function checkDisks(config: ServerConfig): CheckedDisks {
+  if (process.platform !== "linux") return { data: [], warnings: [] };
+  try {
+    const data = presentNamesOf(config);
+    for (const node of workerConfigs({ ...config, data })) {
       const { refusal, volumes } = volumesOf(node);
       if (refusal === null) continue;
       const isOwn = volumes.some(({ format }) => format?.nodeId === node.nodeId);
       const fix = isOwn ? `. If you mean to change the disks, run plogdb cluster replace ${config.nodeId}` : "";
       throw new CommandError(EXIT.data, `a start would refuse the disks: ${refusal}${fix}`);
     }
-    return [];
+    const renamed = data.filter((path) => !config.data.includes(path));
+    return {
+      data,
+      warnings: renamed.map((path) => `${path} is not listed, but has a volume of this store, and would be used`),
+    };
   } catch (error) {
     const cause = error instanceof Error ? error.cause : undefined;
     if (!(cause instanceof StoreOpenError) || !isOutOfReach(cause)) throw error;
-    return [`the disks were not checked: ${cause.message}`];
+    return { data: [], warnings: [`the disks were not checked: ${cause.message}`] };
   }
 }
