@@ -25,7 +25,8 @@ import {
 import type { MapNode } from "../map/cluster-map.js";
 import type { ClusterMapService } from "../node/cluster-map-service.js";
 import type { Node } from "../node/node.js";
-import { GUARDS_VOTES, openNativeStore, REPLACES_DISKS } from "../storage/native/open-native.js";
+import { type BadBlock, describeBadBlock } from "../storage/native/bad-blocks.js";
+import { GUARDS_VOTES, ON_BAD_BLOCK, openNativeStore, REPLACES_DISKS } from "../storage/native/open-native.js";
 import { callLimitsOf } from "../executor/limits.js";
 import { PAGE_SEED_BYTES } from "../values/structures/page-names.js";
 import { asOpenError, OpenError } from "./common/open-error.js";
@@ -71,6 +72,8 @@ export interface RunningNode {
   /** The largest value that all stores take; less than configured if one was created with a small size. */
   readonly maxValueBytes: number;
   readonly placeWarnings?: readonly PlaceWarning[];
+  /** It grows while the node runs. */
+  readonly badBlocks?: readonly BadBlock[];
   readonly notes?: OpenedGroups["notes"];
   readonly storeLimits?: OpenedGroups["limits"];
   /** Resolves if the node stops because of an error. */
@@ -112,7 +115,13 @@ export async function openRunningNode(
   sockets.lookup = names.lookup;
   const seed = Math.floor(Math.random() * 0x1_0000_0000);
   const memory = settings.storage.memoryBytes === undefined ? undefined : realMemory(settings.storage, clock);
-  const machine = { clock, sockets, seed, memory, processorMs, openStore: storeOpener(settings), ...overrides };
+  const badBlocks: BadBlock[] = [];
+  const openStore = storeOpener(settings, (block) => {
+    // A block can fail again after it was overwritten.
+    if (!badBlocks.some(({ path, offset }) => path === block.path && offset === block.offset)) badBlocks.push(block);
+    log.warn({ device: block.path, offset: block.offset }, describeBadBlock(block));
+  });
+  const machine = { clock, sockets, seed, memory, processorMs, openStore, ...overrides };
   const opened = await new Promise<OpenedGroups | Error>((resolve) => openGroups(options, machine, resolve));
   if (opened instanceof Error) throw asOpenError(opened);
   if (overrides.openStore === undefined) {
@@ -138,6 +147,7 @@ export async function openRunningNode(
       return service.maxValueBytes;
     },
     placeWarnings,
+    badBlocks,
     notes: opened.notes,
     storeLimits: opened.limits,
     failed,
@@ -155,11 +165,15 @@ async function awaitClusterTime(service: KeyService): Promise<void> {
     await sleep(CLOCK_POLL_MS);
 }
 
-function storeOpener({ nodeId, data, storage }: NodeSettings): Machine["openStore"] {
+function storeOpener(
+  { nodeId, data, storage }: NodeSettings,
+  onBadBlock: (block: BadBlock) => void,
+): Machine["openStore"] {
   const options = {
     nodeId,
     digestOffset: RECORD_HASH_OFFSET,
     [GUARDS_VOTES]: true,
+    [ON_BAD_BLOCK]: onBadBlock,
     [REPLACES_DISKS]: storage.replacesDisks ?? false,
     volumes: data,
     sizeBytes: storage.sizeBytes,

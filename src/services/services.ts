@@ -41,7 +41,7 @@ import { ChangeStreams } from "./notifications/change-streams.js";
 
 /** The parts of an open node that the services use. */
 export interface ServedNode
-  extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings" | "notes"> {
+  extends Pick<RunningNode, "layout" | "spares" | "map" | "relay" | "placeWarnings" | "badBlocks" | "notes"> {
   readonly service: KeyService & ReachedParts & { readonly clusterLevel: number; readonly flushes?: NodeFlushes };
   readonly maxValueBytes?: number;
   readonly storeLimits?: RunningNode["storeLimits"];
@@ -100,6 +100,7 @@ export function openServices(node: ServedNode, settings: ServiceSettings): Servi
   const parts = { service, calls, admission, layout, nodeId, clock, distanceTo: relay.distanceTo.bind(relay) };
   const background = { ...parts, clock: clockUntil(clock, closed.signal) };
   vitals.placeWarnings = node.placeWarnings ?? [];
+  vitals.badBlocks = node.badBlocks ?? [];
   const reported = { service, map, layout, vitals };
   const findHolders = (): readonly string[] => layout.ranges.flatMap(({ group }) => layout.membersOf(group));
   // A machine that was replaced can still have subscribers.

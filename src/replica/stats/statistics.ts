@@ -338,6 +338,7 @@ const STATISTICS = {
     (r) => keysThatFit(r.memory.keyLimitBytes, r.store),
     same,
   ),
+  badBlocks: counter("Blocks that the disks could not read.", (r) => r.store.badBlocks ?? 0, same),
 };
 
 type Rows = typeof STATISTICS;

@@ -166,6 +166,10 @@ function healthMetrics(page: Page, context: ServerContext): void {
   for (const { kind, severity, remedy } of RULES) {
     page.labelled("plogdb_problem", { kind, severity, remedy }, present.includes(kind) ? 1 : 0);
   }
+  page.head("plogdb_bad_sector", "gauge", "1 for each block that could not be read since the start; offset in bytes.");
+  for (const { path, offset } of vitals.badBlocks) {
+    page.labelled("plogdb_bad_sector", { device: path, offset: String(offset) }, 1);
+  }
   page.head("plogdb_certificate_expiry_timestamp_seconds", "gauge", "Seconds from 1970 to a certificate's expiry.");
   for (const { setting, validUntilMs } of certificates) {
     page.labelled("plogdb_certificate_expiry_timestamp_seconds", { setting }, validUntilMs / 1000);

@@ -147,6 +147,8 @@ export interface NodeCondition {
   readonly logFailure?: string | null;
   /** What was wrong with the places of the volumes at the start. */
   readonly placeWarnings?: readonly { readonly kind: string; readonly text: string }[];
+  /** The first blocks of each volume that could not be read, since the start. */
+  readonly badBlocks?: readonly { readonly path: string; readonly offset: number }[];
   readonly problems?: readonly Problem[];
   /** Of plogdb. Read it with `versionOf`, which also knows the releases before 0.4.0. */
   readonly version?: string;

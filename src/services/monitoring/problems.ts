@@ -183,6 +183,15 @@ export const RULES: readonly Rule[] = [
     find: ({ node, corruptKeys }) => (corruptKeys > 0 ? `${node} has damaged records of ${keys(corruptKeys)}.` : null),
   },
   {
+    kind: "bad-sectors",
+    severity: "warning",
+    remedy: "Check the disk, and replace it if more follow: see docs/operate/disks.md#bad-sectors.",
+    find: ({ node, badBlocks = [] }) => {
+      const paths = [...new Set(badBlocks.map(({ path }) => path))];
+      return paths.length > 0 ? `Since its start, ${node} has found bad sectors in ${listed(paths)}.` : null;
+    },
+  },
+  {
     kind: "dead-keys",
     severity: "warning",
     remedy: "Their removal needs all nodes: see docs/operate/space.md#deleted-and-expired-names.",

@@ -30,6 +30,7 @@ export function replicaStatus({ service, map, layout, vitals }: ReportedNode): O
     certificates: vitals.certificates,
     memory: memoryOf(stats, vitals),
     placeWarnings: vitals.placeWarnings,
+    badBlocks: vitals.badBlocks,
     logFailure: vitals.logFailure(),
   };
   return { ...status, problems: problemsOf(status, clock.wallMs()) };

@@ -3,6 +3,7 @@ import { Random } from "../../base/random.js";
 import type { KnownMap } from "../../map/known-map.js";
 import type { ClusterMapService } from "../../node/cluster-map-service.js";
 import type { KeyService } from "../../replica/service.js";
+import type { BadBlock } from "../../storage/native/bad-blocks.js";
 import type { PlaceWarning } from "../../storage/places/place.js";
 import type { Platform } from "../common/platform.js";
 import type { CertificateReport, Failures, NodeReport } from "./cluster-report.js";
@@ -23,6 +24,7 @@ export class Vitals {
   /** The certificates in use. */
   certificates: readonly CertificateReport[] = [];
   placeWarnings: readonly PlaceWarning[] = [];
+  badBlocks: readonly BadBlock[] = [];
   /** The server has restarted, and clients should not return yet (S6). */
   isWarming = false;
   /** The server has sent its clients to other nodes, because it is or was sick (S4). */

@@ -7,6 +7,7 @@ import { join, resolve } from "node:path";
 import { makeDirectory } from "../make-directory.js";
 import { type AddonOptions, type HandleOwner, isFailure, loadAddon, makeHandle } from "./addon.js";
 import { DURABILITY, toError, toFacts } from "./addon-answer.js";
+import { type BadBlock, warnOfBadBlock } from "./bad-blocks.js";
 import { MEDIUM, type Medium } from "./disk-tools.js";
 import { findVolumes, VOLUME_FILE } from "./find-volumes.js";
 import { LAYOUT } from "./layout.js";
@@ -29,6 +30,8 @@ import { setImmediate } from "../real-timers.js";
 
 /** The headers are those of a replica, and no put may take a vote back (D40). Programs cannot set this. */
 export const GUARDS_VOTES = Symbol("guards votes");
+/** Takes the place of the process warning. */
+export const ON_BAD_BLOCK = Symbol("on bad block");
 /** The operator has given the former disks up, so their volumes are not looked for. */
 export const REPLACES_DISKS = Symbol("replaces disks");
 
@@ -71,6 +74,8 @@ export interface NativeStoreOptions {
   /** @internal */
   readonly [GUARDS_VOTES]?: boolean;
   /** @internal */
+  readonly [ON_BAD_BLOCK]?: (block: BadBlock) => void;
+  /** @internal */
   readonly [REPLACES_DISKS]?: boolean;
   readonly [MEDIUM]?: Medium | undefined;
 }
@@ -103,6 +108,7 @@ export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, on
           return;
         }
         const store = new NativeStore(handle, toFacts(answer, addonOptions), sink);
+        store.onBadBlock = options[ON_BAD_BLOCK] ?? warnOfBadBlock;
         attach(store);
         // Background work can find damage before this thread hears of the opening. The engine does not wake it twice.
         if (hasEarlyEvents) setImmediate(() => store.takeEvents());
