@@ -14,6 +14,7 @@ import type { DoctorOptions } from "./doctor/doctor.js";
 import { jsonLine, makeOutput, visible } from "../tools/common/output.js";
 import type { CertificateOptions } from "./admin/certificates.js";
 import { addRedis } from "../tools/transfer/redis/commands.js";
+import { ignoreDebugSignal } from "../tools/common/stop-signal.js";
 import { withoutPasswords } from "../tools/common/secrets.js";
 import { PLOGDB_VERSION } from "../services/common/version.js";
 import { requireLinux } from "../storage/native/addon-file.js";
@@ -288,6 +289,7 @@ function printJsonError(code: string, exitCode: ExitCode, message: string): void
   process.stdout.write(`${jsonLine({ event: "error", code, exitCode, message })}\n`);
 }
 
+ignoreDebugSignal();
 try {
   await buildProgram().parseAsync(process.argv);
 } catch (error) {

@@ -55,6 +55,7 @@ describe.runIf(canMakeCertificates)("a node with users and TLS", () => {
     expect(advice).not.toContain("replace");
 
     configure("second");
+    running.child.kill("SIGUSR1");
     running.child.kill("SIGHUP");
     await until("the users are reloaded", () => running.stderr.includes("reloaded; applied changes: users.ops"));
     expect((await run("cluster", "status", ...asOps("first"))).text).toContain("WRONGPASS");
@@ -72,6 +73,7 @@ describe.runIf(canMakeCertificates)("a node with users and TLS", () => {
     expect((await run("cluster", "status", ...asOps("second"))).code).toBe(0);
     running.child.kill("SIGTERM");
     expect(await running.exited).toBe(0);
+    expect(running.stderr).not.toMatch(/debugger|inspector/i);
   });
 
   it("--check reports invalid TLS files with their key", async () => {

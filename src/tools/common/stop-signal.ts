@@ -69,6 +69,11 @@ export function stopWithParent(signal: StopSignal): void {
   timer.unref();
 }
 
+/** Without a listener, SIGUSR1 opens Node's debugger, which lets every local user run code in this process. */
+export function ignoreDebugSignal(): void {
+  process.on("SIGUSR1", () => undefined);
+}
+
 /** Ends the process at once, without cleaning up. */
 export function exitNow(): void {
   process.exit(EXIT.failed);

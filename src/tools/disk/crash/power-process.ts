@@ -8,9 +8,12 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, openSync, realpathSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { ignoreDebugSignal } from "../../common/stop-signal.js";
 import { hasCode } from "../target.js";
 import { serveFile } from "./fuse-file.js";
 import { type Defect, VolatileDisk } from "./volatile-disk.js";
+
+ignoreDebugSignal();
 
 export interface PowerOptions {
   readonly bytes: number;
