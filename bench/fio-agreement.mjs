@@ -62,7 +62,7 @@ if (fioVersion() === null) throw new Error(FIO_MISSING);
 const home = mkdtempSync(join(dir, "plogdb-bench-fio-"));
 try {
   const [data, file] = [join(home, "data"), join(home, "job.fio")];
-  await fill(data, BYTES, "random");
+  await fill(data, BYTES);
   if (!json) console.log(`| job | | fio | plogdb | difference | noise of fio | agrees |\n${"|---".repeat(7)}|`);
   for (const [name, options] of Object.entries(JOBS).filter(([job]) => job.includes(only))) {
     writeFileSync(

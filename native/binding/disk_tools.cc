@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "binding/arguments.h"
+#include "binding/sector_threads.h"
 #include "binding/store_calls.h"
 #include "device/content.h"
 #include "device/direct_device.h"
@@ -87,8 +88,8 @@ PlainStream ReadPlainStream(const JobFields& from, const PlainPattern& pattern) 
     const uint64_t bytes = region["bytes"].Whole();
     for (const auto& direction : pattern.directions)
       from.Require(!direction.sizes.empty() && direction.sizes[0] <= bytes);
-    stream.regions.push_back({static_cast<int>(region["fd"].Real(-1, INT_MAX)), region["offset"].Whole(), bytes,
-                              region["disk"].Whole(), region["path"].Text()});
+    stream.regions.push_back(
+        {static_cast<int>(region["fd"].Real(-1, INT_MAX)), region["offset"].Whole(), bytes, region["path"].Text()});
   }
   return stream;
 }
@@ -245,6 +246,17 @@ Napi::Value InspectVolumes(const Napi::CallbackInfo& info) {
   return result;
 }
 
+Napi::Value ContentSamples(const Napi::CallbackInfo& info) {
+  uint64_t size = 0;
+  if (!Arguments(info).SafeInteger(0, &size)) return Refuse(info.Env(), "contentSamples takes the size of a device");
+  std::vector<double> bounds;
+  for (uint64_t at = 0; at < size; at = SampleAfter(at, size)) {
+    bounds.push_back(static_cast<double>(at));
+    bounds.push_back(static_cast<double>(std::min(at + kContentSampleBytes, size)));
+  }
+  return NumbersOfRows(info.Env(), bounds);
+}
+
 Napi::Value EraseFile(Napi::Env env, int fd) {
   const off_t size = lseek(fd, 0, SEEK_END);
   return Napi::Boolean::New(env, size >= 0 && EraseContent(fd, "", static_cast<uint64_t>(size)).ok());
@@ -254,12 +266,14 @@ Napi::Value EraseFile(Napi::Env env, int fd) {
 
 void ExportDiskTools(Napi::Env env, Napi::Object exports) {
   exports.Set("PlainIo", PlainIoObject::Define(env));
+  exports.Set("SectorThreads", DefineSectorThreads(env));
   exports.Set("allocate", Napi::Function::New(env, AllocateFile));
   exports.Set("dropCache", Napi::Function::New(env, WithDescriptor<DropFileCache>));
   exports.Set("tryLock", Napi::Function::New(env, WithDescriptor<TryLock>));
   exports.Set("copiesOnWrite", Napi::Function::New(env, WithDescriptor<FileCopiesOnWrite>));
   exports.Set("inspectContent", Napi::Function::New(env, WithDescriptor<InspectFile>));
   exports.Set("inspectVolumes", Napi::Function::New(env, InspectVolumes));
+  exports.Set("contentSamples", Napi::Function::New(env, ContentSamples));
   exports.Set("eraseContent", Napi::Function::New(env, WithDescriptor<EraseFile>));
 }
 

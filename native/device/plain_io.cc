@@ -296,8 +296,10 @@ class PlainIo::Caller {
     sample.kind = static_cast<double>(step.kind);
     sample.end_ns = io_.NowNs();
     sample.latency_ns = sample.end_ns - begun_ns;
-    sample.bytes = error == 0 ? static_cast<double>(step.bytes) : -error;
-    sample.disk = static_cast<double>(step.region->disk);
+    sample.bytes = static_cast<double>(step.bytes);
+    sample.offset = static_cast<double>(step.offset);
+    sample.error = error;
+    sample.region = static_cast<double>(step.region - stream_.regions.data());
     sample.stream = stream_.number;
     const std::lock_guard lock(mutex_);
     samples_.push_back(sample);

@@ -42,8 +42,10 @@ class PlainIo {
     double kind;        // of PlainStep
     double end_ns;      // since the start
     double latency_ns;  // at a fixed rate, since the operation was due
-    double bytes;       // negative: the errno of a failure
-    double disk;
+    double bytes;
+    double offset;
+    double error;   // an errno, or 0
+    double region;  // its position in the stream
     double stream;
     double late_ns;    // the part of the latency before the operation began
     double submit_ns;  // the next part, until a queue of the kernel had taken it; otherwise 0

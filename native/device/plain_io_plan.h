@@ -19,7 +19,6 @@ struct PlainStream {
     int fd = -1;
     uint64_t offset = 0;
     uint64_t bytes = 0;  // at least the smallest size of each direction
-    uint64_t disk = 0;   // appears in the samples
     std::string path;    // without `fd`, a thread opens the file when it needs it
   };
   std::vector<Region> regions;

@@ -40,7 +40,7 @@ async function verdictOfFio(cwd) {
 async function verdictOfPlogdb(cwd) {
   const before = process.cwd();
   process.chdir(cwd);
-  const { targets, workload, tools } = setUp({ job: JOB, size: 2 ** 30, destroy: true });
+  const { targets, workload, tools } = setUp({ jobFiles: [JOB], size: 2 ** 30, destroy: true });
   process.chdir(before);
   const disks = targets.map((target) => new TestedDisk(target));
   /** @type {string[]} */

@@ -241,7 +241,7 @@ function buildProgram(): Command {
     .action(async (device: string, flags: { readonly destroy?: boolean; readonly json?: boolean }) => {
       requireLinux();
       const { erase } = await import("../tools/disk/erase.js");
-      finish(erase(device, flags, makeOutput(flags)));
+      finish(await erase(device, flags, makeOutput(flags)));
     });
   program
     .command("hash-password")

@@ -56,7 +56,7 @@ export async function replaceDisks(options: AdminOptions, id: string, output: Ou
       `The old data are unchanged, and ${id} is stopped: start it on its old disks, or repeat the command`,
     );
     output.line("the new store needs the space of the old one, and the other nodes hold every key");
-    deleteVolumes(inTheWay, own.data, output);
+    await deleteVolumes(inTheWay, own.data, output);
   }
   output.event("replaced", { node: id });
   output.line(

@@ -43,7 +43,7 @@ export interface PlainPattern {
 
 export interface PlainStream {
   /** With an `fd` of -1, the threads open `path` when they need it. */
-  readonly regions: readonly Readonly<Record<"fd" | "offset" | "bytes" | "disk", number> & { path: string }>[];
+  readonly regions: readonly Readonly<Record<"fd" | "offset" | "bytes", number> & { path: string }>[];
   readonly totalBytes: number;
 }
 
@@ -79,6 +79,20 @@ export interface PlainIo {
     Record<"samples" | "usages", Float64Array>
   >;
   stop(): void;
+}
+
+/** In the order of their numbers in the addon. */
+export const SECTOR_CALLS = ["read", "write", "fsync", "fdatasync"] as const;
+
+/** Threads that begin the calls of a verifying job in their order. They keep the process alive until `close`. */
+export interface SectorThreads {
+  /** Returns the number of the call. `run` and `pass` go into the headers of a write. */
+  add(call: number, fd: number, offset: number, bytes: number, run: number, pass: number): number;
+  /** Drops the calls that have not begun, and returns how many they were. */
+  withdraw(): number;
+  /** After an error or a damaged block, no call begins until it was reported, and this was called. */
+  resume(): void;
+  close(): void;
 }
 
 /** native/device/content.h describes the fields. */
@@ -118,6 +132,15 @@ export interface DiskTools {
   readonly PlainIo: new (
     options: PlainIoOptions,
   ) => PlainIo;
+  /** native/device/test_sectors.h describes the content. */
+  readonly SectorThreads: new (
+    pattern: Buffer,
+    offsetPlaces: readonly number[],
+    hasHeaders: boolean,
+    mostBytes: number,
+    threads: number,
+    onEnds: (rows: Float64Array, damaged: Buffer[]) => void,
+  ) => SectorThreads;
   /** Reserves the first bytes of a file, and extends it to them. False: the file system cannot. */
   allocate(fd: number, bytes: number): boolean;
   /** Removes the flushed parts of a file from the page cache. */
@@ -129,6 +152,8 @@ export interface DiskTools {
   inspectContent(fd: number): Content;
   /** Judges files or devices as an opening does, without a lock or a write. `bytes`: the size of each volume. */
   inspectVolumes(paths: readonly string[], bytes: number, nodeId: string): VolumeList;
+  /** The start and the end of each place that `inspectContent` reads on a device of this size. */
+  contentSamples(size: number): Float64Array;
   /** Overwrites all that `inspectContent` would find with zeros. False: a write has failed. */
   eraseContent(fd: number): boolean;
 }

@@ -3,60 +3,87 @@
  * the figures, `report/` judges and shows them, and `crash/` has the tests of durability. `verify/` runs the jobs of
  * fio that verify.
  */
-import { rmSync, writeFileSync } from "node:fs";
-import { availableParallelism, hostname, release } from "node:os";
+import { rmSync } from "node:fs";
+import { availableParallelism, constants, hostname, release } from "node:os";
 import { PLOGDB_VERSION } from "../../services/common/version.js";
 import { EXIT, type ExitCode, exitCodeOf } from "../common/exit.js";
 import { type Output, visible } from "../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../common/stop-signal.js";
+import { SystemCallError } from "./measure/failures.js";
+import { secondsOf as secondsIn } from "./measure/fio-options.js";
 import type { Control, PlainJob } from "./measure/jobs.js";
+import { checkLogs, withLogs } from "./measure/logs.js";
 import type { Run } from "./measure/results.js";
-import { type SetupFlags, setUp } from "./measure/setup.js";
+import { hasFioJobs, type Setup, type SetupFlags, setUp } from "./measure/setup.js";
 import { type Step, stepsOf } from "./measure/steps.js";
 import { TestedDisk } from "./measure/tested-disk.js";
 import { Progress } from "./progress.js";
-import { printEvents } from "./report/events.js";
-import { findingsOf } from "./report/findings.js";
-import { FIO_JSON_START, fioJsonOf } from "./report/fio-json.js";
-import { fioResultsOf, withTallies } from "./report/fio-results.js";
-import { FIO_TERSE_START, fioTerseOf } from "./report/fio-terse.js";
-import { PAGE_START, pageOf } from "./report/page.js";
-import { printRun } from "./report/terminal.js";
-import { checkResultFile, isBlockDevice } from "./target.js";
+import { withTallies } from "./report/fio-results.js";
+import { Reporter, type ReportFlags } from "./report/reporter.js";
+import { isBlockDevice } from "./target.js";
 import { byteSize } from "./units.js";
+import { releaseAll } from "./used-device.js";
+import { unchecked } from "./verify/check.js";
 import { Trigger } from "./verify/trigger.js";
 
-export interface BenchDiskFlags extends SetupFlags {
+export interface BenchDiskFlags extends SetupFlags, ReportFlags {
   readonly seed: number;
-  readonly report?: string;
-  readonly output?: string;
-  readonly outputFormat?: "normal" | "json" | "terse";
 }
 
 const REDRAW_MS = 250;
 /** From this share of a step on, its speed replaces the estimate of its time. */
 const TELLING_SHARE = 0.02;
+/** The longest delay of a timer. */
+const MAX_TIMER_MS = 2 ** 31 - 1;
 
-export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<ExitCode> {
-  const isTerse = flags.outputFormat === "terse";
-  const printsAsFio = (isTerse || flags.outputFormat === "json") && flags.output === undefined;
-  const output: Output = printsAsFio ? { ...given, line: () => undefined } : given;
-  if (flags.report !== undefined) checkResultFile("--report", flags.report, PAGE_START, flags);
-  if (flags.output !== undefined)
-    checkResultFile("--output", flags.output, isTerse ? FIO_TERSE_START : FIO_JSON_START, flags);
-  const { targets, size, workload, tools, fio, remarks = [] } = setUp(flags);
+export async function benchDisk(flags: BenchDiskFlags, output: Output): Promise<ExitCode> {
+  const reporter = new Reporter(flags, hasFioJobs(flags) ? "jobs of fio" : "own", output);
+  const given = setUp(flags);
+  const plain = given.tools.includes("plain")
+    ? withLogs(withTallies(given.workload.plain), flags)
+    : given.workload.plain;
+  const setup = { ...given, workload: { ...given.workload, plain } };
   const stop = watchStopSignals(exitNow);
-  const startedAt = new Date().toISOString();
-  const disks = targets.map((target) => new TestedDisk(target));
-  const needsTallies = (printsAsFio || flags.output !== undefined) && tools.includes("plain");
-  const plain = needsTallies ? withTallies(workload.plain) : workload.plain;
-  const steps = stepsOf({ ...workload, plain }, tools);
+  const disks = setup.targets.map((target) => new TestedDisk(target));
+  let code: ExitCode;
+  let released: ExitCode;
+  try {
+    code = await measure(setup, flags, disks, stop, reporter);
+  } finally {
+    await Promise.allSettled(disks.map((disk) => disk.close()));
+    const devices = disks.flatMap(({ device }) => device ?? []);
+    released = await releaseAll(devices, stop, (line) => reporter.output.line(line));
+  }
+  return code === EXIT.ok ? released : code;
+}
+
+async function measure(
+  setup: Setup,
+  flags: BenchDiskFlags,
+  disks: readonly TestedDisk[],
+  stop: StopSignal,
+  reporter: Reporter,
+): Promise<ExitCode> {
+  const { targets, size, workload, tools, remarks = [] } = setup;
+  const jobs = workload.plain.flat();
+  const steps = stepsOf(workload, tools);
   const where = targets.map(({ path }) => path).join(", ");
-  output.line(
+  reporter.output.line(
     `measuring ${byteSize(size)} of ${where} with ${tools.join(", ")}: about ${Math.ceil(secondsOf(steps))} s`,
   );
+  const startedAt = new Date().toISOString();
+  const runSoFar = (): Run => runOf({ ...setup, remarks }, startedAt, disks, stop);
+  const progress = new Progress(1);
+  const endStatus = onStatusWanted(jobs, () => {
+    progress.clear();
+    reporter.printStatus(runSoFar(), jobs);
+  });
   const trigger = new Trigger(flags.fioOptions);
-  const code = await takeSteps(steps, disks, flags.seed, { isWanted: () => stop.isWanted() || trigger.hasFired });
+  reporter.begin();
+  const isStopped = (): boolean => stop.isWanted() || trigger.hasFired;
+  const code = await takeSteps(steps, disks, flags.seed, isStopped, progress);
+  endStatus();
+  progress.end();
   const hasFailed = code !== EXIT.ok || disks.some(({ hasFault }) => hasFault);
   trigger.finish(hasFailed);
   if (trigger.hasFired)
@@ -66,8 +93,21 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
         ? "A job has failed, so the trigger has run no command."
         : "The trigger has stopped the jobs. Check their writes with verify_state_load.",
     });
+  if (!hasFailed && !stop.isWanted()) noteMissingVerdicts(jobs, disks, trigger);
   await Promise.all(disks.map((disk) => disk.close()));
-  const run: Run = {
+  const run = runSoFar();
+  reporter.printResults(run, jobs, disks[0]?.ioMode);
+  if (disks.some(({ hasFault }) => hasFault)) return EXIT.data;
+  checkLogs(jobs);
+  const isInDoubt = run.disks.some(({ verifications = [] }) => verifications.some(({ result }) => result !== "passed"));
+  if (run.interrupted || (isInDoubt && code === EXIT.ok)) return EXIT.failed;
+  if (code === EXIT.ok && !trigger.hasFired) unlinkFiles(jobs);
+  return code;
+}
+
+function runOf({ fio, size, remarks }: Setup, startedAt: string, disks: readonly TestedDisk[], stop: StopSignal): Run {
+  for (const disk of disks) disk.noteFailures();
+  return {
     version: PLOGDB_VERSION,
     startedAt,
     command: ["plogdb", ...process.argv.slice(2).map(quoted)].join(" "),
@@ -78,33 +118,32 @@ export async function benchDisk(flags: BenchDiskFlags, given: Output): Promise<E
     remarks,
     disks: disks.map(({ result }) => result),
   };
-  printRun(run, output);
-  printEvents(run, disks[0]?.ioMode, output);
-  const results = fioResultsOf(run, plain.flat());
-  const asFio = (): string => (isTerse ? fioTerseOf(results) : fioJsonOf(run, results));
-  if (printsAsFio) printForScript(run, asFio());
-  for (const [file, textOf] of [
-    [flags.output, asFio],
-    [flags.report, pageOf],
-  ] as const) {
-    if (file === undefined) continue;
-    writeFileSync(file, textOf(run));
-    output.line(`saved in ${file}`);
-  }
-  for (const { kind, path } of targets) if (kind === "device") output.line(`erasing the test data on ${path}`);
-  if (disks.some(({ hasFault }) => hasFault)) return EXIT.data;
-  const isInDoubt = run.disks.some(({ verifications = [] }) => verifications.some(({ result }) => result !== "passed"));
-  if (run.interrupted || (isInDoubt && code === EXIT.ok)) return EXIT.failed;
-  if (code === EXIT.ok && !trigger.hasFired) unlinkFiles(workload.plain.flat());
-  return code;
 }
 
-/** A script reads only the figures, so its user sees the remarks on stderr. */
-function printForScript(run: Run, report: string): void {
-  for (const { level, code, text } of findingsOf(run))
-    if (code === "job" || level === "warning" || level === "problem")
-      process.stderr.write(`plogdb: ${level}: ${visible(text)}\n`);
-  process.stdout.write(report);
+/** After each SIGUSR1 and `--status-interval`. Returns the function that ends this. */
+function onStatusWanted([first]: readonly PlainJob[], print: () => void): () => void {
+  const ms = Math.min(MAX_TIMER_MS, secondsIn(first?.options?.["status-interval"]) * 1000);
+  const timer = ms > 0 ? setInterval(print, ms) : undefined;
+  process.on("SIGUSR1", print);
+  return () => {
+    clearInterval(timer);
+    process.off("SIGUSR1", print);
+  };
+}
+
+/** `exitall` or a trigger can end a run before one of its checks. After a trigger, a later run checks the writes. */
+function noteMissingVerdicts(jobs: readonly PlainJob[], disks: readonly TestedDisk[], trigger: Trigger): void {
+  for (const { name, verifying, kept = [], shares } of jobs) {
+    if (verifying === undefined || !(verifying.onlyChecks || (verifying.readsBack && !trigger.hasFired))) continue;
+    for (const [number, { path }] of kept.entries()) {
+      const result = disks.find(({ files }) => files.has(path))?.result;
+      if (result === undefined || result.verifications?.some(({ job, file }) => job === name && file === path))
+        continue;
+      (result.verifications ??= []).push(unchecked(name, path, `the run has ended before job ${name} began`));
+      const tally = shares[number]?.tally;
+      if (tally !== undefined) tally.error ||= constants.errno.ECANCELED;
+    }
+  }
 }
 
 function unlinkFiles(jobs: readonly PlainJob[]): void {
@@ -128,13 +167,13 @@ async function takeSteps(
   steps: readonly Step[],
   disks: readonly TestedDisk[],
   seed: number,
-  stop: Pick<StopSignal, "isWanted">,
+  isStopped: () => boolean,
+  progress: Progress,
 ): Promise<ExitCode> {
-  const progress = new Progress(1);
   const start = performance.now();
   let code: ExitCode = EXIT.ok;
   for (const [number, step] of steps.entries()) {
-    if (stop.isWanted()) break;
+    if (isStopped()) break;
     const shares: number[] = [];
     const begun = performance.now();
     const timer = setInterval(() => {
@@ -147,11 +186,12 @@ async function takeSteps(
     }, REDRAW_MS);
     const newPart = (): Control => {
       const i = shares.push(0) - 1;
-      return { seed: seed + number, isStopped: stop.isWanted, onProgress: (share) => void (shares[i] = share) };
+      return { seed: seed + number, isStopped, onProgress: (share) => void (shares[i] = share) };
     };
     const onFailure = ({ result }: TestedDisk, error: unknown): void => {
       // A step that was cut short can fail for that reason, but not in a system call.
-      if (result.error !== undefined || (stop.isWanted() && !(error instanceof Error && "syscall" in error))) return;
+      const isOfCall = error instanceof SystemCallError || (error instanceof Error && "syscall" in error);
+      if (result.error !== undefined || (isStopped() && !isOfCall)) return;
       result.error = `${step.label}: ${error instanceof Error ? error.message : String(error)}`;
       code = exitCodeOf(error);
       progress.clear();
@@ -160,6 +200,5 @@ async function takeSteps(
     await step.run(disks, { newPart, onFailure });
     clearInterval(timer);
   }
-  progress.clear();
   return disks.some(({ result }) => result.failures !== undefined) ? EXIT.io : code;
 }

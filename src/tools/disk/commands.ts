@@ -10,6 +10,7 @@ import type { VerifyOptions } from "./crash/verify.js";
 import { DEFECTS } from "./crash/volatile-disk.js";
 import { MAX_CALLERS, parseZipf } from "./measure/jobs.js";
 import type { Job, Tool } from "./measure/results.js";
+import type { Format } from "./report/reporter.js";
 import { spelledOut, usage } from "./target.js";
 import { CommandWithFioOptions } from "./fio-command.js";
 
@@ -57,6 +58,11 @@ function distribution(text: string): Job["order"] {
 function tool(text: string): Tool {
   if (text === "fio" || text === "plain" || text === "engine") return text;
   throw new InvalidArgumentError("Use fio, plain or engine, separated by commas.");
+}
+
+function format(text: string): Format {
+  if (text === "normal" || text === "terse" || text === "json" || text === "json+") return text;
+  throw new InvalidArgumentError("Use normal, terse, json or json+, separated by commas.");
 }
 
 function listOf<Item>(parse: (text: string) => Item): (text: string) => Item[] {
@@ -173,18 +179,27 @@ function withMeasuring(disk: Command): void {
     .optionsGroup(GROUPS.how)
     .option("--tools <list>", "some of fio, plain (system calls) and engine (default: all that apply)", listOf(tool))
     .option("--report <file.html>", "write one page with charts and the verdict")
-    .option("--output <file.json>", "write the results in the shape of fio's JSON")
+    .option(
+      "--output <file>",
+      "write the results in fio's formats; by default JSON, but for jobs of fio text, unless the name ends with .json",
+    )
     .addOption(
-      choice("--output-format <format>", "print one of fio's formats instead of text", [
-        "normal",
+      new Option("--output-format <list>", "some of fio's formats: normal, terse, json, json+")
+        .argParser(listOf(format))
+        .conflicts("json"),
+    )
+    .addOption(
+      new Option("--minimal", "the same as --output-format terse")
+        .implies({ outputFormat: ["terse"] })
+        .conflicts("json"),
+    )
+    .addOption(new Option("--append-terse", "add the terse format to the others").conflicts("json"))
+    .addOption(choice("--terse-version <number>", "of that format (default: 3)", ["2", "3", "4", "5"]))
+    .addOption(
+      choice("--idle-prof <detail>", "add the idleness of the CPUs to fio's formats", ["system", "percpu"]).conflicts(
         "json",
-        "terse",
-      ]).conflicts("json"),
-    )
-    .addOption(
-      new Option("--minimal", "the same as --output-format terse").implies({ outputFormat: "terse" }).conflicts("json"),
-    )
-    .addOption(choice("--terse-version <number>", "of that format", ["3"]));
+      ),
+    );
   disk
     .command("compare <A> <B>")
     .description(
@@ -198,11 +213,12 @@ function withMeasuring(disk: Command): void {
 }
 
 async function runDisk(
-  job: string | undefined,
+  jobFiles: readonly string[],
   flags: Flags<VerifyOptions & BenchDiskFlags> & { readonly verify?: string },
   disk: Command,
 ): Promise<void> {
   requireLinux();
+  const [job] = jobFiles;
   const given = (...groups: string[]): string[] =>
     givenTo(disk).flatMap(({ long = "", helpGroupHeading = "" }) =>
       groups.includes(helpGroupHeading) || groups.includes(long) ? [long] : [],
@@ -222,12 +238,7 @@ async function runDisk(
   // Version 0.1.0 accepted these.
   for (const flag of given(GROUPS.verify)) process.stderr.write(`plogdb: ${flag} has no effect without --verify\n`);
   const { benchDisk } = await import("./bench-disk.js");
-  finish(
-    await benchDisk(
-      { ...flags, isSizeNamed: given("--size").length > 0, ...(job === undefined ? {} : { job }) },
-      makeOutput(flags),
-    ),
-  );
+  finish(await benchDisk({ ...flags, isSizeNamed: given("--size").length > 0, jobFiles }, makeOutput(flags)));
 }
 
 export function addBench(program: Command): void {
@@ -235,7 +246,10 @@ export function addBench(program: Command): void {
   program.command("bench").description("benchmarks for this machine").addCommand(disk);
   disk
     .description("measure a disk, or test that acknowledged data survive a crash")
-    .argument("[job-file]", "an fio job file to run; fio's options, such as --name and --section, work too")
+    .argument(
+      "[job-files...]",
+      "fio job files to run in turn, or - for stdin; fio's options, such as --name and --section, work too",
+    )
     .addHelpText("after", EXAMPLES)
     .hook("preSubcommand", passOptions);
   withPlace(disk, "a directory, or a block device (with --destroy); repeat it for several disks", 1024 * MIB).option(

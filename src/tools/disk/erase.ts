@@ -1,24 +1,14 @@
 /** `plogdb erase`: prepares a device with other data for a new volume, such as a cloud's disk with random contents. */
-import { closeSync, constants, readSync, statSync } from "node:fs";
+import { closeSync, constants, statSync } from "node:fs";
 import { loadAddon } from "../../storage/native/addon.js";
 import { contentOf } from "../../storage/places/place.js";
 import { CommandError, EXIT, type ExitCode } from "../common/exit.js";
 import { type Output, visible } from "../common/output.js";
+import { exitNow, watchStopSignals } from "../common/stop-signal.js";
 import { type Consent, openTarget, usage } from "./target.js";
-import { eraseExtents } from "./zeros.js";
+import { edgesOf, eraseRanges, samplesOf, sizeOf, volumeOn, withProgress } from "./zeros.js";
 
-/** `fstat` does not report the size of a block device. */
-function sizeOf(fd: number): number {
-  let [least, most] = [0, Number.MAX_SAFE_INTEGER];
-  while (least < most) {
-    const middle = least + Math.ceil((most - least) / 2);
-    if (readSync(fd, Buffer.alloc(1), 0, 1, middle - 1) === 1) least = middle;
-    else most = middle - 1;
-  }
-  return least;
-}
-
-export function erase(path: string, { destroy }: Consent, output: Output): ExitCode {
+export async function erase(path: string, { destroy }: Consent, output: Output): Promise<ExitCode> {
   const facts = statSync(path, { throwIfNoEntry: false });
   if (facts?.isBlockDevice() !== true && facts?.isFile() !== true) usage(`${path}: name a block device or a file`);
   const { description } = contentOf(path);
@@ -27,7 +17,14 @@ export function erase(path: string, { destroy }: Consent, output: Output): ExitC
   try {
     if (!loadAddon().tryLock(fd))
       throw new CommandError(EXIT.data, `${path} is in use by a store; nothing was written`);
-    eraseExtents(fd, path, sizeOf(fd));
+    const size = sizeOf(path);
+    const ranges = [...edgesOf(size), ...samplesOf(size)];
+    const erasure = { path, size, volume: volumeOn(path, size) };
+    const { isWanted } = watchStopSignals(exitNow);
+    await withProgress(`erasing ${path}`, isWanted, (newPart) => eraseRanges(erasure, ranges, newPart()));
+    // In a file, the holes move the samples.
+    if (facts.isFile() && !loadAddon().eraseContent(fd))
+      throw new CommandError(EXIT.io, `${path} cannot be erased: a write has failed`);
   } finally {
     closeSync(fd);
   }

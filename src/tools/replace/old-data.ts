@@ -25,7 +25,7 @@ import { existingAbove, mountOf, realPlaceOf } from "../../storage/places/mounts
 import { CommandError, EXIT } from "../common/exit.js";
 import type { Output } from "../common/output.js";
 import { isBlockDevice, openTarget } from "../disk/target.js";
-import { clearForVolume } from "../disk/zeros.js";
+import { clearForVolume, withProgress } from "../disk/zeros.js";
 import { volumesOf } from "./check-disks.js";
 
 /** A file that grows must have space for ten free extents (D12). */
@@ -134,7 +134,11 @@ export function newStoresOf(config: ServerConfig): NewStore[] {
 }
 
 /** Deletes nothing unless it can lock all volumes. A file that `data` names itself stays, with a length of 0. */
-export function deleteVolumes(volumes: readonly FoundVolume[], data: readonly string[], output: Output): void {
+export async function deleteVolumes(
+  volumes: readonly FoundVolume[],
+  data: readonly string[],
+  output: Output,
+): Promise<void> {
   const opened = new Map<FoundVolume, number>();
   try {
     for (const volume of volumes) {
@@ -144,7 +148,12 @@ export function deleteVolumes(volumes: readonly FoundVolume[], data: readonly st
     }
     for (const [{ path, wantedBytes, format }, fd] of opened) {
       if (!isBlockDevice(path)) ftruncateSync(fd, 0);
-      else if (format !== undefined) clearForVolume(path, wantedBytes);
+      else if (format !== undefined)
+        await withProgress(
+          `erasing ${path}`,
+          () => false,
+          (newPart) => clearForVolume(path, wantedBytes, newPart()),
+        );
       fsyncSync(fd);
       if (!data.includes(path) && lstatSync(path).isFile()) rmSync(path);
       if (format === undefined) continue;

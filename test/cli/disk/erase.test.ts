@@ -1,8 +1,9 @@
 // Goal: `plogdb erase` makes a disk with random contents usable, and only with consent. Method: a file in its place.
 import { randomBytes } from "node:crypto";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
+import { edgesOf, eraseRanges, volumeOn } from "../../../src/tools/disk/zeros.js";
 import { closed } from "../../storage/contract-tools.js";
 import { openStore } from "../../storage/native-place.js";
 import { Recorder } from "../../storage/recorder.js";
@@ -21,5 +22,25 @@ it("erases other data only with --destroy, and never the volume of a running sto
   const store = await open();
   expect(store.facts).toMatchObject({ fresh: true, unknownLosses: 0 });
   expect((await runCommand(["erase", file, "--destroy"], directory)).stderr).toContain("in use by a store");
+  await closed(store);
+});
+
+it("an erasure that is stopped leaves nothing that a store accepts, and can be repeated", async () => {
+  const directory = temporaryDirectory();
+  const path = join(directory, "disk.plog");
+  const size = 96 << 20;
+  const open = () => openStore({ volumes: [path], sizeBytes: size, nodeId: "n1" }, new Recorder());
+  writeFileSync(path, "");
+  await closed(await open());
+  truncateSync(path, size);
+  const shares: number[] = [];
+  const erasing = { isStopped: () => shares.length > 1, onProgress: (share: number) => void shares.push(share) };
+  const erasure = { path, size, volume: volumeOn(path, size) };
+  await expect(eraseRanges(erasure, edgesOf(size), erasing)).rejects.toThrow("erased in part");
+  expect(shares).toEqual([0, 2 / 3]);
+  await expect(open()).rejects.toThrow("plogdb erase");
+  expect((await runCommand(["erase", path, "--destroy"], directory)).exitCode).toBe(0);
+  const store = await open();
+  expect(store.facts).toMatchObject({ fresh: true, unknownLosses: 0 });
   await closed(store);
 });

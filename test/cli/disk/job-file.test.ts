@@ -1,10 +1,10 @@
 // Goal: a job file means what it means to fio, or is refused by name. Method: examples, and generated files.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseJobFile } from "../../../src/tools/disk/measure/job-file.js";
+import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.js";
 import { CommandError } from "../../../src/tools/common/exit.js";
 
-const parse = (words: string) => parseJobFile(words.replaceAll(" ", "\r\n"), "a.fio", 1 << 20);
+const parse = (words: string) => parseJobFiles([{ file: "a.fio", text: words.replaceAll(" ", "\r\n") }], 1 << 20);
 
 describe("a job file", () => {
   it("has global options, comments, and groups of jobs", () => {
@@ -35,10 +35,10 @@ describe("a job file", () => {
 
   it("takes global options and sections from the command line", () => {
     const command = Object.entries({ bs: "8k", section: "b" });
-    expect(parseJobFile("[a]\nverify=md4\n[b]", "a.fio", 1 << 20, command)).toMatchObject([
+    expect(parseJobFiles([{ file: "a.fio", text: "[a]\nverify=md4\n[b]" }], 1 << 20, command)).toMatchObject([
       [{ name: "b", bytes: 8192 }],
     ]);
-    expect(() => parseJobFile("[a]", "a.fio", 1 << 20, command)).toThrow("there is no job b");
+    expect(() => parseJobFiles([{ file: "a.fio", text: "[a]" }], 1 << 20, command)).toThrow("there is no job b");
   });
 
   it.each([

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
-import { parseJobFile } from "../../../src/tools/disk/measure/job-file.js";
+import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.js";
 import { regionsOf } from "../../../src/tools/disk/measure/jobs.js";
 import type { DiskResult } from "../../../src/tools/disk/measure/results.js";
 import { setUp } from "../../../src/tools/disk/measure/setup.js";
@@ -43,7 +43,7 @@ it.each([
   ["[j] filename=x:y\\:1 filename=z", "x y:1 z"],
   ["[global] filename=x [j] filename=y", "y"],
 ])("%s has the files %s", (text, names) => {
-  const regions = parseJobFile(text.replaceAll(" ", "\n"), "a.fio", 1 << 20)
+  const regions = parseJobFiles([{ file: "a.fio", text: text.replaceAll(" ", "\n") }], 1 << 20)
     .flat()
     .flatMap(regionsOf);
   expect(regions.map(({ path }) => basename(path)).join(" ")).toBe(names);

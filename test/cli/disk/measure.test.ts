@@ -65,7 +65,7 @@ describe("a job", () => {
 
   it("is refused if its device does not exist, also in a folder below /dev", () => {
     const job = jobFile("[a] size=8k filename=/dev/mapper/plogdb-absent");
-    expect(() => setUp({ job, size: 8 << 20 })).toThrow("there is no device /dev/mapper/plogdb-absent");
+    expect(() => setUp({ jobFiles: [job], size: 8 << 20 })).toThrow("there is no device /dev/mapper/plogdb-absent");
   });
 
   // All operations are due at once, so the last one has waited for the whole run.

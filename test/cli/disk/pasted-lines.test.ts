@@ -27,7 +27,7 @@ it.each([
     /^"a" has one result for its numjobs.*$/,
   ],
   ["bs=1M iodepth=32", { operations: 4 }, /has no size, and uses 4 MiB/],
-  ["rw=write size=100% numjob=2 number_ios=9 status-interval=1", { streams: 2, operations: 9 }, /status-interval/],
+  ["rw=write size=100% numjob=2 number_ios=9 eta-newline=1", { streams: 2, operations: 9 }, /eta-newline/],
 ])("%s runs", (line, job, remark) => {
   const { workload, remarks = [] } = prepare(line);
   const jobs = workload.plain

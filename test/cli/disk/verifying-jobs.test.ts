@@ -1,13 +1,26 @@
 // Goal: a job of fio that verifies finds all that fio finds, names the fault, and never accuses an intact file.
 // Method: both tools run the same job, each on its own file, which then gets each kind of damage.
 import { spawnSync } from "node:child_process";
-import { existsSync, mkdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statfsSync,
+  writeFileSync,
+  writeSync,
+} from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fioVersion } from "../../../src/tools/disk/measure/fio.js";
 import { setUp } from "../../../src/tools/disk/measure/setup.js";
+import { type Call, Callers, type Ended } from "../../../src/tools/disk/verify/callers.js";
 import { parsePattern } from "../../../src/tools/disk/verify/pattern.js";
+import { examine } from "../../../src/tools/disk/verify/sectors.js";
 import { Sequence } from "../../../src/tools/disk/verify/sequence.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { runCommand } from "../command.js";
@@ -119,6 +132,86 @@ it.each([
 ])("%s accuses no intact file", async (job) => {
   for (const more of ["loops=1", "loops=1", "verify_only"])
     expect(await plogdb(`verify=md5 ${more} ${job.replace("name=b", `name=b ${more}`)}`)).toMatch(/^(PASSED.*\n?)+$/);
+});
+
+it.each(["rw=read", "rw=randread", "rw=rw rwmixread=100", "verify_only", "verify_state_load"])(
+  "with do_verify=0, %s still checks",
+  async (check) => {
+    const job = "rw=write verify=crc32c do_verify=0";
+    await plogdb(job);
+    expect(await plogdb(`${job} ${check}`)).toMatch(/^PASSED: 64 blocks/);
+    change(file, (data) => data.fill(0, AT, AT + 4096));
+    expect(await plogdb(`${job} ${check}`)).toMatch(/^FAILED: 1 lost/);
+  },
+);
+
+it("a job of reads ends with its runtime, and says what it has left out", async () => {
+  await plogdb("rw=write verify=md5");
+  const slowly = "verify=md5 rate_iops=200 runtime=100ms";
+  expect(await plogdb(`rw=read ${slowly}`)).toMatch(/^PASSED.* more were NOT checked|^NO VERDICT/);
+  expect(await plogdb(`rw=write verify_only ${slowly}`)).toMatch(/^PASSED: 64 blocks/);
+});
+
+it("with verify_fatal, a timed scan does not take a lost block for the end of the data", async () => {
+  await plogdb("rw=write verify=md5");
+  change(file, (data) => data.fill(0, AT, AT + 4096));
+  expect(await plogdb("rw=read verify=md5 verify_fatal=1 runtime=1h")).toMatch(/^FAILED: 1 lost/);
+});
+
+it("a slow rate does not keep a deep job beyond its runtime", async () => {
+  const job = "rw=write verify=md5 ioengine=io_uring iodepth=32 rate_iops=1 runtime=500ms";
+  expect(await plogdb(job)).toMatch(/^PASSED: 1 block |^NO VERDICT/);
+});
+
+it("exitall lets a writer read its blocks back, and a check that never began has no verdict", async () => {
+  const endless = "rw=write verify=md5 time_based runtime=1h";
+  const late = `name=late filename=${home}/late rw=write verify=md5 startdelay=1h`;
+  const words = wordsOf(`${endless} ${late} name=short filename=${home}/short rw=write startdelay=300ms exitall`);
+  const { code, stdout } = await runCommand(["bench", "disk", ...words]);
+  expect([code, stdout]).toEqual([
+    1,
+    expect.stringMatching(/\n(PASSED|NO VERDICT).*data\b[^]*NO VERDICT.*before job late/),
+  ]);
+});
+
+it("the addon takes a block for intact only if it is, and writes the format of earlier versions", async () => {
+  const patterns = fc.constantFrom("", "0xab", '"seven b"', "0x01%o");
+  const property = fc.asyncProperty(patterns, fc.boolean(), fc.nat(8), fc.nat(), async (text, isBare, more, spot) => {
+    const content = { pattern: parsePattern(text), hasHeaders: text === "" || !isBare };
+    const place = { serial: 0, pass: 0, offset: 1536, bytes: 512 * (1 + more) - (content.hasHeaders ? 0 : 7) };
+    const version = content.hasHeaders ? { run: 1_700_000_000_000, pass: 3 } : { run: 0, pass: 0 };
+    const callers = new Callers(content, place.bytes, 1);
+    const fd = openSync(file, "w+");
+    const call = async (kind: Call["kind"]): Promise<Ended["reading"] | undefined> => {
+      const ends: Ended[] = [];
+      callers.add({ kind, fd, block: place, version, onEnd: (ended) => void ends.push(ended) });
+      await callers.wait();
+      return ends[0]?.reading;
+    };
+    try {
+      await call("write");
+      const data = readFileSync(file).subarray(place.offset);
+      const versions = content.hasHeaders ? [version] : [];
+      expect(examine(data, place, content)).toEqual({ isOurs: true, damage: null, versions, isMixed: false });
+      expect(await call("read")).toEqual(version);
+      data.writeUInt8(data.readUInt8(spot % data.length) ^ 4, spot % data.length);
+      writeSync(fd, data, 0, data.length, place.offset);
+      expect(await call("read")).toEqual(data);
+    } finally {
+      callers.close();
+      closeSync(fd);
+    }
+  });
+  await fc.assert(property, { numRuns: 60 });
+});
+
+it("each operation in flight has a thread, so no disk waits for another", async () => {
+  const threads = (): number => readdirSync("/proc/self/task").length;
+  let most = 0;
+  await plogdb("rw=write verify=md5 size=8k numjobs=8 offset_increment=8k ioengine=io_uring iodepth=8", () => {
+    most = Math.max(most, threads());
+  });
+  expect(most).toBeGreaterThan(64);
 });
 
 it("verify_backlog finds damage while the job writes, and verify_fatal ends it there", async () => {

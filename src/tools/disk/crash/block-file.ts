@@ -11,9 +11,11 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { formatSize } from "../../../config/index.js";
 import { loadAddon } from "../../../storage/native/addon.js";
 import { CommandError, EXIT } from "../../common/exit.js";
+import { Progress } from "../progress.js";
 import { hasCode, isBlockDevice, openDirect, usage } from "../target.js";
 import {
   BLOCK_BYTES,
@@ -23,7 +25,7 @@ import {
   formatBlocks,
   MAX_SLOTS,
   readLabel,
-  surveyBlocks,
+  surveyInSteps,
 } from "./blocks.js";
 import type { Place, Survey, Writer, WriterOptions } from "./rounds.js";
 
@@ -77,15 +79,25 @@ function pathOf(dir: string): string {
   return isBlockDevice(dir) ? dir : join(dir, "blocks.dat");
 }
 
-/** Changes nothing on the disk. A text says why there are no blocks. */
-export function inspectBlocks({ dir }: Place): Survey | string {
+/** Changes nothing on the disk. A text says why there are no blocks. Throws if it is stopped. */
+export async function inspectBlocks({ dir }: Place, isStopped: () => boolean): Promise<Survey | string> {
   const path = pathOf(dir);
   if (!existsSync(path)) return `there is no ${path}`;
   const file = new BlockFile(path, constants.O_RDONLY);
+  const progress = new Progress(1);
   try {
     const label = readLabel(file);
-    return label === null || label.slots === 0 ? `${path} has lost its first block` : surveyBlocks(file, label);
+    if (label === null || label.slots === 0) return `${path} has lost its first block`;
+    const steps = surveyInSteps(file, label);
+    let step = steps.next();
+    for (; step.done !== true; step = steps.next()) {
+      progress.show(`checking ${path}`, step.value);
+      await setImmediate(); // lets signals arrive
+      if (isStopped()) throw new CommandError(EXIT.failed, `stopped during the check of ${path}`);
+    }
+    return step.value;
   } finally {
+    progress.end();
     closeSync(file.fd);
   }
 }
@@ -95,22 +107,32 @@ export function checkBlocksSize(size: number): void {
     usage(`--size: the blocks can have at most ${formatSize(MAX_SLOTS * BLOCK_BYTES)}; for more, add --data records`);
 }
 
+function shown<Result>(what: string, work: (show: (share: number) => void) => Result): Result {
+  const progress = new Progress(1);
+  try {
+    return work((share) => progress.show(what, share));
+  } finally {
+    progress.end();
+  }
+}
+
 export function openBlockWriter({ dir, size, durability, destroy }: WriterOptions): Writer {
   checkBlocksSize(size);
   const path = pathOf(dir);
   const file = new BlockFile(path, constants.O_RDWR | constants.O_CREAT);
   if (durability === "device" && !file.direct) usage(`--durability device needs direct I/O, which ${dir} refuses`);
-  let label = readLabel(file);
-  if (label === null && fstatSync(file.fd).size > 0 && destroy !== true)
+  const found = readLabel(file);
+  if (found === null && fstatSync(file.fd).size > 0 && destroy !== true)
     usage(`${path} holds other data; add --destroy to overwrite it`);
-  if (label === null || label.slots === 0) label = formatBlocks(file, size);
+  const label =
+    found !== null && found.slots > 0 ? found : shown(`writing ${path}`, (show) => formatBlocks(file, size, show));
   if (path !== dir) {
     const folder = openSync(dir, "r");
     fsyncSync(folder);
     closeSync(folder);
   }
   return {
-    ...blockWriter(file, label, durability),
+    ...shown(`reading ${path}`, (show) => blockWriter(file, label, durability, show)),
     close() {
       closeSync(file.fd);
       return Promise.resolve();

@@ -116,8 +116,12 @@ export function readLabel(disk: Disk): Label | null {
   return match === null ? null : { id: Number(match[1]), slots: Number(match[2]) };
 }
 
+/** Gets the share of a pass that is done. */
+type OnProgress = (share: number) => void;
+type BlockSurvey = Survey & { readonly odd: OddBlock[] };
+
 /** Writes the first pass. Until that is durable, the label says "0 slots". */
-export function formatBlocks(disk: Disk, bytes: number): Label {
+export function formatBlocks(disk: Disk, bytes: number, onProgress?: OnProgress): Label {
   const id = randomInt(1, 2 ** 32);
   const layout = new Layout(Math.floor(bytes / BLOCK_BYTES) - 1);
   const writeLabel = (slots: number): void => {
@@ -131,6 +135,7 @@ export function formatBlocks(disk: Disk, bytes: number): Label {
       stampBlock(chunk.subarray(i * BLOCK_BYTES), id, { serial: layout.newestIn(first + i, 0), round: 0, ms: 0 });
     }
     disk.write(offsetOf(first), chunk);
+    onProgress?.(first / layout.slots);
   }
   disk.flush();
   writeLabel(layout.slots);
@@ -156,7 +161,15 @@ function examine(block: Buffer, slot: number, id: number, layout: Layout, onOwn:
 }
 
 /** Reads all slots, and lists those that differ from a disk with exactly the writes up to the newest one. */
-export function surveyBlocks(disk: Disk, { id, slots }: Label): Survey & { readonly odd: OddBlock[] } {
+export function surveyBlocks(disk: Disk, label: Label, onProgress?: OnProgress): BlockSurvey {
+  const steps = surveyInSteps(disk, label);
+  let step = steps.next();
+  for (; step.done !== true; step = steps.next()) onProgress?.(step.value);
+  return step.value;
+}
+
+/** Yields the share that is done. */
+export function* surveyInSteps(disk: Disk, { id, slots }: Label): Generator<number, BlockSurvey> {
   const layout = new Layout(slots);
   const whole = new Float64Array(slots).fill(-1);
   const odd: OddBlock[] = [];
@@ -172,6 +185,7 @@ export function surveyBlocks(disk: Disk, { id, slots }: Label): Survey & { reado
       if (found.rest === "none" && found.stray < 0 && found.oldest === found.newest) whole[first + i] = found.newest;
       else odd.push(found);
     }
+    yield first / slots;
   }
   whole.forEach((serial, slot) => {
     if (serial >= 0 && serial !== layout.newestIn(slot, last.serial))
@@ -181,8 +195,13 @@ export function surveyBlocks(disk: Disk, { id, slots }: Label): Survey & { reado
   return { store: String(id), highest: last.serial, round: last.round, ms: last.ms, odd };
 }
 
-export function blockWriter(disk: Disk, label: Label, durability: "flush" | "device"): Omit<Writer, "close"> {
-  const found = surveyBlocks(disk, label);
+export function blockWriter(
+  disk: Disk,
+  label: Label,
+  durability: "flush" | "device",
+  onProgress?: OnProgress,
+): Omit<Writer, "close"> {
+  const found = surveyBlocks(disk, label, onProgress);
   const layout = new Layout(label.slots);
   const block = Buffer.alloc(BLOCK_BYTES);
   const put = (stamp: Stamp): void =>

@@ -12,7 +12,8 @@ import { counted, type Output } from "../../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
 import { Progress } from "../progress.js";
 import { checkResultFile, checkTarget, isBlockDevice, temporaryIn, usage } from "../target.js";
-import { clearForVolume, wipeAtExit } from "../zeros.js";
+import { releaseAll, UsedDevice } from "../used-device.js";
+import { withProgress } from "../zeros.js";
 import { checkBlocksSize } from "./block-file.js";
 import { BLOCK_BYTES, GROUP } from "./blocks.js";
 import { type Crasher, killer, powerCutter } from "./crashers.js";
@@ -54,11 +55,15 @@ export async function crash(options: CrashOptions, output: Output): Promise<Exit
   if (junit !== undefined) checkResultFile("--junit", junit, JUNIT_START, options);
   const only = asksForPower ? "power" : options.mode;
   const test = new CrashTest(options, only === undefined ? ["kill", "power"] : [only], output);
+  let code: ExitCode;
+  let released: ExitCode;
   try {
-    return await test.run();
+    code = await test.run();
   } finally {
+    released = await test.release();
     if (junit !== undefined) writeFileSync(junit, junitOf(test.cases));
   }
+  return code === EXIT.ok ? released : code;
 }
 
 class CrashTest {
@@ -69,6 +74,7 @@ class CrashTest {
   readonly #random: Random;
   readonly #fs: string;
   readonly #stop: StopSignal = watchStopSignals(exitNow);
+  readonly #devices: UsedDevice[] = [];
 
   constructor(options: CrashOptions, modes: readonly Mode[], output: Output) {
     this.#options = options;
@@ -109,6 +115,11 @@ class CrashTest {
     return EXIT.ok;
   }
 
+  /** The verdict stays the last line. */
+  release(): Promise<ExitCode> {
+    return releaseAll(this.#devices, this.#stop, () => undefined);
+  }
+
   /** The last line must not read as a verdict on the user's disk. */
   #reportUntested(): void {
     const { dir } = this.#options;
@@ -129,8 +140,12 @@ class CrashTest {
     if (hasBlocks) checkBlocksSize(size);
     checkTarget(dir, size, this.#options);
     if (!isBlockDevice(dir)) return killer(temporaryIn(dir));
-    wipeAtExit(dir, size, () => (hasBlocks ? size : 0));
-    clearForVolume(dir, size);
+    await withProgress(`preparing ${dir}`, this.#stop.isWanted, async (newPart) => {
+      const erasing = newPart();
+      const device = await UsedDevice.inspect(dir, erasing);
+      this.#devices.push(device);
+      await device.clearForStore(size, erasing);
+    });
     return killer(dir);
   }
 
@@ -148,7 +163,10 @@ class CrashTest {
         if (round === null)
           throw new CommandError(EXIT.failed, `stopped after ${counted(number - 1, "round")} without a fault`);
         const verdict = verdicts[data];
-        verdict.add(round, (await crasher.recover()) ?? (await inspect(data, { dir: crasher.dir, size })));
+        verdict.add(
+          round,
+          (await crasher.recover()) ?? (await inspect(data, { dir: crasher.dir, size }, this.#stop.isWanted)),
+        );
         const [lines, result] = [verdict.lines(number), verdict.exitCode === EXIT.ok ? "passed" : "failure"] as const;
         this.cases.push({
           suite,
@@ -164,7 +182,7 @@ class CrashTest {
         return verdict.exitCode;
       }
     } finally {
-      progress.clear();
+      progress.end();
     }
     const acknowledged = verdicts.blocks.acknowledged + verdicts.records.acknowledged;
     this.#output.event("passed", { mode, rounds, acknowledged });

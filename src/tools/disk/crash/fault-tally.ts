@@ -27,11 +27,6 @@ export class FaultTally {
     if (this.examples(fault.kind).length < EXAMPLES_PER_KIND) this.#examples.push(fault);
   }
 
-  addAll(other: FaultTally): void {
-    for (const kind of FAULT_KINDS)
-      for (const [i, fault] of other.examples(kind).entries()) this.add(fault, i === 0 ? other.counts[kind] : 0);
-  }
-
   examples(kind: FaultKind): readonly Fault[] {
     return this.#examples.filter((fault) => fault.kind === kind);
   }
@@ -43,10 +38,11 @@ export class FaultTally {
       .join(", ");
   }
 
-  lines(): string[] {
+  /** `detailsOf` can replace the examples. */
+  lines(detailsOf = (kind: FaultKind): string[] => this.examples(kind).map(({ what }) => what)): string[] {
     return this.#kinds().flatMap((kind) => [
       `${kind}: ${MEANINGS[kind]}`,
-      ...this.examples(kind).map(({ what }) => `  ${what}`),
+      ...detailsOf(kind).map((detail) => `  ${detail}`),
     ]);
   }
 

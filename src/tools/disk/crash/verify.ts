@@ -37,8 +37,12 @@ function wrongPlace({ place, found }: Plan, dir: string, present: FullSurvey | s
   return areHere ? null : otherPlace(place, dir);
 }
 
-export async function inspect(data: DataKind, place: Place): Promise<FullSurvey | string> {
-  return data === "blocks" ? inspectBlocks(place) : inspectRecords(place);
+export async function inspect(
+  data: DataKind,
+  place: Place,
+  isStopped = (): boolean => false,
+): Promise<FullSurvey | string> {
+  return data === "blocks" ? inspectBlocks(place, isStopped) : inspectRecords(place);
 }
 
 export async function verifyWrite(options: VerifyOptions, output: Output): Promise<ExitCode> {

@@ -14,13 +14,14 @@ function owedOf(options: Options): Verifying["owed"] {
 function verifyingOf(options: Options, readShare: number, fitsSectors: boolean): Verifying | undefined {
   const pattern = parsePattern(options.verify_pattern ?? "");
   const { verify = pattern === null ? "0" : "pattern_hdr" } = options;
-  if (/^(0|none|null)$/.test(verify) || (readShare === 1 && options.do_verify === "0")) return undefined;
+  if (/^(0|none|null)$/.test(verify)) return undefined;
   const [loadsState, backlog] = [options.verify_state_load === "1", bytesOf(options.verify_backlog ?? "") || Infinity];
   return {
     ...{ pattern, loadsState, backlog },
     hasHeaders: verify !== "pattern" && (fitsSectors || options.verify !== undefined),
     owed: owedOf(options),
     onlyChecks: readShare === 1 || loadsState || options.verify_only === "1",
+    isScan: readShare === 1 && !loadsState && options.verify_only !== "1",
     readsBack: options.do_verify !== "0" || backlog < Infinity,
     isFatal: options.verify_fatal === "1",
     savesState: options.verify_state_save !== "0",

@@ -13,6 +13,8 @@ const TEXT = /./;
 /** Colons separate several names, unless a backslash precedes them. */
 const PATHS = { test: (value: string) => value !== "-" && pathsOf(value).length > 0 && !/[$\0]|\\(?!:)/.test(value) };
 export const SYNCHRONOUS = /^(sync|psync|vsync|pvsync2?)$/;
+/** Without a value, such an option takes the name of its job. */
+export const LOG_OPTION = /^write_(bw|iops|lat|hist)_log$/;
 /** A size, or a percentage of the file or device. */
 const PART = { test: (value: string) => SIZE.test(value) || /^([1-9]\d?|100)%$/.test(value) };
 const LEAST_PREFIX = 6;
@@ -72,14 +74,10 @@ const WITHOUT_EFFECT: readonly (readonly [why: string, options: Record<string, R
   [
     "Each result has all figures, and --report draws their course",
     {
-      ...each(FLAG, "gtod_reduce disk_util per_job_logs error_dump log_offset log_unix_epoch log_max_value stats"),
+      ...each(FLAG, "gtod_reduce disk_util error_dump stats"),
       ...each(FLAG, "disable_lat disable_clat disable_slat disable_bw disable_bw_measurement"),
-      ...each(TEXT, "eta eta-newline eta-interval status-interval unified_rw_reporting clocksource"),
-      ...each(
-        COUNT,
-        "log_avg_msec log_hist_msec log_hist_coarseness bwavgtime iopsavgtime significant_figures unit_base",
-      ),
-      ...each(/^/, "write_bw_log write_iops_log write_lat_log write_hist_log"),
+      ...each(TEXT, "eta eta-newline eta-interval unified_rw_reporting clocksource"),
+      ...each(COUNT, "bwavgtime iopsavgtime significant_figures unit_base"),
     },
   ],
   [
@@ -166,6 +164,11 @@ const VALUES = new Map<string, Form>(
     random_distribution: { test: (value: string) => value === "random" || parseZipf(value) !== null },
     ...each(FLAG, "stonewall group_reporting new_group clat_percentiles lat_percentiles slat_percentiles"),
     percentile_list: TEXT,
+    ...each(/^[^\0]*$/, "write_bw_log write_iops_log write_lat_log write_hist_log"),
+    ...each(FLAG, "per_job_logs log_offset log_unix_epoch log_max_value"),
+    ...each(COUNT, "log_avg_msec log_hist_msec"),
+    log_hist_coarseness: /^[0-6]$/,
+    "status-interval": TIME,
     offset_increment: orZero(PART),
     number_ios: COUNT,
     blockalign: perDirection(SIZE),
@@ -211,7 +214,7 @@ const INSTEAD: readonly (readonly [names: RegExp, advice: string])[] = [
   [/^(thinktime_spin|rate_cycle|latency_.*|flow.*)$/, "set a fixed load with one number in rate_iops"],
   [/^(dedupe_.*)$/, "use zero_buffers, buffer_pattern or buffer_compress_percentage"],
   [/^pre_read$/, "a job begins with an empty page cache: leave it out, and use direct=1"],
-  [/^(minimal|terse-version|append-terse)$/, "use --minimal or --output-format=json on the command line"],
+  [/^(minimal|terse-version|append-terse|idle-prof)$/, "it belongs on the command line"],
   [/^(client|server|trigger-remote)$/, "use --verify write with `plogdb bench disk listen` on the other machine"],
   [/^verify$/, "use a checksum such as crc32c; --verify write and --verify check take no options of fio"],
   [/^verify_pattern$/, 'combine up to 512 bytes from 0xff, 255, "text" and %o'],

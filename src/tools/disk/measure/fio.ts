@@ -7,7 +7,7 @@ import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { z } from "zod";
 import { CommandError, EXIT } from "../../common/exit.js";
-import { type Control, mainOperationOf, patternOf, type PlainJob, type Share } from "./jobs.js";
+import { type Control, mainOperationOf, patternOf, type PlainJob, regionsOf, type Share, writes } from "./jobs.js";
 import { intervalFor } from "./recorder.js";
 import { BUCKETS, type Job, type Latency, type Point, type Timings } from "./results.js";
 
@@ -165,9 +165,12 @@ export async function runFio(job: PlainJob, control?: Control): Promise<Timings>
   const logs = mkdtempSync(join(tmpdir(), "plogdb-fio-"));
   const child = spawn("fio", argumentsOf(job), { cwd: logs, stdio: ["ignore", "pipe", "pipe"] });
   const begun = performance.now();
+  const isStopped = (): boolean => control?.isStopped() === true || control?.isEnded?.() === true;
+  // fio does not say where it has written.
+  if (writes(job)) for (const { offset, bytes, written } of regionsOf(job)) written?.add(offset, bytes);
   const timer = setInterval(() => {
     control?.onProgress((performance.now() - begun) / 1000 / job.seconds);
-    if (control?.isStopped() === true && !child.killed) child.kill("SIGINT");
+    if (isStopped() && !child.killed) child.kill("SIGINT");
   }, POLL_MS);
   const cleanUp = (): void => {
     clearInterval(timer);
@@ -177,7 +180,7 @@ export async function runFio(job: PlainJob, control?: Control): Promise<Timings>
   process.once("exit", cleanUp);
   try {
     const [printed, errors] = await Promise.all([text(child.stdout), text(child.stderr), once(child, "close")]);
-    if (child.exitCode !== 0 && control?.isStopped() !== true) {
+    if (child.exitCode !== 0 && !isStopped()) {
       throw new CommandError(
         EXIT.io,
         `fio ended with ${child.exitCode ?? "a signal"}: ${(errors || printed).trim().split("\n")[0] ?? ""}`,

@@ -45,19 +45,19 @@ async function outcomesOf(
   run: number,
   control: Control,
 ): Promise<Outcome[]> {
-  if (job.verifying !== undefined) {
-    const report = (one: Verification): void => {
-      for (const { result } of disks) (result.verifications ??= []).push(one);
-    };
-    return [{ timings: await runVerifying(job, job.verifying, run, control, report) }];
-  }
   const numbers = new Map<string, number>();
   const placed = withRegions(job, (region) => {
     const number = disks.findIndex(({ files }) => files.has(region.path));
     const path = disks[number]?.pathOf(region.path) ?? region.path;
     numbers.set(path, number);
-    return { ...region, path };
+    return { ...region, path, failures: disks[number]?.failures, written: disks[number]?.device?.written };
   });
+  if (job.verifying !== undefined) {
+    const report = (one: Verification): void => {
+      for (const { result } of disks) (result.verifications ??= []).push(one);
+    };
+    return [await runVerifying(placed, job.verifying, run, control, report)];
+  }
   return tool === "fio"
     ? [{ timings: await runFio(placed, control) }]
     : runPlain(placed, control, (path) => numbers.get(path) ?? 0);
@@ -65,10 +65,10 @@ async function outcomesOf(
 
 function record(tool: "fio" | "plain", { job, disks, empty }: Task, outcomes: readonly Outcome[]): void {
   const perSecond = outcomes.reduce((sum, { timings }) => sum + timings.perSecond, 0);
-  for (const [i, { timings, failures = 0, error }] of outcomes.entries()) {
+  for (const [i, { timings }] of outcomes.entries()) {
     const disk = disks[i];
-    if (disk === undefined || error !== undefined) continue;
-    if (failures > 0) disk.result.failures = (disk.result.failures ?? 0) + failures;
+    if (disk === undefined) continue;
+    disk.noteFailures();
     const rate = job.rate * (timings.perSecond / perSecond || 0);
     disk.add({ ...measurementOf(tool, { ...job, rate }, timings), ...empty[i] });
   }
@@ -94,22 +94,29 @@ export async function runGroup(
   const has = (option: string): boolean => group.some(({ options }) => options?.[option] === "1");
   const run = (lastRun = Math.max(lastRun + 1, Date.now()));
   const endedDirs = new Set<string | undefined>();
+  const failedDirs = new Set<string | undefined>();
   const runs = tasks.map(async (task, number) => {
     const [{ job, disks }, part] = [task, step.newPart()];
-    const isStopped = (): boolean => endedDirs.has(job.dir) || part.isStopped();
+    const isStopped = (): boolean => failedDirs.has(job.dir) || part.isStopped();
+    const isEnded = (): boolean => endedDirs.has(job.dir);
     const dueMs = performance.now() + (job.delaySeconds ?? 0) * 1000;
-    while (performance.now() < dueMs && !isStopped()) await setTimeout(DELAY_POLL_MS);
+    while (performance.now() < dueMs && !isStopped() && !isEnded()) await setTimeout(DELAY_POLL_MS);
     let outcomes: Outcome[] = [];
     try {
-      if (!isStopped())
-        outcomes = await outcomesOf(tool, task, run, { ...part, isStopped, seed: part.seed + number * SEED_STRIDE });
+      if (!isStopped() && !isEnded())
+        outcomes = await outcomesOf(tool, task, run, {
+          ...part,
+          isStopped,
+          isEnded,
+          seed: part.seed + number * SEED_STRIDE,
+        });
     } catch (error) {
       for (const disk of disks) step.onFailure(disk, error);
     }
     for (const [i, disk] of disks.entries())
       if (outcomes[i]?.error !== undefined) step.onFailure(disk, outcomes[i].error);
-    if (has("exitall") || (has("exitall_on_error") && !disks.every(({ isHealthy }) => isHealthy)))
-      endedDirs.add(job.dir);
+    if (has("exitall")) endedDirs.add(job.dir);
+    if (has("exitall_on_error") && !disks.every(({ isHealthy }) => isHealthy)) failedDirs.add(job.dir);
     part.onProgress(1);
     return { task, outcomes };
   });

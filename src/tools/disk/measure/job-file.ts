@@ -1,11 +1,11 @@
 /** Turns a job file or a command line of fio into jobs. fio-options.ts lists the options. */
-import { existsSync, readFileSync, statSync } from "node:fs";
+import { existsSync, readFileSync, readSync, statSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { dirname, resolve } from "node:path";
 import { formatSize } from "../../../config/index.js";
-import { usage } from "../target.js";
+import { hasCode, usage } from "../target.js";
 import { jobOf } from "./fio-job.js";
-import { nameOf, refusalOf } from "./fio-options.js";
+import { LOG_OPTION, nameOf, refusalOf } from "./fio-options.js";
 import type { Section, Surroundings } from "./fio-regions.js";
 import { type Options, type PlainJob, regionsOf, writes } from "./jobs.js";
 import type { Job } from "./results.js";
@@ -23,8 +23,36 @@ const COMMAND_LINE = "the command line";
 const MAX_JOB_FILE_BYTES = 2 ** 20;
 /** It also ends files that include each other. */
 const MAX_INCLUDES = 256;
+const STDIN_POLL_MS = 10;
 
+export interface JobText {
+  readonly file: string;
+  readonly text: string;
+}
+
+function readStdin(): string {
+  const buffer = Buffer.alloc(MAX_JOB_FILE_BYTES + 1);
+  let length = 0;
+  for (let got = 1; got > 0 && length < buffer.length; length += got) got = readWaiting(buffer.subarray(length));
+  if (length === buffer.length) usage(`stdin has no job file of at most ${formatSize(MAX_JOB_FILE_BYTES)}`);
+  return buffer.toString("utf8", 0, length);
+}
+
+/** Another program can have made stdin non-blocking. */
+function readWaiting(buffer: Buffer): number {
+  for (;;) {
+    try {
+      return readSync(0, buffer);
+    } catch (error) {
+      if (!hasCode(error, "EAGAIN")) throw error;
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, STDIN_POLL_MS);
+    }
+  }
+}
+
+/** "-" is stdin. */
 export function readJobFile(file: string): string {
+  if (file === "-") return readStdin();
   if (!existsSync(file)) usage(`there is no job file ${file}`);
   const facts = statSync(file);
   if (!(facts.isFile() || facts.isFIFO()) || facts.size > MAX_JOB_FILE_BYTES) {
@@ -43,7 +71,7 @@ interface Included {
 function linesOfInclude(name: string, file: string, where: string, included: Included): Line[] {
   const path = [name, resolve(dirname(file), name)].find((one) => existsSync(one));
   if (path === undefined) return usage(`${where}: there is no file ${name} to include`);
-  const text = readJobFile(path);
+  const text = readJobFile(path === "-" ? resolve(path) : path);
   included.bytes += text.length;
   if (++included.files > MAX_INCLUDES || included.bytes > MAX_JOB_FILE_BYTES)
     usage(
@@ -64,7 +92,9 @@ function linesOfFile(text: string, file: string, included: Included = { files: 0
       .trim();
     const [where, title] = [`${file}:${i + 1}`, /^\[(.+)\]$/.exec(line)?.[1]];
     if (/^include\s/.test(line)) return linesOfInclude(line.slice("include".length).trim(), file, where, included);
-    const [written = "", value = "1"] = line.split(/=(.*)/s).map((part) => part.trim());
+    const [written = "", value = LOG_OPTION.test(nameOf(written)) ? "" : "1"] = line
+      .split(/=(.*)/s)
+      .map((part) => part.trim());
     return line === "" ? [] : [title === undefined ? { where, written, value } : { where, title }];
   });
 }
@@ -81,8 +111,6 @@ function linesOfCommand(options: readonly FioOption[]): Line[] {
 
 /** Drops the sections that --section does not name. */
 function chosen(lines: readonly Line[], names: readonly string[]): readonly Line[] {
-  const missing = names.find((name) => !lines.some((line) => "title" in line && line.title === name));
-  if (missing !== undefined) usage(`--section: there is no job ${missing}`);
   let isChosen = true;
   return lines.filter((line) => {
     if ("title" in line) isChosen = names.length === 0 || ["global", ...names].includes(line.title);
@@ -91,13 +119,12 @@ function chosen(lines: readonly Line[], names: readonly string[]): readonly Line
 }
 
 /** For each chosen section: see PlainJob. */
-function skippedStreamsOf(lines: readonly Line[], names: readonly string[]): number[] {
-  const counts = lines.filter(
-    (line) => "title" in line || (nameOf(line.written) === "numjobs" && refusalOf(line.written, line.value) === null),
-  );
+function skippedStreamsOf(files: readonly (readonly Line[])[], names: readonly string[]): number[] {
+  const counts = (line: Line): boolean =>
+    "title" in line || (nameOf(line.written) === "numjobs" && refusalOf(line.written, line.value) === null);
   const skipped: number[] = [];
   let sum = 0;
-  for (const { title, options } of sectionsOf(counts)) {
+  for (const { title, options } of files.flatMap((lines) => sectionsOf(lines.filter(counts)))) {
     if (names.includes(title)) skipped.push(sum);
     else sum += Number(options.numjobs ?? 1);
   }
@@ -178,18 +205,31 @@ export function jobOfFio(given: Options, name: string): Job {
   });
 }
 
-/** Returns groups of jobs. The jobs of a group run at the same time, and `stonewall` begins a new group. */
-export function parseJobFile(
-  text: string,
-  file: string,
+/** Each file has global options of its own, after those of the command line. The jobs of the command line run once. */
+function linesByFile(texts: readonly JobText[], command: readonly FioOption[]): Line[][] {
+  const lines = linesOfCommand(command);
+  const globals = chosen(lines, ["global"]);
+  if (texts.length === 0) return [lines];
+  return texts.map(({ text, file }, at) => [...(at === 0 ? lines : globals), ...linesOfFile(text, file)]);
+}
+
+/** Returns groups of jobs. The jobs of a group run at the same time. `stonewall` and each file begin a new group. */
+export function parseJobFiles(
+  texts: readonly JobText[],
   defaultBytes: number,
   command: readonly FioOption[] = [],
   sizeOfPlace: Surroundings["sizeOf"] = () => null,
 ): PlainJob[][] {
   const wanted = command.flatMap(([name, value]) => (name === "section" ? [value] : []));
-  const lines = [...linesOfCommand(command), ...linesOfFile(text, file)];
-  const [sections, skipped] = [sectionsOf(chosen(lines, wanted)), skippedStreamsOf(lines, wanted)];
-  if (sections.length === 0) usage(`${file} has no job; one begins with [NAME] or --name=NAME`);
+  const files = linesByFile(texts, command);
+  const missing = wanted.find((name) => !files.flat().some((line) => "title" in line && line.title === name));
+  if (missing !== undefined) usage(`--section: there is no job ${missing}`);
+  const byFile = files.map((lines) => sectionsOf(chosen(lines, wanted)));
+  const sections = byFile.flat();
+  const skipped = skippedStreamsOf(files, wanted);
+  const empty = byFile.findIndex(({ length }) => length === 0);
+  if (sections.length === 0 || (empty >= 0 && wanted.length === 0))
+    usage(`${texts[empty]?.file ?? COMMAND_LINE} has no job; one begins with [NAME] or --name=NAME`);
   const groups: PlainJob[][] = [];
   const names = new Set<string>();
   // An earlier job may create a file, or make it longer.
@@ -204,7 +244,7 @@ export function parseJobFile(
     const { name: given = "" } = options;
     const name = names.has(given) ? `${given} #${names.size + 1}` : given;
     names.add(name);
-    if (groups.length === 0 || options.stonewall === "1") groups.push([]);
+    if (byFile.some(([first]) => first === section) || options.stonewall === "1") groups.push([]);
     const job = jobOf(section, name, { defaultBytes, sizeOf, refuse: (why) => usage(`job ${name}: ${why}`) });
     if (job.verifying?.onlyChecks !== true)
       for (const { path, offset, bytes } of regionsOf(job))
@@ -218,12 +258,18 @@ export function parseJobFile(
 
 /** As in fio, a stream with group_reporting joins the result before it, unless it begins a group. */
 function withResults(groups: readonly PlainJob[][]): PlainJob[][] {
-  let [reportGroup, result] = [-1, -1];
+  let reportGroup = -1;
+  let result = -1;
+  let number = 0;
   return groups.map((jobs) =>
     jobs.map((job, at) => {
       const beginsGroup = at === 0 || job.options?.new_group === "1";
       const joins = (stream: number): boolean => job.options?.group_reporting === "1" && (stream > 0 || !beginsGroup);
-      const shares = job.shares.map((share, stream) => ({ ...share, result: joins(stream) ? result : ++result }));
+      const shares = job.shares.map((share, stream) => ({
+        ...share,
+        number: number++,
+        result: joins(stream) ? result : ++result,
+      }));
       return { ...job, shares, reportGroup: beginsGroup ? ++reportGroup : reportGroup };
     }),
   );

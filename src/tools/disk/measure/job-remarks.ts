@@ -13,7 +13,7 @@ type Note = readonly [applies: boolean, text: string];
 type Files = ReadonlyMap<string, JobFile>;
 
 const UNUSED_BY_VERIFY =
-  /^(random_.*|norandommap|percentage_random|blockalign|thinktime.*|rate_process|iodepth_.*|.*buffer.*|fadvise_hint|invalidate|continue_on_error)$/;
+  /^(random_.*|norandommap|percentage_random|blockalign|thinktime.*|rate_process|iodepth_.*|.*buffer.*|fadvise_hint|invalidate)$/;
 
 export function largestOf({ options, bytes, readShare }: PlainJob): number {
   return options === undefined ? bytes : Math.max(...directionsOf(readShare).flatMap((one) => sizesOf(options, one)));
@@ -55,16 +55,15 @@ function hasShiftedRegions(job: PlainJob): boolean {
 
 function onVerifying(job: PlainJob): Note[] {
   const { options = {}, verifying, callers, readShare, sizes, direct } = job;
-  if (verifying === undefined) return [];
-  const { onlyChecks, readsBack, loadsState, hasHeaders } = verifying;
-  const threads = Number(process.env.UV_THREADPOOL_SIZE ?? 4);
+  if (verifying === undefined)
+    return [[options.do_verify === "1", "checks no data: do_verify needs verify, such as verify=crc32c."]];
+  const { onlyChecks, isScan, readsBack, loadsState, hasHeaders } = verifying;
   const unused = Object.keys(options).filter((name) => UNUSED_BY_VERIFY.test(name));
   return [
     [
       true,
       "verifies, which can limit its speed. It uses threads with pread and pwrite, and gives the page cache no hints.",
     ],
-    [callers > threads, `has ${threads} operations at the disk at a time. For all, set UV_THREADPOOL_SIZE=${callers}.`],
     [
       callers > job.shares.length && job.order === "sequential",
       "has several threads for a file, whose operations can overtake each other.",
@@ -93,11 +92,20 @@ function onVerifying(job: PlainJob): Note[] {
       "has blocks without headers, so a misplaced block goes unseen. Headers need version 0.7.0 as the writer, and multiples of 512 bytes.",
     ],
     [loadsState && readShare < 1 && options.verify_only !== "1", "loads a state, so it only checks."],
-    [onlyChecks && (readShare < 1 || loadsState), "reads each written block once, whatever its loops and runtime."],
+    [onlyChecks && !isScan, "reads each written block, whatever its runtime."],
+    [
+      onlyChecks && (readShare < 1 || loadsState) && options.loops !== undefined,
+      "reads each written block once, whatever its loops.",
+    ],
+    [
+      !onlyChecks && readsBack && Number.isFinite(job.seconds),
+      "reads its last writes back after its runtime; fio leaves them unchecked.",
+    ],
     [
       !onlyChecks && readsBack && (options.io_size ?? options.number_ios) !== undefined,
       "counts only writes towards io_size and number_ios; fio also counts the blocks that it reads back.",
     ],
+    [!onlyChecks && readsBack && options.do_verify === "0", "reads its backlog back; with do_verify=0, fio does not."],
     [!onlyChecks && !readsBack, "does not read its blocks back: verify_only does that later."],
   ];
 }
@@ -294,7 +302,10 @@ export function notesOnJobs(jobs: readonly PlainJob[], targets: readonly Target[
   if (all.some(({ isTemporary }) => isTemporary))
     sentences.push("New files are in a temporary folder, and are removed after their last job; fio would keep them.");
   for (const { kind, path } of targets)
-    if (kind === "device") sentences.push(`The test data on ${path} are erased at the end; fio would leave them.`);
+    if (kind === "device")
+      sentences.push(
+        `If ${path} was empty, the test data that a store would find are erased at the end; fio would leave them.`,
+      );
   if (jobs.some(({ delaySeconds = 0 }) => delaySeconds > 0) && jobs.some(({ group = 0 }) => group > 0))
     sentences.push(
       "A startdelay counts from the start of its group, and stonewall waits for it. fio counts from the start of the run, and lets later groups overtake.",

@@ -1,6 +1,8 @@
 /** Jobs as the three tools run them: fio, plain system calls, and the engine. */
 import type { Content } from "../verify/sectors.js";
+import type { Failures } from "./failures.js";
 import type { Job, Operation } from "./results.js";
+import type { StreamLogs } from "./stream-logs.js";
 import type { Tally } from "./tally.js";
 
 /** Threads. */
@@ -25,6 +27,9 @@ export interface Region {
   readonly path: string;
   readonly offset: number;
   readonly bytes: number;
+  /** While the job runs: the records of its disk. */
+  readonly failures?: Failures | undefined;
+  readonly written?: { add(offset: number, bytes: number): void } | undefined;
 }
 
 /** The work of one stream. It passes over its regions until it has done `totalBytes`; 0: until its time is over. */
@@ -33,8 +38,10 @@ export interface Share {
   readonly totalBytes: number;
   /** In a job file: the position of its result in fio's report. */
   readonly result?: number;
-  /** Only if that report is wanted. */
+  /** In a job file: its position among all streams. */
+  readonly number?: number;
   readonly tally?: Tally;
+  readonly logs?: StreamLogs;
 }
 
 export interface PlainJob extends TimedJob {
@@ -72,6 +79,8 @@ export interface PlainJob extends TimedJob {
 export interface Verifying extends Content {
   /** The job writes nothing, and checks the writes of an earlier one. */
   readonly onlyChecks: boolean;
+  /** It is an ordinary job of reads, which ends with its runtime. The other checks read all that was written. */
+  readonly isScan: boolean;
   readonly readsBack: boolean;
   /** The most writes before they are read back. */
   readonly backlog: number;
@@ -99,6 +108,8 @@ export interface Stream {
 export interface Control {
   readonly seed: number;
   readonly isStopped: () => boolean;
+  /** `exitall` has ended the time of the job. A job that verifies still reads its writes back. */
+  readonly isEnded?: () => boolean;
   readonly onProgress: (share: number) => void;
 }
 

@@ -16,6 +16,14 @@ const FILL_BYTES = 1 << 20;
 /** So that a stop does not wait for much unwritten data. */
 const FLUSH_EVERY_BYTES = 64 * FILL_BYTES;
 
+/** Adds the place of a failed call to its error. */
+function locate(from: number, to: number): (error: unknown) => never {
+  return (error) => {
+    if (error instanceof Error) error.message += `, between the bytes ${from} and ${to}`;
+    throw error;
+  };
+}
+
 async function writeRange(
   file: FileHandle,
   from: number,
@@ -26,24 +34,24 @@ async function writeRange(
   const { noiseBytes, filler } = contentOf(options);
   const fixed = Buffer.alloc(Math.min(FILL_BYTES, to), Buffer.from(filler));
   const block = Buffer.from(fixed);
-  for (let at = from; at < to && control?.isStopped() !== true; ) {
+  let at = from;
+  while (at < to && control?.isStopped() !== true) {
     if (noiseBytes > 0) randomFillSync(block);
     for (let i = noiseBytes; noiseBytes % CHUNK_BYTES > 0 && i < block.length; i += CHUNK_BYTES)
       fixed.copy(block, i, i, i - noiseBytes + CHUNK_BYTES);
-    at += (await file.write(block, 0, Math.min(block.length, to - at), at)).bytesWritten;
-    if ((at - from) % FLUSH_EVERY_BYTES === 0) await file.datasync();
+    const end = Math.min(at + block.length, to);
+    at += (await file.write(block, 0, end - at, at).catch(locate(at, end))).bytesWritten;
+    if ((at - from) % FLUSH_EVERY_BYTES === 0) await file.datasync().catch(locate(at - FLUSH_EVERY_BYTES, at));
     control?.onProgress(at / to);
   }
-  await file.sync();
+  await file.sync().catch(locate(at - ((at - from) % FLUSH_EVERY_BYTES), at));
   loadAddon().dropCache(file.fd);
 }
 
-/** Writes the first `bytes` of a file or device. */
-export async function fill(path: string, bytes: number, content: "zeros" | "random", control?: Control): Promise<void> {
+/** Writes random data to the first `bytes` of a file or device. */
+export async function fill(path: string, bytes: number): Promise<void> {
   const file = await open(path, constants.O_WRONLY | constants.O_CREAT, 0o600);
-  await writeRange(file, 0, bytes, content === "zeros" ? { zero_buffers: "1" } : {}, control).finally(() =>
-    file.close(),
-  );
+  await writeRange(file, 0, bytes).finally(() => file.close());
 }
 
 /** Extends the file at `path`, and keeps what it contains. */

@@ -40,9 +40,9 @@ export interface JobFile {
 
 export interface Target {
   readonly path: string;
-  /** "device": wiped afterwards. "as-is": a place without temporary files. */
+  /** "device": see UsedDevice. "as-is": a place without temporary files. */
   readonly kind: "directory" | "device" | "as-is" | "simulated";
-  /** The part that a store may take, and that is wiped. */
+  /** The part that a store may take. */
   readonly bytes: number;
   readonly files: readonly JobFile[];
 }

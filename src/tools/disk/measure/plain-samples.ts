@@ -1,4 +1,4 @@
-/** The rows of numbers that the addon's plain I/O returns, and how they reach the tallies of a job's streams. */
+/** The rows of numbers that the addon's plain I/O returns, and how they reach the tallies and logs of a job's streams. */
 import type { PlainJob } from "./jobs.js";
 import { OPERATIONS } from "./results.js";
 
@@ -8,14 +8,16 @@ export const SAMPLE = {
   endNs: 1,
   latencyNs: 2,
   bytes: 3,
-  disk: 4,
-  stream: 5,
-  lateNs: 6,
-  submitNs: 7,
-  depth: 8,
-  submitted: 9,
-  reaped: 10,
-  length: 11,
+  offset: 4,
+  error: 5,
+  region: 6,
+  stream: 7,
+  lateNs: 8,
+  submitNs: 9,
+  depth: 10,
+  submitted: 11,
+  reaped: 12,
+  length: 13,
 } as const;
 const USAGE = { stream: 0, userNs: 1, systemNs: 2, switches: 3, major: 4, minor: 5, length: 6 } as const;
 
@@ -25,13 +27,15 @@ export class StreamTallies {
 
   constructor(job: PlainJob) {
     this.#job = job;
-    this.#streams = job.shares.map(({ tally }) => ({
+    this.#streams = job.shares.map(({ tally, logs }) => ({
       tally,
+      logs,
       seconds: 0,
       read: 0,
       write: 0,
       threads: [] as Float64Array[],
     }));
+    for (const { logs } of job.shares) logs?.begin(Date.now() + (job.rampSeconds ?? 0) * 1000);
   }
 
   /** `row`: where the sample begins. `at`: its end, in seconds since the ramp. */
@@ -42,29 +46,34 @@ export class StreamTallies {
     const bytes = samples[row + SAMPLE.bytes] ?? 0;
     const latencyNs = (samples[row + SAMPLE.latencyNs] ?? 0) - (samples[row + SAMPLE.lateNs] ?? 0);
     stream.seconds = Math.max(stream.seconds, at);
-    if (bytes < 0) stream.tally.addFailure(-bytes);
-    if (bytes < 0 || at < 0) return;
+    const error = samples[row + SAMPLE.error] ?? 0;
+    if (error !== 0) stream.tally.addFailure(error);
+    if (error !== 0 || at < 0) return;
     if (operation === "flush") {
       stream.tally.addFlush(latencyNs);
       return;
     }
     stream[operation]++;
-    stream.tally.addTransfer(operation, {
+    const transfer = {
       at,
+      offset: samples[row + SAMPLE.offset] ?? 0,
       bytes,
       latencyNs,
       submitNs: samples[row + SAMPLE.submitNs] ?? 0,
       depth: samples[row + SAMPLE.depth] ?? 1,
       submitted: samples[row + SAMPLE.submitted] ?? 1,
       reaped: samples[row + SAMPLE.reaped] ?? 1,
-    });
+    };
+    stream.tally.addTransfer(operation, transfer);
+    stream.logs?.add(operation, transfer);
   }
 
   /** `errno`: of the failure that has stopped all streams, or 0. */
   end(usages: Float64Array, errno: number): void {
     for (let row = 0; row < usages.length; row += USAGE.length)
       this.#streams[usages[row + USAGE.stream] ?? 0]?.threads.push(usages.subarray(row));
-    for (const { tally, seconds, read, write, threads } of this.#streams) {
+    for (const { tally, logs, seconds, read, write, threads } of this.#streams) {
+      logs?.end();
       if (tally === undefined) continue;
       const used = (column: number): number => threads.reduce((sum, row) => sum + (row[column] ?? 0), 0);
       const percent = (column: number): number =>

@@ -104,6 +104,10 @@ const factsShape = z.object({
 });
 export type Facts = z.infer<typeof factsShape>;
 
+/** A block that has failed, or several within these bytes. */
+const badRangeShape = z.object({ offset: amount, bytes: amount, blocks: amount, cause: z.string() });
+export type BadRange = z.infer<typeof badRangeShape>;
+
 /** The verdict on one stream of a verifying job. The last line is the result. */
 const verificationShape = z.object({
   job: z.string(),
@@ -112,6 +116,7 @@ const verificationShape = z.object({
   faults: z.record(z.string(), amount),
   /** Blocks whose last write was not flushed, and how many of these writes are missing. They are no faults. */
   unflushed: z.object({ blocks: amount, missing: amount }).optional(),
+  badBlocks: z.array(badRangeShape).optional(),
   result: z.enum(["passed", "failed", "no verdict"]),
   lines: z.array(z.string()),
 });
@@ -122,8 +127,9 @@ const diskShape = z.object({
   facts: factsShape,
   measurements: z.array(measurementShape),
   verifications: z.array(verificationShape).optional(),
-  /** Reads and writes that have failed in jobs with `continue_on_error`. */
+  /** Reads and writes that have failed, and their addresses. */
   failures: amount.optional(),
+  badBlocks: z.array(badRangeShape.extend({ file: z.string() })).optional(),
   error: z.string().optional(),
 });
 export type DiskResult = z.infer<typeof diskShape>;

@@ -7,8 +7,9 @@ import { CommandError, EXIT } from "../../common/exit.js";
 import { checkTarget, type Consent, isBlockDevice, spelledOut, usage } from "../target.js";
 import { withStreams } from "../verify/streams.js";
 import { FIO_MISSING, fioVersion } from "./fio.js";
+import { LOG_OPTION } from "./fio-options.js";
 import { checkPlaces, fileSystemOf, freeBytesAt, MAX_SPACE_SHARE, tooLittleSpace } from "./guards.js";
-import { type FioOption, parseJobFile, readJobFile } from "./job-file.js";
+import { type FioOption, parseJobFiles, readJobFile } from "./job-file.js";
 import { largestOf, notesOnJobs, withinLimits } from "./job-remarks.js";
 import { endOf, inFile, MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, queueOf, regionsOf } from "./jobs.js";
 import {
@@ -29,7 +30,7 @@ export interface SetupFlags extends WorkloadFlags, Consent {
   readonly dir?: readonly string[];
   readonly size: number;
   readonly isSizeNamed?: boolean;
-  readonly job?: string;
+  readonly jobFiles?: readonly string[];
   readonly fioOptions?: readonly FioOption[];
   readonly tools?: readonly Tool[];
   readonly simulate?: string;
@@ -49,11 +50,15 @@ const MAX_SIMULATED_BYTES = 4096 * MIB;
 /** A smaller store reserves too much of its space to be filled to 80 %. */
 const LEAST_STEADY_BYTES = 64 * MIB;
 
+export function hasFioJobs({ jobFiles = [], fioOptions }: SetupFlags): boolean {
+  return jobFiles.length > 0 || fioOptions !== undefined;
+}
+
 export function setUp(flags: SetupFlags): Setup {
   if (flags.seconds === 0) usage("--seconds: a measurement needs at least 1");
   const dirs = flags.dir?.map(spelledOut);
   if (dirs !== undefined && new Set(dirs.map(realPlaceOf)).size < dirs.length) usage("--dir: one place is named twice");
-  const plan = (flags.job ?? flags.fioOptions) === undefined ? fromFlags(flags, dirs) : fromJobs(flags, dirs);
+  const plan = hasFioJobs(flags) ? fromJobs(flags, dirs) : fromFlags(flags, dirs);
   const { tools, fio } = toolsOf(flags, plan.workload);
   checkLimits(plan.workload, plan.size, tools);
   return { ...plan, tools, fio };
@@ -88,21 +93,23 @@ function fromFlags(flags: SetupFlags, dirs = [spelledOut(".")]): Omit<Setup, "to
 }
 
 function fromJobs(flags: SetupFlags, dirs?: readonly string[]): Omit<Setup, "tools" | "fio"> {
-  const file = flags.job ?? "the command line";
-  const text = flags.job === undefined ? "" : readJobFile(file);
+  const texts = (flags.jobFiles ?? []).map((file) => ({ file, text: readJobFile(file) }));
   const remarks: Remark[] = [];
+  if (texts.length > 1 && flags.fioOptions?.some(([name]) => name !== "section") === true)
+    remarks.push({ level: "note", text: "The options of the command line hold for all job files." });
   const sizeOf = (path: string): number | null =>
     Math.min(...(dirs ?? [path]).map((one) => bytesAt(one) ?? 0), flags.isSizeNamed === true ? flags.size : Infinity) ||
     null;
-  const parsed = parseJobFile(text, file, flags.size, flags.fioOptions, sizeOf).map((jobs) =>
-    withinLimits(jobs, remarks),
-  );
+  const parsed = parseJobFiles(texts, flags.size, flags.fioOptions, sizeOf).map((jobs) => withinLimits(jobs, remarks));
   if ((dirs?.length ?? 0) > 1 && parsed.flat().some(({ verifying }) => verifying !== undefined))
     usage("--dir: a job that verifies takes one disk; give each disk a section");
   const groups = withStreams(dirs === undefined ? withUniqueNames(parsed) : movedTo(dirs, parsed));
   const files = filesOf(groups);
   const [plain, targets] = [splitByDisk(groups, files), targetsOf(files)];
   if (flags.tools?.includes("fio") === true) checkForFio(plain.flat(), files);
+  const wantsLogs = plain.flat().some(({ options = {} }) => Object.keys(options).some((name) => LOG_OPTION.test(name)));
+  if (wantsLogs && flags.tools?.includes("plain") === false)
+    remarks.push({ level: "warning", text: "No logs are written: they need the tool plain in --tools." });
   checkPlaces(targets, flags);
   remarks.push(...notesOnJobs(groups.flat(), targets));
   return { targets, size: endOf(usesOf(plain)), workload: { plain, engine: [] }, remarks };
@@ -126,8 +133,7 @@ function checkForFio(jobs: readonly PlainJob[], files: readonly JobFile[]): void
 function toolsOf(flags: SetupFlags, { engine, mergeRates }: Workload): Pick<Setup, "tools" | "fio"> {
   const possible = TOOLS.filter((tool) => (tool === "engine" ? engine.length > 0 : flags.simulate === undefined));
   const wantsFio =
-    flags.tools?.includes("fio") ??
-    (flags.job ?? flags.fioOptions ?? flags.rate ?? flags.simulate ?? mergeRates) === undefined;
+    flags.tools?.includes("fio") ?? (!hasFioJobs(flags) && (flags.rate ?? flags.simulate ?? mergeRates) === undefined);
   const fio = wantsFio ? fioVersion() : null;
   const tools = flags.tools ?? possible.filter((tool) => tool !== "fio" || fio !== null);
   if (tools.length === 0 || tools.some((tool) => !possible.includes(tool))) {

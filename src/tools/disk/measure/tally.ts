@@ -1,5 +1,6 @@
 /** Counts the operations of one result of fio's report as fio does: those of one stream, or with group_reporting of several. */
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
+import { binOf, BINS, middleOf } from "./latency-bins.js";
 import { latencyOf } from "./recorder.js";
 import { BUCKETS, type Latency, type Operation, type Timings } from "./results.js";
 
@@ -14,6 +15,7 @@ const SAMPLE_SECONDS = 0.5;
 export interface Transfer {
   /** Its end, in seconds since the start. */
   readonly at: number;
+  readonly offset: number;
   readonly bytes: number;
   readonly latencyNs: number;
   /** The part of it until a queue had taken the operation; 0 for a blocking call. */
@@ -24,13 +26,16 @@ export interface Transfer {
   readonly reaped: number;
 }
 
+/** `bins`: the counts of fio's histogram, by the latency in their middle. */
+export type BinnedLatency = Latency & { readonly bins?: Readonly<Record<number, number>> };
+
 export interface SideFigures {
   readonly bytes: number;
   readonly count: number;
   readonly seconds: number;
-  readonly slat?: Latency | undefined;
-  readonly clat?: Latency | undefined;
-  readonly lat?: Latency | undefined;
+  readonly slat?: BinnedLatency | undefined;
+  readonly clat?: BinnedLatency | undefined;
+  readonly lat?: BinnedLatency | undefined;
   /** Per second. */
   readonly samples: readonly { readonly bytes: number; readonly count: number }[];
 }
@@ -39,7 +44,7 @@ export interface SideFigures {
 export interface Figures extends Readonly<Record<"buckets" | "depths" | "submitted" | "reaped", readonly number[]>> {
   readonly read: SideFigures;
   readonly write: SideFigures;
-  readonly flush: Latency | undefined;
+  readonly flush: BinnedLatency | undefined;
   /** Of all streams together. */
   readonly seconds: number;
   /** The percentages are those of an average stream. */
@@ -49,22 +54,30 @@ export interface Figures extends Readonly<Record<"buckets" | "depths" | "submitt
 /** A report can have a thousand results, so a histogram is as coarse as fio's, and is made for its first value. */
 class Latencies {
   #histogram: RecordableHistogram | undefined;
+  #bins: Float64Array | undefined;
 
   add(ns: number): void {
     (this.#histogram ??= createHistogram({ figures: 2 })).record(Math.max(1, Math.round(ns)));
+    const bins = (this.#bins ??= new Float64Array(BINS));
+    const bin = binOf(ns);
+    bins[bin] = (bins[bin] ?? 0) + 1;
   }
 
-  summary(percentiles: readonly number[]): Latency | undefined {
-    return this.#histogram && latencyOf(this.#histogram, percentiles);
+  summary(percentiles: readonly number[]): BinnedLatency | undefined {
+    const bins = [...(this.#bins ?? [])].flatMap((count, bin) => (count > 0 ? [[middleOf(bin), count] as const] : []));
+    return this.#histogram && { ...latencyOf(this.#histogram, percentiles), bins: Object.fromEntries(bins) };
   }
 }
 
 class Side {
+  /** Of the streams that have ended. */
   seconds = 0;
+  lastAt = 0;
   readonly #latencies = [new Latencies(), new Latencies(), new Latencies()] as const;
   readonly #samples: { bytes: number; count: number }[] = [];
 
   add({ at, bytes, latencyNs, submitNs }: Transfer): void {
+    this.lastAt = Math.max(this.lastAt, at);
     if (submitNs > 0) this.#latencies[0].add(submitNs);
     this.#latencies[1].add(latencyNs - submitNs);
     this.#latencies[2].add(latencyNs);
@@ -73,14 +86,14 @@ class Side {
     sample.count++;
   }
 
-  figures(percentiles: readonly number[]): SideFigures {
+  figures(percentiles: readonly number[], isRunning: boolean): SideFigures {
     const [slat, clat, lat] = this.#latencies.map((one) => one.summary(percentiles));
     const all = Object.values(this.#samples); // as in fio, a time without operations gives no sample
     return {
       ...{ slat, clat, lat },
       bytes: all.reduce((sum, { bytes }) => sum + bytes, 0),
       count: lat?.count ?? 0,
-      seconds: this.seconds,
+      seconds: isRunning ? Math.max(this.seconds, this.lastAt) : this.seconds,
       samples: all
         .slice(0, -1)
         .map(({ bytes, count }) => ({ bytes: bytes / SAMPLE_SECONDS, count: count / SAMPLE_SECONDS })),
@@ -108,6 +121,7 @@ export class Tally {
   failures = 0;
   firstFailure = 0;
   endedStreams = 0;
+  readonly streams: number;
   readonly #sides = { read: new Side(), write: new Side() };
   readonly #flushes = new Latencies();
   readonly #counts: Record<"buckets" | "depths" | "submitted" | "reaped", number[]> = {
@@ -119,6 +133,10 @@ export class Tally {
   /** The percentages are weighted by seconds. */
   readonly #usage = { user: 0, system: 0, switches: 0, major: 0, minor: 0 };
   #seconds = 0;
+
+  constructor(streams: number) {
+    this.streams = streams;
+  }
 
   addTransfer(direction: Direction, transfer: Transfer): void {
     const { latencyNs, submitNs, depth, submitted, reaped } = transfer;
@@ -152,9 +170,10 @@ export class Tally {
 
   figures(percentiles: readonly number[]): Figures {
     const [{ buckets, depths, submitted, reaped }, usage, seconds] = [this.#counts, this.#usage, this.#seconds];
+    const isRunning = this.endedStreams < this.streams;
     return {
-      read: this.#sides.read.figures(percentiles),
-      write: this.#sides.write.figures(percentiles),
+      read: this.#sides.read.figures(percentiles, isRunning),
+      write: this.#sides.write.figures(percentiles, isRunning),
       flush: this.#flushes.summary(percentiles),
       seconds,
       usage: { ...usage, user: usage.user / seconds || 0, system: usage.system / seconds || 0 },

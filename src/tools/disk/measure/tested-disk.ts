@@ -4,11 +4,12 @@ import { join, relative } from "node:path";
 import { type KvStore, openStore } from "../../../kv/storage.js";
 import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
 import { openDirect, temporaryIn } from "../target.js";
-import { clearForVolume, SMALL_BYTES, wipeAtExit } from "../zeros.js";
+import { UsedDevice } from "../used-device.js";
 import { EngineLoad } from "./engine.js";
 import { factsOf, SIMULATED_FACTS } from "./facts.js";
-import { type Control, endOf, MAX_BUFFER_BYTES } from "./jobs.js";
-import { fill, layOut } from "./layout.js";
+import { Failures } from "./failures.js";
+import { type Control, MAX_BUFFER_BYTES } from "./jobs.js";
+import { layOut } from "./layout.js";
 import type { JobFile, Target } from "./places.js";
 import type { DiskResult, Job, Measurement } from "./results.js";
 import { makeDirectory } from "../../../storage/make-directory.js";
@@ -20,15 +21,16 @@ export class TestedDisk {
   /** By the names that the jobs use. */
   readonly files: ReadonlyMap<string, JobFile>;
   readonly allowsDirect: boolean = true;
+  readonly failures = new Failures();
+  /** From its first use on, if the test data must not stay on it. */
+  device: UsedDevice | undefined;
   readonly #kind: Target["kind"];
   /** The file or device, or a temporary directory. */
   readonly #place: string;
   readonly #size: number;
   /** The files that are laid out. */
   readonly #ready = new Set<JobFile>();
-  #isUsed = false;
-  /** How far the jobs without the engine can have written. */
-  #plainBytes = 0;
+  #closed: Promise<void> | undefined;
   #engine: { readonly store: KvStore; readonly load: EngineLoad } | null = null;
 
   constructor({ path, kind, bytes: size, files }: Target) {
@@ -70,8 +72,9 @@ export class TestedDisk {
     );
     for (const file of this.files.values()) {
       if (file.uses[0]?.group !== group || this.#ready.has(file) || control.isStopped()) continue;
-      this.#beginUse();
-      this.#plainBytes = Math.max(this.#plainBytes, endOf(file.uses));
+      await this.#beginUse(control);
+      if (control.isStopped()) return;
+      this.device?.written.add(0, file.layout?.bytes ?? 0);
       await layOut(this.pathOf(file.path), file, control);
       this.#ready.add(file);
     }
@@ -86,20 +89,24 @@ export class TestedDisk {
     return this.result.verifications?.some(({ result }) => result === "failed") === true;
   }
 
+  /** Brings the failed reads and writes so far into the result. */
+  noteFailures(): void {
+    if (this.failures.total === 0) return;
+    this.result.failures = this.failures.total;
+    this.result.badBlocks = this.failures.ranges();
+  }
+
   add(measurement: Measurement): void {
     if (measurement.perSecond > 0) this.result.measurements.push(measurement);
   }
 
   async prepareEngine(job: Job, control: Control): Promise<void> {
-    this.#beginUse();
+    await this.#beginUse(control);
     let store = this.#engine?.store;
     if (store === undefined) {
       this.#removeFiles(() => true);
       // A store can only be created on an empty device.
-      if (this.#kind === "device") {
-        await fill(this.#place, this.#size <= SMALL_BYTES ? this.#size : this.#plainBytes, "zeros", control);
-        clearForVolume(this.#place, this.#size);
-      }
+      await this.device?.clearForStore(this.#size, control);
       const options = {
         path: this.#place,
         size: this.#size,
@@ -117,13 +124,12 @@ export class TestedDisk {
   }
 
   async close(): Promise<void> {
-    await this.#engine?.store.close();
+    await (this.#closed ??= this.#engine?.store.close());
   }
 
   /** A run that is stopped leaves the devices alone whose turn has not come. */
-  #beginUse(): void {
-    if (this.#kind === "device" && !this.#isUsed) wipeAtExit(this.#place, this.#size, () => this.#plainBytes);
-    this.#isUsed = true;
+  async #beginUse(control: Control): Promise<void> {
+    if (this.#kind === "device") this.device ??= await UsedDevice.inspect(this.#place, control);
   }
 
   #removeFiles(isDone: (file: JobFile) => boolean): void {

@@ -2,7 +2,7 @@
 import { formatSize } from "../../../config/index.js";
 import { usage } from "../target.js";
 import { RECORD_BYTES } from "./engine.js";
-import { parseJobFile } from "./job-file.js";
+import { parseJobFiles } from "./job-file.js";
 import { inFile, type PlainJob, type TimedJob } from "./jobs.js";
 import type { Job } from "./results.js";
 
@@ -58,7 +58,10 @@ export function workloadOf(flags: WorkloadFlags, size: number): Workload {
   const isCustom = isSteady || (valueSize ?? callers ?? reads ?? distribution ?? rate) !== undefined;
   if (preset === "etcd") {
     if (isCustom) usage("--preset etcd is a fixed job; of the workload's options it takes only --seconds");
-    return { plain: parseJobFile(`${ETCD_JOB}runtime=${flags.seconds ?? 0}`, "--seconds", size), engine: [] };
+    return {
+      plain: parseJobFiles([{ file: "--seconds", text: `${ETCD_JOB}runtime=${flags.seconds ?? 0}` }], size),
+      engine: [],
+    };
   }
   const seconds = flags.seconds ?? (isSteady ? STEADY_SECONDS : SECONDS);
   const regionBytes = Math.floor((size * REGION_SHARE) / MIB) * MIB;

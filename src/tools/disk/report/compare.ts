@@ -25,7 +25,12 @@ export function readRun(file: string): Run {
   try {
     if (text.includes('"fio version"') && !text.includes('"plogdb":')) return runOfFio(text, file);
     return savedShape.parse(
-      JSON.parse(SAVED_IN_PAGE.exec(text)?.[1] ?? /^\{"event":"summary".*/m.exec(text)?.[0] ?? text),
+      JSON.parse(
+        SAVED_IN_PAGE.exec(text)?.[1] ??
+          /^\{"event":"summary".*/m.exec(text)?.[0] ??
+          /^\{$.*^\}/ms.exec(text)?.[0] ??
+          text,
+      ),
     ).plogdb;
   } catch (error) {
     if (error instanceof CommandError) throw error;

@@ -1,4 +1,5 @@
 /** The verdict on a run, in plain words. Each rule looks at the figures of one disk, or compares the disks. */
+import { describeBad } from "../bad-blocks.js";
 import { type DiskResult, meanBytesOf, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.js";
 import { ETCD } from "../measure/workloads.js";
 import { byteSize, duration, figure, percent } from "../units.js";
@@ -41,13 +42,20 @@ function singleWriter({ measurements }: DiskResult): Measurement | undefined {
   return all.find(({ tool }) => tool === "plain") ?? all[0];
 }
 
-function judgeFacts({ facts: { kind, details }, error, failures, measurements }: DiskResult): Finding[] {
+function judgeFacts({
+  facts: { kind, details },
+  error,
+  failures,
+  badBlocks = [],
+  measurements,
+}: DiskResult): Finding[] {
   const skipsFlushes = /\b(nobarrier|barrier=0|volatile)\b/.exec(details["mount options"] ?? "")?.[1];
   return [
     error === undefined ? [] : finding("problem", "failed", `The measurement failed at ${error}`),
     failures === undefined
       ? []
-      : finding("problem", "failed", `${figure(failures)} reads or writes have failed. The figures leave them out.`),
+      : finding("problem", "failed", `Failed reads and writes: ${figure(failures)}. The results leave them out.`),
+    badBlocks.flatMap((one) => finding("problem", "bad-block", `${one.file}: ${describeBad(one)}`)),
     error === undefined && measurements.length === 0 ? finding("warning", "empty", "Nothing was measured.") : [],
     kind === "memory" ? finding("problem", "memory", "This is memory, not a disk: a restart loses everything.") : [],
     skipsFlushes === undefined
@@ -234,7 +242,11 @@ function judgeOddness(disk: DiskResult, equals: readonly (readonly Entry[])[]): 
 
 function judgeData({ verifications = [] }: DiskResult): Finding[] {
   const levels = { passed: "good", failed: "problem", "no verdict": "warning" } as const;
-  return verifications.flatMap(({ result, lines }) => finding(levels[result], "verify", lines.at(-1) ?? ""));
+  return verifications.flatMap(({ result, lines, file, badBlocks = [] }) =>
+    [lines.at(-1) ?? "", ...badBlocks.map((one) => `${file}: ${describeBad(one)}`)].flatMap((text) =>
+      finding(levels[result], "verify", text),
+    ),
+  );
 }
 
 function judgeSharing({ facts, measurements }: DiskResult, others: readonly DiskResult[]): Finding[] {

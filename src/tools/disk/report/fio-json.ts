@@ -1,19 +1,21 @@
 /** A run in the shape of fio's `--output-format=json`. The additional field "plogdb" has the whole run. */
-import { BUCKETS, type Latency, type Run } from "../measure/results.js";
-import { BATCHES, DEPTHS, type SideFigures } from "../measure/tally.js";
+import type { Idleness } from "../measure/idleness.js";
+import { BUCKETS, type Run } from "../measure/results.js";
+import { BATCHES, type BinnedLatency, DEPTHS, type SideFigures } from "../measure/tally.js";
 import { findingsOf } from "./findings.js";
 import {
   continuesOnError,
   FIO_VERSION,
   type FioResult,
+  NO_TRIMS,
   rankedLatencies,
   ratesOf,
   sidesOfGroup,
+  timeOf,
 } from "./fio-results.js";
 
 export const FIO_JSON_START = /^\s*"plogdb version":/m;
 const NO_LATENCY = { min: 0, max: 0, mean: 0, stddev: 0, N: 0 };
-const NO_TRIMS = { bytes: 0, count: 0, seconds: 0, samples: [] };
 
 function rangesOf(bounds: readonly number[], percentages: readonly number[]): object {
   return Object.fromEntries(
@@ -21,15 +23,16 @@ function rangesOf(bounds: readonly number[], percentages: readonly number[]): ob
   );
 }
 
-function latencyOf(latency: Latency | undefined, isRanked: boolean): object {
+function latencyOf(latency: BinnedLatency | undefined, isRanked: boolean, hasBins: boolean): object {
   if (latency === undefined) return NO_LATENCY;
-  const { count, percentiles, ...rest } = latency;
+  const { count, percentiles, bins, ...rest } = latency;
   if (!isRanked) return { ...rest, N: count };
   const sorted = Object.entries(percentiles).sort(([a], [b]) => Number(a) - Number(b));
   return {
     ...rest,
     N: count,
     percentile: Object.fromEntries(sorted.map(([name, ns]) => [Number(name).toFixed(6), ns])),
+    ...(hasBins ? { bins } : {}),
   };
 }
 
@@ -37,6 +40,7 @@ function directionOf(
   side: SideFigures,
   group: readonly SideFigures[],
   ranked: ReturnType<typeof rankedLatencies>,
+  hasBins: boolean,
 ): object {
   const { bytes, count, slat, clat, lat, samples } = side;
   const { runtimeMs, iops, bytesPerSecond, percentOfGroup, kib, operations } = ratesOf(side, group);
@@ -50,9 +54,9 @@ function directionOf(
     total_ios: count,
     short_ios: 0,
     drop_ios: 0,
-    slat_ns: latencyOf(slat, ranked.slat),
-    clat_ns: latencyOf(clat, ranked.clat),
-    lat_ns: latencyOf(lat, ranked.lat),
+    slat_ns: latencyOf(slat, ranked.slat, hasBins),
+    clat_ns: latencyOf(clat, ranked.clat, hasBins),
+    lat_ns: latencyOf(lat, ranked.lat, hasBins),
     bw_min: kib.min,
     bw_max: kib.max,
     bw_agg: percentOfGroup,
@@ -74,7 +78,7 @@ function bucketsOf({ buckets }: FioResult): object {
   return tables;
 }
 
-function jobOf(one: FioResult, all: readonly FioResult[]): object {
+function jobOf(one: FioResult, all: readonly FioResult[], hasBins: boolean): object {
   const { read, write, flush, seconds, usage, options } = one;
   const ranked = rankedLatencies(one);
   return {
@@ -84,10 +88,10 @@ function jobOf(one: FioResult, all: readonly FioResult[]): object {
     eta: 0,
     elapsed: Math.ceil(Math.max(read.seconds, write.seconds)),
     "job options": options,
-    read: directionOf(read, sidesOfGroup(all, one, "read"), ranked),
-    write: directionOf(write, sidesOfGroup(all, one, "write"), ranked),
-    trim: directionOf(NO_TRIMS, [], ranked),
-    sync: { total_ios: flush?.count ?? 0, lat_ns: latencyOf(flush, ranked.clat || ranked.lat) },
+    read: directionOf(read, sidesOfGroup(all, one, "read"), ranked, hasBins),
+    write: directionOf(write, sidesOfGroup(all, one, "write"), ranked, hasBins),
+    trim: directionOf(NO_TRIMS, [], ranked, hasBins),
+    sync: { total_ios: flush?.count ?? 0, lat_ns: latencyOf(flush, ranked.clat || ranked.lat, hasBins) },
     job_runtime: Math.ceil(seconds * 1000),
     usr_cpu: usage.user,
     sys_cpu: usage.system,
@@ -107,16 +111,21 @@ function jobOf(one: FioResult, all: readonly FioResult[]): object {
   };
 }
 
-/** As C's ctime writes it, in local time. */
-function timeOf(date: Date): string {
-  const [weekday, month, day, year, time] = date.toString().split(" ");
-  return [weekday, month, day?.replace(/^0/, " "), time, year].join(" ");
+interface Extras {
+  /** For `json+`. */
+  readonly hasBins: boolean;
+  readonly idleness: Idleness | undefined;
 }
 
-export function fioJsonOf(run: Run, results: readonly FioResult[]): string {
-  const jobs = results.map((one) => jobOf(one, results));
+/** fio's measure of its own threads has no meaning here. */
+function idlenessOf({ system, cores }: Idleness): object {
+  return { system, ...Object.fromEntries(cores.map((one, i) => [`cpu-${i}`, one])), unit_mean: 0, unit_stddev: 0 };
+}
+
+export function fioJsonOf(run: Run, results: readonly FioResult[], { hasBins, idleness }: Extras): string {
+  const jobs = results.map((one) => jobOf(one, results, hasBins));
   const date = new Date(run.startedAt);
   const times = { timestamp: Math.floor(date.getTime() / 1000), timestamp_ms: date.getTime(), time: timeOf(date) };
   const plogdb = { ...run, findings: findingsOf(run) };
-  return `${JSON.stringify({ "fio version": FIO_VERSION, "plogdb version": run.version, ...times, "global options": results[0]?.globalOptions ?? {}, jobs, disk_util: [], plogdb }, null, 2)}\n`;
+  return `${JSON.stringify({ "fio version": FIO_VERSION, "plogdb version": run.version, ...times, "global options": results[0]?.globalOptions ?? {}, jobs, disk_util: [], cpu_idleness: idleness && idlenessOf(idleness), plogdb }, null, 2)}\n`;
 }

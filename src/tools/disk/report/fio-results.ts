@@ -1,8 +1,8 @@
-/** The results of a run as fio lists them, for its JSON and its terse format. */
+/** The results of a run as fio lists them, for all its formats. */
 import { constants } from "node:os";
 import { groupedBy } from "../../../base/lists.js";
 import type { Direction } from "../measure/fio-options.js";
-import { type Options, patternOf, type PlainJob } from "../measure/jobs.js";
+import { type Options, patternOf, type PlainJob, type Share } from "../measure/jobs.js";
 import { type Job, type Measurement, PERCENTILES, type Run, titleOf } from "../measure/results.js";
 import { type Figures, type SideFigures, Tally } from "../measure/tally.js";
 import { deviation, mean } from "./statistics.js";
@@ -10,7 +10,9 @@ import { deviation, mean } from "./statistics.js";
 /** The version whose formats these are. Tools choose their parser by it. */
 export const FIO_VERSION = "fio-3.33";
 
-export interface FioResult extends Figures, Readonly<Pick<Tally, "error" | "failures" | "firstFailure">> {
+export const NO_TRIMS: SideFigures = { bytes: 0, count: 0, seconds: 0, samples: [] };
+
+export interface FioResult extends Figures, Readonly<Pick<Tally, "error" | "failures" | "firstFailure" | "streams">> {
   readonly name: string;
   readonly group: number;
   readonly options: Options;
@@ -20,15 +22,14 @@ export interface FioResult extends Figures, Readonly<Pick<Tally, "error" | "fail
 
 /** Gives the streams of a job file the tallies of their results. */
 export function withTallies(groups: readonly (readonly PlainJob[])[]): PlainJob[][] {
-  const tallies = new Map<string, Tally>();
+  const keyOf = ({ dir }: PlainJob, { result }: Share): string => `${result} ${dir}`;
+  const keys = groups.flat().flatMap((job) => job.shares.map((share) => keyOf(job, share)));
+  const tallies = new Map([...groupedBy(keys, (key) => key)].map(([key, own]) => [key, new Tally(own.length)]));
   const tallied = (job: PlainJob): PlainJob => ({
     ...job,
     shares: job.shares.map((share) => {
-      if (share.result === undefined) return share;
-      const key = `${share.result} ${job.dir}`;
-      const tally = tallies.get(key) ?? new Tally();
-      tallies.set(key, tally);
-      return { ...share, tally };
+      const tally = tallies.get(keyOf(job, share));
+      return share.result === undefined || tally === undefined ? share : { ...share, tally };
     }),
   });
   return groups.map((jobs) => jobs.map(tallied));
@@ -72,6 +73,7 @@ function talliedResults(run: Run, jobs: readonly PlainJob[]): FioResult[] {
       ...{ name, group, percentiles, globalOptions, ...tally.figures(percentiles) },
       options: optionsOf(job, { iodepth: 1, ...options }, name),
       error: tally.error || (isCutShort && tally.endedStreams < own.length ? constants.errno.ECANCELED : 0),
+      streams: tally.streams,
       failures: tally.failures,
       firstFailure: tally.firstFailure,
     };
@@ -106,7 +108,7 @@ function resultOf(one: Measurement, name: string, group: number, directory: stri
     runtime: Math.round(seconds),
   };
   return {
-    ...{ name, group, seconds, usage, buckets, error: 0, failures: 0, firstFailure: 0 },
+    ...{ name, group, seconds, usage, buckets, error: 0, failures: 0, firstFailure: 0, streams: 1 },
     ...{ options: optionsOf(job, job.options ?? described, name), globalOptions: {}, percentiles: PERCENTILES },
     ...{ read: sideOf(one, "read"), write: sideOf(one, "write"), flush: latency.flush },
     ...{ depths: [], submitted: [], reaped: [] },
@@ -160,6 +162,12 @@ export function ratesOf({ bytes, count, seconds, samples }: SideFigures, group: 
 
 export function sidesOfGroup(all: readonly FioResult[], { group }: FioResult, direction: Direction): SideFigures[] {
   return all.flatMap((one) => (one.group === group ? one[direction] : []));
+}
+
+/** As C's ctime writes it, in local time. */
+export function timeOf(date: Date): string {
+  const [weekday, month, day, year, time] = date.toString().split(" ");
+  return [weekday, month, day?.replace(/^0/, " "), time, year].join(" ");
 }
 
 export function continuesOnError({ options }: FioResult): boolean {

@@ -1,17 +1,17 @@
-/** Version 3 of fio's terse format: one line for each result, with latencies in microseconds. It omits the kernel's disk counters. */
-import type { Direction } from "../measure/fio-options.js";
+/** Versions 2 to 5 of fio's terse format: one line for each result, with latencies in microseconds. It omits the kernel's disk counters. */
 import { BUCKETS, type Latency } from "../measure/results.js";
-import { DEPTHS } from "../measure/tally.js";
+import { DEPTHS, type SideFigures } from "../measure/tally.js";
 import {
   continuesOnError,
   FIO_VERSION,
   type FioResult,
+  NO_TRIMS,
   rankedLatencies,
   ratesOf,
   sidesOfGroup,
 } from "./fio-results.js";
 
-export const FIO_TERSE_START = /^3;fio-/;
+export const FIO_TERSE_START = /^([345];fio-|2;[^;]*;\d+;\d+;)/;
 const PERCENTILE_FIELDS = 20;
 
 type Field = string | number;
@@ -26,12 +26,10 @@ function latencyFields(latency: Latency | undefined): Field[] {
   return [wholeUs(min), wholeUs(max), (mean / 1000).toFixed(6), (stddev / 1000).toFixed(6)];
 }
 
-function sideFields(all: readonly FioResult[], result: FioResult, direction: Direction): Field[] {
-  const { bytes, slat, clat, lat } = result[direction];
-  const { runtimeMs, iops, bytesPerSecond, percentOfGroup, kib } = ratesOf(
-    result[direction],
-    sidesOfGroup(all, result, direction),
-  );
+function sideFields(result: FioResult, side: SideFigures, group: readonly SideFigures[], version: number): Field[] {
+  const { bytes, slat, clat, lat, samples } = side;
+  const { runtimeMs, iops, bytesPerSecond, percentOfGroup, kib, operations } = ratesOf(side, group);
+  const { min, max, mean, deviation } = operations;
   const ranked = result.options.lat_percentiles === "1" ? lat : clat;
   const wanted = rankedLatencies(result);
   const percentiles = (wanted.clat || wanted.lat ? result.percentiles : []).map(
@@ -43,16 +41,18 @@ function sideFields(all: readonly FioResult[], result: FioResult, direction: Dir
     ...Array.from({ length: PERCENTILE_FIELDS }, (_, at) => percentiles[at] ?? "0%=0"),
     ...latencyFields(lat),
     ...[kib.min, kib.max, percent(percentOfGroup), kib.mean.toFixed(6), kib.deviation.toFixed(6)],
+    ...(version < 5 ? [] : [samples.length, min, max, mean.toFixed(6), deviation.toFixed(6), samples.length]),
   ];
 }
 
-export function fioTerseOf(all: readonly FioResult[]): string {
+export function fioTerseOf(all: readonly FioResult[], version: number): string {
   const lines = all.map((result) => {
     const { name, group, error, usage, depths, buckets, options } = result;
     return [
-      ...[3, FIO_VERSION, plain(name), group, error],
-      ...sideFields(all, result, "read"),
-      ...sideFields(all, result, "write"),
+      ...[version, ...(version === 2 ? [] : [FIO_VERSION]), plain(name), group, error],
+      ...sideFields(result, result.read, sidesOfGroup(all, result, "read"), version),
+      ...sideFields(result, result.write, sidesOfGroup(all, result, "write"), version),
+      ...(version === 3 ? [] : sideFields(result, NO_TRIMS, [], version)),
       ...[percent(usage.user), percent(usage.system), usage.switches, usage.major, usage.minor],
       ...DEPTHS.map((_, at) => percent(depths[at], 1)),
       ...BUCKETS.flatMap(({ table }, at) => (table === "latency_ns" ? [] : percent(buckets[at], 2))),

@@ -1,12 +1,13 @@
 /** Judges the blocks that one stream of a verifying job reads, with the faults and verdicts of the crash test. */
 import { counted } from "../../common/output.js";
+import { BadBlocks, describeBad } from "../bad-blocks.js";
 import { SECTOR_BYTES } from "../crash/blocks.js";
 import { differenceOf, hasRestarted, otherPlace, placeOf, scopeOf } from "../crash/circumstances.js";
 import type { FaultKind } from "../crash/rounds.js";
 import { FaultTally } from "../crash/fault-tally.js";
 import type { Stream, Verifying } from "../measure/jobs.js";
 import type { Verification } from "../measure/results.js";
-import { type Content, examine, type Found, TORN, type Version } from "./sectors.js";
+import { type Content, examine, type Found, type Reading, TORN, type Version } from "./sectors.js";
 import { type Block, Sequence } from "./sequence.js";
 import type { State } from "./state.js";
 
@@ -27,9 +28,10 @@ const STALE = { kind: "stale", found: "an older write is there" } as const;
 
 const byAge = (a: Version, b: Version): number => a.run - b.run || a.pass - b.pass;
 
-export function withoutState(job: string, { path: file, stateFile }: Stream): Verification {
-  const line = `NO VERDICT on ${file}: the last run has not saved ${stateFile}, and may have ended before job ${job}`;
-  return { job, file, blocks: 0, faults: new FaultTally().counts, result: "no verdict", lines: [line] };
+/** The verdict on a stream that has checked nothing. */
+export function unchecked(job: string, file: string, why: string): Verification {
+  const lines = [`NO VERDICT on ${file}: ${why}`];
+  return { job, file, blocks: 0, faults: new FaultTally().counts, result: "no verdict", lines };
 }
 
 /** Such a bare pattern can only be recognized in the blocks of its own job. */
@@ -39,7 +41,7 @@ function dependsOnBlock({ pattern, hasHeaders }: Content): boolean {
 
 /** The intact blocks of one version, with their lowest and highest serial. */
 interface Seen extends Version {
-  readonly blocks: FaultTally;
+  readonly blocks: BadBlocks;
   first: number;
   last: number;
 }
@@ -48,6 +50,9 @@ export class Check {
   blocks = 0;
   readonly faults = new FaultTally();
   readonly notes = new Set<string>();
+  /** A scan whose time was over has not read so many blocks. */
+  unreadBlocks = 0;
+  readonly #badBlocks = new Map<FaultKind, BadBlocks>();
   readonly #stream: Stream;
   readonly #content: Content;
   readonly #knowledge: Knowledge;
@@ -57,7 +62,7 @@ export class Check {
   readonly #owed: number;
   readonly #passBlocks: number;
   readonly #unflushed = { blocks: 0, missing: 0 };
-  #firstFault = Infinity;
+  #firstFault = { serial: Infinity, offset: 0 };
   #lastOwn = -1;
   #hasOwnRun = false;
   #hasLaterRun = false;
@@ -78,10 +83,16 @@ export class Check {
   /** A fault was found, and further blocks would not explain it away. */
   get hasFailed(): boolean {
     const isRightPlace = this.#lastOwn >= 0 || this.#knowledge.of === "own writes";
-    return this.faults.total > (isRightPlace ? 0 : MOST_FOREIGN_BLOCKS);
+    return this.faults.total > (isRightPlace && !this.#mayEndEarly() ? 0 : MOST_FOREIGN_BLOCKS);
   }
 
-  add(block: Block, data: Buffer | "unreadable" | "beyond the end"): void {
+  /** No block of the job follows the first fault, and its time can have been over there. */
+  #mayEndEarly(): boolean {
+    const { of } = this.#knowledge;
+    return (of === "timed job" || of === "some timed job") && this.#firstFault.serial > this.#lastOwn;
+  }
+
+  add(block: Block, data: Reading): void {
     this.blocks++;
     const found = this.#identify(block, data);
     let damage = found.damage ?? this.#judgeVersions(block, found);
@@ -97,15 +108,17 @@ export class Check {
     if (damage !== null) this.#addFault(block, damage.kind, damage.found);
   }
 
-  #identify(block: Block, data: Buffer | "unreadable" | "beyond the end"): Found {
+  #identify(block: Block, data: Reading): Found {
     if (typeof data === "string") {
       const damage = { kind: data === "unreadable" ? "corrupt" : "lost", found: `it is ${data}` } as const;
       return { isOurs: false, damage, versions: [], isMixed: false };
     }
-    const found = this.#examine(block, data);
+    const found = Buffer.isBuffer(data)
+      ? this.#examine(block, data)
+      : { isOurs: true, damage: null, versions: this.#content.hasHeaders ? [data] : [], isMixed: false };
     this.#hasOwnRun ||= found.versions.some(({ run }) => run === this.#knowledge.state?.run);
     if (found.isOurs) this.#lastOwn = Math.max(this.#lastOwn, block.serial);
-    else this.#hasFioBlock ||= data.length > 1 && data.readUInt16LE() === FIO_MAGIC;
+    else this.#hasFioBlock ||= Buffer.isBuffer(data) && data.length > 1 && data.readUInt16LE() === FIO_MAGIC;
     return found;
   }
 
@@ -126,9 +139,16 @@ export class Check {
     return { isOurs: true, damage: null, versions: [], isMixed: false };
   }
 
-  #addFault({ serial, offset }: Block, kind: FaultKind, found: string): void {
-    this.#firstFault = Math.min(this.#firstFault, serial);
-    this.faults.add({ kind, what: `block at byte ${offset}: ${found}` });
+  #addFault({ serial, offset, bytes }: Block, kind: FaultKind, found: string): void {
+    if (serial < this.#firstFault.serial) this.#firstFault = { serial, offset };
+    this.faults.add({ kind, what: found });
+    this.#badBlocksOf(kind).add(offset, bytes, found);
+  }
+
+  #badBlocksOf(kind: FaultKind): BadBlocks {
+    const blocks = this.#badBlocks.get(kind) ?? new BadBlocks();
+    this.#badBlocks.set(kind, blocks);
+    return blocks;
   }
 
   #judgeVersions(block: Block, { versions, isMixed }: Found): Found["damage"] {
@@ -151,15 +171,15 @@ export class Check {
     return old.length === 0 ? null : old.length < versions.length ? TORN : STALE;
   }
 
-  #noteVersion({ offset, serial }: Block, version: Version): void {
+  #noteVersion({ offset, bytes, serial }: Block, version: Version): void {
     const name = `${version.run} ${version.pass}`;
     if (!this.#versions.has(name) && this.#versions.size < MOST_VERSIONS)
-      this.#versions.set(name, { ...version, blocks: new FaultTally(), first: serial, last: serial });
+      this.#versions.set(name, { ...version, blocks: new BadBlocks(), first: serial, last: serial });
     const seen = this.#versions.get(name);
     if (seen === undefined) return;
     seen.first = Math.min(seen.first, serial);
     seen.last = Math.max(seen.last, serial);
-    seen.blocks.add({ kind: STALE.kind, what: `block at byte ${offset}: ${STALE.found}` });
+    seen.blocks.add(offset, bytes, STALE.found);
   }
 
   /** A timed job leaves the beginning of its last pass, and behind that the pass before. */
@@ -192,10 +212,9 @@ export class Check {
     if (state === undefined) {
       if (of === "timed job" && !hasFaults && !this.#fitsTimedJob())
         return "some blocks hold older writes: they are stale, or the job was cut short; use verify_state_load";
-      const endsEarly =
-        hasFaults && (of === "timed job" || of === "some timed job") && this.#firstFault > this.#lastOwn;
-      return endsEarly
-        ? `the data end after ${counted(this.#firstFault, "write")}, and so may the job have; use verify_state_load`
+      const { serial, offset } = this.#firstFault;
+      return hasFaults && this.#mayEndEarly()
+        ? `the data end after ${counted(serial, "write")}, at byte ${offset}, and so may the job have; use verify_state_load`
         : null;
     }
     if (this.#hasLaterRun && !isOverwritten) return "the file has writes of a later run than the state";
@@ -225,8 +244,12 @@ export class Check {
   finish(job: string, isComplete: boolean): Verification {
     const { of, state } = this.#knowledge;
     const older = [...this.#versions.values()].sort(byAge).slice(0, -1);
-    if (of === "whole job") for (const { blocks } of older) this.faults.addAll(blocks);
-    else if (of !== "timed job" && older.length > 0)
+    if (of === "whole job") {
+      for (const { blocks } of older) {
+        this.faults.add({ kind: STALE.kind, what: STALE.found }, blocks.total);
+        this.#badBlocksOf(STALE.kind).addAll(blocks);
+      }
+    } else if (of !== "timed job" && older.length > 0)
       this.notes.add(
         `The blocks are from ${older.length + 1} runs. If the last one wrote them all, the others are stale: verify_state_load decides that.`,
       );
@@ -250,19 +273,26 @@ export class Check {
     if (doubt !== null) return { ...facts, result: "no verdict", lines: [`NO VERDICT on ${file}: ${doubt}`] };
     const amount = `${counted(this.blocks, "block")} read from ${file}`;
     if (this.faults.total === 0) {
-      const last = `PASSED: ${amount}, 0 wrong${apart}; ${scopeOf([state?.place])}`;
+      const unread =
+        this.unreadBlocks === 0 ? "" : `; the time was over, so ${this.unreadBlocks} more were NOT checked`;
+      const last = `PASSED: ${amount}, 0 wrong${apart}${unread}; ${scopeOf([state?.place])}`;
       return { ...facts, result: "passed", lines: [...this.notes, ...this.#limitsOfSuccess(), last] };
     }
     if (state === undefined)
       this.notes.add("This assumes that the writing job came to its end. If it did not, use verify_state_load.");
-    else if (of === "saved state" && this.#owed === Infinity && this.#firstFault >= state.flushed)
+    else if (of === "saved state" && this.#owed === Infinity && this.#firstFault.serial >= state.flushed)
       this.notes.add(
         "The job had not flushed these writes. If the disk has lost power since, it was free to drop them: use verify_policy=fsynced.",
       );
     return {
       ...facts,
+      badBlocks: [...this.#badBlocks.values()].flatMap((blocks) => blocks.ranges()),
       result: "failed",
-      lines: [...this.faults.lines(), ...this.notes, `FAILED: ${this.faults.summary()} among ${amount}${apart}`],
+      lines: [
+        ...this.faults.lines((kind) => this.#badBlocksOf(kind).ranges().map(describeBad)),
+        ...this.notes,
+        `FAILED: ${this.faults.summary()} among ${amount}${apart}`,
+      ],
     };
   }
 }

@@ -1,102 +1,154 @@
 /** The file of one stream of a verifying job: timed reads, writes and flushes, several at a time. */
-import { constants } from "node:fs";
-import { type FileHandle, open } from "node:fs/promises";
-import { alignedBuffer } from "../crash/block-file.js";
-import { BLOCK_BYTES } from "../crash/blocks.js";
+import { closeSync, constants, fstatSync, openSync } from "node:fs";
+import { constants as system } from "node:os";
+import { failureOf } from "../measure/failures.js";
 import type { PlainJob } from "../measure/jobs.js";
 import type { Operation } from "../measure/results.js";
 import { hasCode } from "../target.js";
+import { Callers, type Ended } from "./callers.js";
+import type { Content, Reading, Version } from "./sectors.js";
 import type { Block, Sequence } from "./sequence.js";
 import { flushFolderOf } from "./state.js";
 
-export type Timed = <T>(operation: Operation, bytes: number, call: () => Promise<T>) => Promise<T>;
+export type OnCall = (operation: Operation, block: Block, ended: Ended) => void;
+
+/** What `each` does with the blocks. */
+export interface Visit {
+  /** Calls `read` or `write`. */
+  readonly begin: (block: Block) => void;
+  readonly isOver: () => boolean;
+  /** The time until the next block is due. Once it is 0, that block begins. */
+  readonly dueInMs?: () => number;
+  /** The end of a call can add others, which must come before the next block. */
+  readonly followsUp?: boolean;
+}
+
+const { EILSEQ, EINVAL, EIO, ENODATA } = system.errno;
+const NO_BLOCK: Block = { serial: Infinity, pass: 0, offset: 0, bytes: 0 };
+/** So many calls wait for the threads, so that a disk is never idle while Node's thread serves the others. */
+const CALLS_AHEAD = 256;
+/** A slow rate must not delay the end of a job. */
+const LONGEST_WAIT_MS = 50;
 
 export class JobIo {
   /** Direct I/O was refused. */
   usesCache = false;
   readonly #path: string;
   readonly #sequence: Sequence;
-  readonly #timed: Timed;
-  /** One for each caller. */
-  readonly #buffers: Buffer[];
-  readonly #files = new Map<number, Promise<FileHandle>>();
+  readonly #onCall: OnCall;
+  readonly #depth: number;
+  readonly #callers: Callers;
+  /** By their flags. */
+  readonly #fds = new Map<number, number>();
   readonly #job: PlainJob;
+  readonly #continuesWrites: boolean;
 
-  constructor(path: string, job: PlainJob, sequence: Sequence, timed: Timed) {
+  constructor(path: string, job: PlainJob, content: Content, sequence: Sequence, onCall: OnCall) {
     this.#path = path;
     this.#job = job;
     this.#sequence = sequence;
-    this.#timed = timed;
-    const length = job.callers / job.shares.length;
-    const bytes = Math.ceil(Math.max(...sequence.geometry.sizes) / BLOCK_BYTES) * BLOCK_BYTES;
-    const memory = alignedBuffer(length * bytes);
-    this.#buffers = Array.from({ length }, (_, i) => memory.subarray(i * bytes, (i + 1) * bytes));
+    this.#onCall = onCall;
+    this.#continuesWrites = /^(write|io|all|1)$/.test(job.options?.continue_on_error ?? "");
+    this.#depth = job.callers / job.shares.length;
+    this.#callers = new Callers(content, Math.max(...sequence.geometry.sizes), this.#depth);
   }
 
-  #open(flags: number): Promise<FileHandle> {
-    const file = this.#files.get(flags) ?? open(this.#path, flags, 0o600);
-    this.#files.set(flags, file);
-    return file;
+  #open(flags: number): number {
+    const fd = this.#fds.get(flags) ?? openSync(this.#path, flags, 0o600);
+    this.#fds.set(flags, fd);
+    return fd;
   }
 
-  #writer(): Promise<FileHandle> {
+  #writer(): number {
     const { direct, openFlags = 0 } = this.#job;
     return this.#open(constants.O_RDWR | constants.O_CREAT | (direct ? constants.O_DIRECT : 0) | openFlags);
   }
 
+  /** Also a buffered job reads directly: the page cache would hide what the disk holds. */
+  #reader(): number {
+    try {
+      if (!this.usesCache) return this.#open(constants.O_RDONLY | constants.O_DIRECT);
+    } catch (error) {
+      if (!hasCode(error, "EINVAL")) throw error;
+      this.usesCache = true;
+    }
+    return this.#open(constants.O_RDONLY);
+  }
+
   /** Makes the name of a new file durable. */
   async create(): Promise<void> {
-    if ((await (await this.#writer()).stat()).isFile()) await flushFolderOf(this.#path);
+    if (fstatSync(this.#writer()).isFile()) await flushFolderOf(this.#path);
   }
 
   /** Visits the serials from `from` to below `to`, until `isOver`. Returns the first one that it has not visited. */
-  async each(
-    from: number,
-    to: number,
-    isOver: () => boolean,
-    visit: (block: Block, buffer: Buffer) => Promise<void>,
-  ): Promise<number> {
-    const errors: unknown[] = [];
+  async each(from: number, to: number, { begin, isOver, dueInMs, followsUp = false }: Visit): Promise<number> {
+    const callers = this.#callers;
+    const most = this.#depth + (followsUp ? 0 : CALLS_AHEAD);
     let next = from;
-    const call = async (buffer: Buffer): Promise<void> => {
-      while (next < to && errors.length === 0 && !isOver()) await visit(this.#sequence.at(next++), buffer);
-    };
-    await Promise.all(this.#buffers.map((buffer) => call(buffer).catch((error: unknown) => errors.push(error))));
-    if (errors.length > 0) throw errors[0];
+    while (callers.errors.length === 0 && !isOver() && (next < to || callers.pending > 0)) {
+      let ms = 0;
+      while (next < to && callers.pending < most) {
+        ms = dueInMs?.() ?? 0;
+        if (ms > 0) break;
+        begin(this.#sequence.at(next++));
+      }
+      await callers.wait(ms > 0 ? Math.min(ms, LONGEST_WAIT_MS) : Infinity);
+    }
+    if (!followsUp) next = Math.min(next, ...callers.withdraw().map(({ serial }) => serial));
+    await this.settle();
     return next;
   }
 
-  async write({ offset, bytes }: Block, buffer: Buffer): Promise<void> {
-    const file = await this.#writer();
-    await this.#timed("write", bytes, async () => {
-      for (let at = 0; at < bytes; ) at += (await file.write(buffer, at, bytes - at, offset + at)).bytesWritten;
-    });
+  /** Waits for the end of all calls, and throws the first error. */
+  async settle(): Promise<void> {
+    const callers = this.#callers;
+    while (callers.pending > 0) await callers.wait();
+    if (callers.errors.length > 0) throw callers.errors[0];
   }
 
-  async flush(what: "all" | "data"): Promise<void> {
-    const file = await this.#writer();
-    await this.#timed("flush", 0, () => (what === "all" ? file.sync() : file.datasync()));
+  write(block: Block, version: Version, onDone: () => void): void {
+    const onEnd = (ended: Ended): void => {
+      const { error } = ended;
+      this.#onCall("write", block, ended);
+      const continues = this.#continuesWrites && (error === EIO || error === EILSEQ);
+      if (error !== 0 && !continues) throw failureOf("write", this.#path, block, error);
+      onDone();
+    };
+    this.#callers.add({ kind: "write", fd: this.#writer(), block, version, onEnd });
   }
 
-  /** Also a buffered job reads directly: the page cache would hide what the disk holds. */
-  async read(block: Block, buffer: Buffer): Promise<Buffer | "unreadable" | "beyond the end"> {
+  flush(what: "all" | "data", onDone: () => void): void {
+    const onEnd = (ended: Ended): void => {
+      this.#onCall("flush", NO_BLOCK, ended);
+      if (ended.error !== 0) throw failureOf("flush", this.#path, NO_BLOCK, ended.error);
+      onDone();
+    };
+    this.#callers.add({ kind: what === "all" ? "fsync" : "fdatasync", fd: this.#writer(), block: NO_BLOCK, onEnd });
+  }
+
+  read(block: Block, onDone: (reading: Reading) => void): void {
+    const fd = this.#reader();
     const isDirect = !this.usesCache;
-    try {
-      const file = await this.#open(constants.O_RDONLY | (isDirect ? constants.O_DIRECT : 0));
-      const { bytesRead } = await this.#timed("read", block.bytes, () =>
-        file.read(buffer, 0, block.bytes, block.offset),
-      );
-      return bytesRead < block.bytes ? "beyond the end" : buffer.subarray(0, block.bytes);
-    } catch (error) {
-      if (hasCode(error, "EIO", "ENODATA", "EILSEQ")) return "unreadable";
-      if (!isDirect || !hasCode(error, "EINVAL")) throw error;
-      this.usesCache = true;
-      return this.read(block, buffer);
-    }
+    const onEnd = (ended: Ended): void => {
+      const { error, reading } = ended;
+      if (error === EINVAL && isDirect) {
+        this.usesCache = true;
+        this.read(block, onDone);
+        return;
+      }
+      this.#onCall("read", block, ended);
+      if (error === EIO || error === ENODATA || error === EILSEQ) onDone("unreadable");
+      else if (error !== 0) throw failureOf("read", this.#path, block, error);
+      else onDone(Buffer.isBuffer(reading) && reading.length < block.bytes ? "beyond the end" : reading);
+    };
+    this.#callers.add({ kind: "read", fd, block, onEnd });
   }
 
+  /** No call may outlast its descriptor. */
   async close(): Promise<void> {
-    for (const file of await Promise.allSettled(this.#files.values()))
-      if (file.status === "fulfilled") await file.value.close();
+    this.#callers.withdraw();
+    await this.settle().catch(() => undefined);
+    this.#callers.close();
+    for (const fd of this.#fds.values()) closeSync(fd);
   }
 }

@@ -4,20 +4,26 @@ import { setTimeout } from "node:timers/promises";
 import { Random } from "../../../base/random.js";
 import { placeOf } from "../crash/circumstances.js";
 import { isOnTestedDisk } from "../crash/progress-log.js";
-import { type Control, mainOperationOf, type PlainJob, type Stream, type Verifying } from "../measure/jobs.js";
+import {
+  type Control,
+  mainOperationOf,
+  type PlainJob,
+  type Share,
+  type Stream,
+  type Verifying,
+} from "../measure/jobs.js";
 import { Recorder } from "../measure/recorder.js";
-import type { Timings, Verification } from "../measure/results.js";
-import type { Tally } from "../measure/tally.js";
-import { Check, type Knowledge, withoutState } from "./check.js";
-import { JobIo, type Timed } from "./job-io.js";
-import { compose } from "./sectors.js";
+import type { Outcome } from "../measure/plain.js";
+import type { Verification } from "../measure/results.js";
+import { Check, type Knowledge, unchecked } from "./check.js";
+import { JobIo, type OnCall, type Visit } from "./job-io.js";
 import { type Block, Sequence } from "./sequence.js";
 import { loadState, saveState, type State } from "./state.js";
 import { geometryOf } from "./streams.js";
 import { hasCode } from "../target.js";
 
 const SAVE_EVERY_MS = 100;
-/** All streams share the threads of Node, so none has a usage of its own. */
+/** The CPU time of a stream is not measured. */
 const NO_USAGE = { user: 0, system: 0, switches: 0, major: 0, minor: 0 };
 
 /** What the streams of a job share. */
@@ -25,7 +31,7 @@ interface Parts {
   readonly job: PlainJob;
   readonly verifying: Verifying;
   readonly control: Control;
-  readonly timed: Timed;
+  readonly onCall: OnCall;
   /** Seconds since the end of the ramp. */
   readonly elapsed: () => number;
   readonly run: number;
@@ -38,44 +44,63 @@ export async function runVerifying(
   run: number,
   control: Control,
   report: (verification: Verification) => void,
-): Promise<Timings> {
+): Promise<Outcome> {
   const recorder = new Recorder(mainOperationOf(job), 0);
   const begun = performance.now() / 1000 + (job.rampSeconds ?? 0);
   const elapsed = (): number => performance.now() / 1000 - begun;
-  const expected =
-    (job.operations ?? Infinity) * job.shares.length * (verifying.readsBack && !verifying.onlyChecks ? 2 : 1);
-  const timedFor = (tally: Tally | undefined): Timed => {
-    let inFlight = 0;
-    return async (operation, bytes, call) => {
-      const [depth, since] = [++inFlight, elapsed()];
-      const result = await call().finally(() => inFlight--);
-      const at = elapsed();
-      const latencyNs = (at - since) * 1e9;
-      control.onProgress(Math.max(at / job.seconds, recorder.count / expected));
-      if (at < 0) return result;
+  const runs: (StreamRun | undefined)[] = [];
+  let slowest = 0;
+  const shareOf = (number: number): number => runs[number]?.share ?? 1;
+  const onCallOf =
+    ({ tally, logs, regions: [region] }: Share, number: number): OnCall =>
+    (operation, place, { error, latencyNs, atMs, depth }) => {
+      const at = atMs / 1000 - begun;
+      if (shareOf(number) < shareOf(slowest)) slowest = number;
+      control.onProgress(shareOf(slowest));
+      if (error !== 0) {
+        tally?.addFailure(error);
+        region?.failures?.add(operation, region.path, place, error);
+      }
+      if (error !== 0 || at < 0) return;
+      const { offset, bytes } = place;
       recorder.record(operation, at, latencyNs, bytes);
-      if (operation === "flush") tally?.addFlush(latencyNs);
-      else tally?.addTransfer(operation, { at, bytes, latencyNs, submitNs: 0, depth, submitted: 1, reaped: 1 });
-      return result;
+      if (operation === "flush") {
+        tally?.addFlush(latencyNs);
+        return;
+      }
+      const transfer = { at, offset, bytes, latencyNs, submitNs: 0, depth, submitted: 1, reaped: 1 };
+      tally?.addTransfer(operation, transfer);
+      logs?.add(operation, transfer);
     };
-  };
-  const streams = (job.kept ?? []).map(async (stream, number) => {
-    const { tally } = job.shares[number] ?? {};
+  const streams = job.shares.map(async (share, number) => {
+    const { tally, logs } = share;
+    const stream = job.kept?.[number];
     const judge = (verification: Verification): void => {
-      if (tally !== undefined && verification.result !== "passed") tally.error = constants.errno.EILSEQ;
+      if (tally !== undefined && verification.result !== "passed")
+        tally.error ||= tally.firstFailure || constants.errno.EILSEQ;
       report(verification);
     };
+    if (stream === undefined) return;
     if (stream.lacksState) {
-      judge(withoutState(job.name, stream));
+      const why = `the last run has not saved ${stream.stateFile}, and may have ended before job ${job.name}`;
+      judge(unchecked(job.name, stream.path, why));
       return;
     }
-    const own = new StreamRun(stream, { job, verifying, control, timed: timedFor(tally), elapsed, run });
-    await own.run(judge);
-    tally?.endStream(own.seconds, NO_USAGE);
+    const own = new StreamRun(stream, { job, verifying, control, onCall: onCallOf(share, number), elapsed, run });
+    runs[number] = own;
+    logs?.begin(Date.now() - elapsed() * 1000);
+    try {
+      await own.run(judge);
+    } catch (error) {
+      if (tally !== undefined) tally.error ||= tally.firstFailure || constants.errno.EIO;
+      throw error;
+    } finally {
+      tally?.endStream(own.seconds, NO_USAGE);
+      logs?.end();
+    }
   });
-  await Promise.allSettled(streams);
-  await Promise.all(streams);
-  return recorder.finish(0);
+  const failed = (await Promise.allSettled(streams)).find((one) => one.status === "rejected");
+  return { timings: recorder.finish(0), error: failed?.reason };
 }
 
 function knowledgeOf(stream: Stream, { job, verifying, run }: Parts): Knowledge {
@@ -116,16 +141,28 @@ class StreamRun {
   #cannotSave = false;
 
   constructor(stream: Stream, parts: Parts) {
-    const { job, verifying, control, timed } = (this.#parts = parts);
+    const { job, verifying, control, onCall } = (this.#parts = parts);
     this.#stream = stream;
     this.#knowledge = knowledgeOf(stream, parts);
     this.#sequence = new Sequence(this.#knowledge.state?.geometry ?? geometryOf(job, stream));
-    this.#io = new JobIo(stream.path, job, this.#sequence, timed);
+    this.#io = new JobIo(stream.path, job, verifying, this.#sequence, onCall);
     this.#check = new Check(stream, verifying, this.#knowledge);
     this.#random = new Random(control.seed);
     this.#writes = Math.round(
       ((job.operations ?? Infinity) / Math.floor(job.regionBytes / job.bytes)) * this.#sequence.blocks,
     );
+  }
+
+  /** Of its work, from 0 to 1. */
+  get share(): number {
+    const { job, verifying, elapsed } = this.#parts;
+    const { blocks } = this.#check;
+    const ofTime = Math.min(1, elapsed() / job.seconds);
+    if (verifying.isScan) return Math.max(ofTime, blocks / this.#writes);
+    if (verifying.onlyChecks) return blocks / Math.min(this.#checkedEnd(), this.#sequence.blocks);
+    const written = this.#knowledge.state?.completed ?? 0;
+    const readBack = verifying.readsBack && written > 0 ? Math.min(1, blocks / written) : 1;
+    return (Math.max(ofTime, written / this.#writes) * (1 + readBack)) / 2;
   }
 
   /** As in fio, reading a whole pass back is a phase of its own. */
@@ -153,31 +190,48 @@ class StreamRun {
   readonly #isStopped = (): boolean =>
     this.#cannotSave || this.#parts.control.isStopped() || (this.#parts.verifying.isFatal && this.#check.hasFailed);
 
-  readonly #isOver = (): boolean => this.#isStopped() || this.#parts.elapsed() >= this.#parts.job.seconds;
+  readonly #isOver = (): boolean =>
+    this.#isStopped() || this.#parts.elapsed() >= this.#parts.job.seconds || this.#parts.control.isEnded?.() === true;
 
-  readonly #read = async (block: Block, buffer: Buffer): Promise<void> => {
-    if (this.#parts.verifying.onlyChecks) await this.#pace();
-    const data = await this.#io.read(block, buffer);
-    if (!(this.#parts.verifying.isFatal && this.#check.hasFailed)) this.#check.add(block, data);
+  readonly #read = (block: Block): void =>
+    this.#io.read(block, (reading) => {
+      if (!(this.#parts.verifying.isFatal && this.#check.hasFailed)) this.#check.add(block, reading);
+    });
+
+  readonly #dueInMs = (): number => {
+    const { rate, shares, rampSeconds = 0 } = this.#parts.job;
+    const early = rate > 0 ? (this.#paced * shares.length) / rate - rampSeconds - this.#parts.elapsed() : 0;
+    if (early > 0) return early * 1000;
+    this.#paced++;
+    return 0;
   };
 
-  async #pace(): Promise<void> {
-    const { rate, shares, rampSeconds = 0 } = this.#parts.job;
-    const early = rate > 0 ? (this.#paced++ * shares.length) / rate - rampSeconds - this.#parts.elapsed() : 0;
-    if (early > 0) await setTimeout(early * 1000);
+  /** The serial after the last write that a check knows of. */
+  #checkedEnd(): number {
+    const { of, state } = this.#knowledge;
+    if (state !== undefined) return state.completed;
+    return of === "whole job" && Number.isFinite(this.#writes)
+      ? this.#writes
+      : Math.min(this.#writes, this.#sequence.blocks);
   }
 
-  /** Reads the last write to each block, whatever the runtime. A job of reads then repeats that for its loops or time. */
+  /** Reads the last write to each block. A job of reads then repeats that for its loops or time. */
   async #checkOnly(): Promise<void> {
-    const [{ blocks }, { state }] = [this.#sequence, this.#knowledge];
-    const end =
-      state?.completed ??
-      (this.#knowledge.of === "whole job" && Number.isFinite(this.#writes)
-        ? this.#writes
-        : Math.min(this.#writes, blocks));
-    this.#isComplete = (await this.#io.each(Math.max(0, end - blocks), end, this.#isStopped, this.#read)) === end;
-    if (state === undefined && this.#parts.job.readShare === 1)
-      await this.#io.each(end, this.#writes, () => this.#isOver() || this.#check.faults.total > 0, this.#read);
+    const { job, verifying } = this.#parts;
+    const end = this.#checkedEnd();
+    const from = Math.max(0, end - this.#sequence.blocks);
+    const reads = { begin: this.#read, dueInMs: this.#dueInMs };
+    const reached = await this.#io.each(from, end, {
+      ...reads,
+      isOver: verifying.isScan ? this.#isOver : this.#isStopped,
+    });
+    this.#isComplete = reached === end || !this.#isStopped();
+    this.#check.unreadBlocks = end - reached;
+    if (this.#knowledge.state === undefined && job.readShare === 1)
+      await this.#io.each(end, this.#writes, {
+        ...reads,
+        isOver: () => this.#isOver() || this.#check.faults.total > 0,
+      });
   }
 
   async #writeAndSave(state: State): Promise<void> {
@@ -218,42 +272,53 @@ class StreamRun {
   async #writePasses(state: State): Promise<void> {
     const [{ job, verifying }, { blocks }] = [this.#parts, this.#sequence];
     const flushesAtEnd = job.options?.end_fsync === "1" || job.options?.fsync_on_close === "1";
+    const writes: Visit = {
+      begin: (block) => this.#write(block, state),
+      isOver: this.#isOver,
+      dueInMs: this.#dueInMs,
+      followsUp: job.flushEvery > 0 || job.readShare > 0,
+    };
     for (let from = 0; from < this.#writes && !this.#isOver(); from = state.completed) {
       if (from % blocks === 0 && this.#check.hasFailed) break;
       const to = Math.min(this.#writes, from + verifying.backlog, from - (from % blocks) + blocks);
-      await this.#io.each(from, to, this.#isOver, (block, buffer) => this.#write(block, buffer, state));
+      await this.#io.each(from, to, writes);
       const endsPass = state.completed % blocks === 0 || state.completed === this.#writes;
-      if (flushesAtEnd && endsPass && !this.#isStopped()) await this.#flush(state, "all");
+      if (flushesAtEnd && endsPass && !this.#isStopped()) await this.#flush(state);
       if (!verifying.readsBack) continue;
       const since = Math.max(0, this.#parts.elapsed());
-      await this.#io.each(from, state.completed, this.#isStopped, this.#read);
+      await this.#io.each(from, state.completed, { begin: this.#read, isOver: this.#isStopped });
       this.#readBackSeconds += Math.max(0, this.#parts.elapsed() - since);
       // fio closes the file again after it has read a pass back.
-      if (job.options?.fsync_on_close === "1" && endsPass && !this.#isStopped()) await this.#flush(state, "all");
+      if (job.options?.fsync_on_close === "1" && endsPass && !this.#isStopped()) await this.#flush(state);
     }
     this.#isComplete = !this.#isStopped();
-    if (flushesAtEnd && this.#isComplete && state.flushed < state.completed) await this.#flush(state, "all");
+    if (flushesAtEnd && this.#isComplete && state.flushed < state.completed) await this.#flush(state);
   }
 
-  async #write(block: Block, buffer: Buffer, state: State): Promise<void> {
-    const { job, verifying, run } = this.#parts;
-    await this.#pace();
-    compose(buffer.subarray(0, block.bytes), block.offset, { run, pass: state.isShared ? 0 : block.pass }, verifying);
-    await this.#io.write(block, buffer);
-    this.#early.add(block.serial);
-    while (this.#early.delete(state.completed)) state.completed++;
-    if ((job.openFlags ?? 0) !== 0) state.flushed = state.completed;
-    if (job.flushEvery > 0 && (state.completed + this.#early.size) % job.flushEvery === 0)
-      await this.#flush(state, job.flushesMetadata === true ? "all" : "data");
-    // The reads of a mix go to blocks that this pass has written.
-    const first = block.pass * this.#sequence.blocks;
-    while (state.completed > first && this.#random.next32() < job.readShare * 2 ** 32)
-      await this.#read(this.#sequence.at(first + this.#random.below(state.completed - first)), buffer);
+  #write(block: Block, state: State): void {
+    const { job, run } = this.#parts;
+    this.#io.write(block, { run, pass: state.isShared ? 0 : block.pass }, () => {
+      this.#early.add(block.serial);
+      while (this.#early.delete(state.completed)) state.completed++;
+      if ((job.openFlags ?? 0) !== 0) state.flushed = state.completed;
+      if (job.flushEvery > 0 && (state.completed + this.#early.size) % job.flushEvery === 0)
+        this.#beginFlush(state, job.flushesMetadata === true ? "all" : "data");
+      // The reads of a mix go to blocks that this pass has written.
+      const first = block.pass * this.#sequence.blocks;
+      while (state.completed > first && this.#random.next32() < job.readShare * 2 ** 32)
+        this.#read(this.#sequence.at(first + this.#random.below(state.completed - first)));
+    });
   }
 
-  async #flush(state: State, what: "all" | "data"): Promise<void> {
+  #beginFlush(state: State, what: "all" | "data"): void {
     const { completed } = state;
-    await this.#io.flush(what);
-    state.flushed = Math.max(state.flushed, completed);
+    this.#io.flush(what, () => {
+      state.flushed = Math.max(state.flushed, completed);
+    });
+  }
+
+  #flush(state: State): Promise<void> {
+    this.#beginFlush(state, "all");
+    return this.#io.settle();
   }
 }

@@ -3,8 +3,8 @@
  * But there is no label, because a job may have any part of a file, and may read it with another block size.
  *
  * A sector begins with: checksum (u32), pass (u32), its offset plus FIRST and LAST (f64), and run (f64).
+ * native/device/test_sectors.cc writes the blocks, and recognizes the intact ones. This file explains the others.
  */
-import { Random } from "../../../base/random.js";
 import { SECTOR_BYTES, viewOf } from "../crash/blocks.js";
 import type { FaultKind } from "../crash/rounds.js";
 import { fillWithPattern, type Pattern } from "./pattern.js";
@@ -23,6 +23,9 @@ export interface Content {
   readonly hasHeaders: boolean;
 }
 
+/** The result of a read: the version of an intact block, or the bytes of any other. */
+export type Reading = Version | Buffer | "unreadable" | "beyond the end";
+
 export interface Found {
   /** Some sector is certainly one of such a job. */
   isOurs: boolean;
@@ -40,32 +43,13 @@ const ZEROS = Buffer.alloc(SECTOR_BYTES);
 export const TORN = { kind: "torn", found: "only some of its sectors are there" } as const;
 
 /** Each step is reversible, so the change of any one word changes the sum. */
-function checksumOf(view: DataView, at: number, bytes = SECTOR_BYTES): number {
+function checksumOf(view: DataView, at: number): number {
   let sum = 0x706c6f67;
-  for (let i = 4; i < bytes; i += 4) {
+  for (let i = 4; i < SECTOR_BYTES; i += 4) {
     sum = Math.imul(sum ^ view.getInt32(at + i, true), 0x9e3779b1);
     sum ^= sum >>> 15;
   }
   return sum >>> 0;
-}
-
-export function compose(data: Buffer, offset: number, { run, pass }: Version, { pattern, hasHeaders }: Content): void {
-  if (pattern !== null) fillWithPattern(data, pattern, offset);
-  const view = viewOf(data);
-  for (let at = 0; hasHeaders && at < data.length; at += SECTOR_BYTES) {
-    view.setUint32(at + 4, pass, true);
-    view.setFloat64(
-      at + 8,
-      offset + at + (at === 0 ? FIRST : 0) + (at + SECTOR_BYTES === data.length ? LAST : 0),
-      true,
-    );
-    view.setFloat64(at + 16, run, true);
-    if (pattern === null) {
-      const filler = new Random(checksumOf(view, at, HEADER_BYTES));
-      for (let i = HEADER_BYTES; i < SECTOR_BYTES; i += 4) view.setUint32(at + i, filler.next32(), true);
-    }
-    view.setUint32(at, checksumOf(view, at), true);
-  }
 }
 
 export function examine(data: Buffer, { offset }: Pick<Block, "offset">, { pattern, hasHeaders }: Content): Found {
