@@ -12,7 +12,7 @@ import { compareTraces } from "./diff-fio/compare.mjs";
 import { compareVerdicts } from "./diff-fio/damage.mjs";
 import { remarkOn } from "./diff-fio/intended.mjs";
 import { drawJobFile, FOLDERS, OLD } from "./diff-fio/jobs.mjs";
-import { compareReports, REPORT } from "./diff-fio/reports.mjs";
+import { compareLogs, compareReports, REPORT } from "./diff-fio/reports.mjs";
 import { run, runTraced } from "./diff-fio/trace.mjs";
 import { npmScript, printer, wholeNumber } from "./options.mjs";
 import { root } from "./steps.mjs";
@@ -24,10 +24,18 @@ const options = npmScript("diff:fio", "Runs random jobs with fio and with plogdb
   .option("--seeds <n>", "how many job files", wholeNumber(), 20)
   .option("--seed <s>", "the first seed; random unless given", wholeNumber(0))
   .option("--jobs <n>", "job files at a time", wholeNumber(), 2)
+  .option("--verifying", "only job files that verify")
   .option("--program <main.js>", "another build of plogdb to trace", join(root, "dist/cli/main.js"))
   .parse()
   .opts();
-const { seeds, seed: first = Math.floor(Math.random() * 1e9), jobs, program, json } = options;
+const {
+  seeds,
+  seed: first = Math.floor(Math.random() * 1e9),
+  jobs,
+  program,
+  verifying: alwaysVerifies = false,
+  json,
+} = options;
 const print = printer(json);
 
 /** @type {(home: string, argv: string[], text: string) => import("./diff-fio/damage.mjs").Tool} */
@@ -49,10 +57,11 @@ function failsOnlyByOverlap(printed, sections) {
 
 /**
  * @param {import("./diff-fio/jobs.mjs").JobFile} file
+ * @param {number} seed
  * @param {number} number
  * @param {string} home
  */
-async function runBoth({ text, sections }, number, home) {
+async function runBoth({ text, sections }, seed, number, home) {
   const fio = () => toolIn(home, number === 1 ? ["fio"] : ["fio", `--randseed=${number}`], text);
   const plogdb = () =>
     toolIn(home, [process.execPath, resolve(program), "bench", "disk", "--destroy", `--seed=${number}`], text);
@@ -74,9 +83,13 @@ async function runBoth({ text, sections }, number, home) {
       silent: [{ sections, aspect: "exit", theirs: `${theirs.code}`, ours: `${ours.code}: ${ours.text}` }],
     };
   if (theirs.code !== 0) return { outcome: "fio fails", remarks: [], silent: [] };
-  const all = [...compareTraces(theirs.trace, ours.trace, sections), ...compareReports(theirs, ours, sections)];
+  const all = [
+    ...compareTraces(theirs.trace, ours.trace, sections),
+    ...compareReports(theirs, ours, sections),
+    ...compareLogs(theirs, ours, sections),
+  ];
   const verifying = sections.find((one) => one.options.verify ?? one.options.verify_pattern);
-  const verdicts = verifying === undefined || number > 1 ? [] : await compareVerdicts(fio(), plogdb(), verifying);
+  const verdicts = verifying === undefined || number > 1 ? [] : await compareVerdicts(fio(), plogdb(), verifying, seed);
   const remarks = [...new Set(all.flatMap((one) => remarkOn(one, ours.text) ?? []))];
   const silent = [...all.filter((one) => remarkOn(one, ours.text) === undefined), ...verdicts];
   return { outcome: verifying === undefined ? "compared" : "compared, also after damage", remarks, silent };
@@ -89,8 +102,8 @@ const summary = { outcomes: {}, intended: {}, silent: [] };
 
 /** @type {(seed: number, home: string) => Promise<void>} */
 async function trySeed(seed, home) {
-  const file = drawJobFile(seed);
-  const { outcome, remarks, silent: suspected } = await runBoth(file, 1, home);
+  const file = drawJobFile(seed, alwaysVerifies);
+  const { outcome, remarks, silent: suspected } = await runBoth(file, seed, 1, home);
   let silent = suspected;
   // Only the traces depend on chance. A failure or a wrong verdict counts at once.
   for (
@@ -98,7 +111,7 @@ async function trySeed(seed, home) {
     number <= RUNS && silent.length > 0 && !silent.some(({ aspect }) => /^(exit|verdict)/.test(aspect));
     number++
   ) {
-    const again = await runBoth(file, number, home);
+    const again = await runBoth(file, seed, number, home);
     const names = again.silent.map(nameOf);
     // A run that has compared nothing refutes nothing.
     if (again.outcome.startsWith("compared")) silent = silent.filter((one) => names.includes(nameOf(one)));
@@ -108,7 +121,9 @@ async function trySeed(seed, home) {
   for (const remark of remarks) summary.intended[remark] = (summary.intended[remark] ?? 0) + 1;
   if (silent.length === 0) return;
   summary.silent.push(seed);
-  print(`--- npm run diff:fio -- --seeds 1 --seed ${seed}\n${file.text.replaceAll(/\n(?!\[)/g, " ")}`);
+  print(
+    `--- npm run diff:fio -- --seeds 1 --seed ${seed}${alwaysVerifies ? " --verifying" : ""}\n${file.text.replaceAll(/\n(?!\[)/g, " ")}`,
+  );
   for (const one of silent) print(`  ${nameOf(one)}: fio ${one.theirs}, plogdb ${one.ours}`);
 }
 

@@ -1,7 +1,7 @@
 // Compares the JSON reports of one job file. Both must list the same results in the same order, and ours must count what its
 // trace shows. compare.mjs compares those amounts with fio's.
 // @ts-check
-import { readFileSync } from "node:fs";
+import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { transfersOf } from "./compare.mjs";
 
@@ -21,6 +21,24 @@ function resultsOf({ cwd }) {
   } catch {
     return []; // a difference like any other
   }
+}
+
+/** @type {(run: Run) => Map<string, number>} The columns of each log; 0 if it is empty. */
+function logsOf({ cwd }) {
+  const names = readdirSync(cwd).filter((name) => name.endsWith(".log") && name !== REPORT);
+  return new Map(
+    names.map((name) => [name, /^.+/.exec(readFileSync(join(cwd, name), "utf8"))?.[0].split(",").length ?? 0]),
+  );
+}
+
+/** @type {(theirs: Run, ours: Run, sections: import("./jobs.mjs").Section[]) => import("./compare.mjs").Difference[]} */
+export function compareLogs(theirs, ours, sections) {
+  const found = logsOf(ours);
+  return [...logsOf(theirs)].flatMap(([name, columns]) => {
+    const own = found.get(name);
+    const agrees = own !== undefined && (own === columns || own === 0 || columns === 0);
+    return agrees ? [] : [{ sections, aspect: `columns of ${name}`, theirs: `${columns}`, ours: `${own}` }];
+  });
 }
 
 /** @type {(theirs: Run, ours: Run, sections: import("./jobs.mjs").Section[]) => import("./compare.mjs").Difference[]} */
