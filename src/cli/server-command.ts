@@ -4,7 +4,6 @@
  */
 import { Socket } from "node:net";
 import { resolve } from "node:path";
-import { setFlagsFromString } from "node:v8";
 import { type Logger, stdTimeFunctions } from "pino";
 import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
 import { checkConfig, type RunningServer } from "../server/index.js";
@@ -15,6 +14,7 @@ import { startServer } from "../server/server.js";
 import { wordsOf } from "../config/settings.js";
 import { workerConfigs } from "../config/workers.js";
 import { checkDisks } from "../tools/replace/check-disks.js";
+import { tuneGarbageCollector } from "./garbage-collector.js";
 import { checkDirectories } from "./workers/directories.js";
 import { runMachine } from "./workers/machine.js";
 import { loadAddon } from "../storage/native/addon.js";
@@ -70,20 +70,6 @@ export async function runServer(options: ServerOptions): Promise<ExitCode> {
   if (config.workers === undefined) return runNode(config, options, log);
   checkConfig(config);
   return runMachine(config, { ...options, words: [`--config=${options.config}`, ...wordsOf(options.flags)] }, log);
-}
-
-/**
- * Few young objects of a node survive, so helper threads save its garbage collector no time. On a busy machine, the event
- * loop would wait until they get a core.
- *
- * The objects of a long pipeline are all alive at once. V8 would conclude that they live long, and make all later ones in the old
- * generation. There they keep what they refer to alive after their own death, which takes a third of the time of a read.
- */
-function tuneGarbageCollector(): void {
-  if ("bun" in process.versions) return; // it has no V8
-  const given = process.execArgv.join(" ").replaceAll("_", "-");
-  for (const flag of ["parallel-scavenge", "allocation-site-pretenuring"])
-    if (!given.includes(flag)) setFlagsFromString(`--no-${flag}`);
 }
 
 /** Node would wait for each look-up of a name, which cannot be cancelled. */
