@@ -2,6 +2,7 @@
 import { count, duration, latency } from "./format.js";
 
 /** @typedef {import("./live-table.js").Cell} Cell */
+/** @typedef {import("../base/budget.js").BudgetFigures["work"][number]} Work */
 
 const KINDS = [
   { kind: "repair", title: "Repair", help: "fetching the writes that this node lacks" },
@@ -50,14 +51,17 @@ export function backgroundRows({ nodes }) {
   return nodes.flatMap(({ id, report }) => {
     if (report?.background === undefined) return [];
     const { ownWaitUs, share, brakeMs, work } = report.background;
+    // The share shrinks while no work wants it. It would then look like that of an overloaded node.
+    const shown = work.some(isUnderWay) ? percent(share) : "not needed";
     /** @type {Cell} */
-    const budget = brakeMs > 0 ? { text: `${percent(share)}; writers pause`, tone: "warn" } : percent(share);
+    const budget = brakeMs > 0 ? { text: `${percent(share)}; writers pause`, tone: "warn" } : shown;
     const kinds = KINDS.map((column) =>
       column.kind === "moves" && report.movesPace
         ? movesCell(report.movesPace)
         : workCell(work.find(({ kind }) => kind === column.kind)),
     );
-    return { id, cells: [id, flowCell(report.flow), latency(ownWaitUs), budget, ...kinds] };
+    const cells = [id, flowCell(report.flow), latency(ownWaitUs), budget, ...kinds];
+    return { id, cells, isNotable: Boolean(report.movesPace) };
   });
 }
 
@@ -74,9 +78,14 @@ function flowCell(flow) {
   return flow.state === "normal" ? text : { text, tone: flow.state === "crowded" ? "warn" : "bad" };
 }
 
-/** @param {import("../base/budget.js").BudgetFigures["work"][number] | undefined} work @returns {Cell} */
+/** @param {Work} work */
+function isUnderWay({ debt, share }) {
+  return debt > 0 || share >= 0.005;
+}
+
+/** @param {Work | undefined} work @returns {Cell} */
 function workCell(work) {
-  if (work === undefined || (work.debt === 0 && work.share < 0.005)) return "–";
+  if (work === undefined || !isUnderWay(work)) return "–";
   const unit = (work.kind === "pages" ? "page" : "key") + (work.debt === 1 ? "" : "s");
   const text = percent(work.share) + (work.debt > 0 ? `; ${count(work.debt)} ${unit} left` : "");
   return work.urgency > 0 ? { text: `${text}, growing`, tone: "warn" } : text;

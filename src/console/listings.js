@@ -126,7 +126,7 @@ export const SLOW_GROUPS = {
         shortName(`${slowest.address} ${slowest.clientName}`),
       ],
     }));
-    return { note: "The last 30 to 60 minutes, the slowest first. The time of a write includes its flush.", rows };
+    return { note: "The last 30 to 60 minutes, the slowest first. The time of a write includes its fsync.", rows };
   },
 };
 

@@ -20,7 +20,13 @@ import { element } from "./dom.js";
  */
 
 /** @typedef {string | RichCell} Cell */
-/** @typedef {{ readonly id: string, readonly cells: readonly Cell[] }} Row */
+/**
+ * @typedef {object} Row
+ * @property {string} id
+ * @property {readonly Cell[]} cells
+ * @property {boolean} [isNotable] it unfolds its table (folded-table.js), even without a warning
+ */
+
 /** @typedef {{ readonly title: string, readonly number?: boolean, readonly help?: string }} Column */
 
 export class LiveTable {

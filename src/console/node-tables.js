@@ -11,6 +11,8 @@ import { bytes, count, duration, latency, plural, rate } from "./format.js";
 
 const SLOW_FLUSH_US = 100_000;
 const OLD_INTENT_MS = 5000;
+/** What a key takes in the store at least. */
+const LEAST_RECORD_BYTES = 170;
 
 /** By zone, then in the order of the cluster's list. @param {readonly NodeEntry[]} nodes */
 export function byZone(nodes) {
@@ -94,7 +96,7 @@ export const MEMORY_COLUMNS = [
   { title: "Key memory", help: "the used share of the memory for keys. At 100 %, writes that add data are refused" },
   {
     title: "Room for keys",
-    help: "an estimate of how many more keys fit, with names as long as the present ones",
+    help: "an estimate of how many more keys fit into memory, with names as long as the present ones",
     number: true,
   },
   { title: "Index", number: true },
@@ -105,7 +107,8 @@ export const MEMORY_COLUMNS = [
 
 /** @param {ClusterReport} cluster @returns {readonly Row[]} */
 export function memoryRows({ nodes }) {
-  return reported(nodes).map(([id, { memory, cache }]) => {
+  return reported(nodes).map(([id, report]) => {
+    const { memory, cache } = report;
     if (memory?.indexBytes === undefined || cache === undefined)
       return { id, cells: [id, "–", "–", "–", "–", "–", "–"] };
     const { usedBytes, limitBytes, indexBytes, keys } = memory;
@@ -114,11 +117,16 @@ export function memoryRows({ nodes }) {
     const share = Math.min(1, keys.neededBytes / keys.limitBytes);
     /** @type {Cell} */
     const use = { text: `${Math.floor(100 * share)} %`, bar: [{ share, tone: "live" }] };
-    const room = count(Number(keys.fit.toPrecision(2)));
-    /** @type {Cell} */
-    const fit = keys.level === "plenty" ? room : { text: room, tone: keys.level === "full" ? "bad" : "warn" };
-    return { id, cells: [id, use, fit, ...sizes] };
+    return { id, cells: [id, use, roomCell(keys, report), ...sizes] };
   });
+}
+
+/** @param {{ readonly fit: number, readonly level: string }} memory @param {NodeReport} report @returns {Cell} */
+function roomCell({ fit, level }, { keys, disk }) {
+  const text = count(Number(fit.toPrecision(2)));
+  if (level !== "plenty") return { text, tone: level === "full" ? "bad" : "warn" };
+  const keyBytes = Math.max(LEAST_RECORD_BYTES, keys === 0 ? 0 : disk.liveBytes / keys);
+  return fit * keyBytes > disk.totalBytes - disk.liveBytes ? "the disk fills first" : text;
 }
 
 /** @type {readonly Column[]} */
@@ -130,7 +138,7 @@ export const DISK_COLUMNS = [
   { title: "To reclaim", help: "old values, whose space merge frees", number: true },
   { title: "Size", number: true },
   { title: "Merge", number: true },
-  { title: "Flush", help: "the time of a durable write", number: true },
+  { title: "Fsync", help: "the time of a durable write", number: true },
   { title: "Full in", number: true },
 ];
 
@@ -189,6 +197,7 @@ export function repairRows({ nodes }) {
     const left = typeof repair?.secondsLeft === "number" ? `, ${duration(1000 * repair.secondsLeft)} left` : "";
     return {
       id,
+      isNotable: Boolean(repair),
       cells: [
         id,
         old > 0 ? { text: `${count(level1 + old)}, ${count(old)} over 1 s`, tone: "warn" } : count(level1),
@@ -199,7 +208,9 @@ export function repairRows({ nodes }) {
         foundBy(report),
         scrub.damagedRecords > 0
           ? { text: `${plural(scrub.damagedRecords, "damaged record", "damaged records")}`, tone: "warn" }
-          : `${plural(scrub.passes, "pass", "passes")}, no damage`,
+          : scrub.passes === 0
+            ? "no damage so far"
+            : `${plural(scrub.passes, "pass", "passes")}, no damage`,
       ],
     };
   });
@@ -209,7 +220,7 @@ export function repairRows({ nodes }) {
 function foundBy({ verification: { found, sinceMs } }) {
   if (found.diverged > 0) return { text: `${plural(found.diverged, "key", "keys")} diverged`, tone: "bad" };
   // These are repaired at once.
-  if (found.behind > 0) return `${plural(found.behind, "key", "keys")} behind`;
+  if (found.behind > 0) return `${plural(found.behind, "key", "keys")} to fetch`;
   if (found.undecided > 0) return `${count(found.undecided)} undecided`;
   return sinceMs < 0 ? "–" : "no difference";
 }

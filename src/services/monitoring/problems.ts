@@ -339,7 +339,9 @@ export function problemsOfCluster(nodes: readonly JudgedNode[], nowMs: number): 
   const found = [...new Map(all.map((problem) => [problem.text, problem])).values()];
   if (missing.length > 0) {
     const text = `${listed(missing)} ${missing.length === 1 ? "is" : "are"} not reached.`;
-    const remedy = "Start what is missing, or replace it before more nodes fail. Its log says why it has ended.";
+    const remedy =
+      "Start what is missing, or replace it before more nodes fail. " +
+      "If its log names no cause, the process was killed, or its machine or network has failed.";
     found.unshift({ kind: "node-missing", severity: "warning", text, remedy });
   }
   const versions = [...new Set(reports.map(versionOf))].toSorted();

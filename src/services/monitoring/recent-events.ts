@@ -6,6 +6,8 @@ import type { NodeCondition, Problem, RecentEvent } from "./cluster-report.js";
 const MOST_EVENTS = 100;
 /** Keys that are fetched with shorter pauses count as one repair. */
 const REPAIR_PAUSE_MS = 60_000;
+/** Healthy nodes fetch a few keys too, such as the cluster map when they start one after the other. */
+const LEAST_REPAIRED_KEYS = 10;
 /** Several nodes see the same event within this time. */
 const SAME_EVENT_MS = 10_000;
 
@@ -32,7 +34,7 @@ export class RecentEvents {
   observe(now: Observation, atMs: number): void {
     const last = this.#last;
     const { node, version = "", catchUp } = now.status;
-    const add = (severity: Tone, text: string): void => void this.#add({ atMs, severity, text });
+    const add = (severity: Tone, text: string): void => this.#add({ atMs, severity, text });
     this.#last = now;
     if (last === null) add("note", `${node} has started, with plogdb ${version}.`);
     this.#observePeers(now, add);
@@ -81,13 +83,13 @@ export class RecentEvents {
     const at = earlier === null ? -1 : this.all.indexOf(earlier.event);
     if (at >= 0) this.all.splice(at, 1);
     const keys = (earlier?.keys ?? 0) + fetched;
-    const text = `${node} has fetched ${keys === 1 ? "1 key" : `${keys} keys`} that it lacked.`;
-    this.#repair = { event: this.#add({ atMs, severity: "note", text }), keys };
+    const text = `${node} has fetched ${keys} keys whose latest writes it had missed.`;
+    this.#repair = { event: { atMs, severity: "note", text }, keys };
+    if (keys >= LEAST_REPAIRED_KEYS) this.#add(this.#repair.event);
   }
 
-  #add(event: RecentEvent): RecentEvent {
+  #add(event: RecentEvent): void {
     if (this.all.push(event) > MOST_EVENTS) this.all.shift();
-    return event;
   }
 }
 

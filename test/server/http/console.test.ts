@@ -3,8 +3,11 @@
 // page in a real Chromium on real nodes over stores in memory.
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { addressOf, placeOf } from "../../../src/console/address.js";
+import { backgroundRows } from "../../../src/console/background-table.js";
+import { notableIds } from "../../../src/console/folded-table.js";
 import { bytes, duration, indented, latency, shortName } from "../../../src/console/format.js";
 import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
+import { memoryRows } from "../../../src/console/node-tables.js";
 import { summaryOf } from "../../../src/console/summary.js";
 import { PLOGDB_VERSION } from "../../../src/services/common/version.js";
 import { problemsOfCluster } from "../../../src/services/monitoring/problems.js";
@@ -54,6 +57,30 @@ describe("load between two reports", () => {
   it("is unknown after a restart, and for two reports of one moment", () => {
     expect(loadBetween(report(1000, 1000, 10), report(3000, 500, 5)).all).toBeNull();
     expect(loadBetween(report(1000, 1000, 10), report(1000, 1000, 10)).all).toBeNull();
+  });
+});
+
+describe("the tables about nodes", () => {
+  const clusterOf = (report: object) => ({ nodes: [{ id: "n1", zone: "a", report }] }) as unknown as ClusterReport;
+
+  it.each([
+    ["plenty", 2 ** 26, "the disk fills first", []],
+    ["plenty", 2 ** 40, "44,000,000", []],
+    ["low", 2 ** 26, { text: "44,000,000", tone: "warn" }, ["n1"]],
+  ])("name the room for keys at the level %s, beside a store of %i bytes", (level, totalBytes, room, notable) => {
+    const keys = { level, fit: 44e6, neededBytes: 1, limitBytes: 2 };
+    const memory = { usedBytes: 1, limitBytes: 2, indexBytes: 1, keys };
+    const rows = memoryRows(clusterOf({ keys: 0, memory, cache: { bytes: 0 }, disk: { totalBytes, liveBytes: 0 } }));
+    expect([rows[0]?.cells[2], notableIds(rows)]).toEqual([room, notable]);
+  });
+
+  it.each([
+    [0, "not needed"],
+    [500, "5 %"],
+  ])("show the budget while %i keys wait as: %s", (debt, budget) => {
+    const work = [{ kind: "expiry", share: 0, debt, urgency: 0 }];
+    const [row] = backgroundRows(clusterOf({ background: { ownWaitUs: 0, share: 0.05, brakeMs: 0, work } }));
+    expect(row?.cells[3]).toBe(budget);
   });
 });
 
@@ -134,14 +161,20 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
       await client.receiveMany(50);
       return /Writes [1-9]/.test(await page.text("#charts"));
     });
-    expect(await page.text("#background")).toMatch(/n2\tnormal.*\t.+s\t\d+ %/);
+    expect(await page.text("#events")).not.toContain("has fetched");
+    expect(await page.text("#memory")).toMatch(/^Memory\s+nothing unusual$/);
+    await page.value("for (const one of document.querySelectorAll('.folded')) one.open = true");
+    expect(await page.text("#background")).toMatch(/n2\tnormal.*\t.+s\t(not needed|\d+ %)/);
     expect(await page.text("#charts")).toMatch(/Refused 0/);
     expect(await page.text("#transactions")).toMatch(/n2\s+\d/);
     await cluster.stop(2);
     await page.shows("n3 is not reached.", "#problems");
     await page.shows("2 of 3 nodes answer, 2 vote; all keys can be read and written.", "#summary");
     await page.shows("n3 no longer answers.\tn1, n2", "#events");
-    await cluster.fill(0, [["missed", "by n3"]]);
+    await cluster.fill(
+      0,
+      Array.from({ length: 20 }, (_, at) => [`missed ${at}`, "by n3"] as const),
+    );
     await cluster.open(2);
     for (const text of ["n3 has returned.", "n3 has started", "n3 has fetched"]) await page.shows(text, "#events");
     await click(page, "#nodes button", "Drain");
