@@ -5,6 +5,7 @@ import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js"
 import { NO_BALLOT } from "../../../src/paxos/ballot.js";
 import type { Context } from "../../../src/paxos/context.js";
 import { GENESIS, makeEntry } from "../../../src/paxos/entry.js";
+import { Space } from "../../../src/paxos/space/space.js";
 import { Loader } from "../../../src/replica/loop/loader.js";
 import { resultAt } from "../../../src/storage/loaded-key.js";
 import type { Store } from "../../../src/storage/store.js";
@@ -31,7 +32,7 @@ it.each([
     },
     read: () => (slots = left),
   };
-  const context = { replicas: 3, loss: 0, lossAll: 0, lossOpen: true, restedLsn: 0 } as Context;
+  const context = { replicas: 3, loss: 0, lossAll: 0, lossOpen: true, restedLsn: 0, space: new Space() } as Context;
   const [onInstance, onDamaged] = [vi.fn(), vi.fn()];
   const loader = new Loader({ context, store: store as Store, absentAs: () => GENESIS, onInstance, onDamaged });
   loader.load([userKey("k")], (key, records) => loader.open(key, records, [{ type: "tick" }]));
