@@ -56,7 +56,7 @@ function pathWithoutCompiler() {
 /** The command that adds a package. @param {string} way @param {string} archive */
 function installCommand(way, archive) {
   const quiet = ["--no-audit", "--no-fund"];
-  if (way === "git") return ["npm", "install", ...quiet, `git+file://${ROOT}`];
+  if (way === "git") return ["npm", "install", ...quiet, "--allow-git=root", `git+file://${ROOT}`];
   const [manager = ""] = way.split("@");
   const start = way === "npm" ? ["npm"] : ["npx", "--yes", way];
   if (manager === "npm") return [...start, "install", "--ignore-scripts", ...quiet, archive];
