@@ -14,7 +14,7 @@ import { startServer } from "../server/server.js";
 import { wordsOf } from "../config/settings.js";
 import { workerConfigs } from "../config/workers.js";
 import { checkDisks } from "../tools/replace/check-disks.js";
-import { tuneGarbageCollector } from "./garbage-collector.js";
+import { tuneGarbageCollector } from "../server/warm-up/garbage-collector.js";
 import { checkDirectories } from "./workers/directories.js";
 import { runMachine } from "./workers/machine.js";
 import { loadAddon } from "../storage/native/addon.js";

@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { expect, it } from "vitest";
 
-const TUNING = new URL("../../dist/cli/garbage-collector.js", import.meta.url);
+const TUNING = new URL("../../dist/server/warm-up/garbage-collector.js", import.meta.url);
 const PROGRAM = `
   import { getHeapStatistics } from "node:v8";
   import { tuneGarbageCollector } from "${TUNING.href}";
