@@ -3,10 +3,13 @@
 const BITS = 6;
 const PER_POWER = 2 ** BITS;
 export const BINS = 29 * PER_POWER;
+/** The last bin also has all that is longer. */
+const MOST_NS = 2 ** 34 - 1;
 
-export function binOf(ns: number): number {
-  const lostBits = Math.max(0, Math.floor(Math.log2(Math.max(1, ns))) - BITS);
-  return Math.min(BINS - 1, lostBits * PER_POWER + Math.floor(Math.max(0, ns) / 2 ** lostBits));
+export function binOf(latencyNs: number): number {
+  const ns = Math.min(MOST_NS, Math.max(0, latencyNs));
+  const lostBits = Math.max(0, 31 - Math.clz32(ns / PER_POWER));
+  return lostBits * PER_POWER + Math.floor(ns / (1 << lostBits));
 }
 
 /** The latency in the middle of a bin. */
