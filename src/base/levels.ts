@@ -7,9 +7,9 @@
  * The newest protocol version that this program supports. Each message or stored format that older programs do not know
  * needs a higher one. Two peers use the lower one of their versions (P34).
  */
-export const PROTOCOL_VERSION = 16;
+export const PROTOCOL_VERSION = 17;
 /** The newest version that has changed a stored format. No group's level is higher, which keeps the way back open. */
-export const NEWEST_LEVEL = 16;
+export const NEWEST_LEVEL = 17;
 /** A group rises to this level by itself. Higher ones need all nodes of the cluster (P35). */
 export const NEWEST_GROUP_LEVEL = 9;
 /** Peers that support only lower versions are refused. */
@@ -59,6 +59,8 @@ export const STREAM_VERSION = 16;
 export const RESERVE_VERSION = 16;
 /** The horizons of databases, without which an older node would bring flushed keys back (E1). */
 export const FLUSH_LEVEL = 16;
+/** The records of joint commits, whose keys an older node would not hold after a restart (J1). */
+export const JOINT_LEVEL = 17;
 
 /** Each version of plogdb, oldest first, with the newest protocol version that it supports. */
 export const RELEASES = [
@@ -70,7 +72,7 @@ export const RELEASES = [
   { version: "0.6.0", protocol: 14 },
   { version: "0.7.0", protocol: 15 },
   { version: "0.8.0", protocol: 16 },
-  { version: "0.9.0", protocol: 16 },
+  { version: "0.9.0", protocol: 17 },
 ] as const;
 
 /** The programs that support a protocol version or level, for messages: "plogdb 0.3.0 or later". */

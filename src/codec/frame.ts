@@ -1,19 +1,21 @@
 /**
  * Frames between nodes: [u8 kind][u53 watermark], then the body. Kind 1 holds [u32 count] and that many messages about
- * any keys, kind 2 one control message, kind 3 one message of anti-entropy, kind 4 one message of a collection. Every
- * frame carries the watermark of the sender's disk (P29). The transport adds length and checksum.
+ * any keys, kind 2 one control message, kind 3 one message of anti-entropy, kind 4 one message of a collection, kind 5
+ * messages of joint commits up to its end. Every frame carries the watermark of the sender's disk (P29). The transport adds length and checksum.
  */
 import { ByteReader, ByteWriter, type Pieces } from "../base/cursor.js";
 import type { Message } from "../paxos/message.js";
 import { type ControlMessage, decodeControl, encodeControl, type RelayMessage } from "./control.js";
 import { decodeAntiEntropy, encodeAntiEntropy, type AntiEntropyMessage } from "./anti-entropy.js";
 import { type CollectionMessage, decodeCollection, encodeCollection } from "./collection.js";
+import { decodeJoint, encodeJoint, type JointMessage } from "./joint.js";
 import { decodeMessage, encodeMessage, LEAST_MESSAGE_BYTES } from "./message.js";
 
 const KIND_MESSAGES = 1;
 const KIND_CONTROL = 2;
 const KIND_ANTI_ENTROPY = 3;
 const KIND_COLLECTION = 4;
+const KIND_JOINT = 5;
 const COUNT_AT = 9;
 
 /**
@@ -89,6 +91,20 @@ export class FrameWriter {
     return this.#out.view();
   }
 
+  /** Starts a frame of messages about joint commits. */
+  beginJoint(watermark: number): void {
+    this.#open(KIND_JOINT, watermark);
+  }
+
+  addJoint(message: JointMessage): void {
+    encodeJoint(this.#out, message);
+  }
+
+  /** Like `finish`. */
+  finishJoint(): Pieces {
+    return this.#out.pieces();
+  }
+
   #open(kind: number, watermark: number): void {
     if (this.#out.length > KEPT_BYTES) this.#out = new ByteWriter(4096);
     this.#out.reset();
@@ -108,6 +124,7 @@ export interface FrameVisitor {
   onControl(message: ControlMessage): void;
   onAntiEntropy(message: AntiEntropyMessage): void;
   onCollection(message: CollectionMessage): void;
+  onJoint(message: JointMessage): void;
   /** The rest of the frame is malformed and is dropped. The messages before it were valid. */
   onBad(reason: string): void;
 }
@@ -121,7 +138,7 @@ export function readFrame(payload: Uint8Array, replicas: number, visitor: FrameV
     visitor.onBad("the frame is too short");
     return;
   }
-  if (kind < KIND_MESSAGES || kind > KIND_COLLECTION) {
+  if (kind < KIND_MESSAGES || kind > KIND_JOINT) {
     visitor.onBad(`unknown kind of frame ${kind}`);
     return;
   }
@@ -129,7 +146,19 @@ export function readFrame(payload: Uint8Array, replicas: number, visitor: FrameV
   if (kind === KIND_MESSAGES) readMessages(reader, replicas, visitor);
   else if (kind === KIND_CONTROL) readControl(reader, visitor);
   else if (kind === KIND_ANTI_ENTROPY) readAntiEntropy(reader, visitor);
-  else readCollection(reader, visitor);
+  else if (kind === KIND_COLLECTION) readCollection(reader, visitor);
+  else readJoint(reader, replicas, visitor);
+}
+
+function readJoint(reader: ByteReader, replicas: number, visitor: FrameVisitor): void {
+  while (reader.remaining > 0) {
+    const message = decodeJoint(reader, replicas);
+    if (message === null) {
+      visitor.onBad("malformed message of a joint commit");
+      return;
+    }
+    visitor.onJoint(message);
+  }
 }
 
 function readMessages(reader: ByteReader, replicas: number, visitor: FrameVisitor): void {

@@ -14,7 +14,7 @@ import type { FlushGuard } from "./lists/flush-guard.js";
 import { Latch } from "./latch.js";
 import type { Loads, PageStore } from "./loads.js";
 import { changesOf, purposeOfRun, type RunResult } from "./run.js";
-import type { Branch, CommitOutcome, Commits, Terms } from "./transactions/commits.js";
+import { type Branch, type CommitOutcome, type Commits, DECLINED, type Terms } from "./transactions/commits.js";
 import { intentBytesOf, sumOf } from "./transactions/limits.js";
 import { FRESH_MS, PAGE_BYTES_BESIDE } from "./tuning.js";
 import type { PageRefusal } from "./pages/pages.js";
@@ -46,14 +46,25 @@ export interface FinalRun {
 export class AttemptCommit {
   readonly #parts: CommitParts;
   readonly #final: FinalRun;
+  readonly #branches: readonly Branch[];
 
   constructor(parts: CommitParts, final: FinalRun) {
     assert(final.run.spoilers.length === 0, "no call of a committed run has failed after a change (C6)");
     this.#parts = parts;
     this.#final = final;
+    this.#branches = branchesOf(final);
   }
 
   begin(): void {
+    const { run, guard } = this.#final;
+    const branches = this.#branches;
+    const isSeveral = branches.length + run.pages.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE;
+    if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches))
+      this.#commit([], { pages: run.pages });
+    else this.#beginWithIntents();
+  }
+
+  #beginWithIntents(): void {
     const { run, steps } = this.#final;
     if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE)) {
       this.#commit(run.pages);
@@ -61,7 +72,7 @@ export class AttemptCommit {
     }
     steps.begin(STALLED, run.pages.length, bytesOfPages(run));
     const onWritten = (refusal: PageRefusal | null): void => {
-      if (refusal !== null) this.#end([], { status: "not-applied", code: refusal.code, message: refusal.message });
+      if (refusal !== null) this.#end({ status: "not-applied", code: refusal.code, message: refusal.message });
       else {
         steps.onAnswer("majority");
         this.#commit([]);
@@ -71,18 +82,20 @@ export class AttemptCommit {
   }
 
   /** `unwritten`: the pages that are written beside the intents. The decision waits for them (C16). */
-  #commit(unwritten: RunResult["pages"]): void {
+  #commit(unwritten: RunResult["pages"], joint?: Terms["joint"]): void {
     const { commits, pages, clock, requestTicks } = this.#parts;
     const { run, jobs, steps, onBegin, guard } = this.#final;
-    const branches = branchesOf(this.#final);
+    const branches = this.#branches;
     const meter = jobs[0]?.call.meter;
-    const bytes = sumOf(branches, intentBytesOf) + (unwritten.length > 0 ? bytesOfPages(run) : 0);
+    const bytes =
+      sumOf(branches, intentBytesOf) + (unwritten.length > 0 || joint !== undefined ? bytesOfPages(run) : 0);
     const written = new Latch();
     let refusal: CommitOutcome | null = null;
     const onOutcome = (outcome: CommitOutcome): void => {
       meter?.end();
+      if (joint !== undefined) this.#endJointly(outcome);
       // Pages that are still on their way cannot be discarded.
-      written.whenOpen(() => this.#end(branches, refusal ?? outcome));
+      else written.whenOpen(() => this.#end(refusal ?? outcome));
     };
     const offers = this.offersOf(run);
     const whenOffered = (then: () => void): void =>
@@ -90,6 +103,7 @@ export class AttemptCommit {
     const terms: Terms = {
       flushes: guard !== undefined,
       receipt: offers,
+      joint,
       purpose: purposeOfRun(run),
       awaitsWrites: unwritten.length > 0,
       onAnswer: () => steps.onAnswer("majority"),
@@ -152,8 +166,20 @@ export class AttemptCommit {
     return !isOutdated;
   }
 
-  #end(branches: readonly Branch[], outcome: CommitOutcome): void {
+  /** Its pages were written with its keys, or not at all. */
+  #endJointly(outcome: CommitOutcome): void {
+    const { run, done } = this.#final;
+    if (outcome === DECLINED) this.#beginWithIntents();
+    else if (outcome.status !== "ok") done(outcome);
+    else {
+      for (const page of run.pages) this.#parts.pages.onWritten(page);
+      this.#end(outcome);
+    }
+  }
+
+  #end(outcome: CommitOutcome): void {
     const { pages } = this.#parts;
+    const branches = this.#branches;
     const { run, loads, done } = this.#final;
     if (outcome.status === "ok") {
       assert(outcome.states.length === branches.length, "a commit returns the state of each key");

@@ -34,6 +34,8 @@ export interface PageStore {
     maxBytes: number,
   ): void;
   write(pages: readonly NewPage[], done: (refusal: PageRefusal | null) => void, purpose?: Purpose): void;
+  /** A joint commit has written the page. */
+  onWritten(page: NewPage): void;
   /** The pages that a commit has replaced. */
   free(garbage: readonly Garbage[]): void;
   /** The pages of an attempt that certainly failed. */

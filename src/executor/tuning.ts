@@ -12,6 +12,8 @@ export interface CommitOptions {
   readonly batchKeys: number;
   /** Most keys that are read as one operation (P39). */
   readonly jointKeys: number;
+  /** False: the keys of one group get intents too, as they do in an upgrade. */
+  readonly jointCommits: boolean;
   /** From this number on, the keys that were only read are checked (T18). */
   readonly checkedKeys: number;
   /** Names beyond this size go into lists, and not into the record (T20). */
@@ -29,6 +31,7 @@ export const DEFAULT_COMMITS: CommitOptions = {
   batchCalls: 256,
   batchKeys: 1024,
   jointKeys: 4096,
+  jointCommits: true,
   checkedKeys: 3,
   recordBytes: 16 << 10,
   largeKeys: 2048,
@@ -76,7 +79,7 @@ export const KEYS_PER_WAIT = 4;
 
 /** Other nodes leave a transaction alone for so many retry timeouts, plus the time that its size needs at this pace (T6). */
 export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as const;
-/** Pages up to this size are written beside the intents. More would keep other writers waiting (C16). */
+/** Pages up to this size are written beside the intents, or in a joint commit. More would keep other writers waiting (C16). */
 export const PAGE_BYTES_BESIDE = 1 << 20;
 /** A read intent writes the value again. This much of it costs about as much as a further key. */
 export const BYTES_PER_KEY = 8192;

@@ -4,7 +4,7 @@
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
 import { ByteWriter } from "../base/cursor.js";
-import { FLUSH_LEVEL, GROWTH_LEVEL, STAGING_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
+import { FLUSH_LEVEL, GROWTH_LEVEL, JOINT_LEVEL, STAGING_LEVEL, TRANSACTIONS_LEVEL } from "../base/levels.js";
 import { encodeKeyCall, type LevelCall } from "../codec/key-call.js";
 import type { Relay } from "../mesh/relay.js";
 
@@ -117,11 +117,13 @@ export class ClusterLevels {
       parts.onReached(level);
       this.reach(level - 1);
     };
+    const joint = new ClusterLevel({ ...parts, level: JOINT_LEVEL, onReached });
     const flush = new ClusterLevel({ ...parts, level: FLUSH_LEVEL, onReached });
     this.staging = new ClusterLevel({ ...parts, level: STAGING_LEVEL, onReached });
     this.growth = new ClusterLevel({ ...parts, level: GROWTH_LEVEL, onReached });
     this.transactions = new ClusterLevel({ ...parts, level: TRANSACTIONS_LEVEL, onReached });
     this.#all = [
+      [JOINT_LEVEL, joint],
       [FLUSH_LEVEL, flush],
       [STAGING_LEVEL, this.staging],
       [GROWTH_LEVEL, this.growth],

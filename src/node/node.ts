@@ -10,7 +10,7 @@ import type { Store } from "../storage/store.js";
 import type { Clock } from "../base/clock.js";
 import type { ClusterTime } from "../replica/common/cluster-time.js";
 import type { GroupKeys } from "../replica/group-keys.js";
-import { countBySlot, countLiveKeys } from "../replica/key-counts.js";
+import { type CountChange, countBySlot, countLiveKeys } from "../replica/key-counts.js";
 import type { GroupNames } from "../replica/group-names.js";
 import type { Refusal } from "../replica/loop/requests.js";
 import { Once } from "../base/once.js";
@@ -244,12 +244,13 @@ export class Node implements KeyService {
 
   #newTransactions(): Transactions {
     const { layout, nodeId, clock } = this.#parts;
+    const localGroupOf = (key: Key): number => {
+      const group = layout.groupOf(key);
+      return this.#isRemote(group, key) || !isDataKey(key) ? -1 : group;
+    };
     const many = new ManyReads({
       clock,
-      localGroupOf: (key) => {
-        const group = layout.groupOf(key);
-        return this.#isRemote(group, key) || !isDataKey(key) ? -1 : group;
-      },
+      localGroupOf,
       readerOf: (group, how) =>
         this.#isClosing || !this.#level.isReached ? null : (this.#replicas.get(group)?.manyKeys(how) ?? null),
     });
@@ -270,6 +271,11 @@ export class Node implements KeyService {
         if (this.#isRemote(group, key))
           this.#remote.readUnordered(key, sink, 0, this.#level.growth.isReached ? how : "strong");
         else this.#readLocal(group, key, sink, 0, how);
+      },
+      jointCommitterOf: (branches) => {
+        const group = branches[0] === undefined ? -1 : localGroupOf(branches[0].key);
+        const committer = this.#replicas.get(group)?.jointCommitter() ?? null;
+        return committer !== null && branches.every(({ key }) => localGroupOf(key) === group) ? committer : null;
       },
       readMany: (keys, how, done) => many.read(keys, how, done),
       write: (key, operation, sink) => this.write(key, operation, sink, 0),
@@ -520,11 +526,15 @@ export class Node implements KeyService {
   }
 
   countKeys(): number {
-    return countLiveKeys(this.#parts.store);
+    return countLiveKeys(this.#parts.store, this.#countChanges());
   }
 
   countBySlot(database: number, onlyExpiring?: boolean): Uint32Array {
-    return countBySlot(this.#parts.store, database, onlyExpiring);
+    return countBySlot(this.#parts.store, this.#countChanges(), database, onlyExpiring);
+  }
+
+  #countChanges(): CountChange[] {
+    return this.#all().flatMap((replica) => replica.countChanges());
   }
 
   groupNames(group: number): GroupNames | null {

@@ -19,7 +19,14 @@ import type { Refusal } from "../replica/loop/requests.js";
 export interface TransactionParts
   extends Pick<
     TransactionHost,
-    "isClosing" | "requestTicks" | "hasGrowthLevel" | "hasStagingLevel" | "readMany" | "announce" | "options"
+    | "isClosing"
+    | "requestTicks"
+    | "hasGrowthLevel"
+    | "hasStagingLevel"
+    | "readMany"
+    | "announce"
+    | "options"
+    | "jointCommitterOf"
   > {
   readonly nodeId: string;
   /** Differs between starts. */
@@ -55,6 +62,7 @@ export function openTransactions(parts: TransactionParts): Transactions {
   const ignore = (): void => undefined;
   const host: TransactionHost = {
     ...{ clock, requestTicks, isClosing, hasGrowthLevel, hasStagingLevel, readMany, announce, options },
+    jointCommitterOf: (branches) => (refusalNow() === null ? parts.jointCommitterOf(branches) : null),
     isDistant: () => set.all.some(([, replica]) => replica.leastRoundTripUs > DISTANT_US),
     hasSlowDisk: () => set.all.some(([, replica]) => replica.flushUs > SLOW_FLUSH_US),
     isOfLateNode: (name) => {

@@ -200,6 +200,11 @@ function advance(instance: KeyInstance, entry: Entry, ballot: Ballot): void {
   if (instance.recoverPosition <= entry.position) instance.recoverPosition = 0;
 }
 
+/** Takes a chosen entry whose record the host has written (J5). The next step acts on it. */
+export function takeStored(instance: KeyInstance, entry: Entry): void {
+  if (entry.position > instance.plog.chosen.position) advance(instance, entry, NO_BALLOT);
+}
+
 /**
  * Takes the accepted entry as chosen. Its record stays as it is, and the engine keeps the entry below until a record
  * says "chosen" (D13 in disk-format.md). When the store is out of space, a tombstone is therefore recorded as chosen at

@@ -460,7 +460,7 @@ export const READ_NOT_ANSWERED: ReadOutcome = {
   message: "no majority of the key's replicas answered in time; repeat the read",
 };
 
-function endOverdueReads(context: Context, instance: KeyInstance, effects: Effects): void {
+export function endOverdueReads(context: Context, instance: KeyInstance, effects: Effects): void {
   let next = Number.MAX_SAFE_INTEGER;
   const waits = (reader: PendingRead): boolean => {
     if (context.tick < reader.deadlineTick) {

@@ -33,6 +33,7 @@ export function repairDamaged(host: DamageHost, key: Key, position: number): voi
   if (!isReplicated(key)) {
     const isKept =
       slotNotes.rewrite(key) ||
+      host.turns.joint.ledger.rewrite(key) ||
       ranges.databases.rewrite(key) ||
       ranges.rewrite(key, context.lossAll, host.turns.nextToken);
     host.onAlarm(`damaged record: a note of this node, ${where}; it is ${isKept ? "written again" : "deleted"}`);

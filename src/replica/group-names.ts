@@ -85,6 +85,11 @@ export interface NameSource {
   };
   /** Makes work in the background yield to the client of a range (B2). */
   readonly onRequest?: () => void;
+  /**
+   * Given while the records may lack commits that the replica has held. Calls `done` when they show all of those, or with
+   * false if that takes too long. Only then do its names and digests count (J2).
+   */
+  readonly whenStored?: ((done: (isStored: boolean) => void) => void) | undefined;
   /** Only the names of an open database count (E6). */
   readonly flushPhaseOf?: (database: number) => "frozen" | "clearing" | "open";
 }

@@ -19,6 +19,7 @@ import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type Repair
 import { type Background, newBackground } from "./common/allowance.js";
 import { HashRanges } from "./gate/ranges.js";
 import { SlotNotes } from "./gate/slot-notes.js";
+import { isDamaged, readLedger, type StoredLedger } from "./joint/ledger.js";
 import type { MoveParts } from "./moves/parts.js";
 import type { NodeEvents } from "./parts.js";
 import {
@@ -130,7 +131,7 @@ export function startReplica(
   const giveUp = (error: NodeError): void => {
     store.close(() => opened(error, null));
   };
-  findIdentity(store, relay, clock, (found, hasKeys) => {
+  const start = (found: FoundIdentity, hasKeys: boolean, ledger: StoredLedger): void => {
     const members = membersOf(options, found);
     const facts = members === null ? options : { ...options, nodes: members.nodes };
     let identity: Identity;
@@ -138,7 +139,7 @@ export function startReplica(
     try {
       if (members?.nodes.every(({ nodeId }) => nodeId !== options.nodeId)) throw new NodeError("foreign", REPLACED);
       identity = identityOf(facts, members, store.facts, found, hasKeys);
-      notes = loadNotes(options, identity, store, hasKeys);
+      notes = loadNotes(options, identity, store, hasKeys, ledger);
     } catch (problem) {
       if (!(problem instanceof NodeError)) throw problem;
       giveUp(problem);
@@ -148,6 +149,7 @@ export function startReplica(
     time.addPeers(identity.nodeIds);
     const parts = {
       ...notes,
+      ledger,
       collection: { ...DEFAULT_COLLECTION, ...options.collection },
       context: newContext(selfOf(facts), identity, random, clock.tick(), time.earliestMs(), store.facts),
       identity,
@@ -180,6 +182,11 @@ export function startReplica(
       if (problem === null) opened(null, { node, store, facts: store.facts });
       else node.close(() => opened(problem, null));
     });
+  };
+  findIdentity(store, relay, clock, (found, hasKeys) => {
+    // An empty store is not searched, and the only replica of a group has no such records (J9).
+    const replicas = hasKeys && options.nodes.length > 1 ? options.nodes.length : 0;
+    readLedger(store, replicas, (ledger) => start(found, hasKeys, ledger));
   });
 }
 
@@ -206,13 +213,15 @@ function findIdentity(
 }
 
 /**
- * Loads what the replica has stored about hash ranges and slots. An unreadable record counts as a loss of all state.
+ * Loads what the replica has stored about hash ranges and slots. An unreadable record counts as a loss of all state, and
+ * so does one of the ledger.
  */
 function loadNotes(
   { group, isAdded = false }: ReplicaOptions,
   identity: Identity,
   store: Store,
   hasKeys: boolean,
+  ledger: StoredLedger,
 ): { readonly ranges: HashRanges; readonly slotNotes: SlotNotes } {
   const slotNotes = new SlotNotes(store, group);
   const ranges = new HashRanges(store, slotNotes);
@@ -220,8 +229,8 @@ function loadNotes(
   // store is not searched.
   const hasSlots = slotNotes.load(identity.lossAll, isAdded && hasKeys);
   const hasRanges = ranges.load(identity.lossAll, identity.nodeIds.length);
-  if (hasSlots && hasRanges) return { ranges, slotNotes };
-  const reason = `the record of ${hasSlots ? "a hash range" : "moved slots"} is damaged`;
+  if (hasSlots && hasRanges && !isDamaged(ledger)) return { ranges, slotNotes };
+  const reason = `the record of ${!hasSlots ? "moved slots" : hasRanges ? "a joint commit" : "a hash range"} is damaged`;
   if (identity.nodeIds.length === 1) {
     throw new NodeError("damaged", `${reason}, and there is no other node to restore the data from`);
   }

@@ -15,6 +15,7 @@ import type { CollectionOptions, RepairTuning } from "./common/options.js";
 import type { Background } from "./common/allowance.js";
 import type { HashRanges } from "./gate/ranges.js";
 import type { SlotNotes } from "./gate/slot-notes.js";
+import type { StoredLedger } from "./joint/ledger.js";
 import type { Identity } from "./peers/identity.js";
 
 export interface NodeEvents {
@@ -56,6 +57,7 @@ export interface ReplicaParts extends Background {
   readonly repair: RepairTuning;
   readonly ranges: HashRanges;
   readonly slotNotes: SlotNotes;
+  readonly ledger: StoredLedger;
   readonly collection: CollectionOptions;
   /** Null in simulations. A real node has it with any number of groups. */
   readonly reachability: Reachability | null;

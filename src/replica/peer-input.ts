@@ -93,6 +93,9 @@ export class PeerInput implements TransportSink {
         if (message.type === "flushes") this.#host.reminders.onMessage(peer, message);
         else collection.onMessage(peer, message);
       },
+      onJoint: (message) => {
+        if (sessions.mayAct(peer) && this.#host.isServing()) turns.enqueueJoint(peer, message);
+      },
       onBad: (reason) => transport.disconnect(peer, `unreadable frame: ${reason}`),
     };
   }

@@ -10,6 +10,7 @@ import type { RelayMessage } from "../codec/control.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import type { Context } from "../paxos/context.js";
 import type { StoreSink, StoreStatus } from "../storage/store.js";
+import type { JointCommitter } from "../values/joint-request.js";
 import type { ChangeListener, ReplySink } from "../values/keys.js";
 import type { AnyOperation } from "../values/operation.js";
 import { followMap, REPLACED } from "./change-members.js";
@@ -26,7 +27,7 @@ import { FlushParticipant } from "./flush/participant.js";
 import { FlushReminders } from "./flush/reminders.js";
 import { GroupKeys } from "./group-keys.js";
 import { Inspections } from "./inspect.js";
-import { countBySlot, countLiveKeys } from "./key-counts.js";
+import { type CountChange, countBySlot, countChangesOf, countLiveKeys } from "./key-counts.js";
 import { GroupNames } from "./group-names.js";
 import { isReady } from "./peers/peers.js";
 import { majorityOf } from "../paxos/quorum.js";
@@ -256,8 +257,11 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   #newTurns(clients: ClientTable): TurnLoop {
-    const { context, store, clock, time, ranges, slotNotes } = this.#parts;
+    const { context, store, clock, time, ranges, slotNotes, ledger } = this.#parts;
     return new TurnLoop({
+      ledger,
+      keys: this,
+      isServing: () => this.isServing,
       fastPath: this.#parts.fastPath,
       requestTicks: this.#parts.requestTicks,
       sizes: this.#parts.budget.sizes,
@@ -344,6 +348,29 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
     confirm: (keys, positions, done) => this.#turns.confirmations.confirm(keys, positions, done),
   };
 
+  /** Commits several keys in one round (J1 to J9). Null while that is not possible. Use the result at once. */
+  jointCommitter(): JointCommitter | null {
+    return this.#refusal() === null && this.#turns.joint.isPossible ? this.#commitJointly : null;
+  }
+
+  readonly #commitJointly: JointCommitter = (request) => {
+    if (request.branches.some(({ key }) => isServedKey(key))) this.#parts.budget.onRequest();
+    this.#turns.commitJointly(request);
+  };
+
+  /** See NameSource. */
+  readonly #whenStored = (done: (isStored: boolean) => void): void => {
+    let isOpen = true;
+    const end = (isStored: boolean): void => {
+      if (isOpen) done(isStored);
+      isOpen = false;
+      timer.cancel();
+    };
+    const timer = this.#parts.clock.after(this.#parts.requestTicks / 2, () => end(false));
+    this.#turns.joint.holds.whenEnded(() => end(true));
+    this.#turns.schedule();
+  };
+
   inspect(key: Key, done: (views: readonly PLogView[]) => void): void {
     this.#inspections.ask(key, this.#turns, this.#isOver(), done);
   }
@@ -391,11 +418,15 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
   }
 
   countKeys(): number {
-    return countLiveKeys(this.#parts.store);
+    return countLiveKeys(this.#parts.store, this.countChanges());
   }
 
   countBySlot(database: number, onlyExpiring?: boolean): Uint32Array {
-    return countBySlot(this.#parts.store, database, onlyExpiring);
+    return countBySlot(this.#parts.store, this.countChanges(), database, onlyExpiring);
+  }
+
+  countChanges(): CountChange[] {
+    return countChangesOf(this.#parts.store, this.#turns.heldKeys.unsaved());
   }
 
   groupNames(group: number): GroupNames | null {
@@ -411,6 +442,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       isConfirmed: ready.length + 1 >= majorityOf(replicas),
       hasMutePeer: ready.some(({ version }) => version < RELAY_VERSION),
       onRequest: () => this.#parts.budget.onRequest(),
+      whenStored: this.#turns.joint.holds.isEmpty ? undefined : this.#whenStored,
       flushPhaseOf: (database) => this.flushes.phaseOf(database),
     });
   }

@@ -10,6 +10,7 @@ import type { ControlMessage } from "../../src/codec/control.js";
 import { FrameWriter, readFrame } from "../../src/codec/frame.js";
 import type { AntiEntropyMessage } from "../../src/codec/anti-entropy.js";
 import { type CollectionMessage, decodeRegister, encodeRegister, HASH_RANGES } from "../../src/codec/collection.js";
+import type { JointMessage } from "../../src/codec/joint.js";
 import { rawKey, userKey } from "../../src/base/key.js";
 import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
 import { type Entry, makeEntry } from "../../src/paxos/entry.js";
@@ -32,19 +33,21 @@ interface Received {
   controls: ControlMessage[];
   antiEntropy: AntiEntropyMessage[];
   collection: CollectionMessage[];
+  joint: JointMessage[];
   bad: string[];
 }
 
-const NOTHING = { messages: [], controls: [], antiEntropy: [], collection: [], bad: [] };
+const NOTHING = { messages: [], controls: [], antiEntropy: [], collection: [], joint: [], bad: [] };
 
 function receive(payload: Uint8Array): Received {
-  const received: Received = { watermark: -1, messages: [], controls: [], antiEntropy: [], collection: [], bad: [] };
+  const received: Received = { watermark: -1, ...structuredClone(NOTHING) };
   readFrame(payload, REPLICAS, {
     onWatermark: (watermark) => (received.watermark = watermark),
     onMessage: (message) => received.messages.push(message),
     onControl: (message) => received.controls.push(message),
     onAntiEntropy: (message) => received.antiEntropy.push(message),
     onCollection: (message) => received.collection.push(message),
+    onJoint: (message) => received.joint.push(message),
     onBad: (reason) => received.bad.push(reason),
   });
   return received;

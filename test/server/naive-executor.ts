@@ -47,6 +47,7 @@ export function naiveExecutor(
         ),
       )) satisfies TransactionHost["readMany"],
     isDistant: () => false,
+    jointCommitterOf: () => null,
     announce: () => undefined,
     options: { ...DEFAULT_COMMITS, limits: { keys: 16_384, bytes: 64 << 20 } },
   };
@@ -63,6 +64,7 @@ export function naiveExecutor(
       for (const { name, bytes } of all) storedPages.set(name, bytes);
       clock.defer(() => done(null));
     },
+    onWritten: ({ name, bytes }) => storedPages.set(name, bytes),
     free: drop,
     discard: drop,
   };

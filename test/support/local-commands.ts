@@ -149,6 +149,7 @@ export class LocalCommands {
         this.#write(pages);
         done(null);
       },
+      onWritten: (page) => this.#write([page]),
       free: (garbage) => this.#free(garbage),
       discard: (pages) => pages.forEach(({ name }) => this.#pages.delete(name)),
     };

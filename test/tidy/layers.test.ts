@@ -30,7 +30,7 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["common"],
     ["peers"],
     ["gate"],
-    ["fast"],
+    ["fast", "joint"],
     ["loop"],
     ["parts.ts"],
     ["repair", "group-names.ts"],

@@ -7,5 +7,6 @@ export const IGNORED: FrameVisitor = {
   onControl: () => undefined,
   onAntiEntropy: () => undefined,
   onCollection: () => undefined,
+  onJoint: () => undefined,
   onBad: () => undefined,
 };

@@ -135,9 +135,7 @@ export class PageStore {
       { kind: "set", value, expiryMs: NO_EXPIRY, condition: { kind: "none" }, returnOld: false, purpose },
       (outcome) => {
         if (outcome.status === "ok") {
-          this.counters.written++;
-          this.counters.writtenBytes += value.length;
-          this.cache.set(name, decodePage(value));
+          this.onWritten(page);
           done(null);
         } else if (outcome.status === "not-applied") done({ code: outcome.code, message: outcome.message });
         else if (this.#parts.clock.tick() < retryTick) this.#writeOne(page, purpose, 0, done);
@@ -145,6 +143,13 @@ export class PageStore {
         else done(lacksSpace(this.#parts.store) ? NO_SPACE : NOT_STORED);
       },
     );
+  }
+
+  /** The page is chosen. */
+  onWritten({ name, bytes }: NewPage): void {
+    this.counters.written++;
+    this.counters.writtenBytes += bytes.length;
+    this.cache.set(name, decodePage(bytes));
   }
 
   delete(name: Key, done: (isGone: boolean) => void): void {

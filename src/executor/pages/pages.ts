@@ -61,6 +61,10 @@ export class Pages implements PageFigures {
     this.#store.write(pages, done, purpose);
   }
 
+  onWritten(page: NewPage): void {
+    this.#store.onWritten(page);
+  }
+
   /** Frees the pages that a commit has certainly replaced (C19). */
   free(garbage: readonly Garbage[]): void {
     this.#freeing.add(garbage, "after-readers");

@@ -6,6 +6,7 @@ import type { Key } from "../../base/key.js";
 import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
 import type { Content, KeyState } from "../../values/content.js";
 import type { Purposed, RefuseCode } from "../../values/operation.js";
+import type { NewPage } from "../../values/structures/tree.js";
 import type { Receipt } from "../../values/transaction-fields.js";
 import type { CommitOptions } from "../tuning.js";
 
@@ -23,6 +24,8 @@ export interface Terms extends Purposed {
   readonly flushes?: boolean;
   /** Other nodes must be able to find the outcome without this one (H3). */
   readonly receipt?: ReceiptHolders | undefined;
+  /** The commit is a joint one, which also writes these pages. It can end as DECLINED. */
+  readonly joint?: { readonly pages: readonly NewPage[] } | undefined;
 }
 
 export interface ReceiptHolders {
@@ -74,6 +77,8 @@ export type CommitOutcome =
   | { readonly status: "unknown"; readonly message: string };
 
 export const WITHDRAWN: CommitOutcome = { status: "lost", keys: [] };
+/** A joint commit has met something unusual. The same branches can still be committed with intents. */
+export const DECLINED: CommitOutcome = { status: "lost", keys: [] };
 
 /** No callback runs during the call that brought it. The keys of one call differ from each other. */
 export interface Commits {
@@ -101,6 +106,8 @@ export interface Commits {
   announce(claimed: () => readonly Key[], ageMs: number): () => void;
   /** Aborts a transaction of another node unless it is decided, and reports its outcome (H4). */
   inquire(receipt: Receipt, done: (outcome: "committed" | "aborted" | "unknown") => void): void;
+  /** True if a joint commit of these keys will probably not be declined. */
+  mayBeJoint(branches: readonly Branch[]): boolean;
   /** One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). */
   commit(
     branches: readonly Branch[],

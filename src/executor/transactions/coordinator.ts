@@ -139,6 +139,13 @@ function intentOf(attempt: Attempt, branch: Branch): ChangeOperation & Purposed 
   };
 }
 
+/** Any past stamp of the witness is safe, and every key once had the stamp 0. */
+export function issueReceipt(host: TransactionHost, transaction: Transaction, { receipt }: Terms): void {
+  host.read(witnessOf(transaction), "past", (witness) => {
+    receipt?.onIssued({ transaction, witnessStamp: witness.status === "ok" ? witness.stamp : 0 });
+  });
+}
+
 export class Coordinator {
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
@@ -174,7 +181,7 @@ export class Coordinator {
         else this.#host.clock.defer(() => this.rollBack(attempt, WITHDRAWN));
       });
     };
-    if (terms.receipt !== undefined) this.#issueReceipt(attempt);
+    if (terms.receipt !== undefined) issueReceipt(this.#host, attempt.transaction, terms);
     if (attempt.checks === STAGING) unlessWithdrawn(() => this.#confirm(attempt, () => this.conclude(attempt)));
     else this.#confirm(attempt, () => unlessWithdrawn(() => this.decide(attempt)));
   }
@@ -269,13 +276,6 @@ export class Coordinator {
   stagedBranches({ branches, terms }: Request): readonly Branch[] {
     if (terms.receipt === undefined) return branches;
     return branches.map((branch) => (STAGING.isChecked(branch) ? { ...branch, role: undefined } : branch));
-  }
-
-  /** Any past stamp of the witness is safe, and every key once had the stamp 0. */
-  #issueReceipt({ transaction, terms }: Attempt): void {
-    this.#host.read(witnessOf(transaction), "past", (witness) => {
-      terms.receipt?.onIssued({ transaction, witnessStamp: witness.status === "ok" ? witness.stamp : 0 });
-    });
   }
 
   /** A small attempt tries the other keys after a loss too, so that the next one knows all keys that it has to claim. */

@@ -2,6 +2,7 @@
 import type { Clock } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { Entry } from "../../paxos/entry.js";
+import type { JointCommitter } from "../../values/joint-request.js";
 import type { AnyOperation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
 import type { CommitOptions } from "../tuning.js";
 import type { LoadKind } from "./commits.js";
@@ -47,6 +48,8 @@ export interface TransactionHost {
     done: (first: readonly (Entry | null)[], isStrong: boolean) => void,
   ): void;
   write(key: Key, operation: AnyOperation, done: (outcome: WriteOutcome) => void): void;
+  /** Null unless one replica of this node can commit all these keys in one round. Use the result at once. */
+  jointCommitterOf(branches: readonly { readonly key: Key }[]): JointCommitter | null;
 }
 
 /** True if the operation was applied, or if its condition did not hold. */

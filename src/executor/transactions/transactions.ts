@@ -12,6 +12,7 @@ import {
   type Branch,
   type CommitOutcome,
   type Commits,
+  DECLINED,
   type Loaded,
   type LoadKind,
   NO_TERMS,
@@ -23,6 +24,7 @@ import { CommitHolds, databasesOf } from "./holds.js";
 import { FinishedRecords } from "./finished-records.js";
 import { mapWindowed, pause, type TransactionHost } from "./host.js";
 import { type Change, choosePrimary, isChange } from "./limits.js";
+import { JointRequests } from "./joint.js";
 import { IntentReads } from "./reads.js";
 import { LargeAttempts } from "./large-attempts.js";
 import { Resolutions } from "./resolutions.js";
@@ -63,6 +65,7 @@ export class Transactions implements Commits {
   readonly #host: TransactionHost;
   readonly #claims: Claims;
   readonly #coordinator: Coordinator;
+  readonly #joint: JointRequests;
   readonly #sweep: Sweep;
   readonly #finished: FinishedRecords;
   #delayedUntilTick = 0;
@@ -78,6 +81,7 @@ export class Transactions implements Commits {
     this.reads = new IntentReads(host, resolver, this.figures);
     this.#claims = new Claims(host, resolver, this.figures, this.large);
     this.#coordinator = new Coordinator(host, resolver, this.reads, this.large, this.resolutions, finished);
+    this.#joint = new JointRequests(host, this.resolutions, finished);
     this.#sweep = new Sweep(host, resolver, this.figures, (done) =>
       this.large.wantsPause() ? done([]) : listPinned(done),
     );
@@ -188,6 +192,11 @@ export class Transactions implements Commits {
     mapWindowed<Key, number>(this.large.isAnyUnderWay ? [] : keys, (key, end) => this.#sweep.visit(key, end, 0), done);
   }
 
+  mayBeJoint(branches: readonly Branch[]): boolean {
+    const { jointCommits, largeKeys } = this.options;
+    return jointCommits && branches.length < largeKeys && this.#host.jointCommitterOf(branches) !== null;
+  }
+
   commit(
     branches: readonly Branch[],
     ageMs: number,
@@ -204,7 +213,7 @@ export class Transactions implements Commits {
     const isCounted = branches[0] === undefined || !isWarmUpKey(branches[0].key);
     const done: OnCommit = (outcome) => {
       this.holds.count(databases, -1);
-      if (isCounted) this.figures[FIGURE_OF[outcome.status]]++;
+      if (isCounted && outcome !== DECLINED) this.figures[FIGURE_OF[outcome.status]]++;
       onOutcome(outcome);
     };
     assert(branches.some(isChange), "a commit changes a key");
@@ -214,7 +223,11 @@ export class Transactions implements Commits {
     if (typeof primary === "string") clock.defer(() => done({ status: "too-large", message: primary }));
     else if (!this.isEnabled && (branches.length > 1 || (primary.next?.kind ?? "string") !== "string")) {
       clock.defer(() => done(OLDER_NODES));
-    } else if (branches.length > 1 || terms.receipt !== undefined || (terms.flushes === true && this.isEnabled))
+    } else if (
+      branches.length > 1 ||
+      (terms.receipt ?? terms.joint) !== undefined ||
+      (terms.flushes === true && this.isEnabled)
+    )
       this.#begin({ branches, primary, writer, deadlineTick, done, terms }, clock.tick());
     else {
       terms.whenReady(() => {
@@ -228,7 +241,8 @@ export class Transactions implements Commits {
     const host = this.#host;
     const isDelayed = host.clock.tick() < Math.min(this.#delayedUntilTick, arrivedTick + MAX_DELAY_MS);
     if (isDelayed && !host.isClosing()) pause(host, arrivedTick, () => this.#begin(request, arrivedTick));
-    else this.#coordinator.begin(request);
+    else if (request.terms.joint === undefined) this.#coordinator.begin(request);
+    else this.#joint.begin(request, request.terms.joint.pages);
   }
 
   #replace(change: Change, writer: Writer, { purpose }: Terms, done: OnCommit): void {

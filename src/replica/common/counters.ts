@@ -19,6 +19,10 @@ export class Counters {
   fastRounds = 0;
   submittedRounds = 0;
   prepares = 0;
+  /** Joint commits that this replica has coordinated, and those for whose verdict it has had to ask (J3, J4). */
+  jointCommits = 0;
+  jointAborts = 0;
+  jointRecoveries = 0;
   catchUps = 0;
   alarms = 0;
   /** Number of expirations of values that this replica has learned of (P25). */

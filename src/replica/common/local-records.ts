@@ -12,7 +12,7 @@ const NO_BYTES = new Uint8Array(0);
 const FORMAT = 1;
 const offsetOf = (at: number): number => 8 + 8 * at;
 
-/** Records of a few whole numbers. They are headers without a value: always in memory, and writable on a full disk. */
+/** Records of a few whole numbers. These lie in the header: always in memory, and without a value writable on a full disk. */
 export class LocalRecords<Field extends string> {
   readonly #store: Store;
   readonly #fields: readonly Field[];
@@ -48,7 +48,7 @@ export class LocalRecords<Field extends string> {
   }
 
   /** Adds the record to the current batch. */
-  put(key: Key, record: Readonly<Record<Field, number>>): void {
+  put(key: Key, record: Readonly<Record<Field, number>>, value: Uint8Array = NO_BYTES): void {
     const header = new Uint8Array(HEADER_BYTES);
     const view = new DataView(header.buffer);
     header[1] = FORMAT;
@@ -58,7 +58,12 @@ export class LocalRecords<Field extends string> {
     if (this.damaged.delete(key)) this.#store.drop(key);
     const position = (this.#positions.get(key) ?? 0) + 1;
     this.#positions.set(key, position);
-    this.#store.put(key, position, position, header, NO_BYTES);
+    this.#store.put(key, position, position, header, value);
+  }
+
+  /** Of a record that was loaded or put. */
+  positionOf(key: Key): number {
+    return this.#positions.get(key) ?? 0;
   }
 
   drop(key: Key): void {

@@ -27,13 +27,13 @@ import { restedPositionOf } from "../common/rested-records.js";
 
 export interface FastHost extends FastOutput {
   readonly context: Context;
-  readonly store: Store;
+  readonly store: Pick<Store, "load">;
   readonly counters: Counters;
   readonly slots: OpenSlots;
   readonly ranges: HashRanges;
   /** Backups watch the keys of transactions (C28). */
   readonly pinned: { report(key: Key, flight: Flight): void };
-  /** True if the key has an instance, or is being loaded for one. */
+  /** True if the key has an instance, is being loaded for one, or is held (J2). */
   isTaken(key: Key): boolean;
   /** Takes over the instance with the flight's timeout and its records that are not durable. */
   adopt(instance: KeyInstance, flight: Flight): void;

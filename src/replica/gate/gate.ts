@@ -1,7 +1,7 @@
 /**
- * The gate decides whether an input reaches its key instance, waits, or belongs to another group. Four things close it: a
- * collection holds or freezes a hash range (F3, F4), a flush does so with a database (E2, E3), slots move (M5), and a stream stores a key (P37). A request waits
- * until its deadline. A message that waits is like one that the network has delayed, and may be dropped: its sender
+ * The gate decides whether an input reaches its key instance, waits, or belongs to another group. Five things close it: a
+ * collection holds or freezes a hash range (F3, F4), a flush does so with a database (E2, E3), slots move (M5), a stream
+ * stores a key (P37), and a joint commit holds one (J2). A request waits until its deadline. A message that waits is like one that the network has delayed, and may be dropped: its sender
  * repeats it.
  */
 import type { Key } from "../../base/key.js";
@@ -23,8 +23,8 @@ interface Waiting extends WaitingInput {
   readonly sinceTick: number;
 }
 
-/** Inputs wait for a hash range, named by its number, for a flush, for a change of the slots, or for a copied record of their key. */
-type Reason = number | "slots" | "early" | "copied" | "flush";
+/** Inputs wait for a hash range, named by its number, for a flush, for a change of the slots, or for their key. */
+type Reason = number | "slots" | "early" | "key" | "flush";
 
 /** A message is dropped if this many inputs wait for the same reason. */
 export const MAX_WAITING = 1024;
@@ -39,7 +39,8 @@ interface GateParts {
   readonly slots: Pick<OpenSlots, "stateOf" | "isOpen">;
   readonly ranges: Pick<HashRanges, "pauseOf">;
   readonly context: Pick<Context, "tick">;
-  readonly copiedKeys: { has(key: Key): boolean };
+  /** True while a stream stores the key, or a joint commit holds it. */
+  readonly waitsForKey: (key: Key) => boolean;
   /** True if a flush holds or freezes the database of the key for this input. */
   readonly waitsForFlush: (key: Key, input: Input, range: number) => boolean;
   readonly sendElsewhere: (request: WaitingInput) => void;
@@ -56,8 +57,8 @@ export class Gate {
 
   /** True if the input must not reach a key instance now. `range` is unknown until the key's records are loaded. */
   stops(key: Key, input: Input, range: number | undefined): boolean {
-    if (this.#parts.copiedKeys.has(key)) {
-      if (mayWait(input)) this.#add("copied", key, input);
+    if (this.#parts.waitsForKey(key)) {
+      if (mayWait(input)) this.#add("key", key, input);
       return true;
     }
     const state = this.#parts.slots.stateOf(key);

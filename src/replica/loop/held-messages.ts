@@ -14,8 +14,10 @@ interface Batch {
   readonly instances: OpenInstance[];
   readonly sequences: number[];
   readonly flights: FlightRecord[];
-  /** A vote of a flight waits for the batch. */
+  /** A vote of a flight or for a joint commit waits for the batch. */
   hasVotes: boolean;
+  /** It has records of joint commits. */
+  hasJoint: boolean;
 }
 
 export class HeldMessages {
@@ -39,10 +41,10 @@ export class HeldMessages {
     return this.#nextToken;
   }
 
-  /** True if the batch that is being filled has records of key instances, and no message waits for it. */
+  /** True if the batch that is being filled has records of key instances or joint commits, and no message waits for it. */
   get isUnawaited(): boolean {
-    const { envelopes, hasVotes, instances, flights } = this.#gathering;
-    return envelopes.length === 0 && !hasVotes && instances.length + flights.length > 0;
+    const { envelopes, hasVotes, hasJoint, instances, flights } = this.#gathering;
+    return envelopes.length === 0 && !hasVotes && (hasJoint || instances.length + flights.length > 0);
   }
 
   /** Number of submitted batches that are not complete. */
@@ -60,6 +62,11 @@ export class HeldMessages {
     record.flight.lastToken = this.#nextToken;
     this.#gathering.flights.push(record);
     this.#gathering.hasVotes ||= record.proposer !== -1;
+  }
+
+  addJoint(isAwaited: boolean): void {
+    this.#gathering.hasJoint = true;
+    this.#gathering.hasVotes ||= isAwaited;
   }
 
   /** The instance has put records into the current batch, up to number `sequence`. */
@@ -106,5 +113,5 @@ export class HeldMessages {
 }
 
 function emptyBatch(): Batch {
-  return { envelopes: [], instances: [], sequences: [], flights: [], hasVotes: false };
+  return { envelopes: [], instances: [], sequences: [], flights: [], hasVotes: false, hasJoint: false };
 }

@@ -13,18 +13,19 @@ import { decodeEntry, type Entry } from "../../paxos/entry.js";
 import { isOutline } from "../../paxos/outline.js";
 import type { PLog } from "../../paxos/plog.js";
 import { newestRecord, resultAt } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
+import type { LoadedKey } from "../../storage/store.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import type { FastPath } from "../fast/fast-path.js";
 import type { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
 import { rangeOfBucket } from "../gate/survey.js";
+import type { HeldKeys } from "../joint/held-keys.js";
 import type { InstanceTable } from "./instance-table.js";
 import type { Loader } from "./loader.js";
 
 export interface KeyStatesParts {
   readonly context: Context;
-  readonly store: Store;
+  readonly held: HeldKeys;
   readonly ranges: HashRanges;
   readonly slots: OpenSlots;
   readonly instances: InstanceTable;
@@ -44,7 +45,7 @@ export class KeyStates {
 
   /** The chosen entry of each key, or null. For a strong read, this replica must have accepted nothing above it (P19). */
   entries(keys: readonly Key[], how: "past" | "strong", wallMs: number): (Entry | null)[] {
-    this.#parts.store.load(keys, this.#records, keys.length);
+    this.#parts.held.load(keys, this.#records, keys.length);
     return keys.map((key, at) => {
       const records = resultAt(this.#records, at);
       if (!this.takesPart(key, records)) return null;
@@ -60,7 +61,7 @@ export class KeyStates {
   /** The indexes of the keys for which this replica cannot say that it has accepted nothing above the position. */
   doubts(keys: readonly Key[], positions: readonly number[]): number[] {
     const doubted: number[] = [];
-    this.#parts.store.load(keys, this.#records, 0);
+    this.#parts.held.load(keys, this.#records, 0);
     keys.forEach((key, at) => {
       if (this.highestPosition(key, resultAt(this.#records, at)) > (positions[at] ?? -1)) doubted.push(at);
     });
@@ -80,11 +81,14 @@ export class KeyStates {
     return stateOf(key, records, this.#parts.context, this.absentAs(key, records))?.votes === true;
   }
 
-  /** False while this replica has no vote, the key's slot is closed (M5), or its hash range or database is frozen (F4, E3). */
+  /**
+   * False while this replica has no vote, the key's slot is closed (M5), its hash range or database is frozen (F4, E3), or a
+   * joint commit may change it (J2).
+   */
   takesPart(key: Key, { bucket, corrupt }: LoadedKey): boolean {
-    const { context, slots, ranges, loader } = this.#parts;
+    const { context, slots, ranges, loader, held } = this.#parts;
     if (!context.mayVote || !context.storeWorks || context.lossOpen || corrupt || loader.has(key)) return false;
-    if (ranges.databases.pauseOf(key) === "frozen") return false;
+    if (held.mayChange(key) || ranges.databases.pauseOf(key) === "frozen") return false;
     return slots.isOpen(key) && ranges.pauseOf(rangeOfBucket(bucket), key) !== "frozen";
   }
 

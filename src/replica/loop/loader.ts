@@ -38,7 +38,7 @@ interface Waiting {
 
 export interface LoaderHost {
   readonly context: Context;
-  readonly store: Store;
+  readonly store: Pick<Store, "load" | "read">;
   /** The entry that stands for the key if this replica does not hold it (F1). `range`: the key's hash range. */
   absentAs(key: Key, range: number): Entry;
   /** An instance was opened, for a key of this hash range. `inputs` have waited for it. */

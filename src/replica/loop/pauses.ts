@@ -4,14 +4,16 @@
  */
 import type { Key } from "../../base/key.js";
 import type { TimingWheel } from "../../base/timing-wheel.js";
+import type { Context } from "../../paxos/context.js";
 import { Effects } from "../../paxos/effects.js";
-import { refusal, UNKNOWN_TIME, WRITE_NOT_DECIDED } from "../../paxos/outcome.js";
+import { endOverdue, refusal, UNKNOWN_TIME, WRITE_NOT_DECIDED } from "../../paxos/outcome.js";
 import { cutRequests, waitingInputs } from "../../paxos/pause.js";
-import { READ_NOT_ANSWERED } from "../../paxos/reader.js";
+import { endOverdueReads, READ_NOT_ANSWERED } from "../../paxos/reader.js";
 import type { Input } from "../../paxos/step.js";
 import type { RefuseCode } from "../../values/operation.js";
 import type { Gate } from "../gate/gate.js";
-import type { OpenInstance, InstanceTable, KeyPart } from "./instance-table.js";
+import type { Holds } from "../joint/holds.js";
+import { type OpenInstance, type InstanceTable, isInPart, type KeyPart } from "./instance-table.js";
 import type { Loader } from "./loader.js";
 
 const refused = (code: RefuseCode, message: string) =>
@@ -27,6 +29,7 @@ interface PausesParts {
   readonly instances: InstanceTable;
   readonly loader: Loader;
   readonly copiedKeys: { readonly isWriting: boolean };
+  readonly holds: Pick<Holds, "some">;
   readonly wheel: TimingWheel<OpenInstance>;
   /** Gives the replies to the clients. */
   readonly reply: (effects: Effects) => void;
@@ -53,8 +56,13 @@ export class Pauses {
     const { loader, instances, turns } = this.#parts;
     const all = instances.in(part);
     if (all.some(({ instance }) => instance.durable < instance.writes)) turns.schedule();
-    if (this.#parts.copiedKeys.isWriting) return false;
+    if (this.#parts.copiedKeys.isWriting || this.hasHoldsIn(part)) return false;
     return !loader.hasWorkIn(part) && all.every(({ instance }) => waitingInputs(instance) !== null);
+  }
+
+  /** A commit that this replica holds may be chosen, although its keys show nothing of it (J2). */
+  hasHoldsIn(part: KeyPart): boolean {
+    return this.#parts.holds.some((key, range) => isInPart(part, key, range));
   }
 
   /**
@@ -81,7 +89,8 @@ export class Pauses {
     const { instances, loader, copiedKeys, turns } = this.#parts;
     const part = { databases: [database] };
     const all = instances.in(part);
-    if (copiedKeys.isWriting || all.some(({ lastToken }) => !turns.hasEnded(lastToken))) return null;
+    if (copiedKeys.isWriting || this.hasHoldsIn(part)) return null;
+    if (all.some(({ lastToken }) => !turns.hasEnded(lastToken))) return null;
     const effects = new Effects();
     const waiting = loader.cancel(part);
     const kept: Key[] = [];
@@ -145,6 +154,17 @@ export class Pauses {
       } else areAllGone = false;
     }
     return areAllGone;
+  }
+
+  /** The instance of a held key gets no step, so this answers its requests at their deadlines (J2). */
+  endOverdue(context: Context, isHeld: (key: Key) => boolean): Effects {
+    const effects = new Effects();
+    for (const { instance } of this.#parts.instances.peekAll()) {
+      if (!isHeld(instance.key)) continue;
+      if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
+      if (context.tick >= instance.nextReadDeadlineTick) endOverdueReads(context, instance, effects);
+    }
+    return effects;
   }
 
   /** Answers requests that were never proposed here. */

@@ -1,4 +1,4 @@
-/** The keys whose chosen or accepted entry has an intent or a transaction record, for backups (C28). */
+/** The keys whose chosen or accepted entry has an intent or a transaction record, and those that joint commits change, for backups (C28). */
 import type { Key } from "../../base/key.js";
 import { isPinned, PINNED_SECOND } from "../../codec/record.js";
 import type { PLog } from "../../paxos/plog.js";
@@ -13,16 +13,18 @@ type Entries = Pick<PLog, "chosen" | "acceptedEntry">;
 export class PinnedKeys {
   readonly #instances: InstanceTable;
   readonly #store: Store;
+  readonly #jointKeys: () => Iterable<Key>;
   readonly #listeners = new Set<(key: Key) => void>();
 
-  constructor(instances: InstanceTable, store: Store) {
+  constructor(instances: InstanceTable, store: Store, jointKeys: () => Iterable<Key>) {
     this.#instances = instances;
     this.#store = store;
+    this.#jointKeys = jointKeys;
   }
 
   /** Also those whose records are still on their way to the disk. */
   list(): Set<Key> {
-    const keys = new Set<Key>();
+    const keys = new Set(this.#jointKeys());
     for (const { instance } of this.#instances.values()) if (hasPin(instance.plog)) keys.add(instance.key);
     for (const cursor = this.#store.beginIteration(); !cursor.done; ) {
       this.#store.iterateDue(cursor, HEADERS_PER_STEP, PINNED_SECOND, (key, _position, header) => {
@@ -39,6 +41,11 @@ export class PinnedKeys {
   watch(listener: (key: Key) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** A joint commit that changes the key is held. It leaves no intent that a step would report. */
+  reportHeld(key: Key): void {
+    for (const listener of this.#listeners) listener(key);
   }
 
   /** Call it before and after each step. */

@@ -158,8 +158,19 @@ export class RecordWriter {
 
   /** Puts the chosen entry of a key without an instance into the batch. */
   writeChosen(key: Key, entry: Entry, rights: VotingRights): void {
-    encodeHeader(this.#chosenRecord(key, entry, NO_BALLOT, rights), this.#header, this.#writesExpiry(), key);
+    this.encodeChosen(key, entry, rights, this.#header);
     this.#put(key, entry.position, entry.position, this.#header, entry.bytes);
+  }
+
+  /** The header that `writeChosen` gives the record. */
+  encodeChosen(key: Key, entry: Entry, rights: VotingRights, header: Uint8Array): void {
+    encodeHeader(this.#chosenRecord(key, entry, NO_BALLOT, rights), header, this.#writesExpiry(), key);
+  }
+
+  /** See JointRecords. */
+  onOwnRecord(bytes: number, isAwaited: boolean): void {
+    this.#batchBytes += bytes;
+    this.#held.addJoint(isAwaited);
   }
 
   /** Deletes the records of a key, unless it has got one above `position` meanwhile (D41). */

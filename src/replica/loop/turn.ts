@@ -9,6 +9,7 @@ import type { ByteReader } from "../../base/cursor.js";
 import { isPageKey, isUserKey, type Key } from "../../base/key.js";
 import type { Sizes } from "../../base/sizes.js";
 import { TimingWheel } from "../../base/timing-wheel.js";
+import type { JointMessage } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { type Context, isAside } from "../../paxos/context.js";
 import { Effects, SAME_WAKE } from "../../paxos/effects.js";
@@ -16,10 +17,12 @@ import type { Entry } from "../../paxos/entry.js";
 import { hasExpired } from "../../paxos/expiry.js";
 import { forgetVotes } from "../../paxos/fence.js";
 import { isIdle, type KeyInstance } from "../../paxos/key-instance.js";
+import { onPersisted } from "../../paxos/learner.js";
 import type { Message, StateReplyMessage } from "../../paxos/message.js";
 import { type Input, step } from "../../paxos/step.js";
 import type { LoadedKey, Store, StoreStats } from "../../storage/store.js";
-import type { ChangeListener } from "../../values/keys.js";
+import type { JointRequest } from "../../values/joint-request.js";
+import type { ChangeListener, Keys } from "../../values/keys.js";
 import type { ClusterTime } from "../common/cluster-time.js";
 import type { Counters } from "../common/counters.js";
 import { FastPath } from "../fast/fast-path.js";
@@ -28,8 +31,13 @@ import { OpenSlots } from "../gate/open-slots.js";
 import type { HashRanges } from "../gate/ranges.js";
 import type { SlotNotes } from "../gate/slot-notes.js";
 import { rangeOfBucket } from "../gate/survey.js";
+import { HeldKeys } from "../joint/held-keys.js";
+import type { JointKeys } from "../joint/host.js";
+import { JointCommits } from "../joint/joint-commits.js";
+import type { StoredLedger } from "../joint/ledger.js";
 import { NOTICE_DELAY_TICKS } from "../peers/outbox.js";
 import type { PeerSessions } from "../peers/peer-sessions.js";
+import { isReady } from "../peers/peers.js";
 import { BatchDelay, type BatchDelayHost } from "./batch-delay.js";
 import { inCallOrder } from "./call-order.js";
 import { changeDetails } from "./change-details.js";
@@ -75,6 +83,10 @@ export interface TurnHost extends BatchDelayHost {
   readonly fastPath: boolean;
   readonly requestTicks: number;
   readonly sizes: Sizes;
+  readonly ledger: StoredLedger;
+  /** The replica as its clients see it. */
+  readonly keys: Keys;
+  isServing(): boolean;
   /** See the gate. */
   readonly waitsForFlush: (key: Key, input: Input, range: number) => boolean;
   /** See RecordWriter. */
@@ -117,6 +129,8 @@ export class TurnLoop {
   readonly #wheel: TimingWheel<OpenInstance>;
   /** If there is a fast path, all inputs from outside queue there first. */
   readonly #fast: FastPath | null;
+  readonly heldKeys: HeldKeys;
+  readonly joint: JointCommits;
   readonly states: KeyStates;
   readonly confirmations: Confirmations;
   readonly pauses: Pauses;
@@ -131,6 +145,8 @@ export class TurnLoop {
   #touched: OpenInstance[] = [];
   readonly #flushed: { readonly key: Key; readonly version: number; readonly root: Uint8Array | null }[] = [];
   #scheduled = false;
+  /** What is sent now leaves at the end of this turn. */
+  #isInTurn = false;
   #stopped = false;
   #timer: TimerHandle | null = null;
   #timerTick = 0;
@@ -157,9 +173,10 @@ export class TurnLoop {
       if (!this.gate.stops(open.instance.key, TICK, open.range)) this.#step(open, TICK);
     });
     this.#delay = new BatchDelay(host, this.#held);
+    const heldKeys = (this.heldKeys = new HeldKeys(host.store, this.#records.encodeChosen.bind(this.#records)));
     this.#loader = new Loader({
       context: host.context,
-      store: host.store,
+      store: { load: heldKeys.load.bind(heldKeys), read: host.store.read.bind(host.store) },
       absentAs: (key, range) => host.ranges.absentAs(key, range),
       onInstance: this.#onInstance.bind(this),
       onDamaged: (key, reason) => {
@@ -171,33 +188,76 @@ export class TurnLoop {
     const { ranges, context } = host;
     const copiedKeys = (this.#copiedKeys = new CopiedKeys({
       ...{ context, store: host.store, ranges, slots, gauge, records: this.#records, held: this.#held },
-      isInUse: (key) => this.hasInstance(key) || loader.has(key),
+      isInUse: (key) => this.hasInstance(key) || loader.has(key) || heldKeys.get(key) !== undefined,
       onChange: this.#reportChange.bind(this),
       onRestored: (keys) => (host.counters.restored += keys),
     }));
     this.gate = new Gate({
-      copiedKeys,
+      waitsForKey: (key) => copiedKeys.has(key) || heldKeys.stops(key),
       slots,
       ranges,
       context,
       waitsForFlush: host.waitsForFlush,
       sendElsewhere: (one) => this.pauses.refuse([one.input], "elsewhere"),
     });
-    this.pinned = new PinnedKeys(instances, host.store);
-    this.pauses = new Pauses({ instances, loader, copiedKeys, wheel, reply: this.#reply.bind(this), turns: this });
+    const { holds } = (this.joint = this.#newJointCommits());
+    this.pinned = new PinnedKeys(instances, host.store, () => holds.changedKeys());
+    this.pauses = new Pauses({
+      instances,
+      loader,
+      copiedKeys,
+      holds,
+      wheel,
+      reply: this.#reply.bind(this),
+      turns: this,
+    });
     const onUnreadable = this.pauses.reopenDamaged.bind(this.pauses);
     this.#outlines = new OutlineReads({ instances, loader, enqueue: this.enqueue.bind(this), onUnreadable });
     this.#fast = instances.flights = host.fastPath && context.replicas === 3 ? this.#newFastPath() : null;
-    this.states = new KeyStates({ context, store: host.store, ranges, slots, instances, loader, flights: this.#fast });
+    this.states = new KeyStates({ context, held: heldKeys, ranges, slots, instances, loader, flights: this.#fast });
     this.confirmations = new Confirmations({ ...host, states: this.states });
+    this.joint.restore();
+  }
+
+  #newJointCommits(): JointCommits {
+    const host = this.#host;
+    const { context, sessions } = host;
+    const keys: JointKeys = {
+      instanceOf: (key) => (this.#instances.size === 0 ? undefined : this.#instances.get(key)?.instance),
+      isTaken: (key) => {
+        const open = this.#instances.peek(key);
+        return open === undefined ? this.#loader.has(key) || this.#copiedKeys.has(key) : this.#outlines.has(open);
+      },
+      onHeld: (key) => this.pinned.reportHeld(key),
+      onChange: this.#reportChange.bind(this),
+      onReleased: (released) => {
+        for (const key of released) if (this.#instances.peek(key) !== undefined) this.enqueue(key, TICK);
+        this.resume("key");
+      },
+      offerNewer: (from, key, position) =>
+        this.enqueueMessage(from, { type: "fetch", key, position: position + 1, recover: false }),
+      sendChosen: (peer, key, entry) => this.#dispatch(peer, { type: "learn", key, entry }),
+    };
+    const parts = {
+      ...{ ...host, slots: this.slots, batches: this.#held, records: this.#records, keys, clients: host.keys },
+      send: (to: ReplicaId, message: JointMessage) => {
+        if (to === context.self) this.joint.receive(to, message);
+        else sessions.sendJoint(to, message, this.#watermark);
+        if (!this.#isInTurn) this.#schedule();
+      },
+      isReady: (peer: ReplicaId) => isReady(sessions.peer(peer)),
+      boundLoss: sessions.boundLoss.bind(sessions),
+      afterTurn: this.afterTurn.bind(this),
+    };
+    return new JointCommits(parts, this.heldKeys, host.ledger);
   }
 
   #newFastPath(): FastPath {
-    const { context, store, counters, ranges, sessions } = this.#host;
-    const { slots } = this;
+    const { context, counters, ranges, sessions } = this.#host;
+    const { slots, heldKeys } = this;
     return new FastPath({
       context,
-      store,
+      store: heldKeys,
       counters,
       ranges,
       slots,
@@ -212,7 +272,11 @@ export class TurnLoop {
         this.#records.writeFlight(record, header, isNew);
         this.#records.submitIfLarge();
       },
-      isTaken: (key) => this.#instances.peek(key) !== undefined || this.#loader.has(key) || this.#copiedKeys.has(key),
+      isTaken: (key) =>
+        this.#instances.peek(key) !== undefined ||
+        this.#loader.has(key) ||
+        this.#copiedKeys.has(key) ||
+        heldKeys.isHeld(key),
       adopt: (instance, { range, lastToken, largeToken, wakeTick }) => {
         const open = this.#instances.add(instance, range);
         if (lastToken === this.nextToken) this.#held.addInstance(open, instance.writes);
@@ -257,9 +321,13 @@ export class TurnLoop {
     return this.#instances.size;
   }
 
+  get rememberedCommits(): number {
+    return this.joint.ledger.size;
+  }
+
   /** True while something about a key is in flight. */
   get isActive(): boolean {
-    return this.#instances.size > 0 || this.#loader.waiting > 0;
+    return this.#instances.size > 0 || this.#loader.waiting > 0 || !this.joint.holds.isEmpty;
   }
 
   /** True while the key's state is in memory, whatever the disk holds. */
@@ -293,6 +361,13 @@ export class TurnLoop {
     const stopped = this.gate.takeOverdue().map(({ input }) => input);
     this.pauses.refuse(stopped, "overdue");
     if (this.#loader.waiting > 0) this.pauses.refuse(this.#loader.takeOverdue(this.#host.context.tick), "unread");
+    if (!this.joint.holds.isEmpty) this.#endOverdueOfHeld();
+  }
+
+  #endOverdueOfHeld(): void {
+    const effects = this.pauses.endOverdue(this.#host.context, (key) => this.heldKeys.isHeld(key));
+    for (const { to, message } of effects.send) this.send(to, message);
+    this.#reply(effects);
   }
 
   /** Merge frees space between turns, and the peers propose no value until they learn of it. Called periodically. */
@@ -315,6 +390,18 @@ export class TurnLoop {
     if (this.#stopped) return;
     if (this.#fast === null) this.#inputs.push({ key, input, only: null });
     else this.#fast.enqueue(key, input);
+    this.#schedule();
+  }
+
+  /** Queues a commit of several keys for the end of the next turn. The replica must be serving. */
+  commitJointly(request: JointRequest): void {
+    this.joint.request(request);
+    this.#schedule();
+  }
+
+  enqueueJoint(from: ReplicaId, message: JointMessage): void {
+    if (this.#stopped || this.#isOverloaded()) return;
+    this.joint.receive(from, message);
     this.#schedule();
   }
 
@@ -365,7 +452,7 @@ export class TurnLoop {
       return;
     }
     this.#atTurnEnd.push(run);
-    this.#schedule();
+    if (!this.#isInTurn) this.#schedule();
   }
 
   /** Schedules a turn that submits everything that was put into the store. */
@@ -385,6 +472,7 @@ export class TurnLoop {
     const fast = this.#fast;
     fast?.releaseAll((flight) => fast.steps.isDisturbed(flight));
     for (const open of this.#instances.peekAll()) this.enqueue(open.instance.key, TICK);
+    if (this.joint.onPeers()) this.#schedule();
   }
 
   /** All batches up to this token are complete. */
@@ -451,6 +539,7 @@ export class TurnLoop {
     this.#outlines.clear();
     this.#held.clear();
     this.gate.clear();
+    this.joint.clear();
     this.confirmations.clear();
     this.#fast?.dropQueued();
     this.#inputs = [];
@@ -472,7 +561,8 @@ export class TurnLoop {
       this.#host.onBatchFailed(status);
       return; // the messages that wait for it must never leave (P2)
     }
-    if (this.#copiedKeys.onDurable(token)) this.resume("copied");
+    if (this.#copiedKeys.onDurable(token)) this.resume("key");
+    this.joint.onDurable(token);
     for (const record of batch.flights) this.#fast?.onDurable(record);
     for (let i = 0; i < batch.instances.length; i++) {
       const open = batch.instances[i];
@@ -490,6 +580,7 @@ export class TurnLoop {
     if (this.#stopped) return;
     this.#stopped = true;
     this.#timer?.cancel();
+    this.joint.clear();
     this.confirmations.clear();
     this.#fast?.dropQueued();
     this.#inputs = [];
@@ -508,15 +599,19 @@ export class TurnLoop {
     this.#gauge.reportIfChanged();
     this.#watermark = this.#host.store.watermark();
     this.#wheel.advance(context.tick, (open) => this.#inputs.push({ key: open.instance.key, input: TICK, only: null }));
-    if (this.#queued() > 0) this.#host.onInput(context.tick);
+    if (this.#queued() > 0 || this.joint.hasInput) this.#host.onInput(context.tick);
+    this.#isInTurn = true;
+    this.joint.beginTurn();
     let rounds = 0;
     do {
       if (this.#fast !== null) this.#stepFast(this.#fast);
       if (this.#inputs.length > 0) this.#stepAll();
     } while (++rounds < MAX_ROUNDS && this.#queued() > 0);
     this.#window.endTurn(this.#fast?.flights);
+    if (!this.#stopped) this.joint.endTurn();
+    this.#isInTurn = false;
     this.#endTurn();
-    if (this.#queued() > 0) this.#schedule();
+    if (this.#queued() > 0 || this.joint.hasMessages) this.#schedule();
   };
 
   #stepFast(fast: FastPath): void {
@@ -539,7 +634,11 @@ export class TurnLoop {
     for (const { key, input, only } of inputs) {
       const open = this.#instances.get(key);
       if (only !== null && only !== open) continue;
-      if (this.gate.stops(key, input, open?.range)) continue;
+      if (this.gate.stops(key, input, open?.range)) {
+        // The instance of a held key acts on this at its next step (J2).
+        if (input.type === "persisted" && open !== undefined) onPersisted(open.instance, input.sequence, this.#effects);
+        continue;
+      }
       if (open !== undefined) {
         this.#step(open, input);
         continue;
@@ -702,6 +801,7 @@ export class TurnLoop {
     for (const run of atTurnEnd) run();
     if (noticesWait) this.#wakeAt(context.tick + NOTICE_DELAY_TICKS);
     this.#wakeAt(this.#wheel.nextTick());
+    this.#wakeAt(this.joint.wakeTick);
     this.#wakeAt(this.#fast?.wakeTick ?? 0);
   }
 

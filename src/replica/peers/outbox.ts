@@ -8,6 +8,7 @@ import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import { type ControlMessage, mostWaitingBefore, type RelayMessage } from "../../codec/control.js";
 import { FrameWriter } from "../../codec/frame.js";
+import type { JointMessage } from "../../codec/joint.js";
 import type { Transport } from "../../net/transport.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Message, Notice } from "../../paxos/message.js";
@@ -34,9 +35,11 @@ export class Outbox {
   readonly #peer: ReplicaId;
   readonly #counters: OutboxCounters;
   readonly #writer = new FrameWriter();
+  readonly #jointWriter = new FrameWriter();
   readonly #notices: Notice[] = [];
   #noticesSinceTick = 0;
   #open = false;
+  #hasJoint = false;
   #isFlowing = true;
 
   constructor(transport: Transport, peer: ReplicaId, counters: OutboxCounters) {
@@ -84,10 +87,27 @@ export class Outbox {
     return this.#writer;
   }
 
+  /** The messages about joint commits share a frame of their own. */
+  addJoint(message: JointMessage, watermark: number): void {
+    this.#counters.messagesSent++;
+    if (!this.#hasJoint) this.#jointWriter.beginJoint(watermark);
+    this.#hasJoint = true;
+    this.#jointWriter.addJoint(message);
+    if (this.#jointWriter.isFull) this.#sendJoint();
+  }
+
+  /** Messages about keys come first. Otherwise a hold would overtake what was sent before it, and keep that waiting. */
+  #sendJoint(): void {
+    if (this.#open) this.#send();
+    this.#hasJoint = false;
+    this.#count(this.#transport.send(this.#peer, this.#jointWriter.finishJoint()));
+  }
+
   /** Sends what is due at the end of a turn. */
   flush(watermark: number, tick: number): void {
     if (this.#notices.length > 0 && tick >= this.#noticesSinceTick + NOTICE_DELAY_TICKS) this.#opened(watermark);
-    if (this.#open) this.#send();
+    if (this.#hasJoint) this.#sendJoint();
+    else if (this.#open) this.#send();
   }
 
   control(message: ControlMessage, watermark: number): void {
@@ -121,7 +141,7 @@ export class Outbox {
   /** Drops everything that was not sent, because the connection ended. */
   reset(): void {
     empty(this.#notices);
-    this.#open = false;
+    this.#open = this.#hasJoint = false;
     this.#noteFlow(false);
   }
 

@@ -8,6 +8,7 @@ import type { Clock } from "../../base/clock.js";
 import type { ByteWriter } from "../../base/cursor.js";
 import {
   CLOCKS_VERSION,
+  JOINT_LEVEL,
   LOAD_VERSION,
   NEWEST_GROUP_LEVEL,
   NEWEST_LEVEL,
@@ -28,6 +29,7 @@ import type {
   PositionsQueryMessage,
   PositionsReplyMessage,
 } from "../../codec/control.js";
+import type { JointMessage } from "../../codec/joint.js";
 import type { KnownMap } from "../../map/known-map.js";
 import type { Reachability } from "../../mesh/reachability.js";
 import type { Relay } from "../../mesh/relay.js";
@@ -519,6 +521,14 @@ export class PeerSessions {
     if (!isReady(this.peer(replica))) return null;
     this.#noteWork(awaitsAnswer ? replica : null);
     return this.#outboxOf(replica).next(watermark);
+  }
+
+  /** Like `send`. */
+  sendJoint(replica: ReplicaId, message: JointMessage, watermark: number): void {
+    const peer = this.peer(replica);
+    if (!isReady(peer) || peer.version < JOINT_LEVEL) return;
+    this.#outboxOf(replica).addJoint(message, watermark);
+    this.#noteWork(message.type === "hold" || message.type === "inquiry" ? replica : null);
   }
 
   /** Sends at once. Returns false if the peer is not ready or its queue is full. */

@@ -41,6 +41,8 @@ export interface AntiEntropyHost {
   putCopies(items: readonly ChosenKey[]): Copied;
   /** False while a freeze is near. */
   takesCopies(): boolean;
+  /** A commit is held here for which the peer may have voted before this loss. No record of its keys shows that yet (J7). */
+  holdsCommitBefore(peer: ReplicaId, loss: number): boolean;
   /** Number of keys in flight. */
   instances(): number;
   /** Deletes the records of the key, unless it has got one above `through` meanwhile. */

@@ -1,6 +1,7 @@
 /** Decides whether and when the queries of other replicas are answered (P28, P31, P37). */
 import type {
   AntiEntropyMessage,
+  DigestsQuery,
   ListQuery,
   PageQuery,
   PartsQuery,
@@ -19,7 +20,7 @@ const ANSWER_TICKS = 2000;
 
 type Query = Extract<AntiEntropyMessage, { readonly type: `${string}-query` }>;
 /** The answer to such a query can be part of a poll (P31). */
-type Question = ListQuery | PageQuery | PartsQuery | PollQuery | StatesQuery | SumsQuery;
+type Question = DigestsQuery | ListQuery | PageQuery | PartsQuery | PollQuery | StatesQuery | SumsQuery;
 
 interface Deferred {
   readonly peer: ReplicaId;
@@ -32,7 +33,7 @@ export class Responder {
   readonly #host: AntiEntropyHost;
   readonly #isSettling: () => boolean;
   readonly #streams: StreamSource;
-  /** Questions about hash ranges that are frozen here. */
+  /** Questions about hash ranges that are frozen here, or about keys that are held. */
   #deferred: Deferred[] = [];
 
   constructor(host: AntiEntropyHost, isSettling: () => boolean) {
@@ -46,18 +47,16 @@ export class Responder {
   }
 
   onQuery(peer: ReplicaId, message: Query, boundLoss: number): void {
-    const { store, context } = this.#host;
+    const { context } = this.#host;
     switch (message.type) {
       case "digests-query":
-        // A query is answered only if it carries the peer's loss number that is bound here now (P31).
-        if (message.loss === boundLoss) this.#host.send(peer, answerDigests(store, context, message));
-        return;
       case "list-query":
       case "page-query":
       case "parts-query":
       case "poll-query":
       case "states-query":
       case "sums-query":
+        // A query is answered only if it carries the peer's loss number that is bound here now (P31).
         if (message.loss !== boundLoss) return;
         // A frozen hash range is not listed (F15). A freeze lasts only milliseconds, so the answer waits.
         if (this.mustWait(peer, message)) {
@@ -76,6 +75,7 @@ export class Responder {
 
   #answer(message: Exclude<Question, PageQuery>): AntiEntropyMessage {
     const { store, context, ranges, slots } = this.#host;
+    if (message.type === "digests-query") return answerDigests(store, context, message);
     const busy = this.#host.hasPressure();
     if (message.type !== "sums-query") return answerList(store, context, ranges, slots, message, busy);
     const { loss, query, buckets, bits } = message;
@@ -86,6 +86,8 @@ export class Responder {
   /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
   mustWait(peer: ReplicaId, query: Question): boolean {
     const { ranges, slots } = this.#host;
+    if (this.#host.holdsCommitBefore(peer, query.loss)) return true;
+    if (query.type === "digests-query") return false;
     const [first, end] = bucketsOf(query);
     return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
   }
@@ -110,7 +112,7 @@ export class Responder {
   }
 }
 
-function bucketsOf(query: Question): readonly [first: number, end: number] {
+function bucketsOf(query: Exclude<Question, DigestsQuery>): readonly [first: number, end: number] {
   if (query.type === "list-query") return [query.first, query.end];
   if ("keys" in query) return [0, DIGEST_BUCKETS];
   const [numbers, perBucket] = query.type === "sums-query" ? [query.buckets, 1] : [query.numbers, 2 ** query.bits];

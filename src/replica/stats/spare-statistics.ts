@@ -41,7 +41,7 @@ export function statisticsOfSpare({ nodeId, clusterId, store, time }: SpareParts
     time,
     identity,
     sessions: SESSIONS,
-    turns: { instances: 0, undecided: () => ({ level1: 0, level2: 0 }) },
+    turns: { instances: 0, rememberedCommits: 0, undecided: () => ({ level1: 0, level2: 0 }) },
     counters: new Counters(),
     antiEntropy: {
       progress: null,

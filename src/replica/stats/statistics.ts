@@ -28,7 +28,7 @@ export interface Sources {
   readonly time: Pick<ClusterTime, "deviationMs">;
   readonly identity: Identity;
   readonly sessions: Pick<PeerSessions, "waitingFor" | "unfenced"> & ViewedSessions;
-  readonly turns: { readonly instances: number; undecided(): Undecided };
+  readonly turns: { readonly instances: number; undecided(): Undecided; readonly rememberedCommits: number };
   readonly counters: Counters;
   readonly pages?: PageFigures | undefined;
   readonly antiEntropy: AntiEntropyStats;
@@ -339,6 +339,16 @@ const STATISTICS = {
     same,
   ),
   badBlocks: counter("Blocks that the disks could not read.", (r) => r.store.badBlocks ?? 0, same),
+  jointCommits: counter(
+    "Commits of several keys that this node has made in one round.",
+    (r) => r.counters.jointCommits,
+  ),
+  jointAborts: counter("Tries of such commits that were aborted.", (r) => r.counters.jointAborts),
+  jointRecoveries: counter(
+    "Joint commits for whose verdict this node has had to ask.",
+    (r) => r.counters.jointRecoveries,
+  ),
+  jointRemembered: gauge("Joint commits whose records this node still keeps.", (r) => r.turns.rememberedCommits),
 };
 
 type Rows = typeof STATISTICS;

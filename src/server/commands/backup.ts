@@ -37,9 +37,18 @@ const digests: Handler = (args, _client, { service }) => {
   const buckets = bucketsAt(args);
   if ("kind" in buckets) return buckets;
   const { group, first, end } = buckets;
-  const keys = service?.groupKeys(group) ?? null;
-  if (keys === null || service?.groupNames(group)?.mayHaveFlushedKeys === true) return NO_MEMBER;
-  return reply((out) => writeData(out, [keys.isComplete ? 1 : 0, keys.digests(first, end - first)]));
+  const write = (out: ReplyWriter, isStored: boolean): void => {
+    const keys = isStored ? (service?.groupKeys(group) ?? null) : null;
+    if (keys === null || service?.groupNames(group)?.mayHaveFlushedKeys === true) out.error(NO_MEMBER.text);
+    else writeData(out, [keys.isComplete ? 1 : 0, keys.digests(first, end - first)]);
+  };
+  const whenStored = service?.groupNames(group)?.source.whenStored;
+  if (whenStored === undefined) return reply((out) => write(out, true));
+  return {
+    kind: "ask",
+    begin: (answer) => whenStored((isStored) => answer(String(isStored))),
+    render: (out, answer) => write(out, answer === "true"),
+  };
 };
 
 const exportKeys: Handler = (args, _client, server) => {

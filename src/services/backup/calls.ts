@@ -21,7 +21,7 @@ import type { ReadOutcome } from "../../values/operation.js";
 import type { Key } from "../../base/key.js";
 import type { NodeFlushes, RegisterState } from "../../node/index.js";
 import { absentEntry } from "../../paxos/entry.js";
-import { CLEARING, type KeysHost } from "../keys/questions.js";
+import { CLEARING, type KeysHost, UNDECIDED_COMMIT } from "../keys/questions.js";
 import { readEach } from "./read-each.js";
 import { encodeMessage } from "../common/node-message.js";
 import { readSetting } from "../common/shared-setting.js";
@@ -150,6 +150,9 @@ export class BackupCalls {
 
   async #buckets({ group, first, end, page, format }: RequestOf<"buckets">): Promise<ShortAnswer> {
     const { service, admission, layout } = this.#host;
+    const whenStored = page === null ? service.groupNames(group)?.source.whenStored : undefined;
+    if (whenStored !== undefined && !(await new Promise(whenStored)))
+      return { problem: `BUSY ${UNDECIDED_COMMIT.message}` };
     const held = service.groupKeys(group);
     if (held === null) return NO_MEMBER;
     if (page === null && service.groupNames(group)?.mayHaveFlushedKeys === true)

@@ -4,7 +4,15 @@ import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { majorityOf } from "../../paxos/quorum.js";
 import { decodeMessage, encodeMessage } from "../common/node-message.js";
 import { earlierOrder, type Estimate, readEarlierAnswer } from "./earlier-releases.js";
-import { type Answer, answerAsMember, answerDurably, answerShape, type KeysHost, type Question } from "./questions.js";
+import {
+  type Answer,
+  answerAsMember,
+  answerDurably,
+  mustWait,
+  answerShape,
+  type KeysHost,
+  type Question,
+} from "./questions.js";
 
 /** Without a majority of answers after this time, all other members are asked too. */
 const HEDGE_MS = 30;
@@ -96,7 +104,7 @@ export class GroupPoll<Wanted extends Answer | Estimate> {
   #ask(member: string): void {
     const [{ calls, layout, nodeId }, question] = [this.#host, this.#question];
     this.#open++;
-    if (member === nodeId && question.promiseMs !== undefined) {
+    if (member === nodeId && mustWait(this.#host, question)) {
       runTask(this.#host.clock, answerDurably(this.#host, question), (answer) => this.#take(answer));
       return;
     }

@@ -3,7 +3,7 @@ import { z } from "zod";
 import type { Clock } from "../../base/clock.js";
 import { SLOTS } from "../../base/hash-slot.js";
 import { DATABASES } from "../../base/key.js";
-import type { Task } from "../../base/task.js";
+import { type Task, waitFor } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { KnownMap } from "../../node/index.js";
 import type { DeadMarks } from "../../replica/gate/dead-marks.js";
@@ -98,9 +98,21 @@ export const answerShape: z.ZodType<Answer> = z.union([
   z.object({ code: z.enum(["ERR", "LOADING", "NOQUORUM", "BUSY"]), message: z.string() }),
 ]);
 
-/** Like `answerAsMember`, but waits until a promise is durable. */
+export const UNDECIDED_COMMIT: ListProblem = {
+  code: "BUSY",
+  message: "a transaction is not decided yet, try again later",
+};
+
+/** False if `answerDurably` would not wait. */
+export function mustWait({ service }: KeysHost, { group, promiseMs }: Question): boolean {
+  return promiseMs !== undefined || service.groupNames(group)?.source.whenStored !== undefined;
+}
+
+/** Like `answerAsMember`, but waits until the commits that the member holds are stored, and until a promise is durable. */
 export function* answerDurably(host: KeysHost, question: Question): Task<Answer> {
-  const { clock } = host;
+  const { clock, service } = host;
+  const whenStored = service.groupNames(question.group)?.source.whenStored;
+  if (whenStored !== undefined && !(yield* waitFor(whenStored))) return UNDECIDED_COMMIT;
   for (const untilTick = clock.tick() + PROMISE_MS; ; ) {
     const answer = answerAsMember(host, question);
     const isEarly = "promisedMs" in answer && answer.promisedMs < (question.promiseMs ?? 0);

@@ -32,7 +32,7 @@ function offered(slot: number, pause: "held" | "frozen" | null, inputs: readonly
     slots: { stateOf: () => now.slot, isOpen: () => now.slot === OPEN },
     ranges: { pauseOf: () => pause },
     context: now,
-    copiedKeys: new Set(),
+    waitsForKey: () => false,
     waitsForFlush: () => false,
     sendElsewhere: ({ input }) => elsewhere.push(input),
   });

@@ -31,6 +31,7 @@ class Wire {
       onControl: (message) => parts.push(message.type),
       onAntiEntropy: () => undefined,
       onCollection: () => undefined,
+      onJoint: (message) => parts.push(message.type),
       onBad: (reason) => parts.push(`bad: ${reason}`),
     });
     if (this.taken) this.frames.push(parts.join(" "));

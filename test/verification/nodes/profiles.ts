@@ -6,6 +6,7 @@ import { CONNECTIONS } from "./connections/profile.js";
 import { COPIES } from "./copies.js";
 import { EVERYTHING } from "./everything/profile.js";
 import { FILLING } from "./filling.js";
+import { JOINT } from "./joint/profile.js";
 import { KeyWorkload } from "./keys.js";
 import { LOGS } from "./logs.js";
 import { MEMORY } from "./memory.js";
@@ -90,6 +91,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   STRUCTURES,
   TASKS,
   TRANSACTIONS,
+  JOINT,
   MIXED,
   CONNECTIONS,
   LISTS,

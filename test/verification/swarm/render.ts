@@ -90,6 +90,7 @@ function renderFrame(payload: Uint8Array, replicas: number): string[] {
     },
     onAntiEntropy: (message) => lines.push(renderAntiEntropy(message)),
     onCollection: (message) => lines.push(JSON.stringify(message)),
+    onJoint: (message) => lines.push(JSON.stringify(message.type === "hold" ? { hold: message.commit.id } : message)),
     onBad: (reason) => lines.push(`malformed: ${reason}`),
   };
   readFrame(payload, replicas, visitor);

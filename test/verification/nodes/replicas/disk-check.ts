@@ -5,6 +5,7 @@
  * A promise, a vote or a chosen entry may vanish only below a horizon, with a slot that has left, or in a reported loss.
  */
 import { databaseOf, isDataKey, type Key, nodeKey } from "../../../../src/base/key.js";
+import { isAfter } from "../../../../src/codec/joint.js";
 import { ABSENT_HASH } from "../../../../src/paxos/plog.js";
 import { RANGE_FIELDS, rangeKey } from "../../../../src/replica/gate/hash-range.js";
 import { rangeOfBucket } from "../../../../src/replica/gate/survey.js";
@@ -17,6 +18,7 @@ import { isMortal, type LiveKeys } from "./live-keys.js";
 import { describeRecord, fieldOf, inStore, type Recorded, recordOf } from "./records.js";
 
 const DATABASE_NOTE = nodeKey("database-");
+const JOINT_COMMIT = /^njoint-\d+$/;
 
 export interface DiskCheckParts {
   readonly slots: HeldSlots;
@@ -145,6 +147,8 @@ export class DiskCheck {
       if (held !== undefined && isBaseOf(record, held) && !isVoid(held, record)) return;
       if (held !== undefined && !isVoid(held, record) && !keeps(record, held) && !this.#parts.mayHaveLost())
         this.#report(key, `writes ${describeRecord(record)} over ${describeRecord(held)}`);
+      if (held !== undefined && JOINT_COMMIT.test(keyInNamespace(key)) && !this.#mayVanish(store, key, held, undefined))
+        this.#report(key, "replaces a commit that it has not settled");
       this.#set(key, record);
       const slots = importOf(key, record);
       if (slots !== null) this.#checkImport(store, namespaceOf(key), slots);
@@ -166,7 +170,7 @@ export class DiskCheck {
   #mayVanish(store: Loads, key: Key, held: Recorded, successor: Recorded | undefined): boolean {
     const { slots, mayHaveLost } = this.#parts;
     if (slots.voterOf(key) === undefined || mayHaveLost()) return true;
-    if (held.head === null) return successor !== undefined;
+    if (held.head === null) return successor !== undefined || this.#isSettled(key, held);
     if (isVoid(held, successor) || successor?.head?.learner === true) return true;
     const namespace = namespaceOf(key);
     const name = keyInNamespace(key);
@@ -177,6 +181,14 @@ export class DiskCheck {
     const range = namespace === NO_NAMESPACE ? rangeOfBucket(bucket) : bucket % NAMESPACE_BUCKETS;
     const isFrozen = fieldOf(noteOf(rangeKey(range)), RANGE_FIELDS.indexOf("attempt")) > 0;
     return isDataKey(name) && isMortal(held) && isFrozen;
+  }
+
+  /** True for the record of a joint commit that the durable marks of its coordinator cover (J6). */
+  #isSettled(key: Key, held: Recorded): boolean {
+    if (!JOINT_COMMIT.test(keyInNamespace(key))) return false;
+    const marks = this.#durable.get(inStore(namespaceOf(key), nodeKey(`joint-marks-${fieldOf(held, 1)}`)));
+    const [incarnation, sequence] = [fieldOf(held, 2), fieldOf(held, 3)];
+    return !isAfter({ incarnation, sequence }, { incarnation: fieldOf(marks, 3), sequence: fieldOf(marks, 4) });
   }
 
   #compare(store: Loads, keys: readonly Key[], when: string): void {

@@ -1,4 +1,7 @@
-/** The profile "transactions" of `npm run sim`. Seeds without a change of the cluster are short, and have busier clients. */
+/**
+ * The profile "transactions" of `npm run sim`. Its commits all take intents, as those
+ * on several groups do. Seeds without a change of the cluster are short, and have busier clients.
+ */
 import { oneOf } from "../../draw.js";
 import { HEALTHY, type Profile } from "../profile.js";
 import { COMMIT_KINDS } from "./disturbance.js";
@@ -12,7 +15,7 @@ import { TransactionWorkload } from "./workload.js";
 export const TRANSACTIONS: Profile = {
   name: "transactions",
   plan: (random) => ({
-    tuning: drawCommits(random),
+    tuning: { commits: { ...drawCommits(random).commits, jointCommits: false } },
     ...oneOf(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
       { nodes: 3, changes: [], thinkMs: 60, faultyMs: 6000 },

@@ -17,10 +17,18 @@ import { described, type HistoryCall, judgeSerializability } from "./serializabi
 import { UNDECIDED } from "../../swarm/linearizability.js";
 
 type Effect = Omit<HistoryCall, "start" | "end">;
-type Action = "read" | "write" | "delete";
+/** "overwrite" does not look at the key (T22). */
+type Action = "read" | "write" | "overwrite" | "delete";
 type Ending = "ok" | "not-applied" | "unknown";
 
 const NOTHING: Effect = { reads: new Map(), writes: new Map() };
+const OVERWRITE = {
+  kind: "set",
+  value: new Uint8Array(0),
+  expiryMs: 0,
+  condition: { kind: "none" },
+  returnOld: false,
+} as const;
 /** Clocks without a fault differ from the true time by less than this. */
 const SKEW_MS = 60;
 
@@ -48,13 +56,15 @@ export class TransactionWorkload implements Workload {
   /** A call travels as its index. */
   readonly #guests: Call[] = [];
   readonly #travelChance: number;
+  readonly #actions: readonly Action[];
   #values = 0;
   #polls = 0;
   /** The pinned keys at the last look. */
   #left: readonly string[] = ["any key"];
 
-  constructor(world: World) {
+  constructor(world: World, actions: readonly Action[] = ["read", "read", "write", "write", "write", "delete"]) {
     const { random } = world;
+    this.#actions = actions;
     this.#world = world;
     this.#names = Array.from({ length: oneOf(random, [3, 5, 12]) }, (_, at) => `k${at}.${random.below(100)}`);
     this.#travelChance = oneOf(random, [0, 0.7, 1]);
@@ -70,7 +80,7 @@ export class TransactionWorkload implements Workload {
       new Map(Array.from({ length: 1 + random.below(4) }, () => [name(), oneOf(random, actions)]));
     const roll = random.below(100);
     if (roll < 3) this.#cleanUp(client);
-    else if (roll < 45) this.#transact(client, several(["read", "read", "write", "write", "write", "delete"]));
+    else if (roll < 45) this.#transact(client, several(this.#actions));
     else if (roll < 60) this.#transact(client, several(["read"]));
     else if (roll < 85) this.#get(client, name());
     else this.#swap(client, name());
@@ -120,9 +130,10 @@ export class TransactionWorkload implements Workload {
       const [reads, writes] = [new Map<string, string | null>(), new Map<string, string | null>()];
       for (const [name, action] of actions) {
         const key = userKey(name);
-        reads.set(name, textOf(keyspace.string(key)));
+        if (action === "overwrite") keyspace.apply(key, OVERWRITE);
+        else reads.set(name, textOf(keyspace.string(key)));
         if (action === "delete" && keyspace.delete(key)) writes.set(name, null);
-        if (action !== "write") continue;
+        if (action !== "write" && action !== "overwrite") continue;
         writes.set(name, `v${++this.#values}`);
         keyspace.setString(key, Buffer.from(`v${this.#values}`));
         keyspace.setExpiry(key, lifeMs === 0 ? 0 : keyspace.nowMs + lifeMs);

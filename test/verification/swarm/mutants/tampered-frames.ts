@@ -28,6 +28,7 @@ export function rewritten(payload: Uint8Array, rewrite: (message: Message) => Me
     onControl: onOther,
     onAntiEntropy: onOther,
     onCollection: onOther,
+    onJoint: onOther,
   });
   return isAboutKeys ? joinPieces(writer.finish()) : payload.slice();
 }

@@ -1,0 +1,173 @@
+/** Joint commits as bytes: the commit itself, which is also the value of its record, the messages, and the list of verdicts. */
+import { ByteReader, ByteWriter } from "../base/cursor.js";
+import type { Key } from "../base/key.js";
+import type { ReplicaId } from "../paxos/ballot.js";
+import { decodeEntry, type Entry, isAbsent } from "../paxos/entry.js";
+import { readDataKey, readOwnBytes } from "./fields.js";
+import { checked, choice, flag, type Format, list, messages, readMessage, record, varint } from "./format.js";
+
+/** A place in the series of one coordinator's commits. A higher incarnation comes later. */
+export interface Serial {
+  readonly incarnation: number;
+  readonly sequence: number;
+}
+
+export const NO_SERIAL: Serial = { incarnation: 0, sequence: 0 };
+
+export function isAfter(a: Serial, b: Serial): boolean {
+  return a.incarnation === b.incarnation ? a.sequence > b.sequence : a.incarnation > b.incarnation;
+}
+
+export interface CommitId extends Serial {
+  readonly coordinator: ReplicaId;
+}
+
+export interface Part {
+  readonly key: Key;
+  /** The position of the key's chosen entry on which the commit is based. */
+  readonly position: number;
+  /** The entry for the next position. Null: the key is only read. */
+  readonly entry: Entry | null;
+}
+
+export interface CommitFields {
+  readonly id: CommitId;
+  /** The replicas to which the commit is sent, and its coordinator, as a set (quorum.ts). */
+  readonly members: number;
+  /** By replica, the loss number that the coordinator has bound (J7). */
+  readonly losses: readonly number[];
+  /** When its oldest call arrived (T13). */
+  readonly sinceMs: number;
+  /** When the first of its bases expires, 0 = never. */
+  readonly expiryMs: number;
+  readonly parts: readonly Part[];
+}
+
+export interface Commit extends CommitFields {
+  readonly bytes: Uint8Array;
+}
+
+const FORMAT = 1;
+const NO_BYTES = new Uint8Array(0);
+const serialFields = { incarnation: varint, sequence: varint };
+const idFormat = checked(record<CommitId>({ coordinator: varint, ...serialFields }), ({ sequence }) => sequence > 0);
+const numbers = list(varint);
+const scratch = new ByteWriter(4096);
+
+export function makeCommit({ id, members, losses, sinceMs, expiryMs, parts }: CommitFields): Commit {
+  const out = scratch;
+  out.reset();
+  out.u8(FORMAT);
+  idFormat.write(out, id);
+  out.varint(members);
+  numbers.write(out, losses);
+  out.varint(sinceMs);
+  out.varint(expiryMs);
+  for (const { key, position, entry } of parts) {
+    out.latin1(key);
+    out.varint(position);
+    out.blob(entry?.bytes ?? NO_BYTES);
+  }
+  return { id, members, losses, sinceMs, expiryMs, parts, bytes: out.copy() };
+}
+
+/** Null if the bytes are no commit. Its entries are views of them, so nobody may overwrite them. */
+export function decodeCommit(bytes: Uint8Array): Commit | null {
+  const reader = new ByteReader(bytes);
+  if (reader.u8() !== FORMAT) return null;
+  const [id, members, losses] = [idFormat.read(reader), reader.varint(), numbers.read(reader)];
+  const [sinceMs, expiryMs] = [reader.varint(), reader.varint()];
+  const parts: Part[] = [];
+  while (reader.remaining > 0 && !reader.failed) {
+    const key = readDataKey(reader);
+    const position = reader.varint();
+    const entryBytes = reader.blob();
+    const entry = entryBytes.length === 0 ? null : decodeEntry(entryBytes);
+    if (entryBytes.length > 0 && (entry?.position !== position + 1 || isAbsent(entry))) return null;
+    parts.push({ key, position, entry });
+  }
+  const isValid = !reader.failed && id.coordinator < losses.length && members < 2 ** losses.length;
+  return isValid ? { id, members, losses, sinceMs, expiryMs, parts, bytes } : null;
+}
+
+/**
+ * Why a replica does not hold a commit.
+ * - "older": an older commit holds one of the keys.
+ * - "changed": a key has gone on from its base.
+ * - "unfit": any other reason.
+ */
+export type Refusal = "older" | "changed" | "unfit";
+
+/** "not-held" is final: the replica will never hold the commit. "lost": the commit is from before the loss of its disk. */
+export type Testimony = "held" | "not-held" | "lost";
+
+export type JointMessage =
+  | { readonly type: "hold"; readonly commit: Commit }
+  | { readonly type: "vote"; readonly id: CommitId; readonly vote: "held" | Refusal }
+  | { readonly type: "verdict"; readonly id: CommitId; readonly isCommitted: boolean }
+  /** `loss`: what the commit names for the receiver. */
+  | { readonly type: "inquiry"; readonly id: CommitId; readonly loss: number }
+  | { readonly type: "testimony"; readonly id: CommitId; readonly testimony: Testimony }
+  /** By coordinator, up to where the sender has settled all commits (J6). `asks` for the same of the receiver. */
+  | { readonly type: "settled"; readonly through: readonly Serial[]; readonly asks: boolean };
+
+const UNREADABLE: Commit = makeCommit({
+  ...{ id: { coordinator: 0, ...NO_SERIAL }, members: 0, losses: [] },
+  ...{ sinceMs: 0, expiryMs: 0, parts: [] },
+});
+
+const commitFormat: Format<Commit> = {
+  write: (out, { bytes }) => out.shared(bytes),
+  read: (reader) => {
+    const commit = decodeCommit(readOwnBytes(reader));
+    if (commit === null) reader.failed = true;
+    return commit ?? UNREADABLE;
+  },
+};
+
+/** The order of the types and of their fields is part of the wire format: append only. */
+const MESSAGES = messages<JointMessage>({
+  hold: record({ commit: commitFormat }),
+  vote: record({ id: idFormat, vote: choice(["held", "older", "changed", "unfit"]) }),
+  verdict: record({ id: idFormat, isCommitted: flag }),
+  inquiry: record({ id: idFormat, loss: varint }),
+  testimony: record({ id: idFormat, testimony: choice(["held", "not-held", "lost"]) }),
+  settled: record({ through: list(record<Serial>(serialFields)), asks: flag }),
+});
+
+export const encodeJoint = MESSAGES.write;
+
+/** Null for a message that is malformed, or does not fit a group of `replicas`. */
+export function decodeJoint(reader: ByteReader, replicas: number): JointMessage | null {
+  const message = readMessage(MESSAGES, reader);
+  if (message === null) return null;
+  if (message.type === "hold") return message.commit.losses.length === replicas ? message : null;
+  if (message.type === "settled") return message.through.length === replicas ? message : null;
+  return message.id.coordinator < replicas ? message : null;
+}
+
+/** The same verdict on successive commits of one coordinator, which have the same members. */
+export interface VerdictRun {
+  readonly incarnation: number;
+  readonly first: number;
+  readonly last: number;
+  readonly members: number;
+  readonly isCommitted: boolean;
+}
+
+const RUNS = list(
+  record<VerdictRun>({ incarnation: varint, first: varint, last: varint, members: varint, isCommitted: flag }),
+);
+
+export function encodeVerdicts(runs: readonly VerdictRun[]): Uint8Array {
+  const out = new ByteWriter();
+  out.u8(FORMAT);
+  RUNS.write(out, runs);
+  return out.copy();
+}
+
+export function decodeVerdicts(bytes: Uint8Array): readonly VerdictRun[] | null {
+  const reader = new ByteReader(bytes);
+  const runs = reader.u8() === FORMAT ? readMessage(RUNS, reader) : null;
+  return reader.remaining === 0 ? runs : null;
+}

@@ -1,0 +1,93 @@
+/** Passes a commit whose keys all lie in one group to this node's replica, which needs one round for it (J1 to J9). */
+import type { Key } from "../../base/key.js";
+import type { KeyState } from "../../values/content.js";
+import type { JointBranch, JointOutcome, JointRecord } from "../../values/joint-request.js";
+import { NO_EXPIRY } from "../../values/operation.js";
+import type { NewPage } from "../../values/structures/tree.js";
+import { packKeys } from "../../values/transaction-fields.js";
+import { type Branch, DECLINED, WITHDRAWN } from "./commits.js";
+import { issueReceipt, type Request } from "./coordinator.js";
+import type { FinishedRecords } from "./finished-records.js";
+import { witnessOf } from "./hidden-keys.js";
+import type { TransactionHost } from "./host.js";
+import type { Resolutions } from "./resolutions.js";
+
+export class JointRequests {
+  readonly #host: TransactionHost;
+  readonly #resolutions: Resolutions;
+  readonly #finished: FinishedRecords;
+  #last = 0;
+
+  constructor(host: TransactionHost, resolutions: Resolutions, finished: FinishedRecords) {
+    this.#host = host;
+    this.#resolutions = resolutions;
+    this.#finished = finished;
+  }
+
+  begin(request: Request, pages: readonly NewPage[]): void {
+    const record = request.terms.receipt === undefined ? null : this.#recordOf(request);
+    if (record !== null) issueReceipt(this.#host, record.transaction, request.terms);
+    request.terms.whenReady(() => this.#send(request, pages, record));
+  }
+
+  /** The origins of calls find the outcome at the primary key, as for a transaction without intents (H3 to H5). */
+  #recordOf({ primary: { key, base } }: Request): JointRecord {
+    const id = `${this.#host.name}-${(++this.#last).toString(36)}`;
+    const transaction = { id, primary: key, stamp: base.stamp, position: base.position, graceMs: 0 };
+    return { transaction, keys: packKeys([witnessOf(transaction)]) };
+  }
+
+  #send(request: Request, pages: readonly NewPage[], record: JointRecord | null): void {
+    const { branches, writer, deadlineTick, terms } = request;
+    const commit = this.#host.jointCommitterOf(branches);
+    if (commit === null) {
+      this.#host.clock.defer(() => request.done(DECLINED));
+      return;
+    }
+    const finished = new Map<Key, readonly string[]>();
+    for (const { key, next } of branches) {
+      this.#resolutions.release(key); // an earlier transaction of this node may have left an intent there (T24)
+      const ids = next === "unchanged" ? [] : this.#finished.take(key);
+      if (ids.length > 0) finished.set(key, ids);
+    }
+    this.#resolutions.flush();
+    commit({
+      branches: pages.length === 0 ? branches : [...branches, ...pages.map(branchOf)],
+      ...{ writer, record, finished, deadlineTick },
+      mayDecide: () => terms.mayDecide(),
+      done: (outcome) => this.#onOutcome(request, record, finished, outcome),
+    });
+  }
+
+  #onOutcome(
+    { branches, terms, done }: Request,
+    record: JointRecord | null,
+    finished: ReadonlyMap<Key, readonly string[]>,
+    outcome: JointOutcome,
+  ): void {
+    if (outcome.status === "ok") {
+      const { id, primary } = record?.transaction ?? {};
+      if (id !== undefined && primary !== undefined) terms.receipt?.whenReceived(() => this.#finished.add(primary, id));
+      const { stamps, positions } = outcome;
+      done({
+        status: "ok",
+        states: branches.map((branch, at) => stateOf(branch, stamps[at] ?? 0, positions[at] ?? 0)),
+      });
+      return;
+    }
+    for (const [key, ids] of finished) for (const id of ids) this.#finished.add(key, id);
+    if (outcome.status === "declined") done(DECLINED);
+    else done(outcome.status === "lost" && outcome.keys.length === 0 ? WITHDRAWN : outcome);
+  }
+}
+
+/** The name of a page is new, so the key is absent (C15). */
+function branchOf({ name, bytes }: NewPage): JointBranch {
+  const next = { kind: "string", value: bytes, expiryMs: NO_EXPIRY } as const;
+  return { key: name, base: { stamp: 0 }, next, needsOnlyAbsence: true };
+}
+
+function stateOf({ base, next }: Branch, stamp: number, position: number): KeyState {
+  if (next !== "unchanged") return { content: next, stamp, position };
+  return position === base.position ? base : { content: base.content, stamp, position };
+}

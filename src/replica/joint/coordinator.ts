@@ -1,0 +1,220 @@
+/**
+ * Commits the requests of this node: it waits until their keys are free here, holds them, asks the peers to do the same,
+ * and counts the votes (J3). An aborted commit is tried again, on the newest entries (J8).
+ */
+import type { Key } from "../../base/key.js";
+import { type Commit, makeCommit, type Refusal } from "../../codec/joint.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
+import { addVote, countVotes, majorityOf } from "../../paxos/quorum.js";
+import type { JointOutcome, JointRequest } from "../../values/joint-request.js";
+import { OPEN } from "../gate/slot-states.js";
+import { type Admission, isInTheWay } from "./admission.js";
+import type { HeldKeys } from "./held-keys.js";
+import type { JointHost } from "./host.js";
+import { hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
+import { newEntriesOf } from "./new-entries.js";
+
+/** A request waits for its keys for so many retry timeouts. Then its batch claims them (C11). */
+const PATIENCE_RETRY_TIMEOUTS = 8;
+/** After so many aborts that no older commit has caused, a request takes intents. */
+const MOST_FAILURES = 2;
+
+const DECLINED: JointOutcome = { status: "declined" };
+const UNKNOWN: JointOutcome = {
+  status: "unknown",
+  message: "the transaction was not decided in time; all of it may be applied, or nothing; read before you repeat it",
+};
+
+export interface Proposal {
+  readonly request: JointRequest;
+  /** It is taken up at the end of this turn, after all inputs that came before it. */
+  readonly turn: number;
+  readonly untilTick: number;
+  failures: number;
+  isAnswered: boolean;
+}
+
+/** One try of a proposal. */
+export interface Round {
+  readonly proposal: Proposal;
+  readonly commit: Commit;
+  readonly views: readonly KeyView[];
+  readonly outcome: JointOutcome;
+  /** Sets of replicas (quorum.ts). */
+  holders: number;
+  refusers: number;
+  hasMetOlder: boolean;
+  /** What the coordinator has proposed to the register. */
+  verdict: "commit" | "abort" | null;
+  /** When it stops waiting for the last votes; Infinity until a majority holds. */
+  lateTick: number;
+}
+
+export type Start = Round | { readonly waitsFor: Key } | null;
+
+/** "chosen": the commit needs no register. */
+export type Count = "chosen" | "commit" | "abort" | null;
+
+export interface CoordinatorParts {
+  readonly host: JointHost;
+  readonly held: HeldKeys;
+  readonly views: KeyViews;
+  readonly admission: Admission;
+  /** The replica can store the commit. */
+  readonly fits: (commit: Commit) => boolean;
+}
+
+export class Coordinator {
+  readonly #parts: CoordinatorParts;
+  #sequence = 0;
+
+  constructor(parts: CoordinatorParts) {
+    this.#parts = parts;
+  }
+
+  /** False while requests would be declined. */
+  get isPossible(): boolean {
+    const { host, admission } = this.#parts;
+    const { replicas, doubtsMajority, space } = host.context;
+    if (!admission.isFit || doubtsMajority || !space.mayPropose) return false;
+    return replicas > 1 || host.store.facts.volumes.length === 1; // a batch is atomic only on each volume (D6)
+  }
+
+  newProposal(request: JointRequest): Proposal {
+    const { context, clock } = this.#parts.host;
+    const untilTick = Math.min(
+      request.deadlineTick,
+      clock.tick() + PATIENCE_RETRY_TIMEOUTS * context.retryTimeoutTicks,
+    );
+    return { request, turn: context.turn + 1, untilTick, failures: 0, isAnswered: false };
+  }
+
+  /** Null: the proposal has got its answer. */
+  start(proposal: Proposal): Start {
+    const { host, views: loader } = this.#parts;
+    const { request } = proposal;
+    const members = this.#members();
+    if (!this.isPossible || countVotes(members) < majorityOf(host.context.replicas))
+      return this.answer(proposal, DECLINED);
+    const taken = request.branches.find(({ key, next }) => this.#isTaken(key, next !== "unchanged"));
+    if (taken !== undefined) return this.wait(proposal, taken.key);
+    const views = loader.of(request.branches, "whole");
+    const hindered = views.find((view) => this.hindranceOf(view) !== null);
+    if (hindered !== undefined)
+      return this.hindranceOf(hindered) === "passing"
+        ? this.wait(proposal, hindered.key)
+        : this.answer(proposal, DECLINED);
+    return this.#newRound(proposal, views, members);
+  }
+
+  /** A slow peer gets the entries afterwards, unless a majority needs it. */
+  #members(): number {
+    const { context } = this.#parts.host;
+    let members = addVote(0, context.self);
+    for (const peer of context.peerOrder) if (!isSuspectedOrLagging(context, peer)) members = addVote(members, peer);
+    if (countVotes(members) >= majorityOf(context.replicas)) return members;
+    for (const peer of context.peerOrder) if (!isSuspected(context, peer)) members = addVote(members, peer);
+    return members;
+  }
+
+  #isTaken(key: Key, isChange: boolean): boolean {
+    const held = this.#parts.held.get(key);
+    for (let grip = held?.grips ?? null; held !== undefined && grip !== null; grip = grip.next)
+      if (isInTheWay(held, grip, isChange)) return true;
+    return false;
+  }
+
+  /** Like any new write, a commit lets a freeze go first (F3, E3, M4). */
+  hindranceOf({ key, range, plog, instance }: KeyView): "passing" | "lasting" | null {
+    const { slots, ranges, keys } = this.#parts.host;
+    if (slots.stateOf(key) !== OPEN || ranges.databases.pauseOf(key) === "frozen") return "lasting";
+    if (ranges.pauseOf(range, key) !== null || keys.isTaken(key)) return "passing";
+    if (plog === null || !votesAbove(plog, plog.chosen.position)) return "lasting";
+    if (instance !== undefined && (instance.round !== null || instance.forwarded.length > 0)) return "passing";
+    if (!hasGoneBeyond(plog, plog.chosen.position)) return null;
+    return instance === undefined ? "lasting" : "passing";
+  }
+
+  wait(proposal: Proposal, key: Key): Start {
+    if (this.#parts.host.context.tick < proposal.untilTick) return { waitsFor: key };
+    return this.answer(proposal, this.#parts.held.isHeld(key) ? { status: "lost", keys: [key] } : DECLINED);
+  }
+
+  #newRound(proposal: Proposal, views: readonly KeyView[], members: number): Start {
+    const { host, fits } = this.#parts;
+    const { context } = host;
+    const { request } = proposal;
+    const made = newEntriesOf(context, request, views);
+    if (made === null) return this.answer(proposal, DECLINED);
+    const { parts, stamps, positions, expiryMs, lost } = made;
+    if (lost.length > 0) return this.answer(proposal, { status: "lost", keys: lost });
+    const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
+    const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
+    const commit = makeCommit({ id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, parts });
+    if (!fits(commit)) return this.answer(proposal, DECLINED);
+    if (!request.mayDecide()) return this.answer(proposal, { status: "lost", keys: [] });
+    this.#sequence++;
+    const outcome = { status: "ok", stamps, positions } as const;
+    const votes = { holders: 0, refusers: 0, hasMetOlder: false };
+    return { proposal, commit, views, outcome, ...votes, verdict: null, lateTick: Infinity };
+  }
+
+  onVote(round: Round, from: ReplicaId, vote: "held" | Refusal): void {
+    if (vote === "held") round.holders = addVote(round.holders, from);
+    else round.refusers = addVote(round.refusers, from);
+    round.hasMetOlder ||= vote === "older";
+  }
+
+  /** What the votes allow now, beyond what was proposed. */
+  count(round: Round): Count {
+    const { replicas, tick, lateTicks } = this.#parts.host.context;
+    const { holders, refusers, commit } = round;
+    const majority = majorityOf(replicas);
+    if (this.isUnanimous(round)) return "chosen";
+    if (round.verdict !== null) return null;
+    if (round.hasMetOlder || countVotes(commit.members & ~refusers) < majority) return (round.verdict = "abort");
+    if (!this.hasEnoughHolders(round)) return null;
+    round.lateTick = Math.min(round.lateTick, tick + lateTicks);
+    const mayBecomeUnanimous = refusers === 0 && countVotes(commit.members) === replicas;
+    if (mayBecomeUnanimous && tick < round.lateTick && holders !== commit.members) return null;
+    return (round.verdict = "commit");
+  }
+
+  /** Then no recovery can find a replica that does not hold the commit, and only the coordinator could have aborted it. */
+  isUnanimous({ holders, verdict }: Round): boolean {
+    return countVotes(holders) === this.#parts.host.context.replicas && verdict !== "abort";
+  }
+
+  hasEnoughHolders({ holders }: Round): boolean {
+    return countVotes(holders) >= majorityOf(this.#parts.host.context.replicas);
+  }
+
+  /** Returns true if the proposal is to be tried again. */
+  onVerdict({ proposal, outcome, hasMetOlder, commit }: Round, isCommitted: boolean): boolean {
+    const { context, counters } = this.#parts.host;
+    if (isCommitted) counters.jointCommits++;
+    else counters.jointAborts++;
+    if (isCommitted) this.answer(proposal, outcome);
+    else if (!hasMetOlder && ++proposal.failures >= MOST_FAILURES) this.answer(proposal, DECLINED);
+    else if (context.tick >= proposal.untilTick && hasMetOlder)
+      this.answer(proposal, { status: "lost", keys: commit.parts.slice(0, 1).map(({ key }) => key) });
+    else if (context.tick >= proposal.request.deadlineTick) this.answer(proposal, DECLINED);
+    return !proposal.isAnswered;
+  }
+
+  /** The verdict has not come in time, or will not come here. */
+  giveUp({ proposal }: Round): void {
+    this.answer(proposal, UNKNOWN);
+  }
+
+  decline(proposal: Proposal): void {
+    this.answer(proposal, DECLINED);
+  }
+
+  answer(proposal: Proposal, outcome: JointOutcome): null {
+    if (!proposal.isAnswered) this.#parts.host.afterTurn(() => proposal.request.done(outcome));
+    proposal.isAnswered = true;
+    return null;
+  }
+}

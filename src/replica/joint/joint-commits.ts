@@ -1,0 +1,386 @@
+/**
+ * Commits several keys of a group in one round (docs/internals/joint-commits.md). This file takes the messages and the
+ * timeouts, and moves each commit from the queue to its hold and to its verdict. The other files of this folder decide.
+ */
+import type { Key } from "../../base/key.js";
+import { TransientMap } from "../../base/transient-map.js";
+import type { Commit, CommitId, JointMessage, Refusal, Testimony } from "../../codec/joint.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import { isAside } from "../../paxos/context.js";
+import { hasVote } from "../../paxos/quorum.js";
+import type { JointRequest } from "../../values/joint-request.js";
+import { Admission } from "./admission.js";
+import { Coordinator, type Proposal, type Round } from "./coordinator.js";
+import type { HeldKeys } from "./held-keys.js";
+import { type Hold, Holds } from "./holds.js";
+import type { JointHost } from "./host.js";
+import { type KeyView, KeyViews } from "./key-views.js";
+import { Ledger, type Remembered, SLOTS, type StoredLedger } from "./ledger.js";
+import { LoneCommits } from "./lone-commits.js";
+import { type Inquiry, Recovery } from "./recovery.js";
+import { Verdicts } from "./verdicts.js";
+
+/** Commits are settled at this interval, or after this many holds. While they only wait for a peer, it is asked less often. */
+const SETTLE = { ticks: 200, holds: SLOTS / 8, idleTicks: 1000 } as const;
+/** Further commits of peers are refused. */
+const MAX_QUEUED = 1024;
+/** A wait that no message ends is examined again after this time. */
+const LOOK_TICKS = 2;
+
+/** A commit that waits for its hold: a request of this node, or the commit of a peer. */
+interface Queued {
+  readonly item: Proposal | Commit;
+  readonly sinceMs: number;
+  readonly coordinator: ReplicaId;
+  waitsFor: Key | null;
+}
+
+/** A commit whose keys are held here. */
+interface Pending {
+  readonly remembered: Remembered;
+  readonly hold: Hold;
+  readonly inquiry: Inquiry;
+  /** Null at other replicas than the coordinator, and after a restart. */
+  readonly round: Round | null;
+}
+
+export class JointCommits {
+  readonly holds: Holds;
+  readonly ledger: Ledger;
+  readonly #host: JointHost;
+  readonly #held: HeldKeys;
+  readonly #admission: Admission;
+  readonly #coordinator: Coordinator;
+  readonly #recovery: Recovery;
+  readonly #lone: LoneCommits;
+  /** By coordinator. */
+  readonly #verdicts: readonly Verdicts[];
+  #inbox: { readonly from: ReplicaId; readonly message: JointMessage }[] = [];
+  #queue: Queued[] = [];
+  readonly #pending = new TransientMap<Remembered, Pending>();
+  /** No pending commit has an earlier timeout. */
+  #dueTick = Infinity;
+  #settleTick = Infinity;
+  #unsettled = 0;
+
+  constructor(host: JointHost, held: HeldKeys, stored: StoredLedger) {
+    this.#host = host;
+    this.#held = held;
+    const views = new KeyViews(host, held);
+    const ledger = (this.ledger = new Ledger(host, stored));
+    const holds = (this.holds = new Holds(host, held, views));
+    const admission = (this.#admission = new Admission({ host, held, views, holds, ledger }));
+    this.#lone = new LoneCommits(host, holds, ledger);
+    const fits = (commit: Commit): boolean =>
+      host.context.replicas === 1 ? this.#lone.fits(commit) : ledger.mayAdd(commit.id) && admission.hasSpaceFor(commit);
+    this.#coordinator = new Coordinator({ host, held, views, admission, fits });
+    this.#recovery = new Recovery(host, ledger);
+    this.#verdicts = host.context.suspected.map((_, coordinator) => new Verdicts(host, ledger, coordinator));
+  }
+
+  /** Holds the keys of the commits that were not settled before the start. Call it before any input (J1). */
+  restore(): void {
+    for (const remembered of this.ledger.all())
+      if (remembered.commit !== null) this.#addPending(remembered, remembered.commit, null, null);
+    this.#planSettling();
+  }
+
+  get isPossible(): boolean {
+    return this.#coordinator.isPossible;
+  }
+
+  get hasInput(): boolean {
+    return this.#inbox.length + this.#queue.length > 0;
+  }
+
+  get hasMessages(): boolean {
+    return this.#inbox.length > 0;
+  }
+
+  /** When `endTurn` has to be called at the latest; 0 if only an input can give it work. */
+  get wakeTick(): number {
+    const lookTick = this.#queue.length > 0 ? this.#host.context.tick + LOOK_TICKS : Infinity;
+    const tick = Math.min(lookTick, this.#dueTick, this.#settleTick);
+    return tick === Infinity ? 0 : Math.max(1, tick);
+  }
+
+  request(request: JointRequest): void {
+    this.#enqueueOwn(this.#coordinator.newProposal(request));
+  }
+
+  #enqueueOwn(item: Proposal): void {
+    this.#queue.push({
+      item,
+      sinceMs: item.request.writer.sinceMs,
+      coordinator: this.#host.context.self,
+      waitsFor: null,
+    });
+  }
+
+  receive(from: ReplicaId, message: JointMessage): void {
+    this.#inbox.push({ from, message });
+  }
+
+  /** Verdicts come first in a turn. So the inputs that have waited for their keys get a step before the next hold (J2). */
+  beginTurn(): void {
+    if (this.#inbox.length === 0) return;
+    const inbox = this.#inbox;
+    this.#inbox = [];
+    for (const { from, message } of inbox) this.#onMessage(from, message);
+  }
+
+  #onMessage(from: ReplicaId, message: JointMessage): void {
+    switch (message.type) {
+      case "hold":
+        this.#onHold(from, message.commit);
+        return;
+      case "vote":
+        this.#onVote(from, message.id, message.vote);
+        return;
+      case "verdict":
+        this.#onVerdict(from, message.id, message.isCommitted);
+        return;
+      case "inquiry":
+        this.#recovery.onInquiry(from, message.id, message.loss);
+        break;
+      case "testimony":
+        this.#onTestimony(from, message.id, message.testimony);
+        return;
+      case "settled":
+        this.ledger.onReport(from, message.through);
+        if (message.asks) this.ledger.report(from, false);
+    }
+    this.#planSettling();
+  }
+
+  #pendingOf(id: CommitId): Pending | undefined {
+    const remembered = this.ledger.get(id);
+    return remembered === undefined ? undefined : this.#pending.get(remembered);
+  }
+
+  #onHold(from: ReplicaId, commit: Commit): void {
+    if (commit.id.coordinator !== from) return;
+    this.ledger.see(commit.id);
+    this.#planSettling();
+    if (this.#queue.length >= MAX_QUEUED) this.#refuse(commit, "unfit");
+    else this.#queue.push({ item: commit, sinceMs: commit.sinceMs, coordinator: from, waitsFor: null });
+  }
+
+  #refuse({ id }: Commit, vote: Refusal): void {
+    this.#host.send(id.coordinator, { type: "vote", id, vote });
+  }
+
+  #onVote(from: ReplicaId, id: CommitId, vote: "held" | Refusal): void {
+    const remembered = this.ledger.get(id);
+    const pending = remembered === undefined ? undefined : this.#pending.get(remembered);
+    if (remembered?.isCommitted === true && vote !== "held") this.#sendEntries(remembered.commit, 1 << from);
+    if (pending === undefined || pending.round === null || remembered?.isCommitted !== null) return;
+    this.#coordinator.onVote(pending.round, from, vote);
+    this.#count(pending, pending.round);
+  }
+
+  #count(pending: Pending, round: Round): void {
+    const count = this.#coordinator.count(round);
+    if (count === "chosen") this.#decide(pending, true, true);
+    else if (count !== null) this.#verdictsOf(round.commit).propose(round.commit, count === "commit");
+    else if (round.verdict === null) this.#dueTick = Math.min(this.#dueTick, round.lateTick);
+  }
+
+  #verdictsOf({ id }: Commit): Verdicts {
+    return this.#verdicts[id.coordinator] as Verdicts; // the codec has checked the number
+  }
+
+  #onTestimony(from: ReplicaId, id: CommitId, testimony: Testimony): void {
+    const pending = this.#pendingOf(id);
+    if (pending === undefined || pending.remembered.isCommitted !== null) return;
+    const { commit } = pending.hold;
+    const finding = this.#recovery.onTestimony(pending.inquiry, from, testimony);
+    if (finding === "commit" || finding === "abort") this.#verdictsOf(commit).propose(commit, finding === "commit");
+    else if (finding === "void") {
+      if (pending.round !== null) this.#coordinator.giveUp(pending.round);
+      this.#end(pending, false);
+    }
+  }
+
+  #onVerdict(from: ReplicaId, id: CommitId, isCommitted: boolean): void {
+    const pending = this.#pendingOf(id);
+    if (pending !== undefined) {
+      if (pending.remembered.isCommitted === null) this.#decide(pending, isCommitted, from === this.#host.context.self);
+      return;
+    }
+    const at = this.#queue.findIndex(({ item }) => "id" in item && isSame(item.id, id));
+    for (const { item } of at < 0 ? [] : this.#queue.splice(at, 1)) if ("id" in item) this.#refuse(item, "changed");
+  }
+
+  /** `isFirst`: no peer has told this replica, so it tells them. */
+  #decide(pending: Pending, isCommitted: boolean, isFirst: boolean): void {
+    const { remembered, round, inquiry, hold } = pending;
+    const { id, members } = hold.commit;
+    remembered.isCommitted = isCommitted;
+    for (const peer of isFirst ? this.#host.context.peerOrder : [])
+      if (hasVote(members, peer)) this.#host.send(peer, { type: "verdict", id, isCommitted });
+    if (isCommitted && (isFirst || round !== null))
+      this.#sendEntries(hold.commit, ~members | (round?.refusers ?? 0) | inquiry.witnesses["not-held"]);
+    this.#apply(pending);
+    if (round !== null && this.#coordinator.onVerdict(round, isCommitted)) this.#enqueueOwn(round.proposal);
+  }
+
+  /** Replicas that do not hold the commit learn its entries like any others (J5). */
+  #sendEntries(commit: Commit | null, replicas: number): void {
+    const { context, keys } = this.#host;
+    for (const peer of context.peerOrder) {
+      if (!hasVote(replicas, peer) || !this.#host.isReady(peer)) continue;
+      for (const { key, entry } of commit?.parts ?? []) if (entry !== null) keys.sendChosen(peer, key, entry);
+    }
+  }
+
+  /** A batch that the store refuses would end the node. So the entries wait until merge has made room (D12). */
+  #apply(pending: Pending): void {
+    const { context, store } = this.#host;
+    const isCommitted = pending.remembered.isCommitted === true;
+    if (!isCommitted || context.space.hasEnough || store.headroomBytes() > 0) this.#end(pending, isCommitted);
+    else this.#dueTick = Math.min(this.#dueTick, context.tick + context.retryTimeoutTicks);
+  }
+
+  #end({ remembered, hold }: Pending, isCommitted: boolean): void {
+    this.#pending.delete(remembered);
+    this.#verdictsOf(hold.commit).withdraw(hold.commit);
+    if (isCommitted) this.holds.commit(hold);
+    else this.holds.release(hold);
+  }
+
+  /** Begins the holds that can begin, the oldest first, and does what is due. */
+  endTurn(): void {
+    const { tick, replicas } = this.#host.context;
+    if (this.#queue.length > 0) {
+      const queue = this.#queue.sort((a, b) => a.sinceMs - b.sinceMs || a.coordinator - b.coordinator);
+      this.#queue = [];
+      for (const queued of queue) if (this.#mustWait(queued)) this.#queue.push(queued);
+      if (replicas === 1) this.#lone.endTurn();
+    }
+    if (tick >= this.#dueTick) this.#onDue();
+    if (this.#pending.size > 0) for (const verdicts of this.#verdicts) verdicts.advance();
+    if (tick >= this.#settleTick || this.#unsettled >= SETTLE.holds) this.#settle();
+  }
+
+  /** Otherwise the commit is held, or has got its answer. */
+  #mustWait(queued: Queued): boolean {
+    const { item, waitsFor } = queued;
+    const isBlocked = waitsFor !== null && this.#held.isHeld(waitsFor);
+    if ("id" in item) {
+      if (isBlocked && this.ledger.mayAdd(item.id)) return true;
+      queued.waitsFor = this.#admit(item);
+    } else {
+      if (item.turn > this.#host.context.turn) return true;
+      const start = isBlocked ? this.#coordinator.wait(item, waitsFor) : this.#coordinator.start(item);
+      queued.waitsFor = start !== null && "waitsFor" in start ? start.waitsFor : null;
+      if (start !== null && "commit" in start) this.#begin(start);
+    }
+    return queued.waitsFor !== null;
+  }
+
+  /** Returns the key for which the commit waits. */
+  #admit(commit: Commit): Key | null {
+    if (this.ledger.get(commit.id) !== undefined) return null; // the network has repeated it
+    const judgement = this.#admission.judge(commit);
+    if (judgement.kind === "hold") this.#hold(commit, judgement.views, null);
+    else if (judgement.kind === "refuse") this.#refuse(commit, judgement.refusal);
+    return judgement.kind === "wait" ? judgement.key : null;
+  }
+
+  #begin(round: Round): void {
+    const { commit } = round;
+    const { peerOrder, replicas } = this.#host.context;
+    if (replicas === 1) {
+      this.#lone.write(round, this.#coordinator);
+      return;
+    }
+    for (const peer of peerOrder) if (hasVote(commit.members, peer)) this.#host.send(peer, { type: "hold", commit });
+    this.#hold(commit, round.views, round);
+    this.#dueTick = Math.min(this.#dueTick, round.proposal.request.deadlineTick);
+  }
+
+  #hold(commit: Commit, views: readonly KeyView[], round: Round | null): void {
+    const { id } = commit;
+    const remembered = this.ledger.add(commit);
+    this.#addPending(remembered, commit, views, round);
+    this.ledger.whenDurable(remembered.token, () =>
+      this.#host.send(id.coordinator, { type: "vote", id, vote: "held" }),
+    );
+    this.#unsettled++;
+    this.#planSettling();
+  }
+
+  #addPending(remembered: Remembered, commit: Commit, views: readonly KeyView[] | null, round: Round | null): void {
+    const hold = this.holds.begin(commit, views, () => (remembered.hasEnded = true));
+    const inquiry = this.#recovery.newInquiry(commit);
+    this.#pending.set(remembered, { remembered, hold, inquiry, round });
+    this.#dueTick = Math.min(this.#dueTick, inquiry.nextTick);
+  }
+
+  #onDue(): void {
+    const { tick } = this.#host.context;
+    this.#dueTick = Infinity;
+    for (const pending of [...this.#pending.values()]) {
+      const { remembered, hold, inquiry, round } = pending;
+      if (remembered.isCommitted !== null) {
+        this.#apply(pending);
+        continue;
+      }
+      if (tick >= inquiry.nextTick) this.#recovery.ask(hold.commit, inquiry);
+      this.#dueTick = Math.min(this.#dueTick, inquiry.nextTick);
+      if (round === null) continue;
+      const { deadlineTick } = round.proposal.request;
+      if (tick >= deadlineTick) this.#coordinator.giveUp(round);
+      else this.#dueTick = Math.min(this.#dueTick, deadlineTick);
+      this.#count(pending, round);
+    }
+  }
+
+  /** A peer has gone, returned or stepped aside. The commits that may depend on that wait no longer. True if a turn is needed. */
+  onPeers(): boolean {
+    const { context } = this.#host;
+    for (const { hold, inquiry } of this.#pending.values()) {
+      const { coordinator } = hold.commit.id;
+      const isGone =
+        coordinator !== context.self && (!this.#host.isReady(coordinator) || isAside(context, coordinator));
+      if (isGone || hold.isRestored || inquiry.count > 0) inquiry.nextTick = this.#dueTick = context.tick;
+    }
+    return this.wakeTick > 0;
+  }
+
+  #planSettling(): void {
+    const { tick } = this.#host.context;
+    if (this.ledger.hasWork) this.#settleTick = Math.min(this.#settleTick, tick + SETTLE.ticks);
+    else if (this.ledger.size > 0) this.#settleTick = Math.min(this.#settleTick, tick + SETTLE.idleTicks);
+  }
+
+  #settle(): void {
+    this.#settleTick = Infinity;
+    this.#unsettled = 0;
+    if (this.#host.isServing()) this.ledger.advance(this.#queue.flatMap(({ item }) => ("id" in item ? item.id : [])));
+    this.#planSettling();
+  }
+
+  onDurable(token: number): void {
+    this.ledger.onDurable(token);
+    this.holds.onDurable();
+  }
+
+  /** The replica stops, or has lost all state. */
+  clear(): void {
+    for (const { item } of this.#queue.splice(0)) if (!("id" in item)) this.#coordinator.decline(item);
+    for (const { round } of this.#pending.values()) if (round !== null) this.#coordinator.giveUp(round);
+    this.#lone.clear(this.#coordinator);
+    this.#inbox = [];
+    this.#pending.clear();
+    for (const verdicts of this.#verdicts) verdicts.clear();
+    this.holds.clear();
+    this.ledger.clear();
+    this.#planSettling();
+  }
+}
+
+function isSame(a: CommitId, b: CommitId): boolean {
+  return a.sequence === b.sequence && a.coordinator === b.coordinator && a.incarnation === b.incarnation;
+}

@@ -1,0 +1,363 @@
+/**
+ * What a replica remembers of joint commits, and when it forgets them (J6). Each commit that it has held has a record. Two
+ * marks for each coordinator stand for all others: up to `closed` it begins no hold, and up to `settled` none is left.
+ */
+import { type Key, nodeKey } from "../../base/key.js";
+import { TransientMap } from "../../base/transient-map.js";
+import { type Commit, type CommitId, decodeCommit, isAfter, NO_SERIAL, type Serial } from "../../codec/joint.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import { hasVote } from "../../paxos/quorum.js";
+import type { Store } from "../../storage/store.js";
+import { LocalRecords, Saves } from "../common/local-records.js";
+import type { JointHost } from "./host.js";
+
+/** A replica remembers at most this many commits. Their records have fixed names, so that a start finds them. */
+export const SLOTS = 4096;
+const SLOT_KEYS = Array.from({ length: SLOTS }, (_, slot) => nodeKey(`joint-${slot}`));
+const SLOT_FIELDS = ["lossAll", "coordinator", "incarnation", "sequence", "members"] as const;
+const markKeysOf = (replicas: number): Key[] =>
+  Array.from({ length: replicas }, (_, at) => nodeKey(`joint-marks-${at}`));
+const MARK_FIELDS = [
+  "lossAll",
+  "closedIncarnation",
+  "closedSequence",
+  "settledIncarnation",
+  "settledSequence",
+] as const;
+
+type Stored<Fields extends readonly string[]> = Record<Fields[number], number>;
+
+export interface Remembered {
+  readonly id: CommitId;
+  readonly members: number;
+  readonly slot: number;
+  /** Null if it was settled before the start. */
+  readonly commit: Commit | null;
+  /** The batch with its record. */
+  token: number;
+  /** Null while the verdict is unknown here. */
+  isCommitted: boolean | null;
+  /** Its keys are free, and its entries are durable. */
+  hasEnded: boolean;
+}
+
+interface Marks {
+  /** The latest commit of which this replica has heard. */
+  seen: Serial;
+  closed: Serial;
+  settled: Serial;
+  /** The batch with their newest record. */
+  token: number;
+}
+
+/** The records that a start has found. */
+export interface StoredLedger {
+  readonly slots: LocalRecords<(typeof SLOT_FIELDS)[number]>;
+  readonly marks: LocalRecords<(typeof MARK_FIELDS)[number]>;
+  readonly commits: Map<number, { readonly fields: Stored<typeof SLOT_FIELDS>; commit: Commit | null }>;
+  readonly marksOf: Map<ReplicaId, Stored<typeof MARK_FIELDS>>;
+}
+
+/** Reads the records of all slots, and the commits that were not settled. Without `replicas`, there are none. */
+export function readLedger(store: Store, replicas: number, done: (stored: StoredLedger) => void): void {
+  const [slots, marks] = [new LocalRecords(store, SLOT_FIELDS), new LocalRecords(store, MARK_FIELDS)];
+  const stored: StoredLedger = { slots, marks, commits: new Map(), marksOf: new Map() };
+  marks.load(markKeysOf(replicas), (key, fields, coordinator) => {
+    if (fields === null) marks.damaged.add(key);
+    else stored.marksOf.set(coordinator, fields);
+  });
+  const unsettled: { key: Key; position: number; slot: number }[] = [];
+  slots.load(replicas === 0 ? [] : SLOT_KEYS, (key, fields, slot) => {
+    if (fields === null) {
+      slots.damaged.add(key);
+      return;
+    }
+    stored.commits.set(slot, { fields, commit: null });
+    const own = stored.marksOf.get(fields.coordinator);
+    if (own?.lossAll !== fields.lossAll || isAfter(fields, settledIn(own)))
+      unsettled.push({ key, position: slots.positionOf(key), slot });
+  });
+  if (unsettled.length === 0) {
+    done(stored);
+    return;
+  }
+  store.bulk.read(unsettled, (values) => {
+    for (const [at, { key, slot }] of unsettled.entries()) {
+      const [value, found] = [values[at] ?? null, stored.commits.get(slot)];
+      const commit = value === null ? null : decodeCommit(value);
+      if (commit === null) slots.damaged.add(key);
+      else if (found !== undefined) found.commit = commit;
+    }
+    done(stored);
+  });
+}
+
+/** A replica that cannot tell what it has held has lost all state (J7). */
+export function isDamaged({ slots, marks }: StoredLedger): boolean {
+  return slots.damaged.size + marks.damaged.size > 0;
+}
+
+function settledIn({ settledIncarnation, settledSequence }: Stored<typeof MARK_FIELDS>): Serial {
+  return { incarnation: settledIncarnation, sequence: settledSequence };
+}
+
+export function nameOf({ coordinator, incarnation, sequence }: CommitId): string {
+  return `${sequence} ${coordinator} ${incarnation}`;
+}
+
+function later(a: Serial, b: Serial): Serial {
+  return isAfter(b, a) ? b : a;
+}
+
+function newMarks(): Marks {
+  return { seen: NO_SERIAL, closed: NO_SERIAL, settled: NO_SERIAL, token: 0 };
+}
+
+export class Ledger {
+  readonly #host: JointHost;
+  readonly #slots: StoredLedger["slots"];
+  readonly #markRecords: StoredLedger["marks"];
+  readonly #markKeys: readonly Key[];
+  readonly #commits = new TransientMap<string, Remembered>();
+  readonly #saves = new Saves();
+  /** By coordinator. */
+  #marks: Marks[] = [];
+  /** By replica and coordinator: what that replica has durably settled. */
+  #reports: Serial[][] = [];
+  /** Slots without a record. Those from `#unused` on are such slots too. */
+  readonly #empty: number[] = [];
+  #unused = 0;
+  /** Slots whose record is no longer needed. A new one replaces it, or the next call of `advance` deletes it. */
+  readonly #outdated: number[] = [];
+
+  constructor(host: JointHost, stored: StoredLedger) {
+    const { lossAll, replicas, self } = host.context;
+    this.#host = host;
+    this.#slots = stored.slots;
+    this.#markRecords = stored.marks;
+    this.#markKeys = markKeysOf(replicas);
+    this.#reset();
+    for (const [coordinator, fields] of stored.marksOf) {
+      if (fields.lossAll !== lossAll) continue;
+      const closed = { incarnation: fields.closedIncarnation, sequence: fields.closedSequence };
+      this.#marks[coordinator] = { seen: closed, closed, settled: settledIn(fields), token: 0 };
+    }
+    this.#reports[self] = this.#marks.map(({ settled }) => settled);
+    for (const [slot, key] of SLOT_KEYS.entries()) {
+      const found = stored.commits.get(slot);
+      if (found === undefined && !stored.slots.damaged.has(key)) continue;
+      while (this.#unused < slot) this.#empty.push(this.#unused++);
+      this.#unused++;
+      if (found?.fields.lossAll !== lossAll || isDamaged(stored)) this.#outdated.push(slot);
+      else {
+        const { coordinator, incarnation, sequence, members } = found.fields;
+        this.#remember({ coordinator, incarnation, sequence }, members, slot, found.commit);
+      }
+    }
+  }
+
+  #reset(): void {
+    this.#marks = Array.from({ length: this.#host.context.replicas }, newMarks);
+    this.#reports = this.#marks.map(() => this.#marks.map(() => NO_SERIAL));
+  }
+
+  /** The replica has lost all state, so its records mean nothing. */
+  clear(): void {
+    for (const { slot } of this.#commits.values()) this.#outdated.push(slot);
+    this.#commits.clear();
+    this.#saves.clear();
+    this.#reset();
+  }
+
+  get size(): number {
+    return this.#commits.size;
+  }
+
+  all(): Iterable<Remembered> {
+    return this.#commits.values();
+  }
+
+  get(id: CommitId): Remembered | undefined {
+    return this.#commits.get(nameOf(id));
+  }
+
+  #marksOf(coordinator: ReplicaId): Marks {
+    return this.#marks[coordinator] as Marks; // the codec has checked the number
+  }
+
+  /** False if the replica must not begin to hold the commit, or has no slot for it. */
+  mayAdd(id: CommitId): boolean {
+    return this.#commits.size < SLOTS && isAfter(id, this.#marksOf(id.coordinator).closed);
+  }
+
+  /** The commit exists, so it will have to be settled. */
+  see(id: CommitId): void {
+    const marks = this.#marksOf(id.coordinator);
+    marks.seen = later(marks.seen, id);
+  }
+
+  /** Adds the record of the commit to a batch. */
+  add(commit: Commit): Remembered {
+    const slot = this.#outdated.pop() ?? this.#empty.pop() ?? this.#unused++;
+    const remembered = this.#remember(commit.id, commit.members, slot, commit);
+    this.#save(remembered);
+    return remembered;
+  }
+
+  #remember(id: CommitId, members: number, slot: number, commit: Commit | null): Remembered {
+    const remembered = { id, members, slot, commit, token: 0, isCommitted: null, hasEnded: commit === null };
+    this.#commits.set(nameOf(id), remembered);
+    this.see(id);
+    return remembered;
+  }
+
+  #save(remembered: Remembered): void {
+    const { context, store, batches, records } = this.#host;
+    const { id, members, slot, commit } = remembered;
+    const bytes = commit?.bytes.length ?? 0;
+    const isLarge = bytes >= store.facts.largeValueBytes;
+    if (isLarge) records.submit(); // other keys must not wait for it (D14)
+    const { coordinator, incarnation, sequence } = id;
+    const fields = { lossAll: context.lossAll, coordinator, incarnation, sequence, members };
+    this.#slots.put(SLOT_KEYS[slot] as Key, fields, commit?.bytes);
+    remembered.token = batches.nextToken;
+    records.onOwnRecord(bytes, true);
+    if (isLarge) records.submit();
+    else records.submitIfLarge();
+  }
+
+  /** From now on the replica begins no hold of this commit. Calls `then` when that is durable. */
+  close(id: CommitId, then: () => void): void {
+    const marks = this.#marksOf(id.coordinator);
+    this.see(id);
+    if (isAfter(id, marks.closed)) {
+      marks.closed = id;
+      this.#saveMarks(id.coordinator, true);
+    }
+    this.whenDurable(marks.token, then);
+  }
+
+  #saveMarks(coordinator: ReplicaId, isAwaited: boolean): void {
+    const { context, batches, records } = this.#host;
+    const marks = this.#marksOf(coordinator);
+    const { closed, settled } = marks;
+    this.#markRecords.put(this.#markKeys[coordinator] as Key, {
+      lossAll: context.lossAll,
+      ...{ closedIncarnation: closed.incarnation, closedSequence: closed.sequence },
+      ...{ settledIncarnation: settled.incarnation, settledSequence: settled.sequence },
+    });
+    marks.token = batches.nextToken;
+    records.onOwnRecord(0, isAwaited);
+  }
+
+  whenDurable(token: number, then: () => void): void {
+    if (this.#host.batches.hasEnded(token)) then();
+    else this.#saves.add(token, then);
+  }
+
+  onDurable(token: number): void {
+    this.#saves.end(token, token, "ok");
+  }
+
+  /** Writes a damaged record again from memory. Returns false if the key is none of the ledger. */
+  rewrite(key: Key): boolean {
+    const [slot, coordinator] = [SLOT_KEYS.indexOf(key), this.#markKeys.indexOf(key)];
+    const remembered = [...this.#commits.values()].find((one) => one.slot === slot);
+    if (remembered !== undefined) {
+      this.#slots.damaged.add(key);
+      this.#save(remembered);
+    } else if (coordinator >= 0) {
+      this.#markRecords.damaged.add(key);
+      this.#saveMarks(coordinator, true);
+    }
+    return remembered !== undefined || coordinator >= 0;
+  }
+
+  /** True while `advance` has something to write. */
+  get hasWork(): boolean {
+    const isBehind = this.#marks.some(({ seen, settled }) => isAfter(seen, settled));
+    return isBehind || this.#outdated.length > 0 || this.#markRecords.damaged.size > 0;
+  }
+
+  /** Called periodically. `waiting`: the commits that the replica may still begin to hold. */
+  advance(waiting: readonly CommitId[]): void {
+    for (const slot of this.#outdated.splice(0)) {
+      this.#slots.drop(SLOT_KEYS[slot] as Key);
+      this.#host.records.onOwnRecord(0, false);
+      this.#empty.push(slot);
+    }
+    for (const key of this.#markRecords.damaged) this.#saveMarks(this.#markKeys.indexOf(key), false);
+    const saved = this.settledNow(waiting).map((limit, coordinator) => this.#raise(coordinator, limit));
+    if (saved.every((serial) => serial === NO_SERIAL)) {
+      this.#askLaggards();
+      return;
+    }
+    this.whenDurable(this.#host.batches.nextToken, () => {
+      const { self, peerOrder } = this.#host.context;
+      this.onReport(self, saved);
+      for (const peer of peerOrder) this.report(peer, false);
+    });
+  }
+
+  /** Returns `limit` if it has entered the open batch. */
+  #raise(coordinator: ReplicaId, limit: Serial): Serial {
+    const marks = this.#marksOf(coordinator);
+    if (!isAfter(limit, marks.settled)) return NO_SERIAL;
+    marks.settled = limit;
+    marks.closed = later(marks.closed, limit);
+    this.#saveMarks(coordinator, false);
+    return limit;
+  }
+
+  /** By coordinator, up to where all commits have ended here. */
+  settledNow(waiting: readonly CommitId[]): Serial[] {
+    const limits = this.#marks.map(({ seen }) => seen);
+    const stopAt = (id: CommitId): void => {
+      const before = { incarnation: id.incarnation, sequence: id.sequence - 1 };
+      if (isAfter(limits[id.coordinator] ?? NO_SERIAL, before)) limits[id.coordinator] = before;
+    };
+    for (const { id, hasEnded } of this.#commits.values()) if (!hasEnded) stopAt(id);
+    for (const id of waiting) stopAt(id);
+    return limits;
+  }
+
+  /** A report may have been lost, and a member may never have heard of a commit. */
+  #askLaggards(): void {
+    for (const peer of this.#host.context.peerOrder) {
+      const lacks = ({ id, members }: Remembered): boolean => hasVote(members, peer) && !this.#hasSettled(peer, id);
+      if (this.#host.isReady(peer) && [...this.#commits.values()].some(lacks)) this.report(peer, true);
+    }
+  }
+
+  report(peer: ReplicaId, asks: boolean): void {
+    this.#host.send(peer, { type: "settled", through: this.#reports[this.#host.context.self] ?? [], asks });
+  }
+
+  onReport(from: ReplicaId, through: readonly Serial[]): void {
+    this.#reports[from] = through.map((serial, coordinator) => later(this.#reportOf(from, coordinator), serial));
+    for (const [coordinator, serial] of through.entries()) this.see({ coordinator, ...serial });
+    for (const { id, members, slot } of [...this.#commits.values()]) {
+      if (isAfter(id, this.finishedThrough(id.coordinator, members))) continue;
+      this.#commits.delete(nameOf(id));
+      this.#outdated.push(slot);
+    }
+  }
+
+  #reportOf(replica: ReplicaId, coordinator: ReplicaId): Serial {
+    return this.#reports[replica]?.[coordinator] ?? NO_SERIAL;
+  }
+
+  #hasSettled(replica: ReplicaId, id: CommitId): boolean {
+    return !isAfter(id, this.#reportOf(replica, id.coordinator));
+  }
+
+  /** Up to here, all of `members` have settled the coordinator's commits. Nobody needs the verdicts of those that only they got. */
+  finishedThrough(coordinator: ReplicaId, members: number): Serial {
+    let least = this.#reportOf(coordinator, coordinator);
+    for (let replica = 0; replica < this.#reports.length; replica++) {
+      const report = this.#reportOf(replica, coordinator);
+      if (hasVote(members, replica) && isAfter(least, report)) least = report;
+    }
+    return least;
+  }
+}

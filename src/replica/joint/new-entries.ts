@@ -1,0 +1,85 @@
+/** Turns the branches of a request into the parts of a commit: the entries that `replace` would propose for each key (C2). */
+import type { Key } from "../../base/key.js";
+import type { Part } from "../../codec/joint.js";
+import type { Context } from "../../paxos/context.js";
+import { type Entry, isExpired, liveValueOf, makeEntry } from "../../paxos/entry.js";
+import { isOutline } from "../../paxos/outline.js";
+import { carryWindow } from "../../paxos/window.js";
+import { Draft } from "../../values/draft.js";
+import type { JointBranch, JointRequest } from "../../values/joint-request.js";
+import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.js";
+import { isCrowded, NO_FIELDS } from "../../values/transaction-fields.js";
+import type { KeyView } from "./key-views.js";
+
+export interface NewEntries {
+  readonly parts: Part[];
+  /** See JointOutcome. */
+  readonly stamps: number[];
+  readonly positions: number[];
+  /** See Commit. */
+  expiryMs: number;
+  /** If there are any, the rest is incomplete. */
+  readonly lost: Key[];
+}
+
+/** Null if a key is not plain: it has an intent, has expired, is not in memory, or this replica is behind. */
+export function newEntriesOf(context: Context, request: JointRequest, views: readonly KeyView[]): NewEntries | null {
+  const made: NewEntries = { parts: [], stamps: [], positions: [], expiryMs: NO_EXPIRY, lost: [] };
+  for (let at = 0; at < views.length; at++) {
+    const [branch, view] = [request.branches[at] as JointBranch, views[at] as KeyView];
+    const base = view.plog?.chosen;
+    if (base === undefined || !isPlain(base, branch, context.wallMs)) return null;
+    const entry = isBaseOf(branch, base) ? entryAbove(context, request, branch, base, view.restedPosition) : "lost";
+    if (entry === "lost") {
+      made.lost.push(branch.key);
+      continue;
+    }
+    made.parts.push({ key: branch.key, position: base.position, entry });
+    made.stamps.push((entry ?? base).version);
+    made.positions.push((entry ?? base).position);
+    if (base.expiryMs !== NO_EXPIRY) made.expiryMs = Math.min(made.expiryMs || Infinity, base.expiryMs);
+  }
+  return made;
+}
+
+function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
+  if (isOutline(base) || isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
+  return base.transactions === NO_FIELDS || (base.transactions.intents.length === 0 && !isCrowded(base.transactions));
+}
+
+/** True if the run would have been the same on this entry (T2, T22). */
+export function isBaseOf({ base, needsOnlyAbsence, isBlind }: JointBranch, { version, tombstone, kind }: Entry): boolean {
+  return version === base.stamp || (needsOnlyAbsence === true && tombstone) || (isBlind === true && kind === "string");
+}
+
+/** Null: the key stays as it is. */
+function entryAbove(
+  { wallMs, nextLeader }: Context,
+  request: JointRequest,
+  branch: JointBranch,
+  base: Entry,
+  restedPosition: number,
+): Entry | null | "lost" {
+  const operation = operationOf(request, branch, base);
+  if (operation === null) return null;
+  const draft = new Draft(liveValueOf(base, wallMs), base.transactions, wallMs);
+  if (!draft.apply(operation).applied) return "lost";
+  const finished = base.transactions === NO_FIELDS ? undefined : request.finished.get(branch.key);
+  if (finished !== undefined) draft.apply({ kind: "drop-records", ids: finished });
+  const { exists, version, expiryMs, value, kind } = draft.live;
+  const { coveredFrom, requests } = carryWindow(base, restedPosition);
+  const position = base.position + 1;
+  const transactions = draft.lastingFields();
+  return makeEntry(
+    { position, tombstone: !exists, version, expiryMs, leader: nextLeader, coveredFrom, value, kind, transactions },
+    requests,
+  );
+}
+
+function operationOf(request: JointRequest, { key, next }: JointBranch, base: Entry): TransactionalOperation | null {
+  const { writer, record } = request;
+  if (next === "unchanged")
+    return base.transactions.claim?.name === writer.name ? { kind: "release", name: writer.name } : null;
+  if (key === record?.transaction.primary) return { kind: "commit", ...record, writer, finished: [], next };
+  return { kind: "replace", stamp: base.version, writer, next };
+}

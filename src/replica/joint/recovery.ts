@@ -1,0 +1,70 @@
+/** What a holder does when the verdict does not come: it asks all replicas whether they have held the commit (J4, J7). */
+import type { Commit, CommitId, Testimony } from "../../codec/joint.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import { addVote, countVotes, majorityOf } from "../../paxos/quorum.js";
+import type { JointHost } from "./host.js";
+import type { Ledger } from "./ledger.js";
+
+/** A holder leaves a commit to its coordinator for so many retry timeouts, plus the time that its size needs at this pace. */
+const GRACE = { retryTimeouts: 4, keysPerTick: 4, bytesPerTick: 16 << 10 } as const;
+const LONGEST_PAUSE_TICKS = 1000;
+
+export interface Inquiry {
+  nextTick: number;
+  /** How often the replicas were asked. */
+  count: number;
+  /** The replicas that have given each testimony, as sets (quorum.ts). */
+  readonly witnesses: Record<Testimony, number>;
+}
+
+/** "void": too many disks are lost, so no verdict can be found any more. */
+export type Finding = "commit" | "abort" | "void" | null;
+
+export class Recovery {
+  readonly #host: JointHost;
+  readonly #ledger: Ledger;
+
+  constructor(host: JointHost, ledger: Ledger) {
+    this.#host = host;
+    this.#ledger = ledger;
+  }
+
+  newInquiry({ parts, bytes }: Commit): Inquiry {
+    const { tick, retryTimeoutTicks } = this.#host.context;
+    const workTicks = Math.floor(parts.length / GRACE.keysPerTick + bytes.length / GRACE.bytesPerTick);
+    const nextTick = tick + GRACE.retryTimeouts * retryTimeoutTicks + workTicks;
+    return { nextTick, count: 0, witnesses: { held: 0, "not-held": 0, lost: 0 } };
+  }
+
+  ask({ id, losses }: Commit, inquiry: Inquiry): void {
+    const { context, counters } = this.#host;
+    if (inquiry.count++ === 0) counters.jointRecoveries++;
+    inquiry.nextTick = context.tick + Math.min(context.retryTimeoutTicks * 2 ** inquiry.count, LONGEST_PAUSE_TICKS);
+    for (const [replica, loss] of losses.entries()) this.#host.send(replica, { type: "inquiry", id, loss });
+  }
+
+  /** `loss`: the loss number that the commit names for this replica. */
+  onInquiry(from: ReplicaId, id: CommitId, loss: number): void {
+    const [host, ledger] = [this.#host, this.#ledger];
+    const testify = (testimony: Testimony): void => host.send(from, { type: "testimony", id, testimony });
+    const remembered = ledger.get(id);
+    const isCommitted = remembered?.isCommitted ?? null;
+    if (isCommitted !== null) host.send(from, { type: "verdict", id, isCommitted });
+    else if (remembered !== undefined) ledger.whenDurable(remembered.token, () => testify("held"));
+    else if (this.mayHaveForgotten(loss)) testify("lost");
+    else ledger.close(id, () => testify("not-held"));
+  }
+
+  mayHaveForgotten(loss: number): boolean {
+    return loss < this.#host.context.lossAll;
+  }
+
+  onTestimony({ witnesses }: Inquiry, from: ReplicaId, testimony: Testimony): Finding {
+    const { replicas } = this.#host.context;
+    const majority = majorityOf(replicas);
+    witnesses[testimony] = addVote(witnesses[testimony], from);
+    if (countVotes(witnesses.held) >= majority) return "commit";
+    if (countVotes(witnesses.held | witnesses["not-held"]) >= majority) return "abort";
+    return countVotes(witnesses.lost) >= majority ? "void" : null;
+  }
+}

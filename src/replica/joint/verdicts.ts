@@ -1,0 +1,138 @@
+/**
+ * The register of one coordinator: an ordinary key of the group, which decides each of its commits that not all replicas
+ * have held (J3). The first verdict that is written counts. One write takes all proposals that have gathered.
+ */
+import { clusterKey, type Key } from "../../base/key.js";
+import { type Commit, type CommitId, decodeVerdicts, encodeVerdicts, type VerdictRun } from "../../codec/joint.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
+import { IGNORE_REPLIES } from "../../values/keys.js";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
+import type { JointHost } from "./host.js";
+import type { Ledger } from "./ledger.js";
+
+interface State {
+  /** 0 if the key was never written. */
+  readonly version: number;
+  readonly runs: readonly VerdictRun[];
+}
+
+export class Verdicts {
+  readonly #host: JointHost;
+  readonly #ledger: Ledger;
+  readonly #coordinator: ReplicaId;
+  readonly #key: Key;
+  readonly #proposals = new Map<Commit, boolean>();
+  /** Any past state is safe, because a write has the condition of its version. Null: it is known to be outdated. */
+  #state: State | null = null;
+  #isBusy = false;
+
+  constructor(host: JointHost, ledger: Ledger, coordinator: ReplicaId) {
+    this.#host = host;
+    this.#ledger = ledger;
+    this.#coordinator = coordinator;
+    this.#key = clusterKey(`verdicts-${coordinator}`);
+  }
+
+  /** The verdict, which can be the other one, comes as a message of this replica to itself. */
+  propose(commit: Commit, isCommitted: boolean): void {
+    if (!this.#proposals.has(commit)) this.#proposals.set(commit, isCommitted);
+  }
+
+  /** The replica no longer holds the commit. */
+  withdraw(commit: Commit): void {
+    if (this.#proposals.size > 0) this.#proposals.delete(commit);
+  }
+
+  /** Begins the next read or write, unless one is under way. */
+  advance(): void {
+    if (this.#isBusy || this.#proposals.size === 0) return;
+    const state = this.#state;
+    if (state !== null) this.#announce(state);
+    if (this.#proposals.size === 0) return;
+    this.#isBusy = true;
+    if (state === null) this.#read();
+    else this.#write(state);
+  }
+
+  #announce({ runs }: State): void {
+    for (const commit of this.#proposals.keys()) {
+      const { id } = commit;
+      const run = runs.find((one) => covers(one, id));
+      if (run === undefined) continue;
+      this.#proposals.delete(commit);
+      this.#host.send(this.#host.context.self, { type: "verdict", id, isCommitted: run.isCommitted });
+    }
+  }
+
+  #read(): void {
+    const { clients, clock, context } = this.#host;
+    const onRead = (_tag: number, outcome: ReadOutcome): void => {
+      const state = outcome.status === "ok" ? this.#stateOf(outcome) : null;
+      if (state !== null) this.#continue(state);
+      else if (outcome.status === "ok" || outcome.code !== "FAILED")
+        clock.after(context.retryTimeoutTicks, () => this.#continue(null));
+      else this.#isBusy = false; // the replica has stopped serving
+    };
+    clients.read(this.#key, { ...IGNORE_REPLIES, onRead }, 0);
+  }
+
+  #stateOf({ found, value, version }: Extract<ReadOutcome, { status: "ok" }>): State | null {
+    const runs = found ? decodeVerdicts(value) : [];
+    if (runs === null) this.#host.onAlarm(this.#key, "the list of verdicts is unreadable");
+    return runs === null ? null : { version, runs };
+  }
+
+  #write({ version, runs: before }: State): void {
+    const runs = before.flatMap((run) => this.unfinished(run));
+    const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
+    for (const [commit, isCommitted] of proposals) addTo(runs, commit, isCommitted);
+    const operation = {
+      kind: "set",
+      value: encodeVerdicts(runs),
+      expiryMs: NO_EXPIRY,
+      condition: { kind: "version", version },
+      returnOld: false,
+    } as const;
+    const onWrite = (_tag: number, outcome: WriteOutcome): void => {
+      if (outcome.status === "ok") this.#continue({ version: outcome.version, runs });
+      else if (outcome.status === "failed") this.#continue(null);
+      else this.#host.clock.after(this.#host.context.retryTimeoutTicks, () => this.#continue(null));
+    };
+    this.#host.clients.write(this.#key, operation, { ...IGNORE_REPLIES, onWrite }, 0);
+  }
+
+  /** The part of the run for which a holder may still ask (J6). */
+  unfinished(run: VerdictRun): VerdictRun[] {
+    const { incarnation, sequence } = this.#ledger.finishedThrough(this.#coordinator, run.members);
+    if (incarnation !== run.incarnation) return incarnation < run.incarnation ? [run] : [];
+    return sequence < run.last ? [{ ...run, first: Math.max(run.first, sequence + 1) }] : [];
+  }
+
+  #continue(state: State | null): void {
+    this.#state = state;
+    this.#isBusy = false;
+    this.advance();
+  }
+
+  clear(): void {
+    this.#proposals.clear();
+    this.#state = null;
+  }
+}
+
+function covers({ incarnation, first, last }: VerdictRun, id: CommitId): boolean {
+  return id.incarnation === incarnation && id.sequence >= first && id.sequence <= last;
+}
+
+function addTo(runs: VerdictRun[], { id, members }: Commit, isCommitted: boolean): void {
+  const { incarnation, sequence } = id;
+  const at = runs.findLastIndex(
+    (run) =>
+      run.last + 1 === sequence &&
+      run.incarnation === incarnation &&
+      run.members === members &&
+      run.isCommitted === isCommitted,
+  );
+  const run = { incarnation, first: runs[at]?.first ?? sequence, last: sequence, members, isCommitted };
+  runs[at < 0 ? runs.length : at] = run;
+}

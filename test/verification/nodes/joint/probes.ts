@@ -1,0 +1,83 @@
+/** Watches all joint commits of a run, and disturbs their messages: connections alone neither repeat nor reorder any. */
+import type { Commit } from "../../../../src/codec/joint.js";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
+import { Holds } from "../../../../src/replica/joint/holds.js";
+import { JointCommits } from "../../../../src/replica/joint/joint-commits.js";
+import { nameOf } from "../../../../src/replica/joint/ledger.js";
+import { Recovery } from "../../../../src/replica/joint/recovery.js";
+import { TurnLoop } from "../../../../src/replica/loop/turn.js";
+import { oneOf } from "../../draw.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { World } from "../profile.js";
+
+const DELAYS_MS = [1, 10, 10, 100, 300, 1500];
+const CRASH_CHANCE = 0.0005;
+/** Changes of the cluster go on after the time for faults. */
+const LAST_US = 2_000_000;
+
+export const JOINT_COUNTS = [
+  ...["unanimous commits", "commits by a majority", "aborted commits", "declined commits", "restored holds"],
+  ...["recovered commit", "recovered abort", "testimony lost", "vote older", "vote changed", "vote unfit"],
+];
+
+/** Incarnations differ between groups, except between the first ones. The keys tell those apart. */
+function textOf({ id, parts }: Commit): string {
+  return `${nameOf(id)} on ${parts.map(({ key, position }) => `${key}@${position}`).join()}`;
+}
+
+/** No replica writes the entries of a commit that another one has released without them. */
+export function checkVerdicts(world: World): (() => () => void)[] {
+  const verdicts = new Map<string, boolean>();
+  const note = (commit: Commit, isCommitted: boolean): void => {
+    const text = textOf(commit);
+    if (verdicts.get(text) === !isCommitted) world.report("verdicts", `commit ${text} has both verdicts (J3)`);
+    verdicts.set(text, isCommitted);
+  };
+  return [
+    around(Holds, "begin", (begin, [commit, views, onEnded]) => {
+      world.log(`holds ${textOf(commit)}`);
+      if (views === null) world.count("restored holds");
+      return begin(commit, views, onEnded);
+    }),
+    around(Holds, "release", (release, [hold, changes]) => {
+      world.log(`${changes === undefined ? "aborts" : "commits"} ${textOf(hold.commit)}`);
+      note(hold.commit, changes !== undefined);
+      release(hold, changes);
+    }),
+    around(Coordinator, "onVerdict", (onVerdict, [round, isCommitted]) => {
+      note(round.commit, isCommitted);
+      world.count(
+        !isCommitted ? "aborted commits" : round.verdict === null ? "unanimous commits" : "commits by a majority",
+      );
+      return onVerdict(round, isCommitted);
+    }),
+    around(Coordinator, "answer", (answer, [proposal, outcome]) => {
+      if (outcome.status === "declined") world.count("declined commits");
+      return answer(proposal, outcome);
+    }),
+    around(Recovery, "onTestimony", (onTestimony, [inquiry, from, testimony]) => {
+      const finding = onTestimony(inquiry, from, testimony);
+      world.count(`testimony ${testimony}`);
+      if (finding !== null) world.count(`recovered ${finding}`);
+      return finding;
+    }),
+    around(JointCommits, "receive", (receive, [from, message]) => {
+      if (message.type === "vote") world.count(`vote ${message.vote}`);
+      receive(from, message);
+    }),
+  ];
+}
+
+/** For some seconds, a message of a peer can be lost, late or repeated, or be followed by the death of a node. */
+export function disturbMessages(world: World): () => () => void {
+  const { random, cluster, plan } = world;
+  const chance = plan.isHealthy === true ? 0 : oneOf(random, [0, 0.01, 0.05, 0.15]);
+  return around(TurnLoop, "enqueueJoint", (enqueue, all, turns) => {
+    if (chance === 0 || world.nowUs() > 1000 * plan.faultyMs + LAST_US) return enqueue(...all);
+    if (random.chance(CRASH_CHANCE)) world.crash(oneOf(random, cluster.members).id);
+    if (!random.chance(chance)) enqueue(...all);
+    const again = (): void => turns.afterTurn(() => enqueue(...all));
+    if (random.chance(chance)) cluster.time.after(1 + random.below(1000 * oneOf(random, DELAYS_MS)), again);
+    return undefined;
+  });
+}

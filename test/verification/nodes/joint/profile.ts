@@ -1,0 +1,54 @@
+/** The profile "joint" of `npm run sim`: the clients of "transactions", on groups that commit in one round. */
+import type { Random } from "../../../../src/base/random.js";
+import { oneOf } from "../../draw.js";
+import { ALL_FAULTS, NODE_FAULTS } from "../faults.js";
+import { HEALTHY, type NodesPlan, type Profile, type World } from "../profile.js";
+import { drawCommits } from "../transactions/tuning.js";
+import { TransactionWorkload } from "../transactions/workload.js";
+import { checkVerdicts, disturbMessages, JOINT_COUNTS } from "./probes.js";
+
+class JointWorkload extends TransactionWorkload {
+  readonly #world: World;
+
+  constructor(world: World) {
+    super(world, ["read", "read", "write", "write", "overwrite", "overwrite", "delete"]);
+    this.#world = world;
+  }
+
+  /** In the end, no replica remembers a commit (J6). */
+  override waitsFor(): string | null {
+    const { members } = this.#world.cluster;
+    const remembering = members.filter(({ process }) => (process?.opened?.node.stats().jointRemembered ?? 0) > 0);
+    const [first] = remembering;
+    return first === undefined ? super.waitsFor() : `${first.id} still remembers a commit`;
+  }
+}
+
+function plan(random: Random): Partial<NodesPlan> {
+  const { commits } = drawCommits(random);
+  const rare = ALL_FAULTS.filter((kind) => random.chance(NODE_FAULTS.some((usual) => usual === kind) ? 0.4 : 0.2));
+  return {
+    tuning: { commits: { ...commits, largeKeys: 1000 } },
+    ...oneOf<Partial<NodesPlan>>(random, [
+      { nodes: 3, changes: [], thinkMs: 5 },
+      { nodes: 3, changes: [], thinkMs: 5, faults: rare },
+      { nodes: 3, changes: [], thinkMs: 30, faultyMs: 5000, faults: ["disk-lost", "kill", "pause"], faultEveryMs: 100 },
+      { nodes: 3, changes: [], thinkMs: 1, faultyMs: 800, faultEveryMs: 80 },
+      { nodes: oneOf(random, [1, 3, 6]), thinkMs: oneOf(random, [1, 5]), ...HEALTHY },
+      { nodes: 5, changes: [], thinkMs: 10 },
+      { nodes: 6, changes: [], thinkMs: 10 },
+      { nodes: 1, changes: [], thinkMs: 5, faults: ["kill", "restart-storm", "slow-disk"], faultEveryMs: 100 },
+      { nodes: oneOf(random, [1, 3]), changes: ["grow"], thinkMs: 40 },
+      { nodes: 6, changes: ["shrink"], thinkMs: 40 },
+      { nodes: 3, changes: ["replace"], thinkMs: 30 },
+    ]),
+  };
+}
+
+export const JOINT: Profile = {
+  name: "joint",
+  plan,
+  workload: (world) => new JointWorkload(world),
+  probes: (world) => [...checkVerdicts(world), disturbMessages(world)],
+  mustOccur: [...JOINT_COUNTS, "several keys changed", "hot calls", "callsRecalled", "forgotten keys read", "grow"],
+};
