@@ -1,6 +1,7 @@
 /** Joint commits as bytes: the commit itself, which is also the value of its record, the messages, and the list of verdicts. */
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
+import { copyOfBytes } from "../base/small-bytes.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import { decodeEntry, type Entry, isAbsent } from "../paxos/entry.js";
 import { readDataKey, readOwnBytes } from "./fields.js";
@@ -49,8 +50,18 @@ export interface Commit extends CommitFields {
 
 const FORMAT = 1;
 const NO_BYTES = new Uint8Array(0);
-const serialFields = { incarnation: varint, sequence: varint };
-const idFormat = checked(record<CommitId>({ coordinator: varint, ...serialFields }), ({ sequence }) => sequence > 0);
+/** Each message has an id, so this format is written by hand. */
+const idFormat = checked<CommitId>(
+  {
+    write: (out, { coordinator, incarnation, sequence }) => {
+      out.varint(coordinator);
+      out.varint(incarnation);
+      out.varint(sequence);
+    },
+    read: (reader) => ({ coordinator: reader.varint(), incarnation: reader.varint(), sequence: reader.varint() }),
+  },
+  ({ sequence }) => sequence > 0,
+);
 const numbers = list(varint);
 const scratch = new ByteWriter(4096);
 
@@ -68,7 +79,7 @@ export function makeCommit({ id, members, losses, sinceMs, expiryMs, parts }: Co
     out.varint(position);
     out.blob(entry?.bytes ?? NO_BYTES);
   }
-  return { id, members, losses, sinceMs, expiryMs, parts, bytes: out.copy() };
+  return { id, members, losses, sinceMs, expiryMs, parts, bytes: copyOfBytes(out.view()) };
 }
 
 /** Null if the bytes are no commit. Its entries are views of them, so nobody may overwrite them. */
@@ -108,8 +119,8 @@ export type JointMessage =
   /** `loss`: what the commit names for the receiver. */
   | { readonly type: "inquiry"; readonly id: CommitId; readonly loss: number }
   | { readonly type: "testimony"; readonly id: CommitId; readonly testimony: Testimony }
-  /** By coordinator, up to where the sender has settled all commits (J6). `asks` for the same of the receiver. */
-  | { readonly type: "settled"; readonly through: readonly Serial[]; readonly asks: boolean };
+  /** By replica and coordinator, up to where the sender knows all commits to be settled (J6). It `asks` for the same in return. */
+  | { readonly type: "settled"; readonly reports: readonly (readonly Serial[])[]; readonly asks: boolean };
 
 const UNREADABLE: Commit = makeCommit({
   ...{ id: { coordinator: 0, ...NO_SERIAL }, members: 0, losses: [] },
@@ -132,7 +143,7 @@ const MESSAGES = messages<JointMessage>({
   verdict: record({ id: idFormat, isCommitted: flag }),
   inquiry: record({ id: idFormat, loss: varint }),
   testimony: record({ id: idFormat, testimony: choice(["held", "not-held", "lost"]) }),
-  settled: record({ through: list(record<Serial>(serialFields)), asks: flag }),
+  settled: record({ reports: list(list(record<Serial>({ incarnation: varint, sequence: varint }))), asks: flag }),
 });
 
 export const encodeJoint = MESSAGES.write;
@@ -142,7 +153,8 @@ export function decodeJoint(reader: ByteReader, replicas: number): JointMessage 
   const message = readMessage(MESSAGES, reader);
   if (message === null) return null;
   if (message.type === "hold") return message.commit.losses.length === replicas ? message : null;
-  if (message.type === "settled") return message.through.length === replicas ? message : null;
+  if (message.type === "settled")
+    return [message.reports, ...message.reports].every(({ length }) => length === replicas) ? message : null;
   return message.id.coordinator < replicas ? message : null;
 }
 

@@ -292,6 +292,11 @@ export class Node implements KeyService {
     return replica === undefined ? 0 : replica.flushUs + 2 * replica.leastRoundTripUs;
   }
 
+  get commitsJointly(): boolean {
+    const isOn = this.commits.options.jointCommits && !this.#passesOn;
+    return isOn && (this.#only()?.jointCommitter() ?? null) !== null;
+  }
+
   get hasAwaitedSpace(): boolean {
     const { clock, requestTicks } = this.#parts;
     return this.#holding().some(([, replica]) => clock.tick() - replica.awaitedSpaceTick < requestTicks);

@@ -53,7 +53,10 @@ export class JointRequests {
     this.#resolutions.flush();
     commit({
       branches: pages.length === 0 ? branches : [...branches, ...pages.map(branchOf)],
-      ...{ writer, record, finished, deadlineTick },
+      writer,
+      record,
+      finished,
+      deadlineTick,
       mayDecide: () => terms.mayDecide(),
       done: (outcome) => this.#onOutcome(request, record, finished, outcome),
     });

@@ -17,6 +17,9 @@ export class LocalRecords<Field extends string> {
   readonly #store: Store;
   readonly #fields: readonly Field[];
   readonly #positions = new Map<Key, number>();
+  /** The store copies a header at once. */
+  readonly #header = new Uint8Array(HEADER_BYTES);
+  readonly #view = new DataView(this.#header.buffer);
   /** The next `put` of these keys deletes their records first. */
   readonly damaged = new Set<Key>();
 
@@ -49,10 +52,9 @@ export class LocalRecords<Field extends string> {
 
   /** Adds the record to the current batch. */
   put(key: Key, record: Readonly<Record<Field, number>>, value: Uint8Array = NO_BYTES): void {
-    const header = new Uint8Array(HEADER_BYTES);
-    const view = new DataView(header.buffer);
+    const header = this.#header;
     header[1] = FORMAT;
-    for (const [at, field] of this.#fields.entries()) view.setFloat64(offsetOf(at), record[field], true);
+    for (const [at, field] of this.#fields.entries()) this.#view.setFloat64(offsetOf(at), record[field], true);
     // The store would skip a record below one that it has.
     if (!this.#positions.has(key)) this.load([key], () => undefined);
     if (this.damaged.delete(key)) this.#store.drop(key);

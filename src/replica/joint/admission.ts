@@ -3,6 +3,7 @@ import { JOINT_LEVEL } from "../../base/levels.js";
 import type { Key } from "../../base/key.js";
 import type { Commit, Part, Refusal } from "../../codec/joint.js";
 import { isOutline } from "../../paxos/outline.js";
+import { hasVote } from "../../paxos/quorum.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { HOLDS, OPEN } from "../gate/slot-states.js";
 import type { Grip, HeldKey, HeldKeys } from "./held-keys.js";
@@ -83,9 +84,9 @@ export class Admission {
     return worst ?? { kind: "hold", views: all };
   }
 
-  /** After the fence of a loss, no commit from before it gets a new holder (J7). */
-  namesKnownLosses({ losses }: Commit): boolean {
-    return losses.every((loss, replica) => loss === this.#parts.host.boundLoss(replica));
+  /** After the fence of a loss, no commit for which that replica may have voted before gets a new holder (J7). */
+  namesKnownLosses({ losses, members }: Commit): boolean {
+    return losses.every((loss, replica) => !hasVote(members, replica) || loss === this.#parts.host.boundLoss(replica));
   }
 
   /** A list may have left out a value that has expired by the last full second (L10). */

@@ -95,6 +95,7 @@ export class Coordinator {
     const { host, views: loader } = this.#parts;
     const { request } = proposal;
     const members = this.#members();
+    if (host.context.tick >= request.deadlineTick) return this.answer(proposal, DECLINED);
     if (!this.isPossible || countVotes(members) < majorityOf(host.context.replicas))
       return this.answer(proposal, DECLINED);
     const taken = request.branches.find(({ key, next }) => this.#isTaken(key, next !== "unchanged"));
@@ -156,8 +157,17 @@ export class Coordinator {
     if (!request.mayDecide()) return this.answer(proposal, { status: "lost", keys: [] });
     this.#sequence++;
     const outcome = { status: "ok", stamps, positions } as const;
-    const votes = { holders: 0, refusers: 0, hasMetOlder: false };
-    return { proposal, commit, views, outcome, ...votes, verdict: null, lateTick: Infinity };
+    return {
+      proposal,
+      commit,
+      views,
+      outcome,
+      holders: 0,
+      refusers: 0,
+      hasMetOlder: false,
+      verdict: null,
+      lateTick: Infinity,
+    };
   }
 
   onVote(round: Round, from: ReplicaId, vote: "held" | Refusal): void {
@@ -199,7 +209,6 @@ export class Coordinator {
     else if (!hasMetOlder && ++proposal.failures >= MOST_FAILURES) this.answer(proposal, DECLINED);
     else if (context.tick >= proposal.untilTick && hasMetOlder)
       this.answer(proposal, { status: "lost", keys: commit.parts.slice(0, 1).map(({ key }) => key) });
-    else if (context.tick >= proposal.request.deadlineTick) this.answer(proposal, DECLINED);
     return !proposal.isAnswered;
   }
 

@@ -7,6 +7,7 @@ import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Entry } from "../../paxos/entry.js";
 import { takeStored } from "../../paxos/learner.js";
 import { emptyPLog, type PLog } from "../../paxos/plog.js";
+import { hasVote } from "../../paxos/quorum.js";
 import { loadKey, newestRecord } from "../../storage/loaded-key.js";
 import { ELSEWHERE } from "../gate/slot-states.js";
 import type { HeldKey, HeldKeys } from "./held-keys.js";
@@ -68,9 +69,15 @@ export class Holds {
       }
       return held;
     });
+    const number = ++this.#lastNumber;
+    const isRestored = views === null;
     const hold = {
-      ...{ commit, number: ++this.#lastNumber, keys, views: views ?? this.#views.of(commit.parts, "outlines") },
-      ...{ isRestored: views === null, onEnded },
+      commit,
+      number,
+      keys,
+      views: views ?? this.#views.of(commit.parts, "outlines"),
+      isRestored,
+      onEnded,
     };
     this.#open.add(hold);
     this.bytes += commit.bytes.length;
@@ -184,7 +191,8 @@ export class Holds {
 
   /** True if a hold has not ended for which the peer may have voted before this loss (J7). */
   predates(peer: ReplicaId, loss: number): boolean {
-    for (const { commit } of this.#open) if ((commit.losses[peer] ?? 0) < loss) return true;
+    for (const { commit } of this.#open)
+      if (hasVote(commit.members, peer) && (commit.losses[peer] ?? 0) < loss) return true;
     return false;
   }
 

@@ -15,7 +15,7 @@ import type { HeldKeys } from "./held-keys.js";
 import { type Hold, Holds } from "./holds.js";
 import type { JointHost } from "./host.js";
 import { type KeyView, KeyViews } from "./key-views.js";
-import { Ledger, type Remembered, SLOTS, type StoredLedger } from "./ledger.js";
+import { commitOf, Ledger, type Remembered, SLOTS, type StoredLedger } from "./ledger.js";
 import { LoneCommits } from "./lone-commits.js";
 import { type Inquiry, Recovery } from "./recovery.js";
 import { Verdicts } from "./verdicts.js";
@@ -80,8 +80,10 @@ export class JointCommits {
 
   /** Holds the keys of the commits that were not settled before the start. Call it before any input (J1). */
   restore(): void {
-    for (const remembered of this.ledger.all())
-      if (remembered.commit !== null) this.#addPending(remembered, remembered.commit, null, null);
+    for (const remembered of this.ledger.all()) {
+      const commit = commitOf(remembered);
+      if (commit !== null) this.#addPending(remembered, commit, null, null);
+    }
     this.#planSettling();
   }
 
@@ -147,7 +149,7 @@ export class JointCommits {
         this.#onTestimony(from, message.id, message.testimony);
         return;
       case "settled":
-        this.ledger.onReport(from, message.through);
+        this.ledger.onReports(message.reports);
         if (message.asks) this.ledger.report(from, false);
     }
     this.#planSettling();
@@ -173,7 +175,7 @@ export class JointCommits {
   #onVote(from: ReplicaId, id: CommitId, vote: "held" | Refusal): void {
     const remembered = this.ledger.get(id);
     const pending = remembered === undefined ? undefined : this.#pending.get(remembered);
-    if (remembered?.isCommitted === true && vote !== "held") this.#sendEntries(remembered.commit, 1 << from);
+    if (remembered?.isCommitted === true && vote !== "held") this.#sendEntries(commitOf(remembered), 1 << from);
     if (pending === undefined || pending.round === null || remembered?.isCommitted !== null) return;
     this.#coordinator.onVote(pending.round, from, vote);
     this.#count(pending, pending.round);
@@ -195,11 +197,7 @@ export class JointCommits {
     if (pending === undefined || pending.remembered.isCommitted !== null) return;
     const { commit } = pending.hold;
     const finding = this.#recovery.onTestimony(pending.inquiry, from, testimony);
-    if (finding === "commit" || finding === "abort") this.#verdictsOf(commit).propose(commit, finding === "commit");
-    else if (finding === "void") {
-      if (pending.round !== null) this.#coordinator.giveUp(pending.round);
-      this.#end(pending, false);
-    }
+    if (finding !== null) this.#verdictsOf(commit).propose(commit, finding === "commit");
   }
 
   #onVerdict(from: ReplicaId, id: CommitId, isCommitted: boolean): void {

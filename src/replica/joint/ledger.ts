@@ -31,8 +31,8 @@ export interface Remembered {
   readonly id: CommitId;
   readonly members: number;
   readonly slot: number;
-  /** Null if it was settled before the start. */
-  readonly commit: Commit | null;
+  /** The commit. Null if it was settled before the start. */
+  readonly bytes: Uint8Array | null;
   /** The batch with its record. */
   token: number;
   /** Null while the verdict is unknown here. */
@@ -101,6 +101,11 @@ function settledIn({ settledIncarnation, settledSequence }: Stored<typeof MARK_F
   return { incarnation: settledIncarnation, sequence: settledSequence };
 }
 
+/** Only the bytes are kept, because the objects of many keys would burden the garbage collector. */
+export function commitOf({ bytes }: Remembered): Commit | null {
+  return bytes === null ? null : decodeCommit(bytes);
+}
+
 export function nameOf({ coordinator, incarnation, sequence }: CommitId): string {
   return `${sequence} ${coordinator} ${incarnation}`;
 }
@@ -151,7 +156,7 @@ export class Ledger {
       if (found?.fields.lossAll !== lossAll || isDamaged(stored)) this.#outdated.push(slot);
       else {
         const { coordinator, incarnation, sequence, members } = found.fields;
-        this.#remember({ coordinator, incarnation, sequence }, members, slot, found.commit);
+        this.#remember({ coordinator, incarnation, sequence }, members, slot, found.commit?.bytes ?? null);
       }
     }
   }
@@ -199,13 +204,13 @@ export class Ledger {
   /** Adds the record of the commit to a batch. */
   add(commit: Commit): Remembered {
     const slot = this.#outdated.pop() ?? this.#empty.pop() ?? this.#unused++;
-    const remembered = this.#remember(commit.id, commit.members, slot, commit);
+    const remembered = this.#remember(commit.id, commit.members, slot, commit.bytes);
     this.#save(remembered);
     return remembered;
   }
 
-  #remember(id: CommitId, members: number, slot: number, commit: Commit | null): Remembered {
-    const remembered = { id, members, slot, commit, token: 0, isCommitted: null, hasEnded: commit === null };
+  #remember(id: CommitId, members: number, slot: number, bytes: Uint8Array | null): Remembered {
+    const remembered = { id, members, slot, bytes, token: 0, isCommitted: null, hasEnded: bytes === null };
     this.#commits.set(nameOf(id), remembered);
     this.see(id);
     return remembered;
@@ -213,15 +218,14 @@ export class Ledger {
 
   #save(remembered: Remembered): void {
     const { context, store, batches, records } = this.#host;
-    const { id, members, slot, commit } = remembered;
-    const bytes = commit?.bytes.length ?? 0;
-    const isLarge = bytes >= store.facts.largeValueBytes;
+    const { id, members, slot, bytes } = remembered;
+    const isLarge = bytes !== null && bytes.length >= store.facts.largeValueBytes;
     if (isLarge) records.submit(); // other keys must not wait for it (D14)
     const { coordinator, incarnation, sequence } = id;
     const fields = { lossAll: context.lossAll, coordinator, incarnation, sequence, members };
-    this.#slots.put(SLOT_KEYS[slot] as Key, fields, commit?.bytes);
+    this.#slots.put(SLOT_KEYS[slot] as Key, fields, bytes ?? undefined);
     remembered.token = batches.nextToken;
-    records.onOwnRecord(bytes, true);
+    records.onOwnRecord(bytes?.length ?? 0, true);
     if (isLarge) records.submit();
     else records.submitIfLarge();
   }
@@ -289,12 +293,13 @@ export class Ledger {
     for (const key of this.#markRecords.damaged) this.#saveMarks(this.#markKeys.indexOf(key), false);
     const saved = this.settledNow(waiting).map((limit, coordinator) => this.#raise(coordinator, limit));
     if (saved.every((serial) => serial === NO_SERIAL)) {
-      this.#askLaggards();
+      this.#askPeers();
       return;
     }
     this.whenDurable(this.#host.batches.nextToken, () => {
       const { self, peerOrder } = this.#host.context;
-      this.onReport(self, saved);
+      this.#takeReport(self, saved);
+      this.#forgetFinished();
       for (const peer of peerOrder) this.report(peer, false);
     });
   }
@@ -321,21 +326,29 @@ export class Ledger {
     return limits;
   }
 
-  /** A report may have been lost, and a member may never have heard of a commit. */
-  #askLaggards(): void {
-    for (const peer of this.#host.context.peerOrder) {
-      const lacks = ({ id, members }: Remembered): boolean => hasVote(members, peer) && !this.#hasSettled(peer, id);
-      if (this.#host.isReady(peer) && [...this.#commits.values()].some(lacks)) this.report(peer, true);
-    }
+  /** A report may have been lost, a member may never have heard of a commit, and only a third replica may reach it. */
+  #askPeers(): void {
+    if (this.#commits.size > 0) for (const peer of this.#host.context.peerOrder) this.report(peer, true);
   }
 
   report(peer: ReplicaId, asks: boolean): void {
-    this.#host.send(peer, { type: "settled", through: this.#reports[this.#host.context.self] ?? [], asks });
+    this.#host.send(peer, { type: "settled", reports: this.#reports, asks });
   }
 
-  onReport(from: ReplicaId, through: readonly Serial[]): void {
-    this.#reports[from] = through.map((serial, coordinator) => later(this.#reportOf(from, coordinator), serial));
-    for (const [coordinator, serial] of through.entries()) this.see({ coordinator, ...serial });
+  /** Only its own disk tells a replica what it has settled. */
+  onReports(reports: readonly (readonly Serial[])[]): void {
+    for (const [replica, through] of reports.entries()) {
+      if (replica !== this.#host.context.self) this.#takeReport(replica, through);
+      for (const [coordinator, serial] of through.entries()) this.see({ coordinator, ...serial });
+    }
+    this.#forgetFinished();
+  }
+
+  #takeReport(replica: ReplicaId, through: readonly Serial[]): void {
+    this.#reports[replica] = through.map((serial, coordinator) => later(this.#reportOf(replica, coordinator), serial));
+  }
+
+  #forgetFinished(): void {
     for (const { id, members, slot } of [...this.#commits.values()]) {
       if (isAfter(id, this.finishedThrough(id.coordinator, members))) continue;
       this.#commits.delete(nameOf(id));
@@ -345,10 +358,6 @@ export class Ledger {
 
   #reportOf(replica: ReplicaId, coordinator: ReplicaId): Serial {
     return this.#reports[replica]?.[coordinator] ?? NO_SERIAL;
-  }
-
-  #hasSettled(replica: ReplicaId, id: CommitId): boolean {
-    return !isAfter(id, this.#reportOf(replica, id.coordinator));
   }
 
   /** Up to here, all of `members` have settled the coordinator's commits. Nobody needs the verdicts of those that only they got. */

@@ -17,8 +17,7 @@ export interface Inquiry {
   readonly witnesses: Record<Testimony, number>;
 }
 
-/** "void": too many disks are lost, so no verdict can be found any more. */
-export type Finding = "commit" | "abort" | "void" | null;
+export type Finding = "commit" | "abort" | null;
 
 export class Recovery {
   readonly #host: JointHost;
@@ -65,6 +64,7 @@ export class Recovery {
     witnesses[testimony] = addVote(witnesses[testimony], from);
     if (countVotes(witnesses.held) >= majority) return "commit";
     if (countVotes(witnesses.held | witnesses["not-held"]) >= majority) return "abort";
-    return countVotes(witnesses.lost) >= majority ? "void" : null;
+    // These replicas get no vote for the keys until an operator accepts their loss.
+    return countVotes(witnesses.lost) >= majority ? "abort" : null;
   }
 }

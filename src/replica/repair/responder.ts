@@ -9,6 +9,7 @@ import type {
   StatesQuery,
   SumsQuery,
 } from "../../codec/anti-entropy.js";
+import type { LoadContext } from "../../codec/key-records.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { DIGEST_BUCKETS } from "../../storage/store.js";
 import { answerDigests, answerList } from "./answers.js";
@@ -62,7 +63,7 @@ export class Responder {
         if (this.mustWait(peer, message)) {
           this.#deferred.push({ peer, message, boundLoss, untilTick: context.tick + ANSWER_TICKS });
         } else if (message.type === "page-query") this.#streams.onQuery(peer, message, this.#isSettling());
-        else this.#host.send(peer, this.#answer(message));
+        else this.#host.send(peer, this.#answer(peer, message));
         return;
       case "order-query":
         // An older release then asks its other peer, or fetches the keys one by one.
@@ -73,8 +74,11 @@ export class Responder {
     }
   }
 
-  #answer(message: Exclude<Question, PageQuery>): AntiEntropyMessage {
-    const { store, context, ranges, slots } = this.#host;
+  #answer(peer: ReplicaId, message: Exclude<Question, PageQuery>): AntiEntropyMessage {
+    const { store, ranges, slots } = this.#host;
+    const context = this.#host.holdsCommitBefore(peer, message.loss)
+      ? withoutVotes(this.#host.context)
+      : this.#host.context;
     if (message.type === "digests-query") return answerDigests(store, context, message);
     const busy = this.#host.hasPressure();
     if (message.type !== "sums-query") return answerList(store, context, ranges, slots, message, busy);
@@ -86,7 +90,9 @@ export class Responder {
   /** True if a list would omit keys now. A restoring peer would conclude that nobody has voted for them (P31). */
   mustWait(peer: ReplicaId, query: Question): boolean {
     const { ranges, slots } = this.#host;
-    if (this.#host.holdsCommitBefore(peer, query.loss)) return true;
+    // Without a majority of voters the hold cannot end, and an operator has to decide. That takes an answer (J7).
+    const mayEnd = !this.#host.context.doubtsMajority || query.type === "page-query";
+    if (mayEnd && this.#host.holdsCommitBefore(peer, query.loss)) return true;
     if (query.type === "digests-query") return false;
     const [first, end] = bucketsOf(query);
     return slots.isFrozen || !this.#host.knowsSlots(peer) || ranges.isFrozenAmong(first, end);
@@ -110,6 +116,11 @@ export class Responder {
   end(): void {
     this.#streams.end();
   }
+}
+
+/** The replica then answers like one that has lost all state, and so vouches for no key. */
+function withoutVotes({ replicas, loss }: LoadContext): LoadContext {
+  return { replicas, loss: loss + 1, lossAll: loss + 1, lossOpen: true };
 }
 
 function bucketsOf(query: Exclude<Question, DigestsQuery>): readonly [first: number, end: number] {

@@ -32,7 +32,7 @@ const LEAST_ROUND = 8;
 const ROUND_STEP = 16;
 /** In a crowd, rounds only read, or keep to one key. Those are cheap. */
 export const CROWDED_ROUND = 32;
-/** A write in a round of several keys costs each node about this much, which is several times the cost of a single one. */
+/** With intents, a write in a round of several keys costs each node about this much, which is several times the cost of a single one. */
 const ROUND_WRITE_US = 125;
 const LEAST_CROWD = 8;
 /** A conflict counts for so many rounds. Then transactions get another try. */
@@ -57,7 +57,12 @@ export interface FlowOptions {
   /** The bound of a new process, and the size of its first round. */
   readonly first?: number;
   /** See KeyService and LoadSignal. Only a node with connections needs them. */
-  readonly load?: { leastWriteUs(): number; hasAwaitedSpace(): boolean; hasPressure(): boolean };
+  readonly load?: {
+    leastWriteUs(): number;
+    hasAwaitedSpace(): boolean;
+    hasPressure(): boolean;
+    commitsJointly(): boolean;
+  };
 }
 
 export class Flow {
@@ -102,6 +107,8 @@ export class Flow {
   /** Why single commands, one of each busy connection at a time, serve more than transactions of many would. */
   crowd(): Crowd | null {
     if (this.backlogs < this.leastCrowd || this.#load === undefined) return null;
+    // A joint commit costs less than its single commands, unless it loses.
+    if (this.#load.commitsJointly()) return this.#conflictRounds > 0 ? "conflicts" : null;
     if (this.backlogs * ROUND_WRITE_US >= this.#load.leastWriteUs()) return "backlogs";
     if (this.#conflictRounds > 0) return "conflicts";
     // A crowd ends later than it begins: the rest of its backlogs would become transactions, whose cost brings it back.
