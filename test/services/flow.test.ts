@@ -48,9 +48,25 @@ it("lets a few callers wait for each other only if no other connection is busy",
   expect([flow.mayLinger(4, true), flow.mayLinger(4, false), flow.mayLinger(16, false)]).toEqual([true, false, true]);
 });
 
-it("gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {
+const LOAD = {
+  leastWriteUs: () => 500,
+  hasAwaitedSpace: () => false,
+  hasPressure: () => false,
+  commitsJointly: () => false,
+};
+
+it("with joint commits, gives many connections rounds until they conflict", () => {
+  const load = { ...LOAD, hasPressure: () => true, commitsJointly: () => true };
+  const flow = Object.assign(new Flow({ requestMs: REQUEST_MS, load }, new Set()), { backlogs: 50 });
+  flow.beginRound();
+  expect(flow.crowd()).toBeNull();
+  flow.onRound(20, 1000, 1);
+  expect(flow.crowd()).toBe("conflicts");
+});
+
+it("with intents, gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {
   let [leastWriteUs, hasPressure] = [500, false];
-  const load = { leastWriteUs: () => leastWriteUs, hasAwaitedSpace: () => false, hasPressure: () => hasPressure };
+  const load = { ...LOAD, leastWriteUs: () => leastWriteUs, hasPressure: () => hasPressure };
   const flow = new Flow({ requestMs: REQUEST_MS, load }, new Set());
   const stateWith = (backlogs: number): string => {
     Object.assign(flow, { backlogs }).beginRound();
@@ -75,7 +91,7 @@ it("gives many connections rounds only on a slow disk, and only while they do no
 });
 
 it.each([true, false])("a node that completes nothing has stalled, unless its writes wait for merge: %s", (waits) => {
-  const load = { leastWriteUs: () => 500, hasAwaitedSpace: () => waits, hasPressure: () => false };
+  const load = { ...LOAD, hasAwaitedSpace: () => waits };
   const flow = new Flow({ requestMs: 3000, load }, { size: 1 });
   expect([flow.shedsOverdue(false, 0), flow.report(0).reason]).toEqual(waits ? [false, "queue"] : [true, "stall"]);
 });

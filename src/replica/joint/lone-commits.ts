@@ -60,5 +60,8 @@ export class LoneCommits {
 }
 
 function bytesOf({ parts }: Commit): number {
-  return parts.reduce((sum, { key, entry }) => sum + (entry === null ? 0 : 2 * key.length + RECORD_BYTES + entry.bytes.length), 0);
+  return parts.reduce(
+    (sum, { key, entry }) => sum + (entry === null ? 0 : 2 * key.length + RECORD_BYTES + entry.bytes.length),
+    0,
+  );
 }

@@ -48,7 +48,10 @@ function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
 }
 
 /** True if the run would have been the same on this entry (T2, T22). */
-export function isBaseOf({ base, needsOnlyAbsence, isBlind }: JointBranch, { version, tombstone, kind }: Entry): boolean {
+export function isBaseOf(
+  { base, needsOnlyAbsence, isBlind }: JointBranch,
+  { version, tombstone, kind }: Entry,
+): boolean {
   return version === base.stamp || (needsOnlyAbsence === true && tombstone) || (isBlind === true && kind === "string");
 }
 

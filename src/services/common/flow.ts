@@ -32,7 +32,7 @@ const LEAST_ROUND = 8;
 const ROUND_STEP = 16;
 /** In a crowd, rounds only read, or keep to one key. Those are cheap. */
 export const CROWDED_ROUND = 32;
-/** With intents, a write in a round of several keys costs each node about this much, which is several times the cost of a single one. */
+/** With intents, a write in a round of several keys costs each node about this much: several times as much as a single one. */
 const ROUND_WRITE_US = 125;
 const LEAST_CROWD = 8;
 /** A conflict counts for so many rounds. Then transactions get another try. */

@@ -34,7 +34,7 @@ it.each([
   };
   const context = { replicas: 3, loss: 0, lossAll: 0, lossOpen: true, restedLsn: 0, space: new Space() } as Context;
   const [onInstance, onDamaged] = [vi.fn(), vi.fn()];
-  const loader = new Loader({ context, store: store as Store, absentAs: () => GENESIS, onInstance, onDamaged });
+  const loader = new Loader({ context, store, absentAs: () => GENESIS, onInstance, onDamaged });
   loader.load([userKey("k")], (key, records) => loader.open(key, records, [{ type: "tick" }]));
   loader.onRead(1, "ok", null);
   expect([onInstance.mock.calls.length, onDamaged.mock.calls.length]).toEqual([1, left]);
