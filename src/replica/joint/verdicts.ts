@@ -10,6 +10,12 @@ import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/ope
 import type { JointHost } from "./host.js";
 import type { Ledger } from "./ledger.js";
 
+/**
+ * A store that is short of space takes only a small register (D12). So a write then adds only the oldest verdicts, and a
+ * later one leaves them out when their commits are finished.
+ */
+const PROPOSALS_WITHOUT_SPACE = 8;
+
 interface State {
   /** 0 if the key was never written. */
   readonly version: number;
@@ -85,7 +91,8 @@ export class Verdicts {
   #write({ version, runs: before }: State): void {
     const runs = before.flatMap((run) => this.unfinished(run));
     const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
-    for (const [commit, isCommitted] of proposals) addTo(runs, commit, isCommitted);
+    const most = this.#host.context.space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
+    for (const [commit, isCommitted] of proposals.slice(0, most)) addTo(runs, commit, isCommitted);
     const operation = {
       kind: "set",
       value: encodeVerdicts(runs),
