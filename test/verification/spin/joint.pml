@@ -1,7 +1,10 @@
 /*
- * Joint commits (J1 to J8 in docs/internals/decisions/0018-joint-commits.md), seen from one position of each of two keys.
- * Commits compete with each other, with a plain write and with a strong read. Messages are facts that stay true, so each
- * can be lost, repeated or late. A step of a replica is durable when it ends, except that applying waits for a flush.
+ * Joint commits (J1 to J7 in docs/internals/joint-commits.md). Commits compete with each other, with a plain write and with
+ * a strong read. Messages are facts that stay true, so each can be lost, repeated or late. A step of a replica is durable
+ * when it ends, except that applying waits for a flush. The register is one variable, because a key is linearizable.
+ *
+ * Entries go into three places, and sets of places are bits: 1 is the next position of key a, 2 that of key b, and 4 the
+ * position of key a above 1. Whatever wants place 4 begins only when place 1 is decided, which a replica may not know.
  *
  * The replicas of a group differ only in their state. So each step ends by sorting them, which leaves one state for all
  * that differ only in the names of the replicas.
@@ -10,12 +13,12 @@
 #define N 3 /* replicas of a group */
 #endif
 #ifndef GROUPS
-#define GROUPS 1 /* with 2, each key has a group of its own, and the first group keeps the verdicts */
+#define GROUPS 1 /* with 2, each key has a group of its own */
 #endif
-#ifndef ROUNDS
-#define ROUNDS 1 /* recoveries of each commit, at most 2 */
+#ifndef RECOVERS
+#define RECOVERS 1 /* 0: no holder asks for a verdict */
 #endif
-/* Sets of keys: those that each commit writes, and those that it only reads. */
+/* Sets of places: those that each commit fills, and those that must stay empty because it reads the entry below. */
 #ifndef WRITES0
 #define WRITES0 1
 #endif
@@ -28,7 +31,7 @@
 #ifndef READS1
 #define READS1 0
 #endif
-/* The key of the plain write, and that of the strong read, as sets. 0: there is none. */
+/* The place of the plain write, and that whose entry the strong read must find. 0: there is none. */
 #ifndef PLAIN
 #define PLAIN 0
 #endif
@@ -36,10 +39,10 @@
 #define READ 0
 #endif
 #ifndef FORGETS
-#define FORGETS 0 /* 1: replicas crash before their flush, confirm, and forget */
+#define FORGETS 0 /* 1: replicas restart, settle and forget, and the register drops verdicts */
 #endif
 #ifndef UNASKED
-#define UNASKED 0 /* 1: the coordinator suspects a replica, and sends it no commit */
+#define UNASKED 0 /* 1: one replica is no member of the commits */
 #endif
 #ifndef LOSSES
 #define LOSSES 0 /* 1: a disk is lost. The first commit is from before that, and the second one from after it */
@@ -50,56 +53,57 @@
 #define COMMIT 1
 #define ABORT 2
 
-/* What a replica remembers of a commit. */
+/* What a replica knows of a commit. */
 #define HOLDS 1
-#define HAS_HELD 2
-#define KNOWS 4
-#define PROMISED(n) (4 << (n)) /* rounds 1 and 2 */
-#define ACCEPTED(n) (32 << (n)) /* rounds 0 to 2; round 0 is the coordinator's */
-#define REMEMBERED 255
-#define UNFLUSHED 256
-#define MARKED 512
-#define DROPPED_READS 1024 /* only in a mutant */
-/* What it has sent about the commit. */
-#define SENT_HELD 2048
-#define SENT_CONFIRMATION 4096
-#define SENT_PROMISE(n) (4096 << (n))
-#define SENT_ACCEPTED(n) (32768 << (n))
-/* Its keys, as two sets, and its other state. */
-#define CHOSEN(keys) (keys)
-#define VOTED(keys) ((keys) << 2) /* it has accepted the plain write */
-#define SAW_OLD 16
-#define SUSPECTED 32
-#define LOST 64
-#define RESTORED 128
-#define FENCED 256
-#define POLLED_EMPTY 512
+#define HAS_RECORD 2
+#define UNFLUSHED 4 /* it shows the new entries from memory */
+#define CLOSED 8
+#define DROPPED_READS 16 /* only in a mutant */
+#define REMEMBERED 31
+/* What it has sent about the commit. "Held" is both a vote and a testimony. */
+#define SENT_HELD 32
+#define SENT_NOT_HELD 64
+#define SETTLED 128
+/* Its durable entries, as two sets of places, and its other state. */
+#define CHOSEN(places) (places)
+#define VOTED(places) ((places) << 3) /* it has accepted the plain write */
+#define SAW_OLD 64
+#define NO_MEMBER 128
+#define LOST 256
+#define RESTORED 512
+#define FENCED 1024
+#define POLLED_EMPTY 2048
 
-int state[3 * ALL];
+short state[3 * ALL];
 #define ofCommit(c, r) state[3 * (r) + (c)]
 #define ofKeys(r) state[3 * (r) + 2]
 #define is(flags, flag) (((flags) & (flag)) != 0)
 #define set(flags, flag) flags = flags | (flag)
 #define clear(flags, flag) flags = flags & ~(flag)
 
-typedef Round { byte proposal; byte best; bool sawRefusal }
-typedef Commit { Round rounds[3]; byte verdict; bool isFinished }
+/* `verdict` is the first one that anybody has learned. Only assertions and messages depend on it. */
+typedef Commit { byte inRegister; byte verdict; bool hasProposedAbort; bool isUnanimous; bool isFinished }
 Commit commits[2];
-#define ROUND commits[c].rounds[n]
-byte decidedKeys; /* the keys whose next entry is chosen */
+#define THIS commits[c]
+byte decided; /* the places whose entry is chosen */
 bool isPlainChosen, isReading, hasLoss;
-hidden int i, j, spare, count, inHome, inOther;
+hidden int i, j, spare, count, inFirst, inSecond;
 
-#define keysAt(r) (GROUPS == 1 -> 3 : 1 << ((r) / N))
-#define isHome(r) ((r) < N)
+#define placesAt(r) (GROUPS == 1 -> 7 : ((r) < N -> 5 : 2))
 #define writes(c) ((c) == 0 -> WRITES0 : WRITES1)
 #define reads(c) ((c) == 0 -> READS0 : READS1)
+#define below(places) ((places) >> 2)
+#define upTo(places) ((places) | below(places))
+#define ofSameKeys(places) (upTo(places) | ((places) & 1) << 2)
+#define hasBase(places, chosen) ((below(places) & ~(chosen)) == 0)
+#define unflushed(c, r) (is(ofCommit(c, r), UNFLUSHED) -> upTo(writes(c)) & placesAt(r) : 0)
+#define shown(r) (ofKeys(r) | CHOSEN(unflushed(0, r) | unflushed(1, r)))
 
-/* J1 and J2: the keys that a holder checks, and those that it holds. */
+/* J1 and J2: the places that a holder checks, and the keys that it holds. */
 #ifdef JOINT_HOLDS_SOME_KEYS
 #define COVERED 1
 #else
-#define COVERED 3
+#define COVERED 7
 #endif
 #ifdef JOINT_READ_KEY_UNCHECKED
 #define checked(c) (writes(c) & COVERED)
@@ -109,30 +113,22 @@ hidden int i, j, spare, count, inHome, inOther;
 #ifdef JOINT_READ_KEY_NOT_HELD
 #define heldReads(c, r) 0
 #else
-#define heldReads(c, r) ((ofCommit(c, r) & (HOLDS | DROPPED_READS)) == HOLDS -> reads(c) & COVERED : 0)
+#define heldReads(c, r) ((ofCommit(c, r) & (HOLDS | DROPPED_READS)) == HOLDS -> ofSameKeys(reads(c) & COVERED) : 0)
 #endif
-#define heldWrites(c, r) (is(ofCommit(c, r), HOLDS) -> writes(c) & COVERED : 0)
+#define heldWrites(c, r) (is(ofCommit(c, r), HOLDS) -> ofSameKeys(writes(c) & COVERED) : 0)
 #define writtenAt(r) (heldWrites(0, r) | heldWrites(1, r))
 #define heldAt(r) (writtenAt(r) | heldReads(0, r) | heldReads(1, r))
 #ifdef JOINT_HOLDS_TOUCHED_KEY
-#define isUntouched(keys, r) !is(ofKeys(r), CHOSEN(keys))
+#define isUntouched(places, r) !is(shown(r), CHOSEN(places))
 #else
-#define isUntouched(keys, r) !is(ofKeys(r), CHOSEN(keys) | VOTED(keys))
+#define isUntouched(places, r) !is(shown(r), CHOSEN(places) | VOTED(places))
 #endif
 #if defined(JOINT_HOLDS_TWO)
 #define isFree(c, r) true
 #elif defined(JOINT_WRITE_PASSES_READ_HOLD)
-#define isFree(c, r) !is(writtenAt(r) & keysAt(r), writes(c))
+#define isFree(c, r) !is(writtenAt(r) & placesAt(r), writes(c))
 #else
-#define isFree(c, r) (!is(heldAt(r) & keysAt(r), writes(c)) && !is(writtenAt(r) & keysAt(r), reads(c)))
-#endif
-#define hasAnswered(c, r) is(ofCommit(c, r), REMEMBERED)
-#if defined(JOINT_HOLDS_AFTER_INQUIRY)
-#define isNew(c, r) !is(ofCommit(c, r), HAS_HELD | KNOWS)
-#elif defined(JOINT_OTHER_GROUP_HOLDS_AFTER_INQUIRY)
-#define isNew(c, r) (isHome(r) -> !hasAnswered(c, r) : !is(ofCommit(c, r), HAS_HELD | KNOWS))
-#else
-#define isNew(c, r) !hasAnswered(c, r)
+#define isFree(c, r) (!is(heldAt(r) & placesAt(r), writes(c)) && !is(writtenAt(r) & placesAt(r), reads(c)))
 #endif
 #ifdef JOINT_WRITES_PASS
 #define answersWrite(r) true
@@ -145,12 +141,72 @@ hidden int i, j, spare, count, inHome, inOther;
 #define answersRead(r) !is(writtenAt(r), READ)
 #endif
 
-/* J7: a lost disk. */
-#define votes(r) ((ofKeys(r) & (LOST | RESTORED)) != LOST)
-#ifdef JOINT_LOST_DISK_ANSWERS
-#define takesPart(c, r) !is(ofCommit(c, r), MARKED)
+/* J3 and J4: what the counts of `tally` prove. */
+#define inEachGroup(least) (inFirst >= (least) && (GROUPS == 1 || inSecond >= (least)))
+#if defined(JOINT_MAJORITY_NEEDS_NO_REGISTER)
+#define haveAllHeld inEachGroup(MAJORITY)
+#elif defined(JOINT_ALL_BUT_ONE_NEED_NO_REGISTER)
+#define haveAllHeld inEachGroup(N - 1)
+#elif defined(JOINT_ONE_GROUP_IS_UNANIMOUS)
+#define haveAllHeld (inFirst == N && inSecond >= MAJORITY)
 #else
-#define takesPart(c, r) (!is(ofCommit(c, r), MARKED) && !((c) == 0 && is(ofKeys(r), LOST)))
+#define haveAllHeld inEachGroup(N)
+#endif
+#if defined(JOINT_COMMITS_BY_MINORITY)
+#define haveEnoughHeld inEachGroup(MAJORITY - 1)
+#elif defined(JOINT_COMMITS_BY_ONE_GROUP)
+#define haveEnoughHeld (inFirst >= MAJORITY)
+#else
+#define haveEnoughHeld inEachGroup(MAJORITY)
+#endif
+#ifdef JOINT_UNANIMOUS_AFTER_ABORT
+#define mayBeUnanimous true
+#else
+#define mayBeUnanimous !THIS.hasProposedAbort
+#endif
+#ifdef JOINT_HOLDS_AFTER_INQUIRY
+#define TESTIFIED SENT_NOT_HELD
+#else
+#define TESTIFIED (SENT_NOT_HELD | CLOSED)
+#endif
+
+/* J5 and J6 */
+#ifdef JOINT_BEHIND_HOLDER_SKIPS_ENTRY
+#define takesEntries(c, r) hasBase(writes(c), shown(r))
+#else
+#define takesEntries(c, r) true
+#endif
+#if defined(JOINT_SETTLES_BEFORE_FLUSH)
+#define UNSETTLED HOLDS
+#elif defined(JOINT_SETTLES_WHILE_HOLDING)
+#define UNSETTLED UNFLUSHED
+#else
+#define UNSETTLED (HOLDS | UNFLUSHED)
+#endif
+#if defined(JOINT_FINISHES_AT_MAJORITY)
+#define haveAllSettled inEachGroup(MAJORITY)
+#elif defined(JOINT_FINISHES_IN_ONE_GROUP)
+#define haveAllSettled (inFirst == N)
+#else
+#define haveAllSettled inEachGroup(N)
+#endif
+#ifdef JOINT_PRUNES_UNFINISHED
+#define mayPrune true
+#else
+#define mayPrune THIS.isFinished
+#endif
+#ifdef JOINT_DROPS_WITHOUT_MARK
+#define FORGOTTEN (HAS_RECORD | CLOSED)
+#else
+#define FORGOTTEN HAS_RECORD
+#endif
+
+/* J7 */
+#define votes(r) ((ofKeys(r) & (LOST | RESTORED)) != LOST)
+#ifdef JOINT_LOST_DISK_TESTIFIES
+#define canTell(c, r) true
+#else
+#define canTell(c, r) !((c) == 0 && is(ofKeys(r), LOST))
 #endif
 #ifdef JOINT_HOLDS_BEHIND_FENCE
 #define namesKnownLosses(c, r) true
@@ -162,169 +218,122 @@ hidden int i, j, spare, count, inHome, inOther;
 #else
 #define mayHold(r) votes(r)
 #endif
-#ifdef JOINT_POLL_PASSES_HOLD
-#define answersPoll(r) true
+/* The poll sees only durable entries, and does not wait for the second commit. */
+#if defined(JOINT_POLL_PASSES_HOLD)
+#define answersPoll(r) !is(ofCommit(0, r), UNFLUSHED)
+#elif defined(JOINT_POLL_PASSES_UNFLUSHED)
+#define answersPoll(r) !is(ofCommit(0, r), HOLDS)
 #else
-#define answersPoll(r) (heldAt(r) == 0)
+#define answersPoll(r) !is(ofCommit(0, r), HOLDS | UNFLUSHED)
 #endif
 
-/* J3, J4 and J8: what the counts of `tally` prove. */
-#ifdef JOINT_COMMITS_BY_ONE_GROUP
-#define inEachGroup(least) (inHome >= (least))
-#else
-#define inEachGroup(least) (inHome >= (least) && (GROUPS == 1 || inOther >= (least)))
-#endif
-#if defined(JOINT_MAJORITY_NEEDS_NO_ROUND)
-#define isUnanimous inEachGroup(MAJORITY)
-#elif defined(JOINT_ALL_BUT_ONE_NEED_NO_ROUND)
-#define isUnanimous inEachGroup(N - 1)
-#elif defined(JOINT_ONE_GROUP_IS_UNANIMOUS)
-#define isUnanimous (inHome == N && inOther >= MAJORITY)
-#else
-#define isUnanimous inEachGroup(N)
-#endif
-#ifdef JOINT_COMMITS_BY_MINORITY
-#define hasEnoughHolders inEachGroup(MAJORITY - 1)
-#else
-#define hasEnoughHolders inEachGroup(MAJORITY)
-#endif
-#ifdef JOINT_RECOVERY_ASKS_ONE_GROUP
-#define hasEnoughPromises (inHome >= MAJORITY)
-#else
-#define hasEnoughPromises (inHome >= MAJORITY && (GROUPS == 1 || inOther >= MAJORITY))
-#endif
-#if defined(JOINT_RECOVERY_ABORTS)
-#define freeChoice ABORT
-#elif defined(JOINT_RECOVERY_COMMITS)
-#define freeChoice COMMIT
-#else
-#define freeChoice (ROUND.sawRefusal -> ABORT : COMMIT)
-#endif
-#ifdef JOINT_RECOVERY_IGNORES_ACCEPTED
-#define recovered freeChoice
-#else
-#define recovered (ROUND.best > 0 -> commits[c].rounds[ROUND.best - 1].proposal : freeChoice)
-#endif
-#define hasPromisedAbove(n, flags) ((n) < 1 && is(flags, PROMISED(1)) || (n) < 2 && is(flags, PROMISED(2)))
-/* The highest round in which the replica has accepted a verdict, plus one. */
-#define highestAccepted(flags) (is(flags, ACCEPTED(2)) -> 3 : (is(flags, ACCEPTED(1)) -> 2 : is(flags, ACCEPTED(0))))
-
-/* J6 */
-#ifdef JOINT_CONFIRMS_UNFLUSHED
-#define isSettled(flags) !is(flags, HOLDS)
-#else
-#define isSettled(flags) !is(flags, HOLDS | UNFLUSHED)
-#endif
-#if defined(JOINT_FINISHES_AT_MAJORITY)
-#define isConfirmed inEachGroup(MAJORITY)
-#elif defined(JOINT_FINISHES_IN_ONE_GROUP)
-#define isConfirmed (inHome == N)
-#else
-#define isConfirmed inEachGroup(N)
-#endif
-
-/* Counts, by group, the replicas that have this flag of the commit, or one of these other flags. */
-inline tally(flag, otherFlags) {
-  inHome = 0; inOther = 0;
+/* Counts, by group, the replicas that have one of these flags of the commit, or one of these other flags. */
+inline tally(flags, otherFlags) {
+  inFirst = 0; inSecond = 0;
   for (i : 0 .. ALL - 1) {
-    count = is(ofCommit(c, i), flag) || is(ofKeys(i), otherFlags);
-    if :: isHome(i) -> inHome = inHome + count :: else -> inOther = inOther + count fi
+    count = is(ofCommit(c, i), flags) || is(ofKeys(i), otherFlags);
+    inFirst = inFirst + (i < N -> count : 0); inSecond = inSecond + (i < N -> 0 : count)
   }
 }
 
-/* The commit takes effect at its verdict. So none of its keys may have got a further entry before. */
+/* The commit takes effect at its verdict. So none of its places may have got an entry before. */
 inline decide(value) {
-  assert(commits[c].verdict == 0 || commits[c].verdict == value);
+  assert(THIS.verdict == 0 || THIS.verdict == value);
   if
-  :: commits[c].verdict == 0 && value == COMMIT -> assert(!is(decidedKeys, writes(c) | reads(c))); set(decidedKeys, writes(c))
+  :: THIS.verdict == 0 && value == COMMIT -> assert(!is(decided, writes(c) | reads(c))); set(decided, writes(c))
   :: else
   fi;
-  commits[c].verdict = value
+  THIS.verdict = value
 }
 
+inline propose(wish) {
+#ifdef JOINT_LAST_VERDICT_COUNTS
+  THIS.inRegister = wish;
+#else
+  THIS.inRegister = (THIS.inRegister == 0 -> wish : THIS.inRegister);
+#endif
+  decide(THIS.inRegister)
+}
+
+/* The coordinator is a holder. It may abort at any time before it knows that all hold. */
 inline coordinate() {
   tally(SENT_HELD, 0);
   if
-  :: isUnanimous -> ROUND.proposal = COMMIT; decide(COMMIT)
-  :: hasEnoughHolders -> ROUND.proposal = COMMIT
-  :: ROUND.proposal = ABORT;
-#ifdef JOINT_ABORT_NEEDS_NO_ROUND
+  :: haveAllHeld && mayBeUnanimous -> THIS.isUnanimous = true; decide(COMMIT)
+  :: haveEnoughHeld -> propose(COMMIT)
+  :: THIS.hasProposedAbort = true;
+#ifdef JOINT_ABORT_NEEDS_NO_REGISTER
      decide(ABORT)
+#else
+     propose(ABORT)
 #endif
   fi
 }
 
-inline promise() {
-  set(ofCommit(c, r), PROMISED(n) | SENT_PROMISE(n));
-  ROUND.sawRefusal = ROUND.sawRefusal || !is(ofCommit(c, r), HAS_HELD);
-  if :: highestAccepted(ofCommit(c, r)) > ROUND.best -> ROUND.best = highestAccepted(ofCommit(c, r)) :: else fi
-}
-
+/* A holder judges any majority of the testimonies. `j` of them say "not held". */
 inline recover() {
-  tally(SENT_PROMISE(n), 0);
+  tally(SENT_NOT_HELD, 0);
+  j = inFirst + inSecond;
+  tally(SENT_HELD | SENT_NOT_HELD, 0);
   if
-  :: hasEnoughPromises ->
-     ROUND.proposal = recovered; ROUND.best = 0; ROUND.sawRefusal = false;
-     for (i : 0 .. ALL - 1) { clear(ofCommit(c, i), SENT_PROMISE(n)) }
-  :: else
+#if defined(JOINT_RECOVERY_ABORTS)
+  :: inEachGroup(MAJORITY) -> propose(ABORT)
+#elif defined(JOINT_RECOVERY_COMMITS)
+  :: inEachGroup(MAJORITY) -> propose(COMMIT)
+#else
+  :: inEachGroup(MAJORITY) && j > 0 -> propose(ABORT)
+#endif
+  :: true -> tally(SENT_HELD, 0); if :: inEachGroup(MAJORITY) -> propose(COMMIT) :: else fi
   fi
 }
 
-inline accept() {
-  set(ofCommit(c, r), ACCEPTED(n) | SENT_ACCEPTED(n) | (n > 0 -> PROMISED(n) : 0));
-  tally(SENT_ACCEPTED(n), 0);
-  if :: inHome >= MAJORITY -> decide(ROUND.proposal) :: else fi
+inline flush() {
+#ifdef JOINT_APPLIES_BELOW_CHOSEN
+  clear(ofKeys(r), CHOSEN(4) | VOTED(4));
+#endif
+  set(ofKeys(r), CHOSEN(unflushed(c, r))); clear(ofCommit(c, r), UNFLUSHED)
 }
 
 inline apply() {
+  set(ofCommit(c, r), (THIS.verdict == COMMIT && takesEntries(c, r) -> UNFLUSHED : 0));
   clear(ofCommit(c, r), HOLDS);
-  if
-  :: commits[c].verdict == COMMIT ->
-     set(ofKeys(r), CHOSEN(writes(c) & keysAt(r))); set(ofCommit(c, r), (FORGETS -> UNFLUSHED : 0))
-  :: else
-  fi
+  if :: !FORGETS -> flush() :: else fi
 }
 
-inline crashBeforeFlush() {
-  clear(ofCommit(c, r), UNFLUSHED); clear(ofKeys(r), CHOSEN(writes(c)));
+/* The verdict and the unflushed entries are gone. A commit that is not settled is held again, also if it had ended. */
+inline restart() {
+  clear(ofCommit(c, r), HOLDS | UNFLUSHED);
 #ifndef JOINT_START_FORGETS_HOLDS
-  if :: is(ofCommit(c, r), HAS_HELD) -> set(ofCommit(c, r), HOLDS) :: else fi
+  set(ofCommit(c, r), ((ofCommit(c, r) & (HAS_RECORD | SETTLED)) == HAS_RECORD -> HOLDS : 0))
 #endif
 }
 
-inline forget() {
-  clear(ofCommit(c, r), REMEMBERED);
-#ifndef JOINT_DROPS_WITHOUT_MARK
-  set(ofCommit(c, r), MARKED)
-#endif
-}
-
-/* Counts the replicas of the key's group that have this flag, among the flags of their keys. */
-inline tallyAtKey(key, flag) {
+/* Counts the replicas of the place's group that have this flag, among the flags of their keys. */
+inline tallyAt(place, flag) {
   count = 0;
-  for (i : 0 .. ALL - 1) { count = count + (is(keysAt(i), key) && is(ofKeys(i), flag)) }
+  for (i : 0 .. ALL - 1) { count = count + (is(placesAt(i), place) && is(ofKeys(i), flag)) }
 }
 
 inline acceptPlainWrite() {
-  set(ofKeys(r), VOTED(PLAIN));
-  tallyAtKey(PLAIN, VOTED(PLAIN));
+  set(ofKeys(r), VOTED(PLAIN) | CHOSEN(below(PLAIN)));
+  tallyAt(PLAIN, VOTED(PLAIN));
   if
-  :: count >= MAJORITY && !isPlainChosen -> assert(!is(decidedKeys, PLAIN)); set(decidedKeys, PLAIN); isPlainChosen = true
+  :: count >= MAJORITY && !isPlainChosen -> assert(!is(decided, PLAIN)); set(decided, PLAIN); isPlainChosen = true
   :: else
   fi
 }
 
 inline answerWithOldEntry() {
   set(ofKeys(r), SAW_OLD);
-  tallyAtKey(READ, SAW_OLD);
+  tallyAt(READ, SAW_OLD);
   assert(count < MAJORITY)
 }
 
 /* What the replica has sent stays true. Its votes on the plain write are void, as repair.pml shows. */
 inline loseDisk() {
   hasLoss = true;
-  ofKeys(r) = ofKeys(r) & SAW_OLD | LOST;
-  clear(ofCommit(0, r), REMEMBERED | UNFLUSHED | MARKED)
+  ofKeys(r) = ofKeys(r) & (SAW_OLD | NO_MEMBER) | LOST;
+  clear(ofCommit(0, r), REMEMBERED)
 }
 
 #define isAfter(a, b) (ofKeys(a) != ofKeys(b) -> ofKeys(a) > ofKeys(b) : \
@@ -341,53 +350,60 @@ inline sortReplicas() {
   od
 }
 
+#define OWN ofCommit(c, r)
+#define exists(c) (hasBase(writes(c) | reads(c), decided) && ((c) == 0 || LOSSES == 0 || hasLoss))
+#define learnable(r) (decided & placesAt(r) & ~heldAt(r) & ~ofKeys(r))
+
 active proctype world() {
-  byte c, r, n;
-  set(ofKeys(N - 1), (UNASKED -> SUSPECTED : 0));
+  byte c, r;
+  set(ofKeys(N - 1), (UNASKED -> NO_MEMBER : 0));
   end: do :: atomic {
     do :: r < ALL - 1 -> r++ :: break od;
     if :: c = 0 :: WRITES1 != 0 -> c = 1 fi;
-    if :: n = 0 :: ROUNDS > 0 -> n = 1 :: ROUNDS > 1 -> n = 2 fi;
     if
-    /* J1 */
-    :: n == 0 && !is(ofKeys(r), SUSPECTED) && takesPart(c, r) && namesKnownLosses(c, r) && mayHold(r) && isNew(c, r) &&
-       isUntouched(checked(c) & keysAt(r), r) && isFree(c, r) -> set(ofCommit(c, r), HOLDS | HAS_HELD | SENT_HELD)
+    /* J1. The replica need not have the base. */
+    :: exists(c) && !is(ofKeys(r), NO_MEMBER) && !is(OWN, HAS_RECORD | CLOSED) && namesKnownLosses(c, r) && mayHold(r) &&
+       isUntouched(checked(c) & placesAt(r), r) && isFree(c, r) -> set(OWN, HOLDS | HAS_RECORD | SENT_HELD)
+#ifdef JOINT_VOTES_BEFORE_FLUSH
+    :: is(OWN, HOLDS) -> clear(OWN, HOLDS | HAS_RECORD)
+#endif
 #ifdef JOINT_READ_HOLD_IN_MEMORY
-    :: is(ofCommit(c, r), HOLDS) -> set(ofCommit(c, r), DROPPED_READS)
+    :: is(OWN, HOLDS) -> set(OWN, DROPPED_READS)
 #endif
     /* J3 and J4 */
-    :: n == 0 && r == 0 && ROUND.proposal == 0 -> coordinate()
-    :: n > 0 && ROUND.proposal == 0 && takesPart(c, r) && !hasPromisedAbove(n - 1, ofCommit(c, r)) -> promise()
-    :: n > 0 && r == 0 && ROUND.proposal == 0 -> recover()
-    :: ROUND.proposal != 0 && isHome(r) && takesPart(c, r) && !hasPromisedAbove(n, ofCommit(c, r)) -> accept()
+    :: is(OWN, HOLDS) && !THIS.isUnanimous -> coordinate()
+    :: RECOVERS && exists(c) && !is(OWN, HAS_RECORD) && canTell(c, r) -> set(OWN, TESTIFIED)
+#ifdef JOINT_TESTIFIES_BEFORE_FLUSH
+    :: is(OWN, CLOSED) -> clear(OWN, CLOSED)
+#endif
+    :: RECOVERS && is(OWN, HOLDS) -> recover()
     /* J5 */
 #ifdef JOINT_RELEASES_BY_TIME
-    :: n == 0 && is(ofCommit(c, r), HOLDS) -> clear(ofCommit(c, r), HOLDS)
+    :: is(OWN, HOLDS) -> clear(OWN, HOLDS)
 #endif
-    :: n == 0 && commits[c].verdict != 0 && is(ofCommit(c, r), HOLDS) -> apply()
-    :: n == 0 && is(ofCommit(c, r), UNFLUSHED) -> clear(ofCommit(c, r), UNFLUSHED)
-    :: n == 0 && is(ofCommit(c, r), UNFLUSHED) -> crashBeforeFlush()
-    /* J6. A lost disk has nothing to confirm. */
-    :: n == 0 && FORGETS && commits[c].verdict != 0 && takesPart(c, r) && isSettled(ofCommit(c, r)) ->
-       set(ofCommit(c, r), KNOWS | SENT_CONFIRMATION)
-    :: n == 0 && r == 0 && FORGETS && commits[c].verdict != 0 && !commits[c].isFinished ->
-       tally(SENT_CONFIRMATION, SUSPECTED | (c == 0 -> LOST : 0)); commits[c].isFinished = isConfirmed
-    :: n == 0 && commits[c].isFinished && takesPart(c, r) -> forget()
-    /* Paxos on a key: the plain write, catch-up, and a strong read that begins after the key's entry was chosen. */
-    :: n + c == 0 && is(keysAt(r), PLAIN) && votes(r) && answersWrite(r) && !is(ofKeys(r), CHOSEN(PLAIN)) -> acceptPlainWrite()
-    :: n + c == 0 && is(decidedKeys & keysAt(r) & ~heldAt(r), PLAIN | READ) ->
-       set(ofKeys(r), CHOSEN(decidedKeys & keysAt(r) & ~heldAt(r) & (PLAIN | READ)))
-    :: n + c + r == 0 && is(decidedKeys, READ) -> isReading = true
-    :: n + c == 0 && isReading && is(keysAt(r), READ) && votes(r) && answersRead(r) &&
-       !is(ofKeys(r), CHOSEN(READ) | VOTED(READ)) -> answerWithOldEntry()
-    /* J7 and P31: fence, poll, vote. If a peer has an entry, the replica never votes for this position. */
-    :: n + c == 0 && LOSSES && !hasLoss -> loseDisk()
-    :: n + c == 0 && hasLoss && !is(ofKeys(r), LOST) -> set(ofKeys(r), FENCED)
-    :: n + c == 0 && is(ofKeys(r), FENCED) && answersPoll(r) && !is(ofKeys(r), CHOSEN(3) | VOTED(3)) ->
-       tallyAtKey(3, FENCED); set(ofKeys(r), (count == N - 1 -> POLLED_EMPTY : 0))
-    :: n + c == 0 && is(ofKeys(r), LOST) -> tallyAtKey(3, POLLED_EMPTY); set(ofKeys(r), (count == N - 1 -> RESTORED : 0))
+    :: THIS.verdict != 0 && is(OWN, HOLDS) -> apply()
+    :: is(OWN, UNFLUSHED) -> flush()
+    :: FORGETS && is(OWN, HAS_RECORD) -> restart()
+    /* J6. A replica settles a commit that it does not hold without knowing its verdict. */
+    :: FORGETS && exists(c) && !is(OWN, UNSETTLED) -> set(OWN, CLOSED | SETTLED)
+    :: FORGETS && r == 0 && !THIS.isFinished -> tally(SETTLED, NO_MEMBER); THIS.isFinished = haveAllSettled
+    :: THIS.isFinished && is(OWN, SETTLED) -> clear(OWN, FORGOTTEN)
+    :: r == 0 && mayPrune -> THIS.inRegister = 0
+    /* Paxos on a key: the plain write, catch-up, and a strong read that begins after its entry was chosen. */
+    :: c == 0 && is(placesAt(r), PLAIN) && hasBase(PLAIN, decided) && votes(r) && answersWrite(r) &&
+       !is(shown(r), CHOSEN(PLAIN)) -> acceptPlainWrite()
+    :: c == 0 && is(learnable(r), ofSameKeys(PLAIN | READ)) -> set(ofKeys(r), CHOSEN(learnable(r) & ofSameKeys(PLAIN | READ)))
+    :: c + r == 0 && is(decided, READ) -> isReading = true
+    :: c == 0 && isReading && is(placesAt(r), READ) && votes(r) && answersRead(r) &&
+       !is(shown(r), CHOSEN(READ) | VOTED(READ)) -> answerWithOldEntry()
+    /* J7 and P31: fence, poll, vote. If a peer has an entry, the replica never votes for these places. */
+    :: c == 0 && LOSSES && !hasLoss -> loseDisk()
+    :: c == 0 && hasLoss && !is(ofKeys(r), LOST) -> set(ofKeys(r), FENCED)
+    :: c == 0 && is(ofKeys(r), FENCED) && answersPoll(r) && !is(ofKeys(r), CHOSEN(7) | VOTED(7)) ->
+       tallyAt(7, FENCED); set(ofKeys(r), (count == N - 1 -> POLLED_EMPTY : 0))
+    :: c == 0 && is(ofKeys(r), LOST) -> tallyAt(7, POLLED_EMPTY); set(ofKeys(r), (count == N - 1 -> RESTORED : 0))
     :: else
     fi;
-    d_step { sortReplicas(); c = 0; r = 0; n = 0 }
+    d_step { sortReplicas(); c = 0; r = 0 }
   } od
 }
