@@ -62,6 +62,7 @@ const SCOPES = {
   "a joint commit builds on another one": ["joint", "WRITES1=4 READ=4 FORGETS=1 RECOVERS=0"],
   "two joint commits that read each other's key": ["joint", "READS0=2 WRITES1=2 READS1=1"],
   "a joint commit, a lost disk, and forgetting": ["joint", "PLAIN=1 READ=1 LOSSES=1 FORGETS=1"],
+  "a joint commit of two members, and a lost disk": ["joint", "PLAIN=1 READ=1 LOSSES=1 UNASKED=1"],
   "joint commits before and after a lost disk": ["joint", "WRITES1=1 READ=1 LOSSES=1"],
   "a joint commit at five replicas": ["joint", "N=5 PLAIN=1 FORGETS=1"],
   "a joint commit at five replicas, and a lost disk": ["joint", "N=5 PLAIN=1 LOSSES=1"],

@@ -86,7 +86,7 @@ typedef Commit { byte inRegister; byte verdict; bool hasProposedAbort; bool isUn
 Commit commits[2];
 #define THIS commits[c]
 byte decided; /* the places whose entry is chosen */
-bool isPlainChosen, isReading, hasLoss;
+bool isPlainChosen, isReading, hasLoss, isMemberLost;
 hidden int i, j, spare, count, inFirst, inSecond;
 
 #define placesAt(r) (GROUPS == 1 -> 7 : ((r) < N -> 5 : 2))
@@ -201,7 +201,7 @@ hidden int i, j, spare, count, inFirst, inSecond;
 #define FORGOTTEN HAS_RECORD
 #endif
 
-/* J7 */
+/* J7. Only the losses of members count. */
 #define votes(r) ((ofKeys(r) & (LOST | RESTORED)) != LOST)
 #ifdef JOINT_LOST_DISK_TESTIFIES
 #define canTell(c, r) true
@@ -211,7 +211,7 @@ hidden int i, j, spare, count, inFirst, inSecond;
 #ifdef JOINT_HOLDS_BEHIND_FENCE
 #define namesKnownLosses(c, r) true
 #else
-#define namesKnownLosses(c, r) (LOSSES == 0 || is(ofKeys(r), FENCED | LOST) == ((c) == 1))
+#define namesKnownLosses(c, r) (!isMemberLost || is(ofKeys(r), FENCED | LOST) == ((c) == 1))
 #endif
 #ifdef JOINT_LEARNER_HOLDS
 #define mayHold(r) true
@@ -331,7 +331,7 @@ inline answerWithOldEntry() {
 
 /* What the replica has sent stays true. Its votes on the plain write are void, as repair.pml shows. */
 inline loseDisk() {
-  hasLoss = true;
+  hasLoss = true; isMemberLost = !is(ofKeys(r), NO_MEMBER);
   ofKeys(r) = ofKeys(r) & (SAW_OLD | NO_MEMBER) | LOST;
   clear(ofCommit(0, r), REMEMBERED)
 }
@@ -399,7 +399,7 @@ active proctype world() {
     /* J7 and P31: fence, poll, vote. If a peer has an entry, the replica never votes for these places. */
     :: c == 0 && LOSSES && !hasLoss -> loseDisk()
     :: c == 0 && hasLoss && !is(ofKeys(r), LOST) -> set(ofKeys(r), FENCED)
-    :: c == 0 && is(ofKeys(r), FENCED) && answersPoll(r) && !is(ofKeys(r), CHOSEN(7) | VOTED(7)) ->
+    :: c == 0 && is(ofKeys(r), FENCED) && (!isMemberLost || answersPoll(r)) && !is(ofKeys(r), CHOSEN(7) | VOTED(7)) ->
        tallyAt(7, FENCED); set(ofKeys(r), (count == N - 1 -> POLLED_EMPTY : 0))
     :: c == 0 && is(ofKeys(r), LOST) -> tallyAt(7, POLLED_EMPTY); set(ofKeys(r), (count == N - 1 -> RESTORED : 0))
     :: else
