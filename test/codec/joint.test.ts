@@ -1,0 +1,210 @@
+/** Joint commits, their messages and their verdicts come back as they were written, and no other bytes make a decoder throw. */
+import fc from "fast-check";
+import { describe, expect, it } from "vitest";
+import { joinPieces } from "../../src/base/cursor.js";
+import { nodeKey } from "../../src/base/key.js";
+import { FrameWriter, readFrame } from "../../src/codec/frame.js";
+import {
+  type Commit,
+  type CommitFields,
+  decodeCommit,
+  decodeVerdicts,
+  encodeVerdicts,
+  type JointMessage,
+  makeCommit,
+  type Part,
+} from "../../src/codec/joint.js";
+import { isAbsent } from "../../src/paxos/entry.js";
+import { IGNORED } from "../verification/ignored-frames.js";
+import { entryAt, key, REPLICAS } from "./arbitraries.js";
+
+const wide = fc.oneof(fc.nat(300), fc.maxSafeNat());
+const members = fc.nat(2 ** REPLICAS - 1);
+const plain = { noNullPrototype: true };
+const byReplica = <T>(one: fc.Arbitrary<T>) => fc.array(one, { minLength: REPLICAS, maxLength: REPLICAS });
+const id = fc.record(
+  { coordinator: fc.nat(REPLICAS - 1), incarnation: wide, sequence: wide.map((n) => n || 1) },
+  plain,
+);
+const part: fc.Arbitrary<Part> = wide
+  .map((next) => next || 1)
+  .chain((next) => {
+    const entry = fc.option(entryAt(next).filter((one) => !isAbsent(one)));
+    return fc.record({ key, position: fc.constant(next - 1), entry }, plain);
+  });
+const parts = fc.array(part, { maxLength: 4 });
+const commit = fc
+  .record({ id, members, losses: byReplica(wide), sinceMs: wide, expiryMs: wide, parts })
+  .map(makeCommit);
+
+const typed = <Type extends string>(type: Type) => fc.constant(type);
+const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
+  hold: fc.record({ type: typed("hold"), commit }),
+  vote: fc.record({ type: typed("vote"), id, vote: fc.constantFrom("held", "older", "changed", "unfit") }),
+  verdict: fc.record({ type: typed("verdict"), id, isCommitted: fc.boolean() }),
+  inquiry: fc.record({ type: typed("inquiry"), id, loss: wide }),
+  testimony: fc.record({ type: typed("testimony"), id, testimony: fc.constantFrom("held", "not-held", "lost") }),
+  settled: fc.record({
+    type: typed("settled"),
+    reports: byReplica(byReplica(fc.record({ incarnation: wide, sequence: wide }))),
+    asks: fc.boolean(),
+  }),
+};
+const messages = fc.array(fc.oneof(...Object.values(MESSAGES)), { minLength: 1, maxLength: 4 });
+const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, members, isCommitted: fc.boolean() }));
+
+/** Valid bytes with a few changed, or random ones behind the first `kept`. */
+function damaged(valid: fc.Arbitrary<Uint8Array>, kept: number): fc.Arbitrary<Uint8Array> {
+  const changes = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 });
+  return fc.oneof(
+    fc.tuple(valid, changes).map(([bytes, list]) => {
+      const copy = bytes.slice();
+      for (const [at, byte] of list) copy[at % copy.length] = byte;
+      return copy;
+    }),
+    fc
+      .tuple(valid, fc.uint8Array({ maxLength: 80 }))
+      .map(([bytes, rest]) => Uint8Array.of(...bytes.subarray(0, kept), ...rest)),
+  );
+}
+
+const writer = new FrameWriter();
+
+function frameOf(all: readonly JointMessage[], watermark = 7): Uint8Array {
+  writer.beginJoint(watermark);
+  for (const message of all) writer.addJoint(message);
+  return joinPieces(writer.finishJoint()).slice();
+}
+
+function receive(payload: Uint8Array): { watermark: number; joint: JointMessage[]; bad: string[] } {
+  const received = { watermark: -1, joint: [] as JointMessage[], bad: [] as string[] };
+  readFrame(payload, REPLICAS, {
+    ...IGNORED,
+    onWatermark: (watermark) => (received.watermark = watermark),
+    onJoint: (message) => received.joint.push(message),
+    onBad: (reason) => received.bad.push(reason),
+  });
+  return received;
+}
+
+/** What a replica relies on without a check of its own. */
+function expectUsable({ id, members, losses, sinceMs, expiryMs, parts }: Commit): void {
+  const numbers = [...Object.values(id), ...losses, sinceMs, expiryMs, ...parts.map(({ position }) => position)];
+  expect(numbers.filter((number) => !Number.isSafeInteger(number) || number < 0)).toEqual([]);
+  expect(id.coordinator).toBeLessThan(losses.length);
+  expect(id.sequence).toBeGreaterThan(0);
+  expect(members).toBeLessThan(2 ** losses.length);
+  expect(parts.filter(({ position, entry }) => entry !== null && entry.position !== position + 1)).toEqual([]);
+}
+
+describe("a commit", () => {
+  it("is read as it was made", () => {
+    fc.assert(
+      fc.property(commit, (one) => {
+        expect(decodeCommit(one.bytes)).toEqual(one);
+      }),
+    );
+  });
+
+  it("is usable or refused, whatever its bytes are", () => {
+    const bytes = commit.map((one) => one.bytes);
+    fc.assert(
+      fc.property(damaged(bytes, 1), (given) => {
+        const found = decodeCommit(given);
+        if (found !== null) expectUsable(found);
+      }),
+      { numRuns: 500 },
+    );
+  });
+});
+
+describe("a frame of joint commits", () => {
+  it.each(Object.entries(MESSAGES))("carries %s unchanged", (_, arbitrary) => {
+    fc.assert(
+      fc.property(arbitrary, fc.maxSafeNat(), (message, watermark) => {
+        expect(receive(frameOf([message], watermark))).toEqual({ watermark, joint: [message], bad: [] });
+      }),
+    );
+  });
+
+  it("carries several messages in order, whose bytes outlive it", () => {
+    fc.assert(
+      fc.property(messages, (all) => {
+        const payload = frameOf(all);
+        const received = receive(payload);
+        payload.fill(0xff);
+        expect(received).toEqual({ watermark: 7, joint: all, bad: [] });
+      }),
+    );
+  });
+
+  it("yields only whole messages when it is cut", () => {
+    fc.assert(
+      fc.property(messages, fc.nat(), (all, cut) => {
+        const payload = frameOf(all);
+        const length = cut % payload.length;
+        const { joint, bad } = receive(payload.subarray(0, length));
+        expect(joint).toEqual(all.slice(0, joint.length));
+        expect(bad).toHaveLength(frameOf(joint).length === length ? 0 : 1);
+      }),
+    );
+  });
+
+  it("yields only messages that fit the group, whatever its bytes are", () => {
+    const frames = messages.map((all) => frameOf(all));
+    fc.assert(
+      fc.property(damaged(frames, frameOf([]).length), (payload) => {
+        const { joint, bad } = receive(payload);
+        expect(bad.length).toBeLessThanOrEqual(1);
+        for (const message of joint) {
+          if (message.type === "hold") expectUsable(message.commit);
+          if (message.type === "hold") expect(message.commit.losses).toHaveLength(REPLICAS);
+          else if (message.type === "settled") expect(message.reports.map(({ length }) => length)).toEqual([3, 3, 3]);
+          else expect(message.id.coordinator).toBeLessThan(REPLICAS);
+        }
+      }),
+      { numRuns: 500 },
+    );
+  });
+
+  const [sample] = fc.sample(
+    commit.filter((one) => (one.parts[0]?.entry ?? null) !== null),
+    { numRuns: 1, seed: 1 },
+  ) as [Commit];
+  const [first] = sample.parts as [Part];
+
+  it.each<[string, Partial<CommitFields>]>([
+    ["a coordinator outside the group", { id: { ...sample.id, coordinator: REPLICAS } }],
+    ["the number 0", { id: { ...sample.id, sequence: 0 } }],
+    ["a member outside the group", { members: 2 ** REPLICAS }],
+    ["the losses of a larger group", { losses: [0, 0, 0, 0, 0] }],
+    ["an entry that is not above its base", { parts: [{ ...first, position: first.position + 1 }] }],
+    ["a record of the node itself", { parts: [{ ...first, key: nodeKey("identity") }] }],
+  ])("is malformed if a commit has %s", (_, fields) => {
+    const payload = frameOf([{ type: "hold", commit: makeCommit({ ...sample, ...fields }) }]);
+    expect(receive(payload)).toMatchObject({ joint: [], bad: ["malformed message of a joint commit"] });
+  });
+});
+
+describe("a list of verdicts", () => {
+  it("is read as it was written, but not if it was cut or extended", () => {
+    fc.assert(
+      fc.property(runs, fc.nat(), (all, cut) => {
+        const bytes = encodeVerdicts(all);
+        expect(decodeVerdicts(bytes)).toEqual(all);
+        expect(decodeVerdicts(bytes.subarray(0, cut % bytes.length))).toBe(null);
+        expect(decodeVerdicts(Uint8Array.of(...bytes, 0))).toBe(null);
+      }),
+    );
+  });
+
+  it("can be written again or is refused, whatever its bytes are", () => {
+    fc.assert(
+      fc.property(damaged(runs.map(encodeVerdicts), 1), (bytes) => {
+        const found = decodeVerdicts(bytes);
+        if (found !== null) expect(decodeVerdicts(encodeVerdicts(found))).toEqual(found);
+      }),
+      { numRuns: 500 },
+    );
+  });
+});
