@@ -26,7 +26,7 @@ function textOf({ id, parts }: Commit): string {
 }
 
 /** No replica writes the entries of a commit that another one has released without them. */
-export function checkVerdicts(world: World): (() => () => void)[] {
+export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (() => () => void)[] {
   const verdicts = new Map<string, boolean>();
   const note = (commit: Commit, isCommitted: boolean): void => {
     const text = textOf(commit);

@@ -5,6 +5,7 @@ import { ALL_FAULTS, NODE_FAULTS } from "../faults.js";
 import { HEALTHY, type NodesPlan, type Profile, type World } from "../profile.js";
 import { drawCommits } from "../transactions/tuning.js";
 import { TransactionWorkload } from "../transactions/workload.js";
+import { JOINT_MUTANTS } from "./mutants.js";
 import { checkVerdicts, disturbMessages, JOINT_COUNTS } from "./probes.js";
 
 class JointWorkload extends TransactionWorkload {
@@ -51,4 +52,5 @@ export const JOINT: Profile = {
   workload: (world) => new JointWorkload(world),
   probes: (world) => [...checkVerdicts(world), disturbMessages(world)],
   mustOccur: [...JOINT_COUNTS, "several keys changed", "hot calls", "callsRecalled", "forgotten keys read", "grow"],
+  mutants: JOINT_MUTANTS,
 };

@@ -1,0 +1,258 @@
+/** Each mutant breaks one rule of docs/internals/joint-commits.md in the real code. A scene catches each of them. */
+import type { Commit } from "../../../../src/codec/joint.js";
+import { absentEntry } from "../../../../src/paxos/entry.js";
+import { emptyPLog } from "../../../../src/paxos/plog.js";
+import { countVotes, majorityOf } from "../../../../src/paxos/quorum.js";
+import type { Input } from "../../../../src/paxos/step.js";
+import { Gate } from "../../../../src/replica/gate/gate.js";
+import { Admission } from "../../../../src/replica/joint/admission.js";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
+import { HeldKeys } from "../../../../src/replica/joint/held-keys.js";
+import { Holds } from "../../../../src/replica/joint/holds.js";
+import { JointCommits } from "../../../../src/replica/joint/joint-commits.js";
+import { KeyViews } from "../../../../src/replica/joint/key-views.js";
+import { Ledger } from "../../../../src/replica/joint/ledger.js";
+import { type Finding, Recovery } from "../../../../src/replica/joint/recovery.js";
+import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
+import type { KeyPart } from "../../../../src/replica/loop/instance-table.js";
+import { Pauses } from "../../../../src/replica/loop/pauses.js";
+import { PinnedKeys } from "../../../../src/replica/loop/pinned-keys.js";
+import { RecordWriter } from "../../../../src/replica/loop/record-writer.js";
+import { all, around } from "../../swarm/mutants/replaced.js";
+import type { NodesMutant } from "../profile.js";
+import * as scenes from "./scenarios.js";
+import { A, B, C, reads, writes } from "./scene.js";
+
+type Apply = NodesMutant["apply"];
+
+/** `inner` holds only while the method runs, and only for calls that are wanted. */
+function during<T extends object, Name extends keyof T>(
+  type: { prototype: T },
+  name: Name,
+  inner: Apply,
+  isWanted: (given: Parameters<Extract<T[Name], (...given: never[]) => unknown>>) => boolean = () => true,
+): Apply {
+  return around(type, name, (method, given) => {
+    const restore = isWanted(given) ? inner() : null;
+    try {
+      return method(...given) as never;
+    } finally {
+      restore?.();
+    }
+  });
+}
+
+/** `make` gets a function that gives a verdict to the replica whose turn it is. */
+function withOwnVerdict(make: (decide: (commit: Commit, isCommitted: boolean) => void) => Apply): Apply {
+  let current: JointCommits | null = null;
+  return all(
+    around(JointCommits, "beginTurn", (beginTurn, _none, commits) => {
+      current = commits;
+      beginTurn();
+    }),
+    make(({ id }, isCommitted) => current?.receive(id.coordinator, { type: "verdict", id, isCommitted })),
+  );
+}
+
+function ignoresRegister(isCommitted: boolean): Apply {
+  return withOwnVerdict((decide) =>
+    around(Verdicts, "propose", (propose, given) => (given[1] === isCommitted ? decide(...given) : propose(...given))),
+  );
+}
+
+function skipsKeys(isSkipped: (part: Commit["parts"][number]) => boolean): Apply {
+  return around(Admission, "judgeKey", (judge, [part, view]) => (isSkipped(part) ? null : judge(part, view)));
+}
+
+const stopsNothing = around(HeldKeys, "stops", () => false);
+
+function gatePasses(isRead: boolean): Apply {
+  const isOfRead = (input: Input): boolean =>
+    input.type === "read" || (input.type === "message" && input.message.type === "state-query");
+  return during(Gate, "stops", stopsNothing, ([, input]) => isOfRead(input) === isRead);
+}
+
+function freezesBesideHold(isKind: (part: KeyPart) => boolean): Apply {
+  return around(Pauses, "hasHoldsIn", (hasHoldsIn, [part]) => !isKind(part) && hasHoldsIn(part));
+}
+
+function needsNoRegister(least: (replicas: number) => number): Apply {
+  return around(Coordinator, "isUnanimous", (_real, [{ holders, verdict, commit }]) => {
+    return countVotes(holders) >= least(commit.losses.length) && verdict !== "abort";
+  });
+}
+
+function recoveryMistakes(real: Finding, taken: Finding): Apply {
+  return around(Recovery, "onTestimony", (onTestimony, given) => {
+    const finding = onTestimony(...given);
+    return finding === real ? taken : finding;
+  });
+}
+
+const awaitsNoDisk = around(Ledger, "whenDurable", (_real, [, then]) => then());
+const awaitsNoHolds = around(Holds, "whenEnded", (_real, [done]) => done());
+const listsNoHeldKeys = around(Holds, "changedKeys", () => []);
+
+const takesHoldsForEnded = around(Ledger, "settledNow", (settledNow, given, ledger) => {
+  const open = [...ledger.all()].filter(({ hasEnded }) => !hasEnded);
+  for (const remembered of open) remembered.hasEnded = true;
+  const limits = settledNow(...given);
+  for (const remembered of open) remembered.hasEnded = false;
+  return limits;
+});
+
+const isAlwaysFit: Apply = () => {
+  const real = Object.getOwnPropertyDescriptor(Admission.prototype, "isFit") ?? {};
+  Object.defineProperty(Admission.prototype, "isFit", { ...real, get: () => true });
+  return () => void Object.defineProperty(Admission.prototype, "isFit", real);
+};
+
+const skipsEntriesWithoutBase = around(Holds, "write", (write, [hold, afterEach]) => {
+  const parts = hold.commit.parts.map((part, at) =>
+    hold.views[at]?.plog?.chosen.position === part.position ? part : { ...part, entry: null },
+  );
+  return write({ ...hold, commit: { ...hold.commit, parts } }, afterEach);
+});
+
+const seesUnwrittenKeys = around(KeyViews, "of", (of, given) =>
+  of(...given).map((view) => ({ ...view, plog: emptyPLog(absentEntry(0)) })),
+);
+
+const BOTH = [writes(A), writes(B)];
+
+const ROWS: readonly (readonly [name: string, rule: string, scenario: () => string | null, apply: Apply])[] = [
+  ["holds-touched-key", "J1", scenes.overtaken(B, BOTH), skipsKeys(() => true)],
+  ["holds-some-keys", "J1", scenes.overtaken(B, BOTH), skipsKeys(({ key }) => key !== A)],
+  ["holds-two", "J1", scenes.rivals, around(Admission, "judgeConflicts", () => null)],
+  ["votes-before-flush", "J1", scenes.stalledVotes, awaitsNoDisk],
+  ["start-forgets-holds", "J1", scenes.restartedHolder, around(JointCommits, "restore", () => undefined)],
+  ["holds-expired-base", "J1", scenes.lateRenewal, around(Admission, "mayRevive", () => false)],
+  ["read-key-unchecked", "J1", scenes.overtaken(C, [writes(A), reads(C)]), skipsKeys(({ entry }) => entry === null)],
+  [
+    "read-key-not-held",
+    "J1",
+    scenes.writeOfReadKey([]),
+    around(HeldKeys, "stops", (stops, [key], held) => held.mayChange(key) && stops(key)),
+  ],
+  [
+    "read-hold-in-memory",
+    "J1",
+    scenes.writeOfReadKey(["n2", "n3"]),
+    around(Holds, "begin", (begin, [commit, views, onEnded]) => {
+      const parts = commit.parts.filter(({ entry }) => views !== null || entry !== null);
+      return begin({ ...commit, parts }, views, onEnded);
+    }),
+  ],
+  [
+    "write-passes-read-hold",
+    "J1",
+    scenes.commitOfReadKey,
+    during(
+      Admission,
+      "judgeConflicts",
+      around(HeldKeys, "get", (get, [key]) => (get(key)?.grips?.part.entry === null ? undefined : get(key))),
+    ),
+  ],
+  ["reads-pass", "J2", scenes.plainRead, gatePasses(true)],
+  ["writes-pass", "J2", scenes.plainWrite, gatePasses(false)],
+  [
+    "read-of-many-passes",
+    "J2",
+    scenes.commandBesideHold("new,new", "MGET", "a", "b"),
+    around(HeldKeys, "mayChange", () => false),
+  ],
+  ["collection-passes", "J2", scenes.collection, freezesBesideHold((part) => typeof part === "number")],
+  [
+    "flush-passes",
+    "J2",
+    scenes.flush,
+    all(
+      freezesBesideHold((part) => typeof part === "object" && "databases" in part),
+      listsNoHeldKeys,
+    ),
+  ],
+  ["move-passes", "J2", scenes.move, freezesBesideHold((part) => typeof part === "object" && "first" in part)],
+  ["list-passes", "J2", scenes.commandBesideHold("a", "KEYS", "a"), awaitsNoHolds],
+  ["count-passes", "J2", scenes.commandBesideHold("2", "DBSIZE"), awaitsNoHolds],
+  ["digests-pass", "J2", scenes.digests, awaitsNoHolds],
+  ["notes-miss-new-hold", "J2", scenes.notes, around(PinnedKeys, "reportHeld", () => undefined)],
+  ["notes-miss-present-hold", "J2", scenes.notes, listsNoHeldKeys],
+  ["majority-needs-no-register", "J3", scenes.plainRead, needsNoRegister(majorityOf)],
+  ["all-but-one-need-no-register", "J3", scenes.twoDeaths, needsNoRegister((replicas) => replicas - 1)],
+  [
+    "unanimous-after-abort",
+    "J3",
+    scenes.refusedThenHeld,
+    around(Coordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, verdict: null })),
+  ],
+  [
+    "commits-by-minority",
+    "J3",
+    scenes.overtaken(B, BOTH, "lost"),
+    around(Coordinator, "hasEnoughHolders", (_real, [{ holders }]) => holders !== 0),
+  ],
+  ["abort-needs-no-register", "J3", scenes.plainRead, ignoresRegister(false)],
+  ["commit-overrules-register", "J3", scenes.holdAfterInquiry, ignoresRegister(true)],
+  ["recovery-aborts", "J4", scenes.unanimous, recoveryMistakes("commit", "abort")],
+  ["recovery-commits", "J4", scenes.overtaken(B, BOTH, "lost"), recoveryMistakes("abort", "commit")],
+  ["holds-after-inquiry", "J4", scenes.holdAfterInquiry, around(Ledger, "close", (_real, [, then]) => then())],
+  ["testifies-before-flush", "J4", scenes.stalledWitness, during(Ledger, "close", awaitsNoDisk)],
+  [
+    "releases-by-time",
+    "J5",
+    scenes.plainRead,
+    withOwnVerdict((decide) => around(Recovery, "ask", (_real, [commit]) => decide(commit, false))),
+  ],
+  ["behind-holder-skips-entry", "J5", scenes.holderWithoutBase, skipsEntriesWithoutBase],
+  ["applies-below-chosen", "J5", scenes.heldAgain, during(Holds, "write", seesUnwrittenKeys)],
+  [
+    "finishes-at-majority",
+    "J6",
+    scenes.lateHolder,
+    around(Ledger, "finishedThrough", (through, [coordinator, members]) => through(coordinator, members & 0b011)),
+  ],
+  ["settles-while-holding", "J6", scenes.lateHolder, takesHoldsForEnded],
+  [
+    "settles-before-flush",
+    "J6",
+    scenes.stalledEntries,
+    during(Ledger, "advance", all(takesHoldsForEnded, awaitsNoDisk)),
+  ],
+  ["ignores-mark", "J6", scenes.holdAfterEnd, around(Ledger, "mayAdd", () => true)],
+  ["prunes-unfinished", "J6", scenes.laterVerdict, around(Verdicts, "unfinished", () => [])],
+  ["lost-disk-testifies", "J7", scenes.witnessWithoutDisk, around(Recovery, "mayHaveForgotten", () => false)],
+  [
+    "learner-holds",
+    "J7",
+    scenes.learnerIsAsked,
+    all(
+      isAlwaysFit,
+      skipsKeys(() => true),
+    ),
+  ],
+  ["holds-behind-fence", "J7", scenes.holdBehindFence, around(Admission, "namesKnownLosses", () => true)],
+  ["poll-passes-hold", "J7", scenes.pollBesideHold, around(Holds, "predates", () => false)],
+  [
+    "poll-passes-unflushed",
+    "J7",
+    scenes.pollBeforeFlush,
+    around(Holds, "predates", (predates, given, holds) => holds.bytes > 0 && predates(...given)),
+  ],
+  [
+    "lone-batch-divided",
+    "J9",
+    scenes.loneDeath,
+    around(RecordWriter, "writeChosen", (write, given, records) => {
+      write(...given);
+      records.submit();
+    }),
+  ],
+  ["lone-keys-not-held", "J9", scenes.loneWrite, stopsNothing],
+];
+
+export const JOINT_MUTANTS: readonly NodesMutant[] = ROWS.map(([name, rule, scenario, apply]) => ({
+  name: `joint-${name}`,
+  rule,
+  scenario,
+  apply,
+}));
