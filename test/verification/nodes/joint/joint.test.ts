@@ -1,0 +1,254 @@
+// Goal: joint commits keep their promises on a bad day: bounded memory, no fall back, short waits, and progress for all.
+// Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
+import { describe, expect, it } from "vitest";
+import { clusterKey, nodeKey } from "../../../../src/base/key.js";
+import { SLOTS } from "../../../../src/replica/joint/ledger.js";
+import { Responder } from "../../../../src/replica/repair/responder.js";
+import { visitLoaded } from "../../../../src/storage/loaded-key.js";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
+import type { RespValue } from "../../../support/reply.js";
+import { RespFailure } from "../../../support/resp.mjs";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { Words } from "../connections/server.js";
+import { A, B, C, inScene, type JointScene, overwrites, textOf } from "./scene.js";
+
+/** A connection that sends its next command `pauseMs` after each reply, as long as the scene runs. */
+class Stream {
+  readonly replies: RespValue[] = [];
+  longestMs = 0;
+
+  constructor(scene: JointScene, id: string, commandOf: (count: number) => Words, pauseMs = 0) {
+    let sentUs = 0;
+    const send = (): void => {
+      sentUs = scene.time.nowUs;
+      line.sendAtOnce([commandOf(this.replies.length)]);
+    };
+    const line = scene.server(id).connect((reply) => {
+      this.replies.push(reply);
+      this.longestMs = Math.max(this.longestMs, (scene.time.nowUs - sentUs) / 1000);
+      scene.time.after(1 + 1000 * pauseMs, send);
+    });
+    send();
+  }
+
+  get errors(): string[] {
+    return this.replies.flatMap((reply) => (reply instanceof RespFailure ? reply.message : []));
+  }
+}
+
+function msetOf(...keys: string[]): (count: number) => Words {
+  return (count) => ["MSET", ...keys.flatMap((key) => [key, String(count)])];
+}
+
+function withServers(play: (scene: JointScene) => void, nodes = 3): void {
+  inScene((scene) => {
+    scene.serve();
+    play(scene);
+  }, nodes);
+}
+
+describe("with one node dead", () => {
+  function recordsAt(scene: JointScene, id: string): number {
+    const store = scene.host(id).process?.store;
+    const keys = Array.from({ length: SLOTS }, (_, slot) => nodeKey(`joint-${slot}`));
+    let records = 0;
+    if (store) visitLoaded(store, keys, (_key, { slots }) => (records += slots));
+    return records;
+  }
+
+  function registerBytes(scene: JointScene): number {
+    const sizes: number[] = [];
+    const onRead: typeof IGNORE_REPLIES.onRead = (_tag, outcome) =>
+      sizes.push(outcome.status === "ok" && outcome.found ? outcome.value.length : Number.NaN);
+    scene.node("n1").read(clusterKey("verdicts-0"), { ...IGNORE_REPLIES, onRead }, 0);
+    scene.until("the register is read", () => sizes.length > 0);
+    return sizes[0] ?? Number.NaN;
+  }
+
+  it("remembers no more after an hour than after a minute (J6)", { tags: "slow" }, () => {
+    inScene((scene) => {
+      const commit = (): void => expect(scene.answerOf(scene.commit("n1", [overwrites(A), overwrites(B)]))).toBe("ok");
+      const runFor = (seconds: number): void => {
+        for (let passed = 0; passed < seconds; passed += 15) {
+          commit();
+          scene.run(15_000);
+        }
+      };
+      const measure = () => {
+        const ids = ["n1", "n2"];
+        const remembered = ids.map((id) => scene.remembered(id));
+        return { remembered, records: ids.map((id) => recordsAt(scene, id)), bytes: registerBytes(scene) };
+      };
+      for (let count = 0; count < 5; count++) commit();
+      scene.kill(scene.host("n3"), "silent");
+      runFor(60);
+      const early = measure();
+      expect(Math.min(...early.remembered, ...early.records), "commits from the moment of death").toBeGreaterThan(0);
+      runFor(3540);
+      const late = measure();
+      expect(scene.node("n1").stats().jointCommits).toBe(5 + 3600 / 15);
+      expect(late).toEqual({ ...early, bytes: late.bytes });
+      // The two numbers of the newest run have got a further byte each.
+      expect(late.bytes).toBeLessThanOrEqual(early.bytes + 2);
+      scene.start(scene.host("n3"));
+      scene.until("all is forgotten", () => scene.remembered("n1") + scene.remembered("n2") === 0);
+    });
+  });
+
+  it.each(["closed", "silent"] as const)("still commits jointly, after a %s death (J3)", (mode) => {
+    withServers((scene) => {
+      const stream = new Stream(scene, "n1", msetOf("a", "b", "c"), 2);
+      scene.run(20);
+      scene.kill(scene.host("n3"), mode);
+      scene.run(300);
+      expect(stream.errors).toEqual([]);
+      expect(stream.replies.length).toBeGreaterThan(60);
+      const { jointCommits, jointAborts } = scene.node("n1").stats();
+      expect(jointCommits).toBeGreaterThanOrEqual(stream.replies.length);
+      expect(jointAborts).toBe(0);
+    });
+  });
+});
+
+describe("a cut between the two peers of the coordinator", () => {
+  it("lets all replicas forget its commits (J6)", () => {
+    inScene((scene) => {
+      scene.network.cut(["n2"], ["n3"]);
+      scene.network.cut(["n3"], ["n2"]);
+      expect(scene.answerOf(scene.commit("n1"))).toBe("ok");
+      const remembered = (): number[] => scene.hosts.map(({ id }) => scene.remembered(id));
+      expect(remembered()).toEqual([1, 1, 1]);
+      scene.runUntil(() => Math.max(...remembered()) === 0, 3000);
+      expect(remembered()).toEqual([0, 0, 0]);
+    });
+  });
+});
+
+describe("a commit whose deadline has passed", () => {
+  it("is not begun (P12)", () => {
+    inScene((scene) => {
+      expect(scene.answerOf(scene.commit("n1", undefined, 1))).toBe("declined");
+      expect(scene.get("n2", A)).toBe("absent");
+    });
+  });
+});
+
+describe("a second lost disk beside a held commit", () => {
+  it.each(["n2", "n3"])("ends when an operator accepts the loss of %s (J7)", (id) => {
+    inScene((scene) => {
+      scene.set("n1", C, "old");
+      scene.run(100);
+      // The repair of n3 must not end before the second loss.
+      const answerPolls = around(Responder, "mustWait", () => true)();
+      try {
+        scene.loseDisk("n3");
+        scene.run(500);
+        scene.stops = /vote|inquiry/;
+        scene.commit("n1");
+        scene.arrival(/n2>n1 vote held/);
+        scene.loseDisk("n2");
+      } finally {
+        answerPolls();
+      }
+      scene.stops = null;
+      scene.runUntil(() => scene.node(id).acceptLoss(), 10_000, 100);
+      scene.untilWhole();
+      expect(scene.get("n1", C)).toBe("old");
+      expect(["new,new", "absent,absent"]).toContain([scene.get("n2", A), scene.get("n3", B)].join());
+    });
+  });
+});
+
+describe("the death of a coordinator", () => {
+  /** Four retry timeouts of grace, and as many for the suspicion and the verdict (J4). */
+  const MOST_MS = 8 * 20;
+
+  it.each([
+    ["closed", /vote/, "new"],
+    ["silent", /vote/, "new"],
+    ["closed", /n3 hold|vote/, "absent"],
+    ["silent", /n3 hold|vote/, "absent"],
+  ] as const)("(%s, without %s) keeps other clients waiting only briefly", (mode, stops, value) => {
+    withServers((scene) => {
+      scene.stops = stops;
+      scene.commit("n1");
+      scene.arrival(/n2>n1 vote held/);
+      scene.kill(scene.host("n1"), mode);
+      const deathUs = scene.time.nowUs;
+      const answers = [scene.read("n3", A), scene.write("n2", B), scene.command("n3", "MSET", "b", "1", "c", "1")];
+      expect(answers.map((answer) => scene.answerOf(answer))).toEqual([value, "ok", "OK"]);
+      expect((scene.time.nowUs - deathUs) / 1000).toBeLessThan(MOST_MS);
+    });
+  });
+
+  it.each([1, 2, 3, 4, 5, 6])("leaves no outcome unknown at other nodes, at moment %i of a conflict", (moment) => {
+    withServers((scene) => {
+      new Stream(scene, "n1", msetOf("a", "b"));
+      const others = [
+        new Stream(scene, "n2", msetOf("b", "c"), 1),
+        new Stream(scene, "n3", () => ["SET", "a", "x"], 1),
+      ];
+      scene.run(20 + 1.13 * moment);
+      scene.kill(scene.host("n1"), moment % 2 === 0 ? "closed" : "silent");
+      const before = others.map(({ replies }) => replies.length);
+      scene.until("both go on", () => others.every(({ replies }, at) => replies.length > (before[at] ?? 0) + 3));
+      expect(others.flatMap(({ errors }) => errors)).toEqual([]);
+    });
+  });
+});
+
+describe("conflicts", () => {
+  const RUN_MS = 150;
+
+  function expectProgress(streams: readonly Stream[]): void {
+    expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
+    expect(Math.min(...streams.map(({ replies }) => replies.length))).toBeGreaterThan(10);
+    expect(Math.max(...streams.map(({ longestMs }) => longestMs))).toBeLessThan(RUN_MS / 2);
+  }
+
+  it.each([
+    ["the same keys", ["a b", "a b", "a b"]],
+    ["a ring of keys", ["a b", "b c", "c a"]],
+  ])("let the commits of all nodes progress, on %s (J8)", (_, keys) => {
+    withServers((scene) => {
+      const streams = keys.map((own, at) => new Stream(scene, `n${at + 1}`, msetOf(...own.split(" "))));
+      scene.run(RUN_MS);
+      expectProgress(streams);
+      expect(scene.node("n1").stats().jointCommits + scene.node("n2").stats().jointCommits).toBeGreaterThan(0);
+    });
+  });
+
+  it.each([
+    ["n1", "GET"],
+    ["n2", "GET"],
+    ["n1", "SET"],
+    ["n2", "SET"],
+  ])("let a client of %s %s a key that n1 commits without a pause (J2)", (id, name) => {
+    withServers((scene) => {
+      // With two connections, the next commit always waits already.
+      const commits = [new Stream(scene, "n1", msetOf("a", "b")), new Stream(scene, "n1", msetOf("a", "c"))];
+      const plain = new Stream(scene, id, () => (name === "GET" ? ["GET", "a"] : ["SET", "a", "plain"]));
+      scene.run(RUN_MS);
+      expectProgress([plain, ...commits]);
+      expect(scene.node("n1").stats().jointCommits).toBeGreaterThan(10);
+    });
+  });
+});
+
+// The server keeps a count until the event loop turns, so a scene can ask only once.
+describe.each([1, 3])("INFO at one of %i nodes", (nodes) => {
+  const MSET = ["MSET", "a", "1", "b", "1", "c", "1"];
+
+  it.each([
+    ["new keys", [MSET], 3],
+    ["an old and a new key", [MSET, ["MSET", "a", "2", "d", "2"]], 4],
+    ["deleted keys", [MSET, ["DEL", "a", "b"]], 1],
+  ])("counts %s at the reply to their commit", (_, commands, keys) => {
+    withServers((scene) => {
+      const stream = new Stream(scene, "n1", (count) => commands[count] ?? ["INFO", "keyspace"]);
+      scene.until("INFO is answered", () => stream.replies.length > commands.length);
+      expect(textOf(stream.replies)).toContain(`db0:keys=${keys},`);
+      expect(scene.node("n1").stats().jointCommits).toBe(commands.length);
+    }, nodes);
+  });
+});
