@@ -309,7 +309,7 @@ describe("reading a malformed frame", () => {
   });
 
   it("reports an unknown kind", () => {
-    expect(receive(new Uint8Array([5, 0, 0, 0, 0, 0, 0, 0, 0])).bad).toEqual(["unknown kind of frame 5"]);
+    expect(receive(new Uint8Array([6, 0, 0, 0, 0, 0, 0, 0, 0])).bad).toEqual(["unknown kind of frame 6"]);
   });
 });
 

@@ -8,8 +8,8 @@ import { pinnedKeys } from "../verification/nodes/transactions/workload.js";
 
 const OTHER = userKey("other");
 
-function start(nodes = 3): HostScene {
-  const scene = new HostScene(nodes);
+function start(nodes = 3, jointCommits = true): HostScene {
+  const scene = new HostScene(nodes, { tuning: { commits: { jointCommits } } });
   onTestFinished(() => scene.end());
   return scene;
 }
@@ -26,7 +26,7 @@ describe.each([[[COUNTER]], [[COUNTER, OTHER]]])("calls of two nodes on %j", (ke
   it.each(steps.flatMap((step) => ["dies", "is cut off"].map((fault) => [fault, ...step] as const)))(
     "each count once if their host %s before %s gets to %s",
     (fault, id, step) => {
-      const scene = start();
+      const scene = start(3, step !== "stage");
       const held = scene.hold(id, step);
       const replies = [scene.begin("n2", keys), scene.begin("n3", keys)];
       scene.until("the step is due", () => held.length > 0);

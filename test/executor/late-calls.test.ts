@@ -6,12 +6,13 @@ import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
 import { Replica } from "../../src/replica/replica.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { Scene, text } from "./transactions/scene.js";
+import { INTENTS } from "../verification/nodes/transactions/tuning.js";
 
 const KEYS = ["a", "b"].map(userKey);
 
 /** `hinder` prepares node 1, which then appends to both keys. */
 function append(hasAwaitedSpace: boolean, hinder: (scene: Scene) => void): [CallOutcome, string | null] {
-  const scene = new Scene({ tuning: { requestMs: 1000 } });
+  const scene = new Scene({ tuning: { requestMs: 1000, commits: INTENTS } });
   scene.change(1, { a: text("old"), b: text("old") });
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(Replica.prototype, "awaitedSpaceTick", "get").mockReturnValue(hasAwaitedSpace ? Infinity : 0);

@@ -12,6 +12,7 @@ import { List } from "../../src/values/structures/list.js";
 import { type NodesOptions, SimulatedNodes } from "../../src/sim/nodes.js";
 import { storedPages } from "../verification/nodes/structures/audit.js";
 import { storedKeys } from "../support/stored-keys.js";
+import { INTENTS } from "../verification/nodes/transactions/tuning.js";
 
 const KEY = userKey("list");
 const ELEMENT = "e".repeat(1000);
@@ -201,7 +202,7 @@ describe("pages", () => {
   });
 
   it.each([0, 100])("of a node that died before its commit are freed by a fence, which keeps %i elements", (count) => {
-    start({ tuning: { pages: { sweepPauseMs: 600, fenceAfterMs: 3000, freeDelayMs: 0 } } });
+    start({ tuning: { commits: INTENTS, pages: { sweepPauseMs: 600, fenceAfterMs: 3000, freeDelayMs: 0 } } });
     push(count);
     const before = pageCount();
     nodeOf().commits.commit = (_branches, _age, _deadline, done) => done({ status: "unknown", message: "" });

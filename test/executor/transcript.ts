@@ -4,6 +4,7 @@ import type { Call, CallOutcome } from "../../src/executor/call.js";
 import type { CommitOutcome } from "../../src/executor/transactions/commits.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { Scene } from "./transactions/scene.js";
+import { INTENTS } from "../verification/nodes/transactions/tuning.js";
 
 type Step = "answer of load" | "commit" | "load pages";
 export type Body = (keyspace: Keyspace, ...keys: [Key, Key]) => unknown;
@@ -21,7 +22,7 @@ export class Transcript extends Scene {
   #open = 0;
 
   constructor() {
-    super({ tuning: { pages: TINY_PAGES } });
+    super({ tuning: { pages: TINY_PAGES, commits: INTENTS } });
     this.#tapKeys();
     this.#tapPages();
   }

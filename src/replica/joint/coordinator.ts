@@ -6,6 +6,7 @@ import type { Key } from "../../base/key.js";
 import { type Commit, makeCommit, type Refusal } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
+import type { KeyInstance } from "../../paxos/key-instance.js";
 import { addVote, countVotes, majorityOf } from "../../paxos/quorum.js";
 import type { JointOutcome, JointRequest } from "../../values/joint-request.js";
 import { OPEN } from "../gate/slot-states.js";
@@ -132,7 +133,7 @@ export class Coordinator {
     if (slots.stateOf(key) !== OPEN || ranges.databases.pauseOf(key) === "frozen") return "lasting";
     if (ranges.pauseOf(range, key) !== null || keys.isTaken(key)) return "passing";
     if (plog === null || !votesAbove(plog, plog.chosen.position)) return "lasting";
-    if (instance !== undefined && (instance.round !== null || instance.forwarded.length > 0)) return "passing";
+    if (instance !== undefined && isWriting(instance)) return "passing";
     if (!hasGoneBeyond(plog, plog.chosen.position)) return null;
     return instance === undefined ? "lasting" : "passing";
   }
@@ -226,4 +227,9 @@ export class Coordinator {
     proposal.isAnswered = true;
     return null;
   }
+}
+
+/** Writes that are under way go first. But those behind a claim wait themselves, perhaps for this very commit (C4). */
+function isWriting({ round, forwarded, plog }: KeyInstance): boolean {
+  return round !== null || (forwarded.length > 0 && plog.chosen.transactions.claim === null);
 }

@@ -27,7 +27,7 @@ export interface Hold {
   readonly onEnded: () => void;
 }
 
-interface Change {
+export interface Change {
   readonly key: Key;
   readonly before: Entry;
   readonly entry: Entry;

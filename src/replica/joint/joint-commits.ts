@@ -140,7 +140,8 @@ export class JointCommits {
         this.#onVote(from, message.id, message.vote);
         return;
       case "verdict":
-        this.#onVerdict(from, message.id, message.isCommitted);
+        if (this.#host.context.replicas === 1) this.#lone.onWritten(message.id, this.#coordinator);
+        else this.#onVerdict(from, message.id, message.isCommitted);
         return;
       case "inquiry":
         this.#recovery.onInquiry(from, message.id, message.loss);
@@ -290,7 +291,7 @@ export class JointCommits {
     const { commit } = round;
     const { peerOrder, replicas } = this.#host.context;
     if (replicas === 1) {
-      this.#lone.write(round, this.#coordinator);
+      this.#lone.write(round);
       return;
     }
     for (const peer of peerOrder) if (hasVote(commit.members, peer)) this.#host.send(peer, { type: "hold", commit });

@@ -1,19 +1,26 @@
 /** The only replica of a group needs no record and no verdict. It writes the entries of a commit in one atomic batch (J9). */
-import type { Commit } from "../../codec/joint.js";
+import { TransientMap } from "../../base/transient-map.js";
+import type { Commit, CommitId } from "../../codec/joint.js";
 import type { Coordinator, Round } from "./coordinator.js";
-import type { Holds } from "./holds.js";
+import type { Change, Hold, Holds } from "./holds.js";
 import type { JointHost } from "./host.js";
 import type { Ledger } from "./ledger.js";
 
 /** A record takes less than this in a batch, besides its value and twice its key: a flushed record may be deleted first. */
 const RECORD_BYTES = 192;
 
+interface Writing {
+  readonly round: Round;
+  readonly hold: Hold;
+  readonly changes: readonly Change[];
+}
+
 export class LoneCommits {
   readonly #host: JointHost;
   readonly #holds: Holds;
   readonly #ledger: Ledger;
-  /** The rounds whose batches are not durable yet. */
-  readonly #writing: Round[] = [];
+  /** The commits whose batches are not durable yet, by their numbers. */
+  readonly #writing = new TransientMap<number, Writing>();
   /** What the commits take in the open batch; 0 if it has none. */
   #bytes = 0;
 
@@ -30,19 +37,27 @@ export class LoneCommits {
   }
 
   /** The commits get batches of their own, because the store divides one that other records have made too large (D6). */
-  write(round: Round, coordinator: Coordinator): void {
+  write(round: Round): void {
     const { records, batches } = this.#host;
+    const { id } = round.commit;
     const bytes = bytesOf(round.commit);
     if (this.#bytes === 0 || this.#bytes + bytes > records.maxBatchBytes) this.#submit();
     this.#bytes += bytes;
     const hold = this.#holds.begin(round.commit, round.views, () => undefined);
     const changes = this.#holds.write(hold, () => undefined);
-    this.#writing.push(round);
-    this.#ledger.whenDurable(batches.nextToken, () => {
-      this.#writing.splice(this.#writing.indexOf(round), 1);
-      this.#holds.release(hold, changes);
-      coordinator.onVerdict(round, true);
-    });
+    this.#writing.set(id.sequence, { round, hold, changes });
+    // So listeners and the client learn of the commit in the same turn.
+    this.#ledger.whenDurable(batches.nextToken, () =>
+      this.#host.send(id.coordinator, { type: "verdict", id, isCommitted: true }),
+    );
+  }
+
+  onWritten({ sequence }: CommitId, coordinator: Coordinator): void {
+    const writing = this.#writing.get(sequence);
+    if (writing === undefined) return;
+    this.#writing.delete(sequence);
+    this.#holds.release(writing.hold, writing.changes);
+    coordinator.onVerdict(writing.round, true);
   }
 
   endTurn(): void {
@@ -55,7 +70,8 @@ export class LoneCommits {
   }
 
   clear(coordinator: Coordinator): void {
-    for (const round of this.#writing.splice(0)) coordinator.giveUp(round);
+    for (const { round } of this.#writing.values()) coordinator.giveUp(round);
+    this.#writing.clear();
   }
 }
 

@@ -345,10 +345,13 @@ const STATISTICS = {
   ),
   jointAborts: counter("Tries of such commits that were aborted.", (r) => r.counters.jointAborts),
   jointRecoveries: counter(
-    "Joint commits for whose verdict this node has had to ask.",
+    "Commits of several keys for whose verdict this node has had to ask.",
     (r) => r.counters.jointRecoveries,
   ),
-  jointRemembered: gauge("Joint commits whose records this node still keeps.", (r) => r.turns.rememberedCommits),
+  jointRemembered: gauge(
+    "Commits of several keys whose records this node still keeps.",
+    (r) => r.turns.rememberedCommits,
+  ),
 };
 
 type Rows = typeof STATISTICS;

@@ -5,6 +5,7 @@ import type { CallOutcome } from "../../../src/executor/call.js";
 import type { Keyspace } from "../../../src/values/keyspace.js";
 import { KEEP_EXPIRY, NO_EXPIRY, type Step } from "../../../src/values/operation.js";
 import { Scene, text } from "./scene.js";
+import { INTENTS } from "../../verification/nodes/transactions/tuning.js";
 
 const KEYS = ["a", "b", "c", "d", "shared"].map((name) => userKey(name));
 const SHARED = userKey("shared");
@@ -51,7 +52,7 @@ it.each([
   [0, 1],
   [1000, 2],
 ])("a staged attempt waits for a key only within its grace period: %i ms late, %i runs", (lateMs, expected) => {
-  const scene = new Scene({ tuning: { requestMs: 3000, commits: { stagedBytes: 1 << 20 } } });
+  const scene = new Scene({ tuning: { requestMs: 3000, commits: { ...INTENTS, stagedBytes: 1 << 20 } } });
   const node = scene.node(2);
   const write = node.write.bind(node);
   const held: Parameters<typeof write>[] = [];

@@ -61,6 +61,11 @@ describe("the slowest client", () => {
     ["a call beside plain writes", 3, [["a"], "plain", "plain", "plain"]],
     ["a transaction beside plain writes", 6, [["b", "a"], ...Array<Work>(6).fill("plain")]],
     ["a plain write beside transactions", 3, ["plain", ...Array<Work>(6).fill(["b", "a"])]],
+    [
+      "transactions beside plain writes that wait for their claims",
+      3,
+      [...Array<Work>(3).fill("plain"), ...opposed(6)],
+    ],
   ])("does not starve: %s", (_name, nodes, clients) => {
     expect(Math.min(...compete(nodes, clients))).toBeGreaterThan(10);
   });

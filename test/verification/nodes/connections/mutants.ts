@@ -27,9 +27,11 @@ import { Pipeline } from "../../../../src/server/connection/pipeline.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { IntentReads } from "../../../../src/executor/transactions/reads.js";
 import { Transactions } from "../../../../src/executor/transactions/transactions.js";
+import { INTENTS } from "../transactions/tuning.js";
 
 const CALM = { nodes: 3, changes: [], faults: [], thinkMs: 5, faultyMs: 400, patienceMs: 1500 } as const;
 const BUSY = { ...CALM, thinkMs: 15, faultyMs: 1000, faults: ["slow-disk", "clog"], faultEveryMs: 100 } as const;
+const BUSY_WITH_INTENTS = { ...BUSY, tuning: { commits: INTENTS } };
 const OUTAGES = {
   nodes: 3,
   changes: [],
@@ -197,13 +199,13 @@ export const CONNECTION_MUTANTS: readonly NodesMutant[] = [
   {
     name: "look-is-not-checked",
     rule: "T17",
-    plan: BUSY,
+    plan: BUSY_WITH_INTENTS,
     apply: around(Coordinator, "checkMany", (_check, [, , done]) => done()),
   },
   {
     name: "read-passes-holding-intent",
     rule: "T17",
-    plan: BUSY,
+    plan: BUSY_WITH_INTENTS,
     apply: around(IntentReads, "complete", (complete, [key, found, done]) => complete(key, found, done, "pass")),
   },
 ];

@@ -1,11 +1,15 @@
 /** Cases that a search of the profile "connections" seldom reaches. Each scenario returns a violation, or null. */
 import { Random } from "../../../../src/base/random.js";
+import type { NodeTuning } from "../../../../src/sim/nodes.js";
 import type { RespValue } from "../../../support/reply.js";
 import { NodesScene } from "../scene.js";
 import { attachServers, type SimulatedServer, type Words } from "./server.js";
+import { INTENTS } from "../transactions/tuning.js";
 
-function threeServers(): readonly [NodesScene, SimulatedServer, SimulatedServer, SimulatedServer] {
-  const scene = new NodesScene(3);
+function threeServers(
+  tuning: NodeTuning = {},
+): readonly [NodesScene, SimulatedServer, SimulatedServer, SimulatedServer] {
+  const scene = new NodesScene(3, { tuning });
   const [first, second, third] = attachServers(scene, new Random(1));
   if (!first || !second || !third) throw new Error("a node is not open");
   return [scene, first, second, third];
@@ -51,7 +55,7 @@ export function messageDuringPartition(): string | null {
 
 /** One client gives some keys equal values, again and again, while others read them together (T12). */
 export function readsBesideTransactions(): string | null {
-  const [scene, writer, ...readers] = threeServers();
+  const [scene, writer, ...readers] = threeServers({ commits: INTENTS });
   const keys = ["a", "b", "c", "d"];
   const torn: RespValue[] = [];
   let isWriting = true;

@@ -29,7 +29,7 @@ function plan(random: Random): Partial<NodesPlan> {
   const { commits } = drawCommits(random);
   const rare = ALL_FAULTS.filter((kind) => random.chance(NODE_FAULTS.some((usual) => usual === kind) ? 0.4 : 0.2));
   return {
-    tuning: { commits: { ...commits, largeKeys: 1000 } },
+    tuning: { commits: { ...commits, largeKeys: 1000, jointCommits: true } },
     ...oneOf<Partial<NodesPlan>>(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
       { nodes: 3, changes: [], thinkMs: 5, faults: rare },

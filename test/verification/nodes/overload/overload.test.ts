@@ -14,6 +14,7 @@ it.each([
   ["rounds-in-a-crowd", "spike"],
 ] as const)("catches the mutant %s", { tags: "slow" }, (name, event) => {
   const profile = overloadProfile(event);
-  for (const mutant of profile.mutants ?? []) if (mutant.name === name) onTestFinished(mutant.apply());
-  expect(runNodes(profile, 1).violations.join()).toMatch(/^overload/);
+  const mutant = profile.mutants?.find((one) => one.name === name) ?? expect.fail("there is no such mutant");
+  onTestFinished(mutant.apply());
+  expect(runNodes(profile, 1, mutant.plan).violations.join()).toMatch(/^overload/);
 });

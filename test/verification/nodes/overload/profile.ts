@@ -8,6 +8,7 @@ import { replaced } from "../../swarm/mutants/replaced.js";
 import { HEALTHY, type Profile } from "../profile.js";
 import { pricesPagesInBulk } from "./processor.js";
 import { EVENTS, type OverloadEvent, OverloadWorkload } from "./workload.js";
+import { INTENTS } from "../transactions/tuning.js";
 
 /** Without an event, the seed draws one. */
 export function overloadProfile(event?: OverloadEvent): Profile {
@@ -34,6 +35,7 @@ export function overloadProfile(event?: OverloadEvent): Profile {
       {
         name: "rounds-in-a-crowd",
         rule: "C52: every backlog becomes transactions",
+        plan: { tuning: { commits: INTENTS } },
         apply: () => replaced(Flow.prototype, "crowd", () => () => null),
       },
     ],

@@ -15,6 +15,7 @@ import { Mishaps } from "./mishaps.js";
 import { lateOwner, missedRoot } from "./scenarios.js";
 import { storedKeys } from "../../../support/stored-keys.js";
 import { AttemptTasks } from "../../../../src/executor/tasks/attempt-tasks.js";
+import { INTENTS } from "../transactions/tuning.js";
 
 type Undo = () => void;
 type Method = (...args: never[]) => unknown;
@@ -141,7 +142,8 @@ const FORGETFUL: Partial<NodesPlan> = {
 const LOST_DISKS: Partial<NodesPlan> = { faults: ["disk-lost", "kill"], faultEveryMs: 200 };
 
 function mutant(name: string, rule: string, apply: () => Undo, plan: Partial<NodesPlan> = {}): NodesMutant {
-  return { name, rule, apply, plan: { ...BUSY, ...plan } };
+  // Most of these rules are about pages that are written apart from their root.
+  return { name, rule, apply, plan: { ...BUSY, ...plan, tuning: { commits: INTENTS, ...plan.tuning } } };
 }
 
 const PAGES = [

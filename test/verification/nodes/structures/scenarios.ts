@@ -6,6 +6,7 @@ import { List } from "../../../../src/values/structures/list.js";
 import { NodesScene } from "../scene.js";
 import { type Reached, reachedPages } from "./audit.js";
 import { Mishaps } from "./mishaps.js";
+import { INTENTS } from "../transactions/tuning.js";
 
 const OWNER = userKey("list");
 const PAGES = { sizes: { rootBytes: 100, pageBytes: 128 }, freeDelayMs: 0, sweepPauseMs: 12, sweepStepMs: 1 };
@@ -17,7 +18,7 @@ function fill(keyspace: Keyspace): void {
 
 /** n1 has written the pages of a new list. `race` decides when it commits the root. The sweeps must leave all pages. */
 function besideCommit(race: (scene: NodesScene, commit: () => void) => void): string | null {
-  const scene = new NodesScene(3, { tuning: { pages: PAGES } });
+  const scene = new NodesScene(3, { tuning: { pages: PAGES, commits: INTENTS } });
   // No mishap happens, but mutants reach the nodes in this way.
   const mishaps = new Mishaps({ cluster: scene, random: new Random(1), crash: () => undefined });
   mishaps.isOn = false;

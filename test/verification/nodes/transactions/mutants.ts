@@ -13,6 +13,7 @@ import { intendedOf, type Verdict } from "../../../../src/values/transaction-fie
 import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { createdAndDeleted, deathWithLists, failedFollow, neverAbsentTogether, slowRead } from "./scenarios.js";
+import { INTENTS } from "./tuning.js";
 
 type Apply = NodesMutant["apply"];
 
@@ -168,7 +169,7 @@ export const TRANSACTION_MUTANTS: readonly NodesMutant[] = Object.entries(BY_NAM
       faults: [],
       thinkMs: 5,
       clients: 6,
-      tuning: { commits: { stagedBytes: 0, ...(rule === "T18" && { checkedKeys: 1 }) } },
+      tuning: { commits: { ...INTENTS, stagedBytes: 0, ...(rule === "T18" && { checkedKeys: 1 }) } },
     },
   }),
 );

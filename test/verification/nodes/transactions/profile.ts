@@ -9,13 +9,13 @@ import { HOST_MUTANTS } from "./host-mutants.js";
 import { TRANSACTION_MUTANTS } from "./mutants.js";
 import { MANY_KEYS_MUTANTS } from "./many-keys-mutants.js";
 import { STAGING_MUTANTS } from "./staging-mutants.js";
-import { drawCommits } from "./tuning.js";
+import { drawCommits, INTENTS } from "./tuning.js";
 import { TransactionWorkload } from "./workload.js";
 
 export const TRANSACTIONS: Profile = {
   name: "transactions",
   plan: (random) => ({
-    tuning: { commits: { ...drawCommits(random).commits, jointCommits: false } },
+    tuning: { commits: { ...drawCommits(random).commits, ...INTENTS } },
     ...oneOf(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
       { nodes: 3, changes: [], thinkMs: 60, faultyMs: 6000 },

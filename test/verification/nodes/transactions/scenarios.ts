@@ -5,6 +5,7 @@ import { around } from "../../swarm/mutants/replaced.js";
 import type { Keyspace } from "../../../../src/values/keyspace.js";
 import { NodesScene } from "../scene.js";
 import { pinnedKeys } from "./workload.js";
+import { INTENTS } from "./tuning.js";
 
 const [A, B] = [userKey("a"), userKey("b")];
 
@@ -21,7 +22,7 @@ export function call(scene: NodesScene, id: string, run: (keyspace: Keyspace) =>
 
 /** A read finds a committed intent. The transaction is finished before the read gets to the primary key (T9). */
 export function slowRead(): string | null {
-  const scene = new NodesScene(3, { tuning: { commits: { stagedBytes: 0 } } });
+  const scene = new NodesScene(3, { tuning: { commits: { ...INTENTS, stagedBytes: 0 } } });
   const [coordinator, { reads }] = [scene.node("n1"), scene.node("n2").commits];
   const [write, complete] = [coordinator.write.bind(coordinator), reads.complete.bind(reads)];
   coordinator.write = (...all) => void scene.time.after(all[1].kind === "resolve" ? 10_000 : 1, () => write(...all));
@@ -45,7 +46,7 @@ export function createdAndDeleted(): string | null {
 
 /** One of two keys always exists. A transaction finds each of them absent, at its load and again at its check (T18). */
 export function neverAbsentTogether(): string | null {
-  const scene = new NodesScene(3, { tuning: { commits: { checkedKeys: 1, stagedBytes: 0 } } });
+  const scene = new NodesScene(3, { tuning: { commits: { ...INTENTS, checkedKeys: 1, stagedBytes: 0 } } });
   const { commits } = scene.node("n1");
   const leaveOnly = (key: typeof A): void => {
     scene.set("n2", key, "here");
@@ -82,7 +83,7 @@ export function neverAbsentTogether(): string | null {
 
 /** A coordinator dies after its decision. The sweep finishes its record while some resolutions fail (T20). */
 export function deathWithLists(): string | null {
-  const scene = new NodesScene(3, { tuning: { commits: { recordBytes: 12 } } });
+  const scene = new NodesScene(3, { tuning: { commits: { ...INTENTS, recordBytes: 12 } } });
   const keys = Array.from({ length: 9 }, (_, at) => userKey(`key${at}`));
   let isFailing = true;
   for (const id of ["n1", "n2", "n3"]) {
@@ -108,7 +109,7 @@ export function deathWithLists(): string | null {
 
 /** A resolution leaves together with an intent that fails (T19). */
 export function failedFollow(): string | null {
-  const scene = new NodesScene(3, { tuning: { commits: { stagedBytes: 0 } } });
+  const scene = new NodesScene(3, { tuning: { commits: { ...INTENTS, stagedBytes: 0 } } });
   for (const value of ["first", "second"])
     call(scene, "n1", (keyspace) => [A, B].map((key) => keyspace.setString(key, Buffer.from(value))));
   const outdated = [A, B].map((key) => ({ key, base: { content: null, stamp: 0, position: 0 }, next: null }));

@@ -14,6 +14,7 @@ import { around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
 import { NodesScene } from "../scene.js";
 import { before, passes, without } from "./mutants.js";
+import { INTENTS } from "./tuning.js";
 
 const [A, B, C] = [userKey("a"), userKey("b"), userKey("c")];
 const UNWRITTEN = { content: null, stamp: 0, position: 0 };
@@ -25,7 +26,7 @@ class StagingScene extends NodesScene {
   isHeld: (key: Key, operation: AnyOperation) => boolean = () => false;
 
   constructor() {
-    super(3, { tuning: { commits: { guestLooks: { quick: 2, slow: 2 } } } });
+    super(3, { tuning: { commits: { ...INTENTS, guestLooks: { quick: 2, slow: 2 } } } });
     const node = this.node("n1");
     const write = node.write.bind(node);
     node.write = (...all) => (this.isHeld(all[0], all[1]) ? void this.held.push(() => write(...all)) : write(...all));

@@ -3,6 +3,9 @@ import type { Random } from "../../../../src/base/random.js";
 import type { NodeTuning } from "../../../../src/sim/nodes.js";
 import { oneOf } from "../../draw.js";
 
+/** The keys of one group get intents too. */
+export const INTENTS = { jointCommits: false } as const;
+
 export function drawCommits(random: Random): NodeTuning {
   return {
     commits: {
@@ -14,6 +17,7 @@ export function drawCommits(random: Random): NodeTuning {
       jointKeys: oneOf(random, [2, 4096, 4096]),
       largeKeys: oneOf(random, [4, 1000]),
       guestLooks: { quick: oneOf(random, [0, 128, 128]), slow: 128 },
+      jointCommits: random.chance(0.6),
     },
   };
 }
