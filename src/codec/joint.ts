@@ -23,6 +23,10 @@ export interface CommitId extends Serial {
   readonly coordinator: ReplicaId;
 }
 
+export function isSame(a: CommitId, b: CommitId): boolean {
+  return a.sequence === b.sequence && a.coordinator === b.coordinator && a.incarnation === b.incarnation;
+}
+
 export interface Part {
   readonly key: Key;
   /** The position of the key's chosen entry on which the commit is based. */
@@ -41,6 +45,8 @@ export interface CommitFields {
   readonly sinceMs: number;
   /** When the first of its bases expires, 0 = never. */
   readonly expiryMs: number;
+  /** It only overwrites its keys, so it can be tried again on any newer entries (J8). */
+  readonly isBlind: boolean;
   readonly parts: readonly Part[];
 }
 
@@ -65,7 +71,7 @@ const idFormat = checked<CommitId>(
 const numbers = list(varint);
 const scratch = new ByteWriter(4096);
 
-export function makeCommit({ id, members, losses, sinceMs, expiryMs, parts }: CommitFields): Commit {
+export function makeCommit({ id, members, losses, sinceMs, expiryMs, isBlind, parts }: CommitFields): Commit {
   const out = scratch;
   out.reset();
   out.u8(FORMAT);
@@ -74,12 +80,13 @@ export function makeCommit({ id, members, losses, sinceMs, expiryMs, parts }: Co
   numbers.write(out, losses);
   out.varint(sinceMs);
   out.varint(expiryMs);
+  flag.write(out, isBlind);
   for (const { key, position, entry } of parts) {
     out.latin1(key);
     out.varint(position);
     out.blob(entry?.bytes ?? NO_BYTES);
   }
-  return { id, members, losses, sinceMs, expiryMs, parts, bytes: copyOfBytes(out.view()) };
+  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes: copyOfBytes(out.view()) };
 }
 
 /** Null if the bytes are no commit. Its entries are views of them, so nobody may overwrite them. */
@@ -87,7 +94,7 @@ export function decodeCommit(bytes: Uint8Array): Commit | null {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== FORMAT) return null;
   const [id, members, losses] = [idFormat.read(reader), reader.varint(), numbers.read(reader)];
-  const [sinceMs, expiryMs] = [reader.varint(), reader.varint()];
+  const [sinceMs, expiryMs, isBlind] = [reader.varint(), reader.varint(), flag.read(reader)];
   const parts: Part[] = [];
   while (reader.remaining > 0 && !reader.failed) {
     const key = readDataKey(reader);
@@ -98,7 +105,7 @@ export function decodeCommit(bytes: Uint8Array): Commit | null {
     parts.push({ key, position, entry });
   }
   const isValid = !reader.failed && id.coordinator < losses.length && members < 2 ** losses.length;
-  return isValid ? { id, members, losses, sinceMs, expiryMs, parts, bytes } : null;
+  return isValid ? { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes } : null;
 }
 
 /**
@@ -124,7 +131,7 @@ export type JointMessage =
 
 const UNREADABLE: Commit = makeCommit({
   ...{ id: { coordinator: 0, ...NO_SERIAL }, members: 0, losses: [] },
-  ...{ sinceMs: 0, expiryMs: 0, parts: [] },
+  ...{ sinceMs: 0, expiryMs: 0, isBlind: false, parts: [] },
 });
 
 const commitFormat: Format<Commit> = {

@@ -34,7 +34,7 @@ const part: fc.Arbitrary<Part> = wide
   });
 const parts = fc.array(part, { maxLength: 4 });
 const commit = fc
-  .record({ id, members, losses: byReplica(wide), sinceMs: wide, expiryMs: wide, parts })
+  .record({ id, members, losses: byReplica(wide), sinceMs: wide, expiryMs: wide, isBlind: fc.boolean(), parts })
   .map(makeCommit);
 
 const typed = <Type extends string>(type: Type) => fc.constant(type);

@@ -15,6 +15,7 @@ import type { HeldKeys } from "./held-keys.js";
 import type { JointHost } from "./host.js";
 import { hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
 import { newEntriesOf } from "./new-entries.js";
+import type { Retries } from "./retries.js";
 
 /** A request waits for its keys for so many retry timeouts. Then its batch claims them (C11). */
 const PATIENCE_RETRY_TIMEOUTS = 8;
@@ -62,6 +63,7 @@ export interface CoordinatorParts {
   readonly held: HeldKeys;
   readonly views: KeyViews;
   readonly admission: Admission;
+  readonly retries: Retries;
   /** The replica can store the commit. */
   readonly fits: (commit: Commit) => boolean;
 }
@@ -93,7 +95,7 @@ export class Coordinator {
 
   /** Null: the proposal has got its answer. */
   start(proposal: Proposal): Start {
-    const { host, views: loader } = this.#parts;
+    const { host, retries, views: loader } = this.#parts;
     const { request } = proposal;
     const members = this.#members();
     if (host.context.tick >= request.deadlineTick) return this.answer(proposal, DECLINED);
@@ -101,6 +103,8 @@ export class Coordinator {
       return this.answer(proposal, DECLINED);
     const taken = request.branches.find(({ key, next }) => this.#isTaken(key, next !== "unchanged"));
     if (taken !== undefined) return this.wait(proposal, taken.key);
+    const wanted = host.context.tick < proposal.untilTick ? retries.keyInTheWay(request) : null;
+    if (wanted !== null) return { waitsFor: wanted };
     const views = loader.of(request.branches, "whole");
     const hindered = views.find((view) => this.hindranceOf(view) !== null);
     if (hindered !== undefined)
@@ -153,7 +157,8 @@ export class Coordinator {
     if (lost.length > 0) return this.answer(proposal, { status: "lost", keys: lost });
     const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
     const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
-    const commit = makeCommit({ id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, parts });
+    const isBlind = request.branches.every((branch) => branch.isBlind === true);
+    const commit = makeCommit({ id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, isBlind, parts });
     if (!fits(commit)) return this.answer(proposal, DECLINED);
     if (!request.mayDecide()) return this.answer(proposal, { status: "lost", keys: [] });
     this.#sequence++;

@@ -4,7 +4,14 @@
  */
 import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
-import type { Commit, CommitId, JointMessage, Refusal, Testimony } from "../../codec/joint.js";
+import {
+  type Commit,
+  type CommitId,
+  isSame,
+  type JointMessage,
+  type Refusal,
+  type Testimony,
+} from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isAside } from "../../paxos/context.js";
 import { hasVote } from "../../paxos/quorum.js";
@@ -18,6 +25,7 @@ import { type KeyView, KeyViews } from "./key-views.js";
 import { commitOf, Ledger, type Remembered, SLOTS, type StoredLedger } from "./ledger.js";
 import { LoneCommits } from "./lone-commits.js";
 import { type Inquiry, Recovery } from "./recovery.js";
+import { Retries } from "./retries.js";
 import { Verdicts } from "./verdicts.js";
 
 /** Commits are settled at this interval, or after this many holds. While they only wait for a peer, it is asked less often. */
@@ -52,6 +60,7 @@ export class JointCommits {
   readonly #admission: Admission;
   readonly #coordinator: Coordinator;
   readonly #recovery: Recovery;
+  readonly #retries: Retries;
   readonly #lone: LoneCommits;
   /** By coordinator. */
   readonly #verdicts: readonly Verdicts[];
@@ -73,7 +82,8 @@ export class JointCommits {
     this.#lone = new LoneCommits(host, holds, ledger);
     const fits = (commit: Commit): boolean =>
       host.context.replicas === 1 ? this.#lone.fits(commit) : ledger.mayAdd(commit.id) && admission.hasSpaceFor(commit);
-    this.#coordinator = new Coordinator({ host, held, views, admission, fits });
+    const retries = (this.#retries = new Retries(host.context));
+    this.#coordinator = new Coordinator({ host, held, views, admission, retries, fits });
     this.#recovery = new Recovery(host, ledger);
     this.#verdicts = host.context.suspected.map((_, coordinator) => new Verdicts(host, ledger, coordinator));
   }
@@ -169,7 +179,9 @@ export class JointCommits {
     else this.#queue.push({ item: commit, sinceMs: commit.sinceMs, coordinator: from, waitsFor: null });
   }
 
-  #refuse({ id }: Commit, vote: Refusal): void {
+  #refuse(commit: Commit, vote: Refusal): void {
+    const { id } = commit;
+    if (vote !== "unfit") this.#retries.onLost(commit);
     this.#host.send(id.coordinator, { type: "vote", id, vote });
   }
 
@@ -209,6 +221,7 @@ export class JointCommits {
     }
     const at = this.#queue.findIndex(({ item }) => "id" in item && isSame(item.id, id));
     for (const { item } of at < 0 ? [] : this.#queue.splice(at, 1)) if ("id" in item) this.#refuse(item, "changed");
+    if (isCommitted) this.#retries.onCommitted(id);
   }
 
   /** `isFirst`: no peer has told this replica, so it tells them. */
@@ -216,6 +229,7 @@ export class JointCommits {
     const { remembered, round, inquiry, hold } = pending;
     const { id, members } = hold.commit;
     remembered.isCommitted = isCommitted;
+    if (!isCommitted) this.#retries.onLost(hold.commit);
     for (const peer of isFirst ? this.#host.context.peerOrder : [])
       if (hasVote(members, peer)) this.#host.send(peer, { type: "verdict", id, isCommitted });
     if (isCommitted && (isFirst || round !== null))
@@ -302,6 +316,7 @@ export class JointCommits {
   #hold(commit: Commit, views: readonly KeyView[], round: Round | null): void {
     const { id } = commit;
     const remembered = this.ledger.add(commit);
+    this.#retries.onHeld(commit);
     this.#addPending(remembered, commit, views, round);
     this.ledger.whenDurable(remembered.token, () =>
       this.#host.send(id.coordinator, { type: "vote", id, vote: "held" }),
@@ -378,8 +393,4 @@ export class JointCommits {
     this.ledger.clear();
     this.#planSettling();
   }
-}
-
-function isSame(a: CommitId, b: CommitId): boolean {
-  return a.sequence === b.sequence && a.coordinator === b.coordinator && a.incarnation === b.incarnation;
 }
