@@ -15,7 +15,7 @@ import type { HeldKeys } from "./held-keys.js";
 import type { JointHost } from "./host.js";
 import { hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
 import { newEntriesOf } from "./new-entries.js";
-import type { Retries } from "./retries.js";
+import type { ExpectedCommits } from "./expected-commits.js";
 
 /** A request waits for its keys for so many retry timeouts. Then its batch claims them (C11). */
 const PATIENCE_RETRY_TIMEOUTS = 8;
@@ -63,7 +63,7 @@ export interface CoordinatorParts {
   readonly held: HeldKeys;
   readonly views: KeyViews;
   readonly admission: Admission;
-  readonly retries: Retries;
+  readonly expected: ExpectedCommits;
   /** The replica can store the commit. */
   readonly fits: (commit: Commit) => boolean;
 }
@@ -95,7 +95,7 @@ export class Coordinator {
 
   /** Null: the proposal has got its answer. */
   start(proposal: Proposal): Start {
-    const { host, retries, views: loader } = this.#parts;
+    const { host, expected, views: loader } = this.#parts;
     const { request } = proposal;
     const members = this.#members();
     if (host.context.tick >= request.deadlineTick) return this.answer(proposal, DECLINED);
@@ -103,7 +103,7 @@ export class Coordinator {
       return this.answer(proposal, DECLINED);
     const taken = request.branches.find(({ key, next }) => this.#isTaken(key, next !== "unchanged"));
     if (taken !== undefined) return this.wait(proposal, taken.key);
-    const wanted = host.context.tick < proposal.untilTick ? retries.keyInTheWay(request) : null;
+    const wanted = host.context.tick < proposal.untilTick ? expected.keyInTheWay(request) : null;
     if (wanted !== null) return { waitsFor: wanted };
     const views = loader.of(request.branches, "whole");
     const hindered = views.find((view) => this.hindranceOf(view) !== null);

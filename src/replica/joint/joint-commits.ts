@@ -25,7 +25,7 @@ import { type KeyView, KeyViews } from "./key-views.js";
 import { commitOf, Ledger, type Remembered, SLOTS, type StoredLedger } from "./ledger.js";
 import { LoneCommits } from "./lone-commits.js";
 import { type Inquiry, Recovery } from "./recovery.js";
-import { Retries } from "./retries.js";
+import { ExpectedCommits } from "./expected-commits.js";
 import { Verdicts } from "./verdicts.js";
 
 /** Commits are settled at this interval, or after this many holds. While they only wait for a peer, it is asked less often. */
@@ -60,7 +60,7 @@ export class JointCommits {
   readonly #admission: Admission;
   readonly #coordinator: Coordinator;
   readonly #recovery: Recovery;
-  readonly #retries: Retries;
+  readonly #expected: ExpectedCommits;
   readonly #lone: LoneCommits;
   /** By coordinator. */
   readonly #verdicts: readonly Verdicts[];
@@ -82,8 +82,8 @@ export class JointCommits {
     this.#lone = new LoneCommits(host, holds, ledger);
     const fits = (commit: Commit): boolean =>
       host.context.replicas === 1 ? this.#lone.fits(commit) : ledger.mayAdd(commit.id) && admission.hasSpaceFor(commit);
-    const retries = (this.#retries = new Retries(host.context));
-    this.#coordinator = new Coordinator({ host, held, views, admission, retries, fits });
+    const expected = (this.#expected = new ExpectedCommits(host.context));
+    this.#coordinator = new Coordinator({ host, held, views, admission, expected, fits });
     this.#recovery = new Recovery(host, ledger);
     this.#verdicts = host.context.suspected.map((_, coordinator) => new Verdicts(host, ledger, coordinator));
   }
@@ -181,7 +181,8 @@ export class JointCommits {
 
   #refuse(commit: Commit, vote: Refusal): void {
     const { id } = commit;
-    if (vote !== "unfit") this.#retries.onLost(commit);
+    if (vote === "unfit") this.#expected.forget(commit);
+    else this.#expected.onLost(commit);
     this.#host.send(id.coordinator, { type: "vote", id, vote });
   }
 
@@ -221,7 +222,7 @@ export class JointCommits {
     }
     const at = this.#queue.findIndex(({ item }) => "id" in item && isSame(item.id, id));
     for (const { item } of at < 0 ? [] : this.#queue.splice(at, 1)) if ("id" in item) this.#refuse(item, "changed");
-    if (isCommitted) this.#retries.onCommitted(id);
+    if (isCommitted) this.#expected.onCommitted(id);
   }
 
   /** `isFirst`: no peer has told this replica, so it tells them. */
@@ -229,7 +230,7 @@ export class JointCommits {
     const { remembered, round, inquiry, hold } = pending;
     const { id, members } = hold.commit;
     remembered.isCommitted = isCommitted;
-    if (!isCommitted) this.#retries.onLost(hold.commit);
+    if (!isCommitted) this.#expected.onLost(hold.commit);
     for (const peer of isFirst ? this.#host.context.peerOrder : [])
       if (hasVote(members, peer)) this.#host.send(peer, { type: "verdict", id, isCommitted });
     if (isCommitted && (isFirst || round !== null))
@@ -298,6 +299,7 @@ export class JointCommits {
     const judgement = this.#admission.judge(commit);
     if (judgement.kind === "hold") this.#hold(commit, judgement.views, null);
     else if (judgement.kind === "refuse") this.#refuse(commit, judgement.refusal);
+    else this.#expected.onWaiting(commit);
     return judgement.kind === "wait" ? judgement.key : null;
   }
 
@@ -316,7 +318,7 @@ export class JointCommits {
   #hold(commit: Commit, views: readonly KeyView[], round: Round | null): void {
     const { id } = commit;
     const remembered = this.ledger.add(commit);
-    this.#retries.onHeld(commit);
+    this.#expected.forget(commit);
     this.#addPending(remembered, commit, views, round);
     this.ledger.whenDurable(remembered.token, () =>
       this.#host.send(id.coordinator, { type: "vote", id, vote: "held" }),

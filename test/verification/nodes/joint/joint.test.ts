@@ -1,8 +1,10 @@
 // Goal: joint commits keep their promises on a bad day: bounded memory, no fall back, short waits, and progress for all.
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { clusterKey, nodeKey } from "../../../../src/base/key.js";
+import { Random } from "../../../../src/base/random.js";
 import { SLOTS } from "../../../../src/replica/joint/ledger.js";
+import { ExpectedCommits } from "../../../../src/replica/joint/expected-commits.js";
 import { Responder } from "../../../../src/replica/repair/responder.js";
 import { visitLoaded } from "../../../../src/storage/loaded-key.js";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
@@ -216,6 +218,25 @@ describe("conflicts", () => {
       expectProgress(streams);
       expect(scene.node("n1").stats().jointCommits + scene.node("n2").stats().jointCommits).toBeGreaterThan(0);
     });
+  });
+
+  it("cost few aborts, because a request waits for the older commits that it knows of (J8)", { tags: "slow" }, () => {
+    const abortsPerCommit = (): number =>
+      inScene((scene) => {
+        scene.serve();
+        const random = new Random(1);
+        const mset = (count: number): Words =>
+          msetOf(...Array.from({ length: 20 }, () => `k${random.below(1000)}`))(count);
+        const ids = ["n1", "n2", "n3"];
+        for (const id of [...ids, ...ids]) new Stream(scene, id, mset);
+        scene.run(RUN_MS);
+        const sum = (name: "jointAborts" | "jointCommits"): number =>
+          ids.reduce((total, id) => total + scene.node(id).stats()[name], 0);
+        return sum("jointAborts") / sum("jointCommits");
+      });
+    expect(abortsPerCommit()).toBeLessThan(0.5);
+    onTestFinished(around(ExpectedCommits, "keyInTheWay", () => null)());
+    expect(abortsPerCommit()).toBeGreaterThan(1);
   });
 
   it.each([

@@ -1,13 +1,14 @@
 /**
- * The blind commits of peers that have lost a conflict. Their coordinators try them again, and then they are older than new
- * requests of this node. So those wait, and need not lose in their turn (J8). Safety does not depend on this.
+ * The commits of peers that will soon need their keys here: those that wait for one of them, and blind ones that have lost a
+ * conflict, which are tried again. Younger requests of this node wait for them, because they would only lose (J8). Safety does
+ * not depend on this.
  */
 import type { Key } from "../../base/key.js";
 import { type Commit, type CommitId, isSame } from "../../codec/joint.js";
 import type { Context } from "../../paxos/context.js";
 import type { JointRequest } from "../../values/joint-request.js";
 
-/** With more losers than this, the oldest entries are dropped. */
+/** Beyond this number, the first ones are dropped. */
 const MOST_EXPECTED = 16;
 
 interface Expected {
@@ -18,7 +19,7 @@ interface Expected {
   readonly untilTick: number;
 }
 
-export class Retries {
+export class ExpectedCommits {
   readonly #context: Context;
   #expected: Expected[] = [];
 
@@ -26,18 +27,27 @@ export class Retries {
     this.#context = context;
   }
 
-  /** This replica has refused the commit for a conflict, or it was aborted. */
+  /** The commit waits here for another key. */
+  onWaiting(commit: Commit): void {
+    if (!this.#expected.some((one) => isSame(one.id, commit.id))) this.#expect(commit);
+  }
+
+  /** This replica has refused the commit for a conflict, or it was aborted. Only a blind one is sure to come again. */
   onLost(commit: Commit): void {
-    const { id, sinceMs, parts, isBlind } = commit;
-    const { self, tick, retryTimeoutTicks } = this.#context;
-    if (!isBlind || id.coordinator === self) return;
-    this.onHeld(commit);
+    if (commit.isBlind && commit.id.coordinator !== this.#context.self) this.#expect(commit);
+    else this.forget(commit);
+  }
+
+  #expect(commit: Commit): void {
+    const { id, sinceMs, parts } = commit;
+    const { tick, retryTimeoutTicks } = this.#context;
+    this.forget(commit);
     const keys = new Set(parts.map(({ key }) => key));
     this.#expected.push({ id, sinceMs, keys, untilTick: tick + retryTimeoutTicks });
     if (this.#expected.length > MOST_EXPECTED) this.#expected.shift();
   }
 
-  onHeld({ id, sinceMs }: Commit): void {
+  forget({ id, sinceMs }: Commit): void {
     this.#drop((one) => one.sinceMs === sinceMs && one.id.coordinator === id.coordinator);
   }
 
