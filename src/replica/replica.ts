@@ -360,14 +360,18 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
 
   /** See NameSource. */
   readonly #whenStored = (done: (isStored: boolean) => void): void => {
+    const { holds } = this.#turns.joint;
     let isOpen = true;
-    const end = (isStored: boolean): void => {
+    const end = (isStored = true): void => {
       if (isOpen) done(isStored);
       isOpen = false;
       timer.cancel();
     };
-    const timer = this.#parts.clock.after(this.#parts.requestTicks / 2, () => end(false));
-    this.#turns.joint.holds.whenEnded(() => end(true));
+    const timer = this.#parts.clock.after(this.#parts.requestTicks / 2, () => {
+      holds.stopWaiting(end);
+      end(false);
+    });
+    holds.whenEnded(end);
     this.#turns.schedule();
   };
 

@@ -55,8 +55,10 @@ export class Admission {
   }
 
   /** The entries are written twice: in the commit's record, and then for their keys (D12). */
-  hasSpaceFor({ bytes, parts }: Commit): boolean {
-    const { host, holds } = this.#parts;
+  hasSpaceFor(commit: Commit): boolean {
+    const { host, holds, ledger } = this.#parts;
+    const { bytes, parts } = commit;
+    if (!ledger.hasRoomFor(commit)) return false;
     const { largeValueBytes } = host.store.facts;
     if (bytes.length > Math.min(MAX_COMMIT_BYTES, host.context.maxEntryBytes)) return false;
     if (bytes.length > largeValueBytes && parts.some(({ entry }) => (entry?.bytes.length ?? 0) >= largeValueBytes))

@@ -32,7 +32,7 @@ export class ExpectedCommits {
     if (!this.#expected.some((one) => isSame(one.id, commit.id))) this.#expect(commit);
   }
 
-  /** This replica has refused the commit for a conflict, or it was aborted. Only a blind one is sure to come again. */
+  /** This replica has refused the commit for a conflict, or it was aborted. Only a blind one is likely to come again. */
   onLost(commit: Commit): void {
     if (commit.isBlind && commit.id.coordinator !== this.#context.self) this.#expect(commit);
     else this.forget(commit);

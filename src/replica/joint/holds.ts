@@ -176,6 +176,10 @@ export class Holds {
     else this.#waiters.push({ number: this.#lastNumber, done });
   }
 
+  stopWaiting(done: () => void): void {
+    this.#waiters = this.#waiters.filter((waiter) => waiter.done !== done);
+  }
+
   /** True if a hold has not ended whose key is wanted. */
   some(isWanted: (key: Key, range: number) => boolean): boolean {
     for (const { views } of this.#open) for (const { key, range } of views) if (isWanted(key, range)) return true;

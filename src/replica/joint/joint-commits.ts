@@ -18,18 +18,18 @@ import { hasVote } from "../../paxos/quorum.js";
 import type { JointRequest } from "../../values/joint-request.js";
 import { Admission } from "./admission.js";
 import { Coordinator, type Proposal, type Round } from "./coordinator.js";
-import type { HeldKeys } from "./held-keys.js";
+import type { Grip, HeldKeys } from "./held-keys.js";
 import { type Hold, Holds } from "./holds.js";
 import type { JointHost } from "./host.js";
 import { type KeyView, KeyViews } from "./key-views.js";
-import { commitOf, Ledger, type Remembered, SLOTS, type StoredLedger } from "./ledger.js";
+import { commitOf, Ledger, type Remembered, type StoredLedger } from "./ledger.js";
 import { LoneCommits } from "./lone-commits.js";
 import { type Inquiry, Recovery } from "./recovery.js";
 import { ExpectedCommits } from "./expected-commits.js";
 import { Verdicts } from "./verdicts.js";
 
-/** Commits are settled at this interval, or after this many holds. While they only wait for a peer, it is asked less often. */
-const SETTLE = { ticks: 200, holds: SLOTS / 8, idleTicks: 1000 } as const;
+/** Commits are settled at this interval, or when they fill this share of the ledger. While they only wait for a peer, it is asked less often. */
+const SETTLE = { ticks: 200, share: 1 / 8, idleTicks: 1000 } as const;
 /** Further commits of peers are refused. */
 const MAX_QUEUED = 1024;
 /** A wait that no message ends is examined again after this time. */
@@ -41,6 +41,8 @@ interface Queued {
   readonly sinceMs: number;
   readonly coordinator: ReplicaId;
   waitsFor: Key | null;
+  /** Who has held that key then. Another holder may be older, so the commit has to be judged again (J8). */
+  behind: Grip | null;
 }
 
 /** A commit whose keys are held here. */
@@ -70,6 +72,7 @@ export class JointCommits {
   /** No pending commit has an earlier timeout. */
   #dueTick = Infinity;
   #settleTick = Infinity;
+  /** The share of the ledger that was filled since the last settling. */
   #unsettled = 0;
 
   constructor(host: JointHost, held: HeldKeys, stored: StoredLedger) {
@@ -126,6 +129,7 @@ export class JointCommits {
       sinceMs: item.request.writer.sinceMs,
       coordinator: this.#host.context.self,
       waitsFor: null,
+      behind: null,
     });
   }
 
@@ -176,7 +180,7 @@ export class JointCommits {
     this.ledger.see(commit.id);
     this.#planSettling();
     if (this.#queue.length >= MAX_QUEUED) this.#refuse(commit, "unfit");
-    else this.#queue.push({ item: commit, sinceMs: commit.sinceMs, coordinator: from, waitsFor: null });
+    else this.#queue.push({ item: commit, sinceMs: commit.sinceMs, coordinator: from, waitsFor: null, behind: null });
   }
 
   #refuse(commit: Commit, vote: Refusal): void {
@@ -274,13 +278,13 @@ export class JointCommits {
     }
     if (tick >= this.#dueTick) this.#onDue();
     if (this.#pending.size > 0) for (const verdicts of this.#verdicts) verdicts.advance();
-    if (tick >= this.#settleTick || this.#unsettled >= SETTLE.holds) this.#settle();
+    if (tick >= this.#settleTick || this.#unsettled >= SETTLE.share) this.#settle();
   }
 
   /** Otherwise the commit is held, or has got its answer. */
   #mustWait(queued: Queued): boolean {
-    const { item, waitsFor } = queued;
-    const isBlocked = waitsFor !== null && this.#held.isHeld(waitsFor);
+    const { item, waitsFor, behind } = queued;
+    const isBlocked = waitsFor !== null && behind !== null && this.#held.get(waitsFor)?.grips === behind;
     if ("id" in item) {
       if (isBlocked && this.ledger.mayAdd(item.id)) return true;
       queued.waitsFor = this.#admit(item);
@@ -290,6 +294,7 @@ export class JointCommits {
       queued.waitsFor = start !== null && "waitsFor" in start ? start.waitsFor : null;
       if (start !== null && "commit" in start) this.#begin(start);
     }
+    queued.behind = queued.waitsFor === null ? null : (this.#held.get(queued.waitsFor)?.grips ?? null);
     return queued.waitsFor !== null;
   }
 
@@ -323,7 +328,7 @@ export class JointCommits {
     this.ledger.whenDurable(remembered.token, () =>
       this.#host.send(id.coordinator, { type: "vote", id, vote: "held" }),
     );
-    this.#unsettled++;
+    this.#unsettled += this.ledger.shareOf(commit);
     this.#planSettling();
   }
 

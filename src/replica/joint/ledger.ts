@@ -13,6 +13,8 @@ import type { JointHost } from "./host.js";
 
 /** A replica remembers at most this many commits. Their records have fixed names, so that a start finds them. */
 export const SLOTS = 4096;
+/** Together they have at most this size, and this share of the store. */
+const MOST = { bytes: 32 << 20, share: 1 / 16 } as const;
 const SLOT_KEYS = Array.from({ length: SLOTS }, (_, slot) => nodeKey(`joint-${slot}`));
 const SLOT_FIELDS = ["lossAll", "coordinator", "incarnation", "sequence", "members"] as const;
 const markKeysOf = (replicas: number): Key[] =>
@@ -134,6 +136,8 @@ export class Ledger {
   #unused = 0;
   /** Slots whose record is no longer needed. A new one replaces it, or the next call of `advance` deletes it. */
   readonly #outdated: number[] = [];
+  readonly #mostBytes: number;
+  #bytes = 0;
 
   constructor(host: JointHost, stored: StoredLedger) {
     const { lossAll, replicas, self } = host.context;
@@ -141,6 +145,8 @@ export class Ledger {
     this.#slots = stored.slots;
     this.#markRecords = stored.marks;
     this.#markKeys = markKeysOf(replicas);
+    const storeBytes = host.store.facts.volumes.reduce((sum, { bytes }) => sum + bytes, 0);
+    this.#mostBytes = Math.min(MOST.bytes, storeBytes * MOST.share);
     this.#reset();
     for (const [coordinator, fields] of stored.marksOf) {
       if (fields.lossAll !== lossAll) continue;
@@ -170,6 +176,7 @@ export class Ledger {
   clear(): void {
     for (const { slot } of this.#commits.values()) this.#outdated.push(slot);
     this.#commits.clear();
+    this.#bytes = 0;
     this.#saves.clear();
     this.#reset();
   }
@@ -195,6 +202,16 @@ export class Ledger {
     return this.#commits.size < SLOTS && isAfter(id, this.#marksOf(id.coordinator).closed);
   }
 
+  /** While a member cannot settle, the commits must not fill the memory and the disks of the others. */
+  hasRoomFor({ bytes }: Commit): boolean {
+    return this.#bytes + bytes.length <= this.#mostBytes;
+  }
+
+  /** The part of the ledger that the commit takes, of its slots or of its bytes. */
+  shareOf({ bytes }: Commit): number {
+    return Math.max(1 / SLOTS, bytes.length / this.#mostBytes);
+  }
+
   /** The commit exists, so it will have to be settled. */
   see(id: CommitId): void {
     const marks = this.#marksOf(id.coordinator);
@@ -212,6 +229,7 @@ export class Ledger {
   #remember(id: CommitId, members: number, slot: number, bytes: Uint8Array | null): Remembered {
     const remembered = { id, members, slot, bytes, token: 0, isCommitted: null, hasEnded: bytes === null };
     this.#commits.set(nameOf(id), remembered);
+    this.#bytes += bytes?.length ?? 0;
     this.see(id);
     return remembered;
   }
@@ -349,9 +367,10 @@ export class Ledger {
   }
 
   #forgetFinished(): void {
-    for (const { id, members, slot } of [...this.#commits.values()]) {
+    for (const { id, members, slot, bytes } of [...this.#commits.values()]) {
       if (isAfter(id, this.finishedThrough(id.coordinator, members))) continue;
       this.#commits.delete(nameOf(id));
+      this.#bytes -= bytes?.length ?? 0;
       this.#outdated.push(slot);
     }
   }

@@ -91,7 +91,8 @@ export class Verdicts {
   #write({ version, runs: before }: State): void {
     const runs = before.flatMap((run) => this.unfinished(run));
     const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
-    const most = this.#host.context.space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
+    const { space } = this.#host.context;
+    const most = space.mayPropose && space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
     for (const [commit, isCommitted] of proposals.slice(0, most)) addTo(runs, commit, isCommitted);
     const operation = {
       kind: "set",

@@ -126,6 +126,26 @@ describe("a cut between the two peers of the coordinator", () => {
   });
 });
 
+describe("while a member cannot report what it has settled", () => {
+  it("commits fill only a sixteenth of a store, and then take intents (J6)", () => {
+    const large = "v".repeat(10_000);
+    inScene(
+      (scene) => {
+        scene.stops = /^n3>n. settled/;
+        const commit = (): string => scene.answerOf(scene.commit("n1", [overwrites(A, large), overwrites(B, large)]));
+        let count = 0;
+        while (count < 100 && commit() === "ok") count++;
+        expect(count).toBe(Math.floor((1 << 20) / (2 * large.length)));
+        scene.stops = null;
+        scene.until("the commits are forgotten", () => scene.hosts.every(({ id }) => scene.remembered(id) === 0));
+        expect(commit()).toBe("ok");
+      },
+      3,
+      { capacityBytes: 16 << 20 },
+    );
+  });
+});
+
 describe("a commit whose deadline has passed", () => {
   it("is not begun (P12)", () => {
     inScene((scene) => {
@@ -217,6 +237,23 @@ describe("conflicts", () => {
       scene.run(RUN_MS);
       expectProgress(streams);
       expect(scene.node("n1").stats().jointCommits + scene.node("n2").stats().jointCommits).toBeGreaterThan(0);
+    });
+  });
+
+  it("end for a waiting commit when its key passes to an older one (J8)", () => {
+    inScene((scene) => {
+      scene.stops = /^n3>n2 hold|>n3 vote/;
+      // The youngest commit holds the keys at n1, and the others wait there.
+      for (const [at, id] of ["n3", "n2", "n1"].entries()) {
+        scene.commit(id, [overwrites(A), overwrites(B)], Infinity, 10 * at);
+        scene.run(2);
+      }
+      const [hold] = scene.letters.flatMap(({ message }) => (message.type === "hold" ? message.commit : []));
+      const id = hold?.id ?? expect.fail("n3 has sent no commit");
+      expect(scene.letters.map(({ name }) => name)).not.toContain("n1>n2 vote older");
+      scene.hand({ from: "n3", to: "n1", message: { type: "verdict", id, isCommitted: false } });
+      scene.run(2);
+      expect(scene.letters.map(({ name }) => name)).toContain("n1>n2 vote older");
     });
   });
 

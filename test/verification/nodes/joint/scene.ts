@@ -124,11 +124,11 @@ export class JointScene extends NodesScene {
   }
 
   /** No intents follow if the commit is "declined". */
-  commit(id: string, branches: readonly Branch[] = [writes(A), writes(B)], deadlineTick = Infinity): Answer {
+  commit(id: string, branches: readonly Branch[] = [writes(A), writes(B)], deadlineTick = Infinity, ageMs = 0): Answer {
     return this.#begin(id, ({ commits }, end) =>
       commits.commit(
         branches,
-        0,
+        ageMs,
         deadlineTick,
         (outcome) => end(outcome === DECLINED ? "declined" : outcome.status),
         JOINTLY,
