@@ -9,6 +9,7 @@ import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
 import { CHOSEN, type DeadMarks, isDeadMark, LIVE, type MarkContext, markOf } from "./gate/dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
+import type { CountChange } from "./key-counts.js";
 
 /** Rising, and without overlaps. */
 export type Slots = readonly SlotInterval[];
@@ -90,6 +91,8 @@ export interface NameSource {
    * false if that takes too long. Only then do its names and digests count (J2).
    */
   readonly whenStored?: ((done: (isStored: boolean) => void) => void) | undefined;
+  /** For an answer that cannot wait: the keys that joint commits have created or deleted, and the records do not show yet. */
+  readonly unsaved?: () => readonly CountChange[];
   /** Only the names of an open database count (E6). */
   readonly flushPhaseOf?: (database: number) => "frozen" | "clearing" | "open";
 }

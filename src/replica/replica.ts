@@ -447,6 +447,7 @@ export class Replica implements ReplicaService, NodeAdmin, StoreSink {
       hasMutePeer: ready.some(({ version }) => version < RELAY_VERSION),
       onRequest: () => this.#parts.budget.onRequest(),
       whenStored: this.#turns.joint.holds.isEmpty ? undefined : this.#whenStored,
+      unsaved: () => this.countChanges(),
       flushPhaseOf: (database) => this.flushes.phaseOf(database),
     });
   }

@@ -3,7 +3,8 @@
  * the master of a slot is here the node to ask first (cluster-view.ts); the other nodes of its group serve the slot
  * too.
  */
-import type { Key } from "../../base/key.js";
+import { slotOfName } from "../../base/hash-slot.js";
+import { databaseOf } from "../../base/key.js";
 import { SLOTS, slotOfKey } from "../../map/index.js";
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import type { Arguments } from "../../redis/resp/stored-arguments.js";
@@ -143,14 +144,18 @@ function ifHeld(slot: number, { cluster: { layout, config } }: ServerFacts): Slo
 
 function writeStored(out: ReplyWriter, filter: KeyFilter, slot: number, most: number, server: ServerFacts): void {
   const names = server.service?.groupNames(server.cluster.layout.bySlot[slot]?.number ?? -1) ?? null;
-  const keys: Key[] = [];
-  for (let [from, steps] = [0, 0]; names !== null && from < RANKS && keys.length < most; steps++) {
+  const unsaved = (names?.source.unsaved?.() ?? []).filter(
+    ({ key, live }) => live !== 0 && databaseOf(key) === filter.database && slotOfName(key) === slot,
+  );
+  const changed = new Set(unsaved.map(({ key }) => key));
+  const keys = unsaved.flatMap(({ key, live }) => (live > 0 ? key : []));
+  for (let [from, steps] = [0, 0]; names !== null && from < RANKS && (steps === 0 || keys.length < most); steps++) {
     if (steps === STORED_STEPS || !names.source.hasAllVotes || filter.visible !== undefined) {
       out.error("ERR this node cannot list the slot at once; send the command outside of a transaction");
       return;
     }
     const page = names.list(filter, ifHeld(slot, server), from, MOST_NAMES);
-    keys.push(...page.keys);
+    keys.push(...page.keys.filter((key) => !changed.has(key)));
     from = page.next;
   }
   writeKeys(out, keys.slice(0, most));
