@@ -41,7 +41,7 @@ interface Queued {
   readonly sinceMs: number;
   readonly coordinator: ReplicaId;
   waitsFor: Key | null;
-  /** Who has held that key then. Another holder may be older, so the commit has to be judged again (J8). */
+  /** The holder of that key when the wait began. Another holder may be older, so the commit has to be judged again (J8). */
   behind: Grip | null;
 }
 
@@ -229,7 +229,7 @@ export class JointCommits {
     if (isCommitted) this.#expected.onCommitted(id);
   }
 
-  /** `isFirst`: no peer has told this replica, so it tells them. */
+  /** `isFirst`: the verdict has not come from a peer, so this replica sends it to them. */
   #decide(pending: Pending, isCommitted: boolean, isFirst: boolean): void {
     const { remembered, round, inquiry, hold } = pending;
     const { id, members } = hold.commit;

@@ -353,7 +353,7 @@ export class Ledger {
     this.#host.send(peer, { type: "settled", reports: this.#reports, asks });
   }
 
-  /** Only its own disk tells a replica what it has settled. */
+  /** For its own marks, a replica trusts only its disk. */
   onReports(reports: readonly (readonly Serial[])[]): void {
     for (const [replica, through] of reports.entries()) {
       if (replica !== this.#host.context.self) this.#takeReport(replica, through);

@@ -96,7 +96,7 @@ it("runs several job files in turn, each with its own global options, and reads 
   ]);
 });
 
-it.each(["SIGUSR1", "status-interval=100ms"])("prints the results so far with %s, and goes on", async (how) => {
+it.each(["SIGUSR1", "status-interval=100ms"])("prints the results so far with %s, and continues", async (how) => {
   const words = wordsOf(`name=a rate_iops=50 time_based runtime=1h${how === "SIGUSR1" ? "" : ` ${how}`}`);
   const command = new RunningCommand(["bench", "disk", ...words]);
   await until("it measures", () => command.stdout.includes("measuring"));
