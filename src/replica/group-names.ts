@@ -9,7 +9,7 @@ import { type Kind, KINDS } from "../values/content.js";
 import { hasType, type KeyFilter, MAX_MATCH_STEPS, NameFilter, type RankedPage, RANKS } from "../values/key-lists.js";
 import { CHOSEN, type DeadMarks, isDeadMark, LIVE, type MarkContext, markOf } from "./gate/dead-marks.js";
 import type { OpenSlots } from "./gate/open-slots.js";
-import type { CountChange } from "./key-counts.js";
+import type { CountChange } from "./common/count-change.js";
 
 /** Rising, and without overlaps. */
 export type Slots = readonly SlotInterval[];

@@ -1,18 +1,12 @@
 /** The numbers of keys whose newest stored record has a value, for statistics. */
 import { slotOfName } from "../base/hash-slot.js";
-import { databaseNamespace, databaseOf, isUserKey, type Key, settingKey } from "../base/key.js";
+import { databaseNamespace, databaseOf, isUserKey, settingKey } from "../base/key.js";
 import type { KeyEntry } from "../codec/entry-page.js";
 import { CLASS_LIVE, expiryTimeOf } from "../codec/record.js";
 import { newestRecord, visitLoaded } from "../storage/loaded-key.js";
 import type { Store } from "../storage/store.js";
 import { NO_EXPIRY } from "../values/operation.js";
-
-/** What the record of a joint commit will add to the counts when it is durable: -1, 0 or 1. It counts at once (T11). */
-export interface CountChange {
-  readonly key: Key;
-  readonly live: number;
-  readonly expiring: number;
-}
+import type { CountChange } from "./common/count-change.js";
 
 export function countChangesOf(store: Store, unsaved: readonly KeyEntry[]): CountChange[] {
   const changes: CountChange[] = [];
