@@ -165,18 +165,15 @@ export function decodeJoint(reader: ByteReader, replicas: number): JointMessage 
   return message.id.coordinator < replicas ? message : null;
 }
 
-/** The same verdict on successive commits of one coordinator, which have the same members. */
+/** The same verdict on successive commits of one coordinator. */
 export interface VerdictRun {
   readonly incarnation: number;
   readonly first: number;
   readonly last: number;
-  readonly members: number;
   readonly isCommitted: boolean;
 }
 
-const RUNS = list(
-  record<VerdictRun>({ incarnation: varint, first: varint, last: varint, members: varint, isCommitted: flag }),
-);
+const RUNS = list(record<VerdictRun>({ incarnation: varint, first: varint, last: varint, isCommitted: flag }));
 
 export function encodeVerdicts(runs: readonly VerdictRun[]): Uint8Array {
   const out = new ByteWriter();

@@ -51,7 +51,7 @@ const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
   }),
 };
 const messages = fc.array(fc.oneof(...Object.values(MESSAGES)), { minLength: 1, maxLength: 4 });
-const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, members, isCommitted: fc.boolean() }));
+const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, isCommitted: fc.boolean() }));
 
 /** Valid bytes with a few changed, or random ones behind the first `kept`. */
 function damaged(valid: fc.Arbitrary<Uint8Array>, kept: number): fc.Arbitrary<Uint8Array> {

@@ -26,7 +26,7 @@ import { commitOf, Ledger, type Remembered, type StoredLedger } from "./ledger.j
 import { LoneCommits } from "./lone-commits.js";
 import { type Inquiry, Recovery } from "./recovery.js";
 import { ExpectedCommits } from "./expected-commits.js";
-import { Verdicts } from "./verdicts.js";
+import { registerOf, Verdicts } from "./verdicts.js";
 
 /** Commits are settled at this interval, or when they fill this share of the ledger. While they only wait for a peer, it is asked less often. */
 const SETTLE = { ticks: 200, share: 1 / 8, idleTicks: 1000 } as const;
@@ -64,8 +64,8 @@ export class JointCommits {
   readonly #recovery: Recovery;
   readonly #expected: ExpectedCommits;
   readonly #lone: LoneCommits;
-  /** By coordinator. */
-  readonly #verdicts: readonly Verdicts[];
+  /** By the names of their registers. */
+  readonly #verdicts = new Map<string, Verdicts>();
   #inbox: { readonly from: ReplicaId; readonly message: JointMessage }[] = [];
   #queue: Queued[] = [];
   readonly #pending = new TransientMap<Remembered, Pending>();
@@ -88,7 +88,6 @@ export class JointCommits {
     const expected = (this.#expected = new ExpectedCommits(host.context));
     this.#coordinator = new Coordinator({ host, held, views, admission, expected, fits });
     this.#recovery = new Recovery(host, ledger);
-    this.#verdicts = host.context.suspected.map((_, coordinator) => new Verdicts(host, ledger, coordinator));
   }
 
   /** Holds the keys of the commits that were not settled before the start. Call it before any input (J1). */
@@ -206,8 +205,11 @@ export class JointCommits {
     else if (round.verdict === null) this.#dueTick = Math.min(this.#dueTick, round.lateTick);
   }
 
-  #verdictsOf({ id }: Commit): Verdicts {
-    return this.#verdicts[id.coordinator] as Verdicts; // the codec has checked the number
+  #verdictsOf(commit: Commit): Verdicts {
+    const name = registerOf(commit);
+    let verdicts = this.#verdicts.get(name);
+    if (verdicts === undefined) this.#verdicts.set(name, (verdicts = new Verdicts(this.#host, this.ledger, commit)));
+    return verdicts;
   }
 
   #onTestimony(from: ReplicaId, id: CommitId, testimony: Testimony): void {
@@ -262,7 +264,7 @@ export class JointCommits {
 
   #end({ remembered, hold }: Pending, isCommitted: boolean): void {
     this.#pending.delete(remembered);
-    this.#verdictsOf(hold.commit).withdraw(hold.commit);
+    for (const verdicts of this.#verdicts.values()) verdicts.withdraw(hold.commit);
     if (isCommitted) this.holds.commit(hold);
     else this.holds.release(hold);
   }
@@ -277,7 +279,7 @@ export class JointCommits {
       if (replicas === 1) this.#lone.endTurn();
     }
     if (tick >= this.#dueTick) this.#onDue();
-    if (this.#pending.size > 0) for (const verdicts of this.#verdicts) verdicts.advance();
+    if (this.#pending.size > 0) for (const verdicts of this.#verdicts.values()) verdicts.advance();
     if (tick >= this.#settleTick || this.#unsettled >= SETTLE.share) this.#settle();
   }
 
@@ -395,7 +397,7 @@ export class JointCommits {
     this.#lone.clear(this.#coordinator);
     this.#inbox = [];
     this.#pending.clear();
-    for (const verdicts of this.#verdicts) verdicts.clear();
+    for (const verdicts of this.#verdicts.values()) verdicts.clear();
     this.holds.clear();
     this.ledger.clear();
     this.#planSettling();

@@ -1,6 +1,6 @@
 /**
- * The register of one coordinator: an ordinary key of the group, which decides each of its commits that not all replicas
- * have held (J3). The first verdict that is written counts. One write takes all proposals that have gathered.
+ * A register: an ordinary key of the group, which decides each commit that not all replicas have held (J3). The first verdict
+ * that is written counts. One write takes all proposals that have gathered.
  */
 import { clusterKey, type Key } from "../../base/key.js";
 import { type Commit, type CommitId, decodeVerdicts, encodeVerdicts, type VerdictRun } from "../../codec/joint.js";
@@ -22,21 +22,29 @@ interface State {
   readonly runs: readonly VerdictRun[];
 }
 
+/** The verdicts that wait for a dead member stay in a register of their own, so later writes do not carry them (J6). */
+export function registerOf({ id, members }: Commit): string {
+  return `verdicts-${id.coordinator}-${members}`;
+}
+
 export class Verdicts {
   readonly #host: JointHost;
   readonly #ledger: Ledger;
   readonly #coordinator: ReplicaId;
+  readonly #members: number;
   readonly #key: Key;
   readonly #proposals = new Map<Commit, boolean>();
   /** Any past state is safe, because a write has the condition of its version. Null: it is known to be outdated. */
   #state: State | null = null;
   #isBusy = false;
 
-  constructor(host: JointHost, ledger: Ledger, coordinator: ReplicaId) {
+  /** `commit`: any one that this register decides. */
+  constructor(host: JointHost, ledger: Ledger, commit: Commit) {
     this.#host = host;
     this.#ledger = ledger;
-    this.#coordinator = coordinator;
-    this.#key = clusterKey(`verdicts-${coordinator}`);
+    this.#coordinator = commit.id.coordinator;
+    this.#members = commit.members;
+    this.#key = clusterKey(registerOf(commit));
   }
 
   /** The verdict, which can be the other one, comes as a message of this replica to itself. */
@@ -93,7 +101,7 @@ export class Verdicts {
     const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
     const { space } = this.#host.context;
     const most = space.mayPropose && space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
-    for (const [commit, isCommitted] of proposals.slice(0, most)) addTo(runs, commit, isCommitted);
+    for (const [{ id }, isCommitted] of proposals.slice(0, most)) addTo(runs, id, isCommitted);
     const operation = {
       kind: "set",
       value: encodeVerdicts(runs),
@@ -111,7 +119,7 @@ export class Verdicts {
 
   /** The part of the run for which a holder may still ask (J6). */
   unfinished(run: VerdictRun): VerdictRun[] {
-    const { incarnation, sequence } = this.#ledger.finishedThrough(this.#coordinator, run.members);
+    const { incarnation, sequence } = this.#ledger.finishedThrough(this.#coordinator, this.#members);
     if (incarnation !== run.incarnation) return incarnation < run.incarnation ? [run] : [];
     return sequence < run.last ? [{ ...run, first: Math.max(run.first, sequence + 1) }] : [];
   }
@@ -132,15 +140,10 @@ function covers({ incarnation, first, last }: VerdictRun, id: CommitId): boolean
   return id.incarnation === incarnation && id.sequence >= first && id.sequence <= last;
 }
 
-function addTo(runs: VerdictRun[], { id, members }: Commit, isCommitted: boolean): void {
-  const { incarnation, sequence } = id;
+function addTo(runs: VerdictRun[], { incarnation, sequence }: CommitId, isCommitted: boolean): void {
   const at = runs.findLastIndex(
-    (run) =>
-      run.last + 1 === sequence &&
-      run.incarnation === incarnation &&
-      run.members === members &&
-      run.isCommitted === isCommitted,
+    (run) => run.last + 1 === sequence && run.incarnation === incarnation && run.isCommitted === isCommitted,
   );
-  const run = { incarnation, first: runs[at]?.first ?? sequence, last: sequence, members, isCommitted };
+  const run = { incarnation, first: runs[at]?.first ?? sequence, last: sequence, isCommitted };
   runs[at < 0 ? runs.length : at] = run;
 }

@@ -3,8 +3,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { clusterKey, nodeKey } from "../../../../src/base/key.js";
 import { Random } from "../../../../src/base/random.js";
+import { isSmallOfCluster } from "../../../../src/paxos/learner.js";
 import { SLOTS } from "../../../../src/replica/joint/ledger.js";
 import { ExpectedCommits } from "../../../../src/replica/joint/expected-commits.js";
+import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
 import { Responder } from "../../../../src/replica/repair/responder.js";
 import { visitLoaded } from "../../../../src/storage/loaded-key.js";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
@@ -58,11 +60,12 @@ describe("with one node dead", () => {
     return records;
   }
 
-  function registerBytes(scene: JointScene): number {
+  /** Of the commits of n1. The set of the members n1 and n2 is 3. */
+  function registerBytes(scene: JointScene, members = 3): number {
     const sizes: number[] = [];
     const onRead: typeof IGNORE_REPLIES.onRead = (_tag, outcome) =>
       sizes.push(outcome.status === "ok" && outcome.found ? outcome.value.length : Number.NaN);
-    scene.node("n1").read(clusterKey("verdicts-0"), { ...IGNORE_REPLIES, onRead }, 0);
+    scene.node("n1").read(clusterKey(`verdicts-0-${members}`), { ...IGNORE_REPLIES, onRead }, 0);
     scene.until("the register is read", () => sizes.length > 0);
     return sizes[0] ?? Number.NaN;
   }
@@ -94,6 +97,28 @@ describe("with one node dead", () => {
       expect(late.bytes).toBeLessThanOrEqual(early.bytes + 2);
       scene.start(scene.host("n3"));
       scene.until("all is forgotten", () => scene.remembered("n1") + scene.remembered("n2") === 0);
+    });
+  });
+
+  it("does not write the verdicts that wait for it again, so a full store can take later ones (J6)", () => {
+    inScene((scene) => {
+      scene.stops = /^n3>|>n3/;
+      const commit = (): string => scene.answerOf(scene.commit("n1", [overwrites(A), overwrites(B)]));
+      // Successive commits with the same verdict would share one run.
+      const abortsEverySecond = around(Verdicts, "propose", (propose, [one, isCommitted]) =>
+        propose(one, isCommitted && one.id.sequence % 2 === 0),
+      )();
+      try {
+        for (let count = 0; count < 80; count++) expect(commit()).toBe("ok");
+      } finally {
+        abortsEverySecond();
+      }
+      scene.kill(scene.host("n3"));
+      scene.run(100);
+      expect(commit()).toBe("ok");
+      const fitsFullStore = (members: number): boolean =>
+        isSmallOfCluster(clusterKey(""), registerBytes(scene, members));
+      expect([7, 3].map(fitsFullStore)).toEqual([false, true]);
     });
   });
 
