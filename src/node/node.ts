@@ -293,9 +293,10 @@ export class Node implements KeyService {
     return replica === undefined ? 0 : replica.flushUs + 2 * replica.leastRoundTripUs;
   }
 
-  get commitsJointly(): boolean {
-    const isOn = this.commits.options.jointCommits && !this.#passesOn;
-    return isOn && (this.#only()?.jointCommitter() ?? null) !== null;
+  commitsJointly(keys: "any" | "own"): boolean {
+    if (!this.commits.options.jointCommits || this.#passesOn || this.#isLeaving) return false;
+    const replica = keys === "own" && this.#replicas.size === 1 ? this.#replicas.first : this.#only();
+    return (replica?.jointCommitter() ?? null) !== null;
   }
 
   get hasAwaitedSpace(): boolean {

@@ -92,8 +92,8 @@ export interface KeyService extends ReplicaService, NodeAdmin {
   readonly health: Health;
   /** What a write takes without any wait for a processor: a flush, and two of the shortest round trips. */
   readonly leastWriteUs: number;
-  /** True while any keys can be committed in one round: all lie in one group, of which this node is a member (J1). */
-  readonly commitsJointly?: boolean;
+  /** True while any keys, or all that this node holds, lie in one of its groups, and can be committed in one round (J1). */
+  commitsJointly?(keys: "any" | "own"): boolean;
   /** True if writes have waited for merge at this node, within the time of a request (D12). */
   readonly hasAwaitedSpace: boolean;
   /**

@@ -64,6 +64,13 @@ it("with joint commits, gives many connections rounds until they conflict", () =
   expect(flow.crowd()).toBe("conflicts");
 });
 
+it("with several groups, makes no crowd of cluster clients, whose keys lie in the node's group", () => {
+  const load = { ...LOAD, commitsJointly: (keys: "any" | "own") => keys === "own" };
+  const flow = Object.assign(new Flow({ requestMs: REQUEST_MS, load }, new Set()), { backlogs: 50 });
+  const crowdWith = (clusterBacklogs: number): unknown => Object.assign(flow, { clusterBacklogs }).crowd();
+  expect([50, 43, 42, 0].map(crowdWith)).toEqual([null, null, "backlogs", "backlogs"]);
+});
+
 it("with intents, gives many connections rounds only on a slow disk, and only while they do not conflict and the processor has time", () => {
   let [leastWriteUs, hasPressure] = [500, false];
   const load = { ...LOAD, leastWriteUs: () => leastWriteUs, hasPressure: () => hasPressure };

@@ -91,6 +91,7 @@ export class Pipeline implements OrderOwner, WorkOwner {
   #endedUs = 0;
   #isPaused = false;
   #hasBacklog = false;
+  #hasClusterBacklog = false;
   /** The present round can leave garbage behind. */
   #addsDebt = false;
 
@@ -210,8 +211,12 @@ export class Pipeline implements OrderOwner, WorkOwner {
   }
 
   #setBacklog(hasBacklog: boolean): void {
-    this.#context.admission.flow.backlogs += Number(hasBacklog) - Number(this.#hasBacklog);
+    const { flow } = this.#context.admission;
+    const hasClusterBacklog = hasBacklog && this.#owner.knowsCluster;
+    flow.backlogs += Number(hasBacklog) - Number(this.#hasBacklog);
+    flow.clusterBacklogs += Number(hasClusterBacklog) - Number(this.#hasClusterBacklog);
     this.#hasBacklog = hasBacklog;
+    this.#hasClusterBacklog = hasClusterBacklog;
   }
 
   /** The pause after a round that adds to a debt, while background work cannot keep up (B4). */

@@ -144,7 +144,7 @@ export class ServerContext {
       soon: platform.soon,
       load: {
         leastWriteUs: () => this.service?.leastWriteUs ?? 0,
-        commitsJointly: () => this.service?.commitsJointly ?? false,
+        commitsJointly: (keys) => this.service?.commitsJointly?.(keys) ?? false,
         hasAwaitedSpace: () => this.service?.hasAwaitedSpace === true,
         hasPressure: () => this.service?.budget.signal.hasPressure === true,
       },

@@ -61,13 +61,15 @@ export interface FlowOptions {
     leastWriteUs(): number;
     hasAwaitedSpace(): boolean;
     hasPressure(): boolean;
-    commitsJointly(): boolean;
+    commitsJointly(keys: "any" | "own"): boolean;
   };
 }
 
 export class Flow {
   /** Connections that have commands behind their present round. */
   backlogs = 0;
+  /** Those of them that belong to cluster clients, which send a node only the keys that it holds. */
+  clusterBacklogs = 0;
   /** Seeds of the simulator lower both, so that a few connections are a crowd, and are shed. */
   leastCrowd: number = LEAST_CROWD;
   manyClients: number = MANY_CLIENTS;
@@ -108,7 +110,8 @@ export class Flow {
   crowd(): Crowd | null {
     if (this.backlogs < this.leastCrowd || this.#load === undefined) return null;
     // A joint commit costs less than its single commands, unless it loses.
-    if (this.#load.commitsJointly()) return this.#conflictRounds > 0 ? "conflicts" : null;
+    const keys = this.backlogs - this.clusterBacklogs < this.leastCrowd ? "own" : "any";
+    if (this.#load.commitsJointly(keys)) return this.#conflictRounds > 0 ? "conflicts" : null;
     if (this.backlogs * ROUND_WRITE_US >= this.#load.leastWriteUs()) return "backlogs";
     if (this.#conflictRounds > 0) return "conflicts";
     // A crowd ends later than it begins: the rest of its backlogs would become transactions, whose cost brings it back.
