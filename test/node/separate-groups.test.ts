@@ -1,9 +1,10 @@
 // Goal: six nodes in two groups serve every key at every node, also with a dead node. Method: simulated nodes, which begin
 // with such groups or get them by a rebalance.
 import { expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
+import { type Key, userKey } from "../../src/base/key.js";
 import { IGNORE_REPLIES } from "../../src/values/keys.js";
 import { Pipelined } from "../router/pipelined.js";
+import { writes } from "../verification/nodes/joint/scene.js";
 import { NodesScene } from "../verification/nodes/scene.js";
 
 const KEYS = Array.from({ length: 20 }, (_, at) => userKey(`key:${at}`));
@@ -60,6 +61,24 @@ it.each(["replace", "shrink"] as const)(
     expect(alarms).toEqual([]);
   },
 );
+
+it("a group restores a lost disk while a transaction on its keys waits for a group without a majority", () => {
+  const scene = new NodesScene(6, { zones: 3, groups: "separate" });
+  onTestFinished(() => scene.end());
+  appendToAll(scene, "n1");
+  const keyAt = (id: string, prefix: string): Key =>
+    KEYS.map((_, at) => userKey(`${prefix}${at}`)).find((key) => scene.node(id).holds(key)) ?? expect.fail(id);
+  const [own, other] = [keyAt("n1", "t"), keyAt("n4", "t")];
+  // The first key is the primary one, so the outcome lies in the second group.
+  scene.node("n4").commits.commit([writes(other), writes(own)], 0, Infinity, () => undefined);
+  scene.until("n1 has an intent", () => scene.node("n1").groupKeys(0)?.pinned.list().has(own) === true);
+  for (const id of ["n4", "n5"]) scene.kill(scene.host(id));
+  scene.wipe(scene.host("n3"));
+  scene.start(scene.host("n3"));
+  scene.until("n3 votes again", () => scene.host("n3").process?.opened?.node.stats().mode === "voter");
+  scene.kill(scene.host("n2"));
+  expect([scene.set("n1", keyAt("n1", "u"), "new"), scene.get("n1", own)]).toEqual(["ok", "refused"]);
+});
 
 it("the other group ignores a map that only one member of the home has, and follows two (M14)", () => {
   const scene = new NodesScene(6, { zones: 3, groups: "separate" });

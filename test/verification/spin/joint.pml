@@ -283,6 +283,12 @@ inline recover() {
 #else
   :: inEachGroup(MAJORITY) && j > 0 -> propose(ABORT)
 #endif
+  /* The second group is silent, and a majority of the first one holds. No verdict is safe then. */
+#if defined(JOINT_ONE_GROUP_ABORTS)
+  :: true -> tally(SENT_HELD, 0); if :: inFirst >= MAJORITY -> propose(ABORT) :: else fi
+#elif defined(JOINT_ONE_GROUP_COMMITS)
+  :: true -> tally(SENT_HELD, 0); if :: inFirst >= MAJORITY -> propose(COMMIT) :: else fi
+#endif
   :: true -> tally(SENT_HELD, 0); if :: inEachGroup(MAJORITY) -> propose(COMMIT) :: else fi
   fi
 }
