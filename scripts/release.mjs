@@ -8,7 +8,7 @@ import { npmScript, positiveNumber, printer } from "./options.mjs";
 import { requireLinux, root, run } from "./steps.mjs";
 
 const command = npmScript("release", "Checks, records, packs and commits the version that package.json names.")
-  .option("--minutes <n>", "end the checks after this time; the next run continues", positiveNumber, 60)
+  .option("--minutes <n>", "end the checks after this time; the next run continues", positiveNumber, 120)
   .option("--since <commit>", "after a fix: keep the checks that have passed with this commit or a later one")
   .option("--next <version>", "afterwards, begin this version");
 const { minutes, since, next, json } = command.parse().opts();
@@ -47,7 +47,7 @@ async function release() {
     throw new Error(`CHANGELOG.md needs a section "${version}" that begins with the line "Not released yet."`);
   if (!read("docs/operate/upgrade.md").includes(`\n| ${version} |`))
     throw new Error(`the table of docs/operate/upgrade.md needs a row for ${version}`);
-  git("var", "GIT_COMMITTER_IDENT"); // fails now, and not after an hour
+  git("var", "GIT_COMMITTER_IDENT"); // fails now, and not after the checks
   git("clean", "--force", "--", recorded); // of an interrupted run
   const commit = git("rev-parse", "--short=8", "HEAD");
   const kept = since === undefined ? [] : ["--since", git("rev-parse", "--verify", `${since}^{commit}`)];

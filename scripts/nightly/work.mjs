@@ -189,7 +189,7 @@ export function stepsOfUnits(scale, seed) {
  */
 export async function releaseSet(seed) {
   /** @type {Record<string, number>} */
-  const counts = { "crash images": 20_000, sim: 100, "sim of nodes": 6 };
+  const counts = { "crash images": 20_000, sim: 100, "sim of nodes": 50 };
   const searches = (await listSearches(1)).flatMap(({ step, name, argvOf }) => {
     const count = counts[step];
     // The first thousands of crash images come from sequences that are too short for merge.
