@@ -84,6 +84,12 @@ bool Reader::MayBegin() const {
   return std::ranges::any_of(volumes_, [this](const Volume& volume) { return MayBegin(volume); });
 }
 
+// What MayBegin has answered must stay true while the lock is held, because TakeUrgent relies on it.
+void Reader::SetLoading(bool loading) {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  loading_.store(loading, std::memory_order_relaxed);
+}
+
 bool Reader::IsLoadAwaited() const {
   const uint64_t now = clock_.Now();
   return loading_.load(std::memory_order_relaxed) &&

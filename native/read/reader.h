@@ -38,7 +38,7 @@ class Reader {
   uint64_t ServeBulk(uint32_t volume, AlignedBuffer* buffer);
 
   // While the cache is loaded, few reads are in the disk's queue, because the load would wait behind them.
-  void SetLoading(bool loading) { loading_.store(loading, std::memory_order_relaxed); }
+  void SetLoading(bool loading);
   // The cache is being loaded, and callers wait for values that it lacks.
   bool IsLoadAwaited() const;
 
