@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/align.h"
+#include "format/reach.h"
 
 namespace plogdb {
 namespace {
@@ -53,6 +54,7 @@ uint32_t BlockPatcher::FindFreeExtent() const {
   BlockSpan rest{0, geometry.end_block(geometry.extents() - 1)};
   while (const auto bad = volume_.device->FirstBad(rest)) {
     const uint32_t extent = geometry.extent_of(static_cast<uint32_t>(bad->from));
+    if (!Reaches(*volume_.super, UsedExtents(extent))) break;  // it would make every opening read further (D38)
     if (volume_.extents->IsCompleteAndFree(extent) && FirstUnpatched(extent, geometry.first_data_block(extent))) {
       return extent;
     }

@@ -98,6 +98,19 @@ CASE("reach: the records of an earlier store on the disk are ignored, and do not
   }
 }
 
+CASE("reach: a bad block in an extent that was never used does not extend it (D38, D43)") {
+  const ExtentSize small(kSmallExtent);
+  const ShortReach short_reach;
+  Opened<UncachedFixture> fixture;
+  fixture.Close();
+  fixture.disk()->MakeUnreadable(40 * kSmallExtent / kBlockBytes - 1);
+  for (size_t copy = 0; copy < kSuperCopies; ++copy) SetReachOfCopy(fixture.disk().get(), copy, kWholeVolume);
+  REQUIRE(fixture.Open().ok());
+  PutLargeValues(&fixture, 30);
+  REQUIRE(fixture.Stats().bad_blocks == 1);
+  CHECK(StatedReach(&fixture) < 20);
+}
+
 CASE("reach: a power loss at any call of an opening that corrects the reach hides nothing (D38)") {
   const ExtentSize small(kSmallExtent);
   const ShortReach short_reach;
