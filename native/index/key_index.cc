@@ -160,7 +160,7 @@ KeyState KeyIndex::StateOf(std::span<const uint8_t> key, uint64_t hash) const {
   KeyShard::Edit edit;
   if (!shard->Get(AsText(key), hash, &edit)) return {};
   const KeyEntry& entry = edit.entry;
-  KeyState state{true, entry.lowest_retained(), entry.erased_below, entry.slots == 0};
+  KeyState state{true, entry.lowest_retained(), entry.erased_below, entry.slots == 0 && !entry.corrupt()};
   if (entry.slots == 0) return state;
   const Slot& top = entry.slot[entry.slots - 1];
   state.top = top.position;

@@ -25,10 +25,10 @@ struct KeyState {
   bool present = false;
   uint64_t lowest_retained = 0;
   uint64_t erased_below = 0;
-  bool tombstone_only = false;
-  uint32_t erased_in_run = 0;  // set by the writer: 1 + index of a deletion in the run being composed
-  uint64_t top = 0;            // position of the highest record, also of a damaged one
-  Votes votes{};               // of that record, if the index guards votes
+  bool tombstone_only = false;  // and it is intact, so another deletion need not be written (D16)
+  uint32_t erased_in_run = 0;   // set by the writer: 1 + index of a deletion in the run being composed
+  uint64_t top = 0;             // position of the highest record, also of a damaged one
+  Votes votes{};                // of that record, if the index guards votes
 };
 
 struct ReadPlan : StoredRecord {

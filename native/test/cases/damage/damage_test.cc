@@ -47,6 +47,22 @@ CASE("a corrupt key stays corrupt over openings until a newer record is durable"
   CHECK(!fixture.Load("key9").corrupt && fixture.Load("key9").slots == 1 && fixture.report.corrupt_keys == 0);
 }
 
+CASE("a key whose deletion is damaged stays corrupt until it is deleted again (D16)") {
+  Opened<UncachedFixture> fixture;
+  WriteTen(&fixture, 100);
+  REQUIRE(fixture.Open().ok());
+  const std::vector<PutSpec> deletion{{OpKind::kDrop, "key9", 0, 0, 0, ""}};
+  REQUIRE(fixture.Run(deletion) == StatusCode::kOk);
+  fixture.Close();
+  fixture.disk()->FlipBits((1 + 1 + 20 + 2) * kBlockBytes + 200, 4);  // behind the runs of a closing and an opening
+  REQUIRE(fixture.Open().ok());
+  REQUIRE(fixture.Load("key9").corrupt);
+  CHECK(fixture.Run(deletion) == StatusCode::kOk);
+  CHECK(!fixture.Load("key9").corrupt && fixture.Stats().corrupt_keys == 0);
+  REQUIRE(fixture.Open().ok());
+  CHECK(!fixture.Load("key9").corrupt && fixture.Load("key9").slots == 0 && fixture.report.corrupt_keys == 0);
+}
+
 CASE("a damaged run is still reported after the store has reused other extents") {
   Opened<UncachedFixture> fixture;
   WriteTen(&fixture, 100);
