@@ -28,6 +28,8 @@ export class PassedTime {
     this.#host = host;
     this.#records = new LocalRecords(host.store, ["ms"]);
     this.#records.load([KEY], (_key, record) => (this.#durableMs = record?.ms ?? 0));
+    // The promise is lost, as with a lost disk. Its record would keep the node from counting as whole.
+    if (this.#records.damaged.has(KEY)) this.#records.drop(KEY);
     this.#hold(this.#durableMs);
   }
 
