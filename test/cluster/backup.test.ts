@@ -1,6 +1,6 @@
 // Goal: a backup of six nodes under load restores every write that was acknowledged before it began into three nodes, while
 // the commands and a node are killed on the way. Method: real processes; all disks of the first cluster are erased before
-// the second one starts. PLOGDB_LONG=1 runs it, PLOGDB_KEYS=1000000 sets the number of keys beside the load.
+// the second one starts. It is a long test. PLOGDB_KEYS=1000000 sets the number of keys beside the load.
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
