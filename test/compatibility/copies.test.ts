@@ -13,7 +13,7 @@ it.each(releases.slice(-1))("pages are copied under faults beside nodes of %s", 
   const older = join(unpackProgram(release), "../../..");
   let unseen = LONG ? (COPIES.mustOccur ?? []) : ["copied anew"];
   for (let seed = 1; seed <= (unseen.length > 0 ? SEEDS.most : SEEDS.least); seed++) {
-    const { violations, counts } = runNodes(COPIES, seed, { older });
+    const { violations, counts } = runNodes(COPIES, seed, { older, engine: seed % 2 === 1 ? "native" : "memory" });
     expect(violations, `seed ${seed}`).toEqual([]);
     unseen = unseen.filter((name) => (counts[name] ?? 0) === 0);
     await new Promise(setImmediate);

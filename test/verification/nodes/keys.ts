@@ -17,7 +17,7 @@ import { type Answered, checkVersions } from "./versions.js";
 const MOST_PIPELINED = 4;
 /** For the first of 16 calls: around the limits of reused buffers, of the flights of 0.6.0, and of P8. */
 const MOST_VALUE_BYTES = [2000, 8000, 24_000];
-/** Beside an older release, also around the sizes at which frames are queued and cut. */
+/** Beside an older release, also around the sizes at which frames are queued and cut. Only stores in memory take those. */
 const MOST_MIXED_BYTES = [...MOST_VALUE_BYTES, 100_000, 350_000];
 
 export class KeyWorkload implements Workload {
@@ -38,7 +38,9 @@ export class KeyWorkload implements Workload {
     const moving = this.#keys.filter(({ key }) => rangeOfSlot(cluster.map, slotOfName(key)).stage !== "held");
     const key = oneOf(random, moving.length > 0 && random.chance(0.8) ? moving : this.#keys);
     const newTag = (): string => `v${++this.#values}`;
-    const mostValueBytes = (this.#world.older ? MOST_MIXED_BYTES : MOST_VALUE_BYTES)[this.#calls % 16] ?? 60;
+    const wantedBytes = (this.#world.older ? MOST_MIXED_BYTES : MOST_VALUE_BYTES)[this.#calls % 16] ?? 60;
+    // A server and the library refuse larger values before they reach the node.
+    const mostValueBytes = Math.min(wantedBytes, client.node.maxValueBytes);
     const context = { ...key, random, newTag, mostValueBytes, wallMs: wallMsAt(cluster.time.nowUs) };
     const length = random.chance(0.3) ? 1 + random.below(MOST_PIPELINED) : 1;
     this.#sendAll(
