@@ -35,7 +35,7 @@ import {
 import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.js";
 import { driveRestore } from "./restore.js";
 import { abandonRound, limitPause } from "./round.js";
-import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised } from "./space/waits.js";
+import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised, refuseWithoutPromise } from "./space/waits.js";
 import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
 import { isOutline, mustRead } from "./outline.js";
 import { PURPOSE } from "../values/purpose.js";
@@ -220,6 +220,7 @@ function startTwoPhases(context: Context, instance: KeyInstance, effects: Effect
   if (mustRead(instance.plog.acceptedEntry, effects)) return;
   if (hasSpaceToPromise(context, instance)) startPrepare(context, instance, effects);
   else {
+    refuseWithoutPromise(context, instance, effects);
     forwardDeletions(context, instance, effects);
     instance.retryTick = context.tick + context.retryTimeoutTicks;
   }

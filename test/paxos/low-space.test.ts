@@ -75,6 +75,21 @@ describe("a replica", () => {
     expect(scenario.answers.get(deleted)).toBe("OK at 2 (1)");
   });
 
+  it("refuses a deletion early for which it cannot store a promise itself, if no peer can decide without it (D12)", () => {
+    const scenario = new Scenario();
+    const { context } = scenario.replica(2);
+    setSpace(context, FULL);
+    scenario.invoke(0, set("a"));
+    scenario.run();
+    const roomy = scenario.replica(0).context;
+    needLackingPeer(roomy, "full");
+    setSpace(context, { ...FULL, need: "needs-this" });
+    roomy.suspected[1] = context.suspected[1] = true;
+    const refused = scenario.invokeFor(2, RETRY_TIMEOUT * 300, { kind: "delete" });
+    scenario.advance(RETRY_TIMEOUT * 299, [1]);
+    expect(scenario.answers.get(refused)).toBe("NOT APPLIED DISKFULL");
+  });
+
   it("confirms a failed condition by a read, also if writes need two phases (P21)", () => {
     const scenario = new Scenario();
     needLackingPeer(scenario.replica(0).context, "enough");

@@ -73,6 +73,15 @@ function isOfDisk(shortage: Shortage | null): boolean {
 export function refuseUnpromised(context: Context, instance: KeyInstance, effects: Effects): void {
   if (instance.round?.phase !== "prepare") return;
   const outcome = context.space.groupLevel === "no-memory" ? NO_MEMORY_AT_PEERS : NO_SPACE_AT_PEERS;
+  refuseWaited(context, instance, outcome, effects);
+}
+
+/** This replica cannot store a promise for the key. If it could just before a write's deadline, that would end as UNKNOWN. */
+export function refuseWithoutPromise(context: Context, instance: KeyInstance, effects: Effects): void {
+  refuseWaited(context, instance, context.space.lacksMemory ? NO_MEMORY : NO_SPACE, effects);
+}
+
+function refuseWaited(context: Context, instance: KeyInstance, outcome: WriteOutcome, effects: Effects): void {
   for (const pending of instance.operations) {
     if (isOnlyHere(instance, pending) && hasWaited(context, pending))
       finish(context, instance, pending, outcome, effects);
