@@ -106,7 +106,7 @@ export interface Commits {
   announce(claimed: () => readonly Key[], ageMs: number): () => void;
   /** Aborts a transaction of another node unless it is decided, and reports its outcome (H4). */
   inquire(receipt: Receipt, done: (outcome: "committed" | "aborted" | "unknown") => void): void;
-  /** True if a joint commit of these keys will probably not be declined. */
+  /** True if a joint commit of these keys pays, and will probably not be declined. Ask once for each attempt. */
   mayBeJoint(branches: readonly Branch[]): boolean;
   /** One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). */
   commit(

@@ -6,7 +6,7 @@ import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operatio
 import type { Entry } from "../../paxos/entry.js";
 import { readOutcome } from "../../paxos/reader.js";
 import { intendedOf, MAX_CLAIM_MS, type Receipt, type Writer } from "../../values/transaction-fields.js";
-import type { CommitOptions } from "../tuning.js";
+import { AMID_INTENTS, type CommitOptions } from "../tuning.js";
 import { Claims } from "./claims.js";
 import {
   type Branch,
@@ -69,6 +69,8 @@ export class Transactions implements Commits {
   readonly #sweep: Sweep;
   readonly #finished: FinishedRecords;
   #delayedUntilTick = 0;
+  /** Of the recent commits of several keys, the share that could not be joint. */
+  #intentsShare = 0;
 
   constructor(host: TransactionHost, listPinned: ListPinned) {
     this.name = host.name;
@@ -194,7 +196,10 @@ export class Transactions implements Commits {
 
   mayBeJoint(branches: readonly Branch[]): boolean {
     const { jointCommits, largeKeys } = this.options;
-    return jointCommits && branches.length < largeKeys && this.#host.jointCommitterOf(branches) !== null;
+    if (!jointCommits || branches.length >= largeKeys) return false;
+    const isPossible = this.#host.jointCommitterOf(branches) !== null;
+    this.#intentsShare += (Number(!isPossible) - this.#intentsShare) / AMID_INTENTS.commits;
+    return isPossible && (this.#intentsShare < AMID_INTENTS.share || branches.length >= AMID_INTENTS.leastKeys);
   }
 
   commit(

@@ -171,6 +171,29 @@ describe("while a member cannot report what it has settled", () => {
   });
 });
 
+describe("with two groups", () => {
+  it("only large commits are joint while many span both groups", () => {
+    inScene(
+      (scene) => {
+        scene.serve();
+        const areJoint = (keys: readonly string[], times = 1): boolean => {
+          const before = scene.node("n1").stats().jointCommits;
+          for (let count = 0; count < times; count++)
+            expect(scene.answerOf(scene.command("n1", ...msetOf(...keys)(count)))).toBe("OK");
+          scene.run(100);
+          return scene.node("n1").stats().jointCommits > before;
+        };
+        // The tag b lies in the group of n1, and the tag a in the other one.
+        const own = Array.from({ length: 8 }, (_, at) => `{b}${at}`);
+        expect([areJoint(own.slice(0, 2)), areJoint(["{a}", "{b}"], 16)]).toEqual([true, false]);
+        expect([areJoint(own.slice(0, 2)), areJoint(own), areJoint(own.slice(0, 2), 16)]).toEqual([false, true, true]);
+      },
+      6,
+      { zones: 3, groups: "separate" },
+    );
+  });
+});
+
 describe("a commit whose deadline has passed", () => {
   it("is not begun (P12)", () => {
     inScene((scene) => {
