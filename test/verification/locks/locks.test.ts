@@ -32,7 +32,10 @@ const MUTANTS = {
   },
 };
 
-it(`holds under pauses, partitions, wrong clocks and restarts (PLOGDB_SEED=${SEED})`, { tags: "slow" }, async () => {
+it(`holds under pauses, partitions, wrong clocks and restarts (PLOGDB_SEED=${SEED})`, {
+  tags: "slow",
+  timeout: 300_000 + 5000 * SEEDS,
+}, async () => {
   const faults = new Set<string>();
   let fenced = 0;
   for (let seed = SEED; seed < SEED + SEEDS; seed++) {
