@@ -81,7 +81,7 @@ class Reader {
   const Clock clock_;
   std::atomic<uint64_t> disk_reads_{0};  // relaxed: only counted
   std::atomic<uint64_t> damaged_{0};     // relaxed: only counted
-  std::atomic<bool> loading_{false};     // relaxed: a hint
+  std::atomic<bool> loading_{false};     // changed only under `mutex_`
 
   std::mutex mutex_;  // guards the queues, and all below
   std::condition_variable wake_;

@@ -59,7 +59,7 @@ export class AttemptCommit {
     const { run, guard } = this.#final;
     const branches = this.#branches;
     const isSeveral = branches.length + run.pages.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE;
-    if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches))
+    if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches, run.pages.length > 0))
       this.#commit([], { pages: run.pages });
     else this.#beginWithIntents();
   }

@@ -80,8 +80,8 @@ export const KEYS_PER_WAIT = 4;
 /** Other nodes leave a transaction alone for so many retry timeouts, plus the time that its size needs at this pace (T6). */
 export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as const;
 /**
- * While this share of the last commits needs intents, as with keys all over several groups, only one with many keys is joint.
- * A small one costs no less than intents that share their frames with others, and V8 would have to compile both ways.
+ * While this share of the last commits needs intents, as with keys all over several groups, only one with pages or many keys is
+ * joint. A small one costs no less than intents that share their frames with others, and V8 would compile both ways.
  */
 export const AMID_INTENTS = { share: 1 / 4, commits: 32, leastKeys: 8 } as const;
 

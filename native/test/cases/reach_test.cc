@@ -108,7 +108,7 @@ CASE("reach: a bad block in an extent that was never used does not extend it (D3
   REQUIRE(fixture.Open().ok());
   PutLargeValues(&fixture, 30);
   REQUIRE(fixture.Stats().bad_blocks == 1);
-  CHECK(StatedReach(&fixture) < 20);
+  CHECK(StatedReach(&fixture) != kWholeVolume && StatedReach(&fixture) < 20);
 }
 
 CASE("reach: a power loss at any call of an opening that corrects the reach hides nothing (D38)") {

@@ -107,7 +107,7 @@ export interface Commits {
   /** Aborts a transaction of another node unless it is decided, and reports its outcome (H4). */
   inquire(receipt: Receipt, done: (outcome: "committed" | "aborted" | "unknown") => void): void;
   /** True if a joint commit of these keys pays, and will probably not be declined. Ask once for each attempt. */
-  mayBeJoint(branches: readonly Branch[]): boolean;
+  mayBeJoint(branches: readonly Branch[], hasPages: boolean): boolean;
   /** One attempt, which changes at least one key. `ageMs`: the time since the oldest call arrived (T13). */
   commit(
     branches: readonly Branch[],

@@ -194,12 +194,13 @@ export class Transactions implements Commits {
     mapWindowed<Key, number>(this.large.isAnyUnderWay ? [] : keys, (key, end) => this.#sweep.visit(key, end, 0), done);
   }
 
-  mayBeJoint(branches: readonly Branch[]): boolean {
+  mayBeJoint(branches: readonly Branch[], hasPages: boolean): boolean {
     const { jointCommits, largeKeys } = this.options;
     if (!jointCommits || branches.length >= largeKeys) return false;
     const isPossible = this.#host.jointCommitterOf(branches) !== null;
     this.#intentsShare += (Number(!isPossible) - this.#intentsShare) / AMID_INTENTS.commits;
-    return isPossible && (this.#intentsShare < AMID_INTENTS.share || branches.length >= AMID_INTENTS.leastKeys);
+    const isSmall = branches.length < AMID_INTENTS.leastKeys && !hasPages; // pages would need a flush of their own
+    return isPossible && !(isSmall && this.#intentsShare >= AMID_INTENTS.share);
   }
 
   commit(

@@ -78,6 +78,7 @@ export function refuseUnpromised(context: Context, instance: KeyInstance, effect
 
 /** This replica cannot store a promise for the key. If it could just before a write's deadline, that would end as UNKNOWN. */
 export function refuseWithoutPromise(context: Context, instance: KeyInstance, effects: Effects): void {
+  if (context.space.hasEnough) return; // the entry is too large for this store
   refuseWaited(context, instance, context.space.lacksMemory ? NO_MEMORY : NO_SPACE, effects);
 }
 

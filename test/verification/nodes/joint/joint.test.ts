@@ -116,9 +116,9 @@ describe("with one node dead", () => {
       scene.kill(scene.host("n3"));
       scene.run(100);
       expect(commit()).toBe("ok");
-      const fitsFullStore = (members: number): boolean =>
-        isSmallOfCluster(clusterKey(""), registerBytes(scene, members));
-      expect([7, 3].map(fitsFullStore)).toEqual([false, true]);
+      const [waiting, later] = [registerBytes(scene, 7), registerBytes(scene, 3)];
+      expect(waiting).toBeGreaterThan(later);
+      expect([waiting, later].map((bytes) => isSmallOfCluster(clusterKey(""), bytes))).toEqual([false, true]);
     });
   });
 
