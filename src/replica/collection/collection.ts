@@ -3,7 +3,7 @@
  * replica takes part in all attempts (participant.ts), and runs the attempts for its share of the hash ranges
  * (collector.ts).
  */
-import { clusterMapKey } from "../../base/key.js";
+import { clusterMapKey, type Key } from "../../base/key.js";
 import { COLLECTION_LEVEL } from "../../base/levels.js";
 import type { CollectionMessage } from "../../codec/collection.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
@@ -15,6 +15,7 @@ import { Collector, type AttemptResult } from "./collector.js";
 import type { CollectionHost } from "./host.js";
 import { Participant } from "./participant.js";
 import { describeFailure, describeObstacle } from "./problems.js";
+import { verdictRegisters } from "../joint/verdicts.js";
 import { HeldRegisters, Registers } from "./registers.js";
 import { HorizonRestore } from "./restore.js";
 import { countDead, type Garbage, garbageOf, Schedule } from "./schedule.js";
@@ -45,6 +46,7 @@ export class Collection {
   readonly #schedule: Schedule;
   readonly #restore: HorizonRestore;
   readonly #heldRegisters: HeldRegisters;
+  readonly #heldVerdicts: HeldRegisters;
   #countTick = 0;
   #judgeTick = 0;
   /** The expired values at the last beat. */
@@ -71,6 +73,8 @@ export class Collection {
     });
     this.#restore = new HorizonRestore(host, ranges, this.#participant);
     this.#heldRegisters = new HeldRegisters(host.store);
+    const verdicts = verdictRegisters(host.context.replicas);
+    this.#heldVerdicts = new HeldRegisters(host.store, verdicts.length, (at) => verdicts[at] as Key);
     this.#schedule = new Schedule(options, host.account, host.context.self, host.context.replicas, host.context.tick);
   }
 
@@ -110,8 +114,9 @@ export class Collection {
 
   /** Dead keys that are still held. */
   #countWaiting(): number {
-    const dead = countDead(this.#host.store.stats(), this.#heldRegisters.count);
-    return Math.max(0, dead - (this.#holdsMap ? 1 : 0));
+    const { store, turns } = this.#host;
+    const dead = countDead(store.stats(), this.#heldRegisters.count, turns.joint.ledger.records);
+    return Math.max(0, dead - this.#heldVerdicts.count - (this.#holdsMap ? 1 : 0));
   }
 
   #onEnd(range: number, result: AttemptResult, replica: ReplicaId | -1): void {
@@ -196,6 +201,7 @@ export class Collection {
     if (this.#countWaiting() === 0) return;
     this.#holdsMap ||= store.newest(clusterMapKey(slots.group)) !== null;
     this.#heldRegisters.look();
+    this.#heldVerdicts.look();
   }
 
   #startDue(): void {

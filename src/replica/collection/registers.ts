@@ -62,26 +62,31 @@ const LOOKED_AT = 256;
 /** Counts the registers that this replica holds. A register is never deleted. */
 export class HeldRegisters {
   readonly #store: Store;
-  /** By hash range: 1 = held. */
-  readonly #held = new Uint8Array(HASH_RANGES);
+  readonly #keyOf: (number: number) => Key;
+  /** By number: 1 = held. */
+  readonly #held: Uint8Array;
   #looks = 0;
   count = 0;
 
-  constructor(store: Store) {
+  /** By default, those of the hash ranges. */
+  constructor(store: Store, total = HASH_RANGES, keyOf: (number: number) => Key = registerKey) {
     this.#store = store;
+    this.#keyOf = keyOf;
+    this.#held = new Uint8Array(total);
   }
 
   /**
    * Updates the count. The first call examines all registers, and each later call up to LOOKED_AT of the missing ones.
    */
   look(): void {
-    const end = this.#looks + HASH_RANGES;
-    for (let left = this.#looks === 0 ? HASH_RANGES : LOOKED_AT; left > 0 && this.#looks < end; this.#looks++) {
-      const range = this.#looks % HASH_RANGES;
-      if (this.#held[range] === 1) continue;
+    const total = this.#held.length;
+    const end = this.#looks + total;
+    for (let left = this.#looks === 0 ? total : LOOKED_AT; left > 0 && this.#looks < end; this.#looks++) {
+      const number = this.#looks % total;
+      if (this.#held[number] === 1) continue;
       left--;
-      if (this.#store.newest(registerKey(range)) === null) continue;
-      this.#held[range] = 1;
+      if (this.#store.newest(this.#keyOf(number)) === null) continue;
+      this.#held[number] = 1;
       this.count++;
     }
   }

@@ -59,11 +59,12 @@ const OTHER_OWN = 3;
 /**
  * Approximate number of deleted keys in the store. The engine counts registers as deleted keys too, so they are
  * subtracted. A hash range with a register usually has a record as well, so the number of these records serves as an
- * estimate. `registers`: the number of registers that are known to be held, which is used if it is higher.
+ * estimate. `registers`: the number of registers that are known to be held, which is used if it is higher. `ofLedger`:
+ * the node's own records about joint commits.
  */
-export function countDead({ keysByClass }: StoreStats, registers = 0): number {
+export function countDead({ keysByClass }: StoreStats, registers = 0, ofLedger = 0): number {
   const [own = 0, deleted = 0, nothing = 0] = [CLASS_OWN, CLASS_DELETED, CLASS_NOTHING].map((of) => keysByClass[of]);
-  return Math.max(0, deleted + nothing - Math.max(0, own - OTHER_OWN, registers));
+  return Math.max(0, deleted + nothing - Math.max(0, own - OTHER_OWN - ofLedger, registers));
 }
 
 /** What the store holds for collections. */

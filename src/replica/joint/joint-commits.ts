@@ -64,8 +64,8 @@ export class JointCommits {
   readonly #recovery: Recovery;
   readonly #expected: ExpectedCommits;
   readonly #lone: LoneCommits;
-  /** By the names of their registers. */
-  readonly #verdicts = new Map<string, Verdicts>();
+  /** By the keys of their registers. */
+  readonly #verdicts = new Map<Key, Verdicts>();
   #inbox: { readonly from: ReplicaId; readonly message: JointMessage }[] = [];
   #queue: Queued[] = [];
   readonly #pending = new TransientMap<Remembered, Pending>();
@@ -206,9 +206,9 @@ export class JointCommits {
   }
 
   #verdictsOf(commit: Commit): Verdicts {
-    const name = registerOf(commit);
-    let verdicts = this.#verdicts.get(name);
-    if (verdicts === undefined) this.#verdicts.set(name, (verdicts = new Verdicts(this.#host, this.ledger, commit)));
+    const key = registerOf(commit);
+    let verdicts = this.#verdicts.get(key);
+    if (verdicts === undefined) this.#verdicts.set(key, (verdicts = new Verdicts(this.#host, this.ledger, commit)));
     return verdicts;
   }
 

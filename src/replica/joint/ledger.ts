@@ -185,6 +185,12 @@ export class Ledger {
     return this.#commits.size;
   }
 
+  /** The number of its records in the store, with those that are not durable yet. */
+  get records(): number {
+    const marks = this.#markKeys.filter((key) => this.#markRecords.positionOf(key) > 0);
+    return this.#commits.size + this.#outdated.length + marks.length;
+  }
+
   all(): Iterable<Remembered> {
     return this.#commits.values();
   }

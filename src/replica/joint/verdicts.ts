@@ -5,6 +5,7 @@
 import { clusterKey, type Key } from "../../base/key.js";
 import { type Commit, type CommitId, decodeVerdicts, encodeVerdicts, type VerdictRun } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
+import { countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import { IGNORE_REPLIES } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
 import type { JointHost } from "./host.js";
@@ -23,8 +24,22 @@ interface State {
 }
 
 /** The verdicts that wait for a dead member stay in a register of their own, so later writes do not carry them (J6). */
-export function registerOf({ id, members }: Commit): string {
-  return `verdicts-${id.coordinator}-${members}`;
+export function registerOf({ id, members }: Commit): Key {
+  return registerKey(id.coordinator, members);
+}
+
+function registerKey(coordinator: ReplicaId, members: number): Key {
+  return clusterKey(`verdicts-${coordinator}-${members}`);
+}
+
+/** All that a group can have. The members of a commit are a majority, with its coordinator. */
+export function verdictRegisters(replicas: number): Key[] {
+  const sets = Array.from({ length: 2 ** replicas }, (_, members) => members);
+  return sets
+    .filter((members) => countVotes(members) >= majorityOf(replicas))
+    .flatMap((members) =>
+      Array.from({ length: replicas }, (_, one) => (hasVote(members, one) ? registerKey(one, members) : [])).flat(),
+    );
 }
 
 export class Verdicts {
@@ -44,7 +59,7 @@ export class Verdicts {
     this.#ledger = ledger;
     this.#coordinator = commit.id.coordinator;
     this.#members = commit.members;
-    this.#key = clusterKey(registerOf(commit));
+    this.#key = registerOf(commit);
   }
 
   /** The verdict, which can be the other one, comes as a message of this replica to itself. */

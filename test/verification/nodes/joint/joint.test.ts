@@ -122,6 +122,22 @@ describe("with one node dead", () => {
     });
   });
 
+  it("counts neither registers nor its own records among dead keys", () => {
+    withServers((scene) => {
+      const deadAfter = (...words: Words): number => {
+        scene.answerOf(scene.command("n1", ...words));
+        scene.run(3000);
+        return scene.node("n1").stats().deadKeys;
+      };
+      expect(deadAfter("MSET", "a", "1", "b", "1")).toBe(0);
+      const estimate = deadAfter("DEL", "a", "b");
+      expect(estimate).toBeGreaterThan(0);
+      scene.kill(scene.host("n3"));
+      scene.run(100);
+      expect(deadAfter("MSET", "c", "1", "d", "1")).toBe(estimate);
+    });
+  });
+
   it.each(["closed", "silent"] as const)("still commits jointly, after a %s death (J3)", (mode) => {
     withServers((scene) => {
       const stream = new Stream(scene, "n1", msetOf("a", "b", "c"), 2);
