@@ -261,6 +261,7 @@ export class Node implements KeyService {
       options: { ...DEFAULT_COMMITS, ...this.#parts.commits },
       hasGrowthLevel: () => this.#level.growth.isReached,
       hasStagingLevel: () => this.#level.staging.isReached,
+      hasSeveralGroups: () => layout.groups.length > 1,
       announce: (ids) => {
         for (const id of layout.nodeIds)
           if (id !== nodeId) this.#calls.send(id, { type: "large", ids }, () => undefined);

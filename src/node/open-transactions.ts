@@ -23,6 +23,7 @@ export interface TransactionParts
     | "requestTicks"
     | "hasGrowthLevel"
     | "hasStagingLevel"
+    | "hasSeveralGroups"
     | "readMany"
     | "announce"
     | "options"
@@ -62,6 +63,7 @@ export function openTransactions(parts: TransactionParts): Transactions {
   const ignore = (): void => undefined;
   const host: TransactionHost = {
     ...{ clock, requestTicks, isClosing, hasGrowthLevel, hasStagingLevel, readMany, announce, options },
+    hasSeveralGroups: parts.hasSeveralGroups,
     jointCommitterOf: (branches) => (refusalNow() === null ? parts.jointCommitterOf(branches) : null),
     isDistant: () => set.all.some(([, replica]) => replica.leastRoundTripUs > DISTANT_US),
     hasSlowDisk: () => set.all.some(([, replica]) => replica.flushUs > SLOW_FLUSH_US),

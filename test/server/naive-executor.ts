@@ -37,6 +37,7 @@ export function naiveExecutor(
   const alone = {
     hasGrowthLevel: () => true,
     hasStagingLevel: () => true,
+    hasSeveralGroups: () => false,
     isOfLateNode: () => false,
     hasSlowDisk: () => false,
     readMany: ((all, how, done) =>

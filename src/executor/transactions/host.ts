@@ -22,6 +22,7 @@ export interface TransactionHost {
   hasGrowthLevel(): boolean;
   /** True once all nodes follow T23 to T25. */
   hasStagingLevel(): boolean;
+  hasSeveralGroups(): boolean;
   /** A flush takes as long as on a mechanical disk. */
   hasSlowDisk(): boolean;
   /** A round trip between replicas takes milliseconds. */

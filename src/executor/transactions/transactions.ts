@@ -198,6 +198,7 @@ export class Transactions implements Commits {
     const { jointCommits, largeKeys } = this.options;
     if (!jointCommits || branches.length >= largeKeys) return false;
     const isPossible = this.#host.jointCommitterOf(branches) !== null;
+    if (!this.#host.hasSeveralGroups()) return isPossible;
     this.#intentsShare += (Number(!isPossible) - this.#intentsShare) / AMID_INTENTS.commits;
     const isSmall = branches.length < AMID_INTENTS.leastKeys && !hasPages; // pages would need a flush of their own
     return isPossible && !(isSmall && this.#intentsShare >= AMID_INTENTS.share);
