@@ -24,12 +24,13 @@ interface State {
 }
 
 /** The verdicts that wait for a dead member stay in a register of their own, so later writes do not carry them (J6). */
-export function registerOf({ id, members }: Commit): Key {
-  return registerKey(id.coordinator, members);
+export function registerOf({ id, members, losses }: Commit): Key {
+  return registerKey(id.coordinator, members, losses.length);
 }
 
-function registerKey(coordinator: ReplicaId, members: number): Key {
-  return clusterKey(`verdicts-${coordinator}-${members}`);
+function registerKey(coordinator: ReplicaId, members: number, replicas: number): Key {
+  const name = `verdicts-${coordinator}`;
+  return clusterKey(countVotes(members) === replicas ? name : `${name}-${members}`);
 }
 
 /** All that a group can have. The members of a commit are a majority, with its coordinator. */
@@ -38,7 +39,9 @@ export function verdictRegisters(replicas: number): Key[] {
   return sets
     .filter((members) => countVotes(members) >= majorityOf(replicas))
     .flatMap((members) =>
-      Array.from({ length: replicas }, (_, one) => (hasVote(members, one) ? registerKey(one, members) : [])).flat(),
+      Array.from({ length: replicas }, (_, one) =>
+        hasVote(members, one) ? registerKey(one, members, replicas) : [],
+      ).flat(),
     );
 }
 

@@ -65,7 +65,9 @@ describe("with one node dead", () => {
     const sizes: number[] = [];
     const onRead: typeof IGNORE_REPLIES.onRead = (_tag, outcome) =>
       sizes.push(outcome.status === "ok" && outcome.found ? outcome.value.length : Number.NaN);
-    scene.node("n1").read(clusterKey(`verdicts-0-${members}`), { ...IGNORE_REPLIES, onRead }, 0);
+    scene
+      .node("n1")
+      .read(clusterKey(members === 7 ? "verdicts-0" : `verdicts-0-${members}`), { ...IGNORE_REPLIES, onRead }, 0);
     scene.until("the register is read", () => sizes.length > 0);
     return sizes[0] ?? Number.NaN;
   }

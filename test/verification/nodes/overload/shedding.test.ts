@@ -107,6 +107,5 @@ it.each([
   const servedIn = (second: number): Reply[] =>
     replies.filter(({ atMs, isRefused }) => !isRefused && Math.floor((atMs - startMs) / 1000) === second);
   const inTime = servedIn(3).filter(({ sentMs, atMs }) => atMs - sentMs < 1000);
-  // Without shedding, no reply would be in time by then. Over seeds, the share is 0.57 to 0.73 of the first second's.
-  expect(inTime.length).toBeGreaterThan(0.5 * servedIn(0).length);
+  expect(inTime.length).toBeGreaterThan(0.7 * servedIn(0).length);
 });
