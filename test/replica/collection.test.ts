@@ -207,9 +207,8 @@ describe("an urgent pass", () => {
     ["waits if clients wait for space, but no key is dead", 100_000, 0, "full", 0, 0, false],
   ] as const)("%s", (_, live, dead, level, freeBytes, expired, isUrgent) => {
     const space = { ...stats.space, level, usableBytes: stats.space.liveBytes + freeBytes };
-    expect(garbageOf({ ...stats, keys: live + dead, keysByClass: [0, live, dead, 0], space }, expired).isUrgent).toBe(
-      isUrgent,
-    );
+    const held = { ...stats, keys: live + dead, keysByClass: [0, live, dead, 0], space };
+    expect(garbageOf(held, dead, expired).isUrgent).toBe(isUrgent);
   });
 });
 

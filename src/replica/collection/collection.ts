@@ -133,7 +133,7 @@ export class Collection {
 
   #garbage(): Garbage {
     const { store } = this.#host;
-    return garbageOf(store.stats(), this.#host.expiredValues(), store.memory);
+    return garbageOf(store.stats(), this.#countWaiting(), this.#host.expiredValues(), store.memory);
   }
 
   /** Why this replica cannot begin collections now, or "". */

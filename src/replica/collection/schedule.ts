@@ -62,7 +62,7 @@ const OTHER_OWN = 3;
  * estimate. `registers`: the number of registers that are known to be held, which is used if it is higher. `ofLedger`:
  * the node's own records about joint commits.
  */
-export function countDead({ keysByClass }: StoreStats, registers = 0, ofLedger = 0): number {
+export function countDead({ keysByClass }: StoreStats, registers: number, ofLedger: number): number {
   const [own = 0, deleted = 0, nothing = 0] = [CLASS_OWN, CLASS_DELETED, CLASS_NOTHING].map((of) => keysByClass[of]);
   return Math.max(0, deleted + nothing - Math.max(0, own - OTHER_OWN - ofLedger, registers));
 }
@@ -78,11 +78,11 @@ export interface Garbage {
   readonly lacksSpace: boolean;
 }
 
-/** `expired`: approximate number of expired values that the store still counts as live. */
-export function garbageOf(stats: StoreStats, expired: number, memory = UNLIMITED_MEMORY): Garbage {
+/** Approximate numbers of the `deleted` keys, and of the `expired` values that the store still counts as live. */
+export function garbageOf(stats: StoreStats, deleted: number, expired: number, memory = UNLIMITED_MEMORY): Garbage {
   const { keys, keysByClass, space } = stats;
   const live = Math.max(0, (keysByClass[CLASS_LIVE] ?? 0) - expired) + (keysByClass[CLASS_PAGE] ?? 0);
-  const dead = countDead(stats) + expired;
+  const dead = deleted + expired;
   const lacksSpace = space.level === "hard" || space.level === "full" || isShortOfMemory(memory);
   const freeBytes = space.usableBytes - space.liveBytes;
   const many = Math.min(MANY_DEAD.most, Math.max(MANY_DEAD.least, freeBytes / DISK_BYTES_PER_DEAD));

@@ -129,7 +129,9 @@ describe("with one node dead", () => {
       const deadAfter = (...words: Words): number => {
         scene.answerOf(scene.command("n1", ...words));
         scene.run(3000);
-        return scene.node("n1").stats().deadKeys;
+        const { deadKeys } = scene.node("n1").stats();
+        expect(scene.node("n1").budget.account("collection").debt.waiting).toBe(deadKeys);
+        return deadKeys;
       };
       expect(deadAfter("MSET", "a", "1", "b", "1")).toBe(0);
       const estimate = deadAfter("DEL", "a", "b");
