@@ -1,13 +1,13 @@
 // Goal: a cluster is upgraded node by node under load, and each node can go back until the last one runs the new release.
 // First attempts fail only at the node that restarts, no acknowledged write is lost, and the history of all clients is
 // linearizable. What the older release lacks begins when the last node was replaced, and not before: transactions,
-// structures, and forgetting deleted keys (F18, P35). Method: real processes of the released program (released/, written by
-// write-volumes.mjs) and of this one. The short form has three nodes of the first and of the last release. PLOGDB_LONG=1 runs
-// each release in both sizes, and takes every node forwards and back.
+// structures, joint commits, and forgetting deleted keys (F18, P35). Method: real processes of the released program
+// (released/, written by write-volumes.mjs) and of this one. The short form has three nodes of the first and of the last
+// release. PLOGDB_LONG=1 runs each release in both sizes, and takes every node forwards and back.
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
 import { slotOfKey } from "../../src/base/hash-slot.js";
-import { GROWTH_LEVEL, NEWEST_LEVEL, RELEASES, TRANSACTIONS_LEVEL } from "../../src/base/levels.js";
+import { GROWTH_LEVEL, JOINT_LEVEL, NEWEST_LEVEL, RELEASES, TRANSACTIONS_LEVEL } from "../../src/base/levels.js";
 import { Bank } from "../cluster/loads/bank.js";
 import { order } from "../cluster/loads/orders.js";
 import { listed, lost, SlotLoad } from "../cluster/loads/slot-load.js";
@@ -84,6 +84,10 @@ async function deleteKeys(cluster: Cluster): Promise<void> {
 /** What the upgraded nodes report. */
 async function infos(cluster: Cluster): Promise<ReadonlyMap<string, string>[]> {
   return Promise.all(cluster.nodes.filter(({ command }) => command === COMMAND).map((node) => node.info()));
+}
+
+async function countJointCommits(cluster: Cluster): Promise<number> {
+  return (await infos(cluster)).reduce((sum, info) => sum + Number(info.get("joint_commits")), 0);
 }
 
 /** An older node is in the cluster: the others hold all dead keys, and say why. */
@@ -214,6 +218,7 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
       await expectKeysListed(newer);
       if (bank === null) await expectOneKeyOnly(newer);
       else await bank.works(WRITES);
+      if (isOneGroup && !supports(name, JOINT_LEVEL)) expect(await countJointCommits(cluster)).toBe(0);
       await expectVersionsShown(cluster, name);
       if (supports(name, GROWTH_LEVEL)) await expectSharedBothWays(cluster, cluster.node(index), newer);
       if (name === FIRST_RELEASE && isOneGroup) {
@@ -237,6 +242,7 @@ async function upgrade(cluster: Cluster, name: string, written: Map<string, stri
   await bank.stop();
   await bank.expectBooks(cluster.node(2));
   if (isOneGroup) {
+    expect(await countJointCommits(cluster)).toBeGreaterThan(0);
     if (name !== FIRST_RELEASE) await deleteKeys(cluster); // earlier processes have forgotten the first ones
     await expectDeadKeysForgotten(cluster);
   }
