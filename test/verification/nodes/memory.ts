@@ -5,9 +5,9 @@
  * Other seeds run backlog.ts.
  */
 import { type Key, userKey } from "../../../src/base/key.js";
+import { Space } from "../../../src/paxos/space/space.js";
 import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
 import { usualKeyLimitBytes } from "../../../src/storage/memory-limit.js";
-import { NativeStore } from "../../../src/storage/native/native-store.js";
 import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
 import { oneOf } from "../draw.js";
 import { around } from "../swarm/mutants/replaced.js";
@@ -153,10 +153,7 @@ export const MEMORY: Profile = {
       name: "full-node-takes-all-keys",
       rule: "D37",
       plan: { nodes: 3, firstMemories: [LIMIT_BYTES], faults: [], hasBacklog: false, faultyMs: 4000 },
-      apply: around(NativeStore, "limitMemory", (original, all, store) => {
-        original(...all);
-        store.memory = { ...store.memory, openShare: 1 };
-      }),
+      apply: around(Space, "takeKeyMemory", () => true),
     },
   ],
 };
