@@ -302,7 +302,11 @@ export class Node implements KeyService {
 
   get hasAwaitedSpace(): boolean {
     const { clock, requestTicks } = this.#parts;
-    return this.#holding().some(([, replica]) => clock.tick() - replica.awaitedSpaceTick < requestTicks);
+    const isRecent = (tick: number): boolean => clock.tick() - tick < requestTicks;
+    return (
+      isRecent(this.commits.lackedSpaceTick) ||
+      this.#holding().some(([, replica]) => isRecent(replica.awaitedSpaceTick))
+    );
   }
 
   refusalOfInput(): Refusal | null {

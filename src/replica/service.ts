@@ -94,7 +94,7 @@ export interface KeyService extends ReplicaService, NodeAdmin {
   readonly leastWriteUs: number;
   /** True while any keys, or all that this node holds, lie in one of its groups, and can be committed in one round (J1). */
   commitsJointly?(keys: "any" | "own"): boolean;
-  /** True if writes have waited for merge at this node, within the time of a request (D12). */
+  /** True if writes have waited for merge at this node, or its calls got no claim for lack of space, within the time of a request (D12). */
   readonly hasAwaitedSpace: boolean;
   /**
    * Why a request that is read from a socket now must not write: it may have lain there for longer than its time limit (P12).

@@ -1,8 +1,9 @@
 /** Goal: a call that runs out of time for lack of space gets a certain outcome, which names that cause (D12). Method: simulated nodes. */
 import { expect, it, onTestFinished, vi } from "vitest";
 import { userKey } from "../../src/base/key.js";
-import { type CallHandle, type CallOutcome, GIVEN_UP } from "../../src/executor/call.js";
+import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.js";
 import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
+import { NO_MEMORY } from "../../src/paxos/space/waits.js";
 import { Replica } from "../../src/replica/replica.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { Scene, text } from "./transactions/scene.js";
@@ -34,6 +35,19 @@ it.each([
   });
   expect(ended).toMatchObject([{ status: "not-applied", code: "BUSY" }, "old"]);
   expect(JSON.stringify(ended)).toContain(cause);
+});
+
+it("a call that loses because the full store of another node takes no claim names the lack of space (T16)", () => {
+  const ended = append(false, (scene) => {
+    const node = scene.node(1);
+    const write = node.write.bind(node);
+    node.write = (key, operation, sink, tag) =>
+      operation.kind === "claim" ? sink.onWrite(tag, NO_MEMORY) : write(key, operation, sink, tag);
+    vi.spyOn(node.commits, "commit").mockImplementation((_branches, _sinceMs, _deadlineTick, done) => {
+      scene.cluster.time.after(200_000, () => done({ status: "lost", keys: KEYS }));
+    });
+  });
+  expect(ended).toEqual([LATE_FOR_SPACE, "old"]);
 });
 
 it.each([TOO_LATE, { status: "not-applied", code: "DISKFULL", message: "full" } as const])(

@@ -1,10 +1,6 @@
 // Goal: a replica without free space refuses values, and still deletes. Method: scripted scenarios on the model network.
 import { describe, expect, it } from "vitest";
 import { RETRY_TIMEOUT, RECOVER_TICKS, set, Scenario, WALL_MS } from "../verification/model/scenario.js";
-import { Effects } from "../../src/paxos/effects.js";
-import { newKeyInstance } from "../../src/paxos/key-instance.js";
-import { emptyPLog } from "../../src/paxos/plog.js";
-import { step } from "../../src/paxos/step.js";
 import { PURPOSE } from "../../src/values/purpose.js";
 import type { Context } from "../../src/paxos/context.js";
 import type { SpaceLevel } from "../../src/paxos/space/state.js";
@@ -44,19 +40,6 @@ describe("a replica", () => {
     scenario.run();
     scenario.advance(RETRY_TIMEOUT * 3);
     expect(scenario.answers.get(deleted)).toBe("OK at 2 (1)");
-  });
-
-  it("notes a claim that it refuses, so that a late call can name the lack of space as its cause (D12)", () => {
-    const scenario = new Scenario();
-    const replica = scenario.replica(0);
-    setSpace(replica.context, FULL);
-    const operation = { kind: "claim", writer: { name: "call", sinceMs: 1 }, durationMs: 1000 } as const;
-    const effects = new Effects();
-    const instance = newKeyInstance(scenario.key, emptyPLog());
-    const request = { replica: 0, incarnation: 1, counter: 1 };
-    step(replica.context, instance, { type: "write", client: 1, request, operation, deadlineTick: 1000 }, effects);
-    expect(effects.writeReplies).toMatchObject([{ outcome: { code: "DISKFULL" } }]);
-    expect(replica.context.space.awaitedTick).toBe(replica.context.tick);
   });
 
   it("does not begin a deletion that its only peer cannot store, and refuses it early (D12)", () => {

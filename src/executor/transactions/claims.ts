@@ -19,6 +19,8 @@ const LOOK_TICKS = 2;
 const MAX_LOOKS = 32;
 
 export class Claims {
+  /** When a full store, of any node, last refused a claim. Its call may then lose to others until its time is up (T16). */
+  lackedSpaceTick = -Infinity;
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
   readonly #figures: TransactionFigures;
@@ -80,8 +82,11 @@ export class Claims {
     const durationMs = Math.ceil(wantedMs + extraMs);
     host.write(key, { kind: "claim", writer, durationMs }, (outcome) => {
       if (outcome.status === "ok") this.#figures.claims++;
-      if (outcome.status === "not-applied" && !isOutOfSpace(outcome.code)) done({ ...outcome, status: "refused" });
-      else done(outcome.status === "ok" || outcome.status === "not-applied" ? null : "taken");
+      if (outcome.status !== "not-applied") done(outcome.status === "ok" ? null : "taken");
+      else if (isOutOfSpace(outcome.code)) {
+        this.lackedSpaceTick = host.clock.tick();
+        done(null);
+      } else done({ ...outcome, status: "refused" });
     });
   }
 

@@ -173,6 +173,11 @@ export class Transactions implements Commits {
   }
 
   /** See Claims. */
+  get lackedSpaceTick(): number {
+    return this.#claims.lackedSpaceTick;
+  }
+
+  /** See Claims. */
   unblock(key: Key): void {
     this.#claims.unblock(key);
   }

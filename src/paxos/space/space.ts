@@ -168,7 +168,7 @@ export class Space {
 
   // What a lack of space has caused.
 
-  /** When a write last waited for free space, or a call got no claim for lack of it. */
+  /** When a write last waited for free space. */
   get awaitedTick(): number {
     return this.#awaitedTick;
   }

@@ -58,8 +58,6 @@ export function refuseIfFull(context: Context, instance: KeyInstance, effects: E
   for (const pending of instance.operations.filter(isProducer)) {
     const { operation } = pending;
     if (!isOfDisk(shortage) && !mayEnlarge(operation, heldBytes(instance.plog.chosen))) continue;
-    // Its call continues without a turn of its own, and may lose to others until its time is up (T8).
-    if (operation.kind === "claim") context.space.onAwaited(context.tick);
     finish(context, instance, pending, REFUSALS[shortage], effects);
   }
   instance.operations = instance.operations.filter(({ done }) => !done);
