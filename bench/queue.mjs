@@ -100,15 +100,15 @@ class Clients {
     }
   }
 
-  /** Waits until no job is left, and returns the number of completed ones. */
+  /** Waits until no job is left, and returns the number of completed ones. A connection that is not back yet cannot be closed. */
   async drain() {
-    const [queue] = this.#queues;
+    const isEmpty = async (queue) => (await queue.getJobCountByTypes("waiting", "active").catch(() => 1)) === 0;
     await until(
-      "the queue is empty",
-      async () => (await queue.getJobCountByTypes("waiting", "active").catch(() => 1)) === 0,
+      "each connection finds the queue empty",
+      async () => (await Promise.all(this.#queues.map(isEmpty))).every(Boolean),
       PATIENCE_MS,
     );
-    return queue.getCompletedCount();
+    return this.#queues[0].getCompletedCount();
   }
 
   close() {
