@@ -3,7 +3,7 @@
  * (P12).
  */
 import { type Ballot, compareBallots, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type Context, isSuspected } from "./context.js";
+import { type Context, isAside, isSuspected } from "./context.js";
 import type { Entry } from "./entry.js";
 import type { KeyInstance, Round } from "./key-instance.js";
 import { leaderOf } from "./plog.js";
@@ -117,14 +117,18 @@ export function canReachMajority(context: Context, refusals: number): boolean {
   return reachable >= majorityOf(context.replicas);
 }
 
-/** Ends the round if a majority is out of reach, or if the leader refused its own fast ballot. */
+/** Ends the round if a majority is out of reach, or if its fast ballot has failed. */
 function giveUpIfHopeless(context: Context, instance: KeyInstance, round: Round): void {
-  const leaderRefused =
-    round.phase !== "prepare" &&
-    round.phase !== "accept" &&
-    hasVote(round.refusals, leaderOf(instance.key, instance.plog.chosen, context.replicas));
-  if (canReachMajority(context, round.refusals) && !leaderRefused) return;
+  if (canReachMajority(context, round.refusals) && !hasFastBallotFailed(context, instance, round)) return;
   abandonRound(context, instance);
+}
+
+/** True if the leader has refused it, or if it now needs the vote of a peer that has stepped aside (S3). */
+function hasFastBallotFailed(context: Context, instance: KeyInstance, { phase, refusals, votes }: Round): boolean {
+  if (phase === "prepare" || phase === "accept") return false;
+  if (hasVote(refusals, leaderOf(instance.key, instance.plog.chosen, context.replicas))) return true;
+  const silent = context.peerOrder.filter((peer) => isAside(context, peer) && !hasVote(votes, peer));
+  return !canReachMajority(context, silent.reduce(addVote, refusals));
 }
 
 /**

@@ -249,6 +249,19 @@ describe("a replica whose peers are slow or silent", () => {
     expect(scenario.count().messages["prepare"]).toBe(3);
   });
 
+  it("does not wait for a peer that is aside when the other one refuses the fast ballot (P12, S3)", () => {
+    const scenario = new Scenario();
+    scenario.replica(1).context.avoided[0] = true;
+    scenario.invoke(1, set("a"));
+    scenario.flush(1);
+    scenario.lose(() => true);
+    scenario.crash(1).runWithout([0, 2]);
+    scenario.replica(0).context.aside[2] = true;
+    const writer = scenario.invoke(0, set("b"));
+    scenario.advance(2 * RETRY_TIMEOUT, [2]);
+    expect(scenario.answers.get(writer)).toMatch(/^OK/);
+  });
+
   it("gives a round up at once when the only other running replica refuses it (P12)", () => {
     const scenario = new Scenario();
     scenario.cluster.setSuspected(scenario.replica(2), 0, true);
