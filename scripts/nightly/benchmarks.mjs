@@ -36,7 +36,7 @@ export const TINY = {
   size: "--keys 5000 --rate 20 --expire-after 30 --most-seconds 120 --real-disk",
   soak: "--seconds 5 --writers 4",
   start: "--seconds 1 --clients 4 --keys 500",
-  "structure-soak": "--seconds 60",
+  "structure-soak": "--seconds 60 --kib 1024",
   structures: `${COMPARISON} --members 1000`,
   summary: "", // its sizes are those of README
   topology: "--nodes 12",
