@@ -11,6 +11,7 @@ import { proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
 import {
   forward,
+  forwardAllOwn,
   forwardToVoter,
   hasWaitedLong,
   nextTakeBackTick,
@@ -234,7 +235,10 @@ function forwardDeletions(context: Context, instance: KeyInstance, effects: Effe
   if ((context.doubtsMajority && !context.space.needsLackingPeer) || needsSpace) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
   const to = [leader, ...context.peerOrder].find((one) => one !== context.self && !isSuspected(context, one));
-  if (to !== undefined) forward(context, instance, to, effects);
+  if (to === undefined) return;
+  // If its vote is needed, no peer can decide the tombstone of an expired value, which then outlives its time (P25).
+  if (context.space.isNeeded) forward(context, instance, to, effects);
+  else forwardAllOwn(context, instance, to, effects);
 }
 
 type Start = (

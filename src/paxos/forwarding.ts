@@ -105,6 +105,11 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
   forwardThose(context, instance, (pending) => isForwardable(context, instance, pending), to, effects);
 }
 
+/** For a replica that has no space to propose anything, not even the tombstone of an expired value (D12). */
+export function forwardAllOwn(context: Context, instance: KeyInstance, to: ReplicaId, effects: Effects): void {
+  forwardThose(context, instance, ({ origin }) => origin === context.self, to, effects);
+}
+
 type Filter = (pending: PendingOperation) => boolean;
 
 function forwardThose(context: Context, instance: KeyInstance, isOwn: Filter, to: ReplicaId, effects: Effects): void {
