@@ -15,7 +15,7 @@ export const TINY = {
   distance: "--round-trips 20 --requests 3",
   drain: "--systems plogdb --jobs 100 --size 64MiB --dir $TMPDIR",
   endurance: "--seconds 90 --rate 0.2",
-  engine: "--systems plogdb --seconds 0.2 --runs 1 --keys 5000 --size-mib 256 --steady-mib 64",
+  engine: "--systems plogdb --seconds 0.2 --runs 1 --keys 5000 --size-mib 2048 --steady-mib 64",
   fio: "--seconds 1 --runs 1 --dir $TMPDIR",
   forgetting: "--live 500 --expirations 1000 --seconds 2 --pass 2 --runs 1 --size 64MiB",
   hdd: "--parts three --keys 1000 --callers 4 --phase-seconds 1 --share 0.01",
