@@ -1,14 +1,15 @@
 /**
- * The faults of writers beside Paxos. Random seeds hunt them. A plan only fixes some of the profile's draws, which few seeds
- * have together. The operations, the sizes and the moments of all faults are still drawn.
+ * The faults of writers beside Paxos. Random seeds hunt those without a scenario. A plan only fixes some of the profile's
+ * draws, which few seeds have together. The operations, the sizes and the moments of all faults are still drawn.
  */
 import { OldRecords } from "../../../../src/replica/flush/old-records.js";
+import { RecordWriter } from "../../../../src/replica/loop/record-writer.js";
 import { TurnLoop } from "../../../../src/replica/loop/turn.js";
 import { Dropper } from "../../../../src/replica/moves/dropper.js";
 import { SlotIndex } from "../../../../src/replica/moves/slot-index.js";
-import { NativeStore } from "../../../../src/storage/native/native-store.js";
 import { all, around } from "../../swarm/mutants/replaced.js";
 import type { NodesMutant } from "../profile.js";
+import { importBesideFlush } from "./interrupted-copy.js";
 
 type Patch = NodesMutant["apply"];
 
@@ -21,7 +22,7 @@ function during<T>(patch: Patch, run: () => T): T {
   }
 }
 
-const deletesAnyPosition = around(NativeStore, "drop", (drop, [key]) => drop(key));
+const deletesAnyPosition = around(RecordWriter, "dropThrough", (_dropThrough, [key], writer) => writer.erase(key));
 const noBatchEnds = around(TurnLoop, "hasEnded", () => false);
 
 function dropsUnnoticed(): () => void {
@@ -58,10 +59,7 @@ export const EVERYTHING_MUTANTS: readonly NodesMutant[] = [
   {
     name: "flush-deletes-imported-key",
     rule: "D41",
-    plan: {
-      ...{ nodes: 1, changes: ["grow"], pausesMoves: false, starved: "flush" },
-      ...{ faults: ["kill"], faultEveryMs: 3000, hasVictim: true },
-    },
+    scenario: () => importBesideFlush().violations[0] ?? null,
     apply: deletesAnyPosition,
   },
 ];
