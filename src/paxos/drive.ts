@@ -11,7 +11,7 @@ import { proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
 import {
   forward,
-  forwardAllOwn,
+  forwardTombstone,
   forwardToVoter,
   hasWaitedLong,
   nextTakeBackTick,
@@ -234,11 +234,12 @@ function forwardDeletions(context: Context, instance: KeyInstance, effects: Effe
     !context.space.lacksMemory && instance.operations.some(({ operation }) => purposeOf(operation) === PURPOSE.adds);
   if ((context.doubtsMajority && !context.space.needsLackingPeer) || needsSpace) return;
   const leader = leaderOf(instance.key, instance.plog.chosen, context.replicas);
-  const to = [leader, ...context.peerOrder].find((one) => one !== context.self && !isSuspected(context, one));
+  const peers = [leader, ...context.peerOrder].filter((one) => one !== context.self && !isSuspected(context, one));
+  const to = peers.find((one) => !isAside(context, one)) ?? peers[0];
   if (to === undefined) return;
-  // If its vote is needed, no peer can decide the tombstone of an expired value, which then outlives its time (P25).
-  if (context.space.isNeeded) forward(context, instance, to, effects);
-  else forwardAllOwn(context, instance, to, effects);
+  forward(context, instance, to, effects);
+  // If this replica's vote is needed, no peer can decide the tombstone of an expired value, which then outlives its time (P25).
+  if (!context.space.isNeeded) forwardTombstone(context, instance, to, effects);
 }
 
 type Start = (

@@ -9,6 +9,7 @@ import type { ReplicaId } from "./ballot.js";
 import { type Context, isAside, isFirstDelivery, isSuspected, nextHandoff } from "./context.js";
 import type { Effects } from "./effects.js";
 import { hasRoomFor, type KeyInstance, newPending, type PendingOperation } from "./key-instance.js";
+import { fetchFrom } from "./learner.js";
 import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
 import { sameRequest } from "./entry.js";
 import { isTransactional, valueBytes, type WriteOutcome } from "../values/operation.js";
@@ -95,7 +96,7 @@ function returnForeign(context: Context, instance: KeyInstance, effects: Effects
 /**
  * True for the operations of this replica's own clients. The tombstone of an expired value stays here if this replica
  * can propose it. A learner has to forward the tombstone, because the other replicas may never notice the expired
- * value.
+ * value. A voter without space uses `forwardTombstone`.
  */
 function isForwardable(context: Context, instance: KeyInstance, pending: PendingOperation): boolean {
   return pending.origin === context.self && (pending.operation.kind !== "expire-due" || !mayVote(context, instance));
@@ -105,9 +106,10 @@ export function forward(context: Context, instance: KeyInstance, to: ReplicaId, 
   forwardThose(context, instance, (pending) => isForwardable(context, instance, pending), to, effects);
 }
 
-/** For a replica that has no space to propose anything, not even the tombstone of an expired value (D12). */
-export function forwardAllOwn(context: Context, instance: KeyInstance, to: ReplicaId, effects: Effects): void {
-  forwardThose(context, instance, ({ origin }) => origin === context.self, to, effects);
+/** For a voter that has no space to propose the tombstone of an expired value (D12). */
+export function forwardTombstone(context: Context, instance: KeyInstance, to: ReplicaId, effects: Effects): void {
+  const isIt: Filter = ({ origin, operation }) => origin === context.self && operation.kind === "expire-due";
+  forwardThose(context, instance, isIt, to, effects);
 }
 
 type Filter = (pending: PendingOperation) => boolean;
@@ -354,8 +356,12 @@ export function onForwardReply(
     outcome.status === "ok" ||
     outcome.status === "unknown" ||
     (outcome.status === "failed" && pending.lastProposed <= message.position);
-  // The target's clock says that the value has not expired yet. Pause before asking again.
-  if (pending.operation.kind === "expire-due") instance.retryTick = context.tick + context.retryTimeoutTicks;
+  if (pending.operation.kind === "expire-due") {
+    // The target's clock may say that the value has not expired yet. Pause before asking again.
+    instance.retryTick = context.tick + context.retryTimeoutTicks;
+    // Reads wait for the tombstone itself, and its notice may have brought no entry.
+    if (message.position > instance.plog.chosen.position) fetchFrom(context, instance, from, message.position, effects);
+  }
   if (!final && pending.awaitsResult) {
     finish(context, instance, pending, UNKNOWN_TIME, effects);
     instance.forwarded = instance.forwarded.filter((other) => other !== pending);

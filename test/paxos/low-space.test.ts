@@ -82,17 +82,27 @@ describe("a replica", () => {
     expect(scenario.count().messages["prepare"]).toBeUndefined();
   });
 
-  it("lets its peers delete an expired value for which it had no space, if it cannot use the fast ballot (D12, P25)", () => {
-    const scenario = new Scenario();
-    const { context } = scenario.replica(2);
-    setSpace(context, FULL);
-    context.avoided[0] = true;
-    scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
-    scenario.advance(10);
-    const reader = scenario.invoke(2, null);
-    scenario.advance(RETRY_TIMEOUT * 3);
-    expect(scenario.answers.get(reader)).toMatch(/^absent/);
-  });
+  it.each([
+    ["avoided", 3, []],
+    ["aside", 5, [0]],
+  ])(
+    "lets its peers delete an expired value that it cannot store, while the leader is %s (D12, P25)",
+    (_, replicas, aside) => {
+      const scenario = new Scenario(replicas);
+      const { context } = scenario.replica(2);
+      setSpace(context, FULL);
+      context.avoided[0] = true;
+      scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
+      scenario.advance(10);
+      for (let id = 0; id < replicas; id++) {
+        const other = scenario.replica(id).context;
+        for (const sick of aside) other.aside[sick] = other.avoided[sick] = true;
+      }
+      const reader = scenario.invoke(2, null);
+      scenario.advance(RETRY_TIMEOUT * 3, aside);
+      expect(scenario.answers.get(reader)).toMatch(/^absent/);
+    },
+  );
 
   it.each([0, 2])("reads an expired value while no majority can store its tombstone (P25, at replica %i)", (reader) => {
     const scenario = new Scenario();
