@@ -97,10 +97,10 @@ export async function readCounts(node, writer) {
   return (await Promise.all(reads.map((words) => node.insist(words)))).map(Number);
 }
 
-/** Of all workers of a machine. */
-export async function intentsOf(machine) {
+/** The intents and the records of joint commits, at all workers of a machine. One worker has only the latter. */
+export async function unfinishedAt(machine) {
   const infos = await Promise.all((await machine.workers()).map(({ node }) => node.info()));
-  return infos.reduce((sum, info) => sum + Number(info.get("intents")), 0);
+  return infos.reduce((sum, info) => sum + Number(info.get("intents")) + Number(info.get("joint_remembered")), 0);
 }
 
 /** Returns the number of acknowledged transactions of each writer. */
@@ -132,7 +132,10 @@ export async function writeStructures(command, workers, keep) {
     const acknowledged = await killDuringTransactions(cluster);
     keep(cluster.dir);
     cluster.node(0).spawn();
-    await until("the volumes have intents (if not, try again)", async () => (await intentsOf(cluster.node(0))) > 0);
+    await until(
+      "the volumes have unfinished commits (if not, try again)",
+      async () => (await unfinishedAt(cluster.node(0))) > 0,
+    );
     return { workers, replies, acknowledged };
   } finally {
     await cluster.destroy();

@@ -13,7 +13,7 @@ import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
 import { openNode } from "../../src/index.js";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
-import { intentsOf, logNodeOptions, PATIENT, readCounts, readLogs, repliesTo, storageFor } from "./contents.mjs";
+import { logNodeOptions, PATIENT, readCounts, readLogs, repliesTo, storageFor, unfinishedAt } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
@@ -147,9 +147,9 @@ describe.each(releases)("data and programs of %s", (name) => {
       const cluster = await Nodes.plan({ workers, storage: storageFor(workers), extra: PATIENT });
       onTestFinished(() => cluster.destroy());
       for (const { plan } of cluster.nodes) renameSync(join(folder, plan.id), plan.dataDir);
-      // A node without a majority cannot end its intents.
+      // A node without a majority cannot end its commits.
       cluster.node(0).spawn();
-      await until("the node finds its intents", async () => (await intentsOf(cluster.node(0))) > 0);
+      await until("the node finds its unfinished commits", async () => (await unfinishedAt(cluster.node(0))) > 0);
       await cluster.startAll();
       await cluster.allServing();
       for (const node of cluster.nodes) expect(await repliesTo(node, Object.keys(replies))).toEqual(replies);
@@ -157,7 +157,7 @@ describe.each(releases)("data and programs of %s", (name) => {
         const counts = await readCounts(cluster.node(writer % 3), writer);
         expect([least, least + 1].map((count) => [count, count, count])).toContainEqual(counts);
       }
-      for (const node of cluster.nodes) await until("all intents end", async () => (await intentsOf(node)) === 0);
+      for (const node of cluster.nodes) await until("all commits end", async () => (await unfinishedAt(node)) === 0);
 
       expect(await cluster.node(1).ask(["HSET", "hash:large", "new", "field"])).toBe(1);
       expect(await cluster.node(2).ask(["DEL", "list:large", "stream:large"])).toBe(2);
