@@ -2,7 +2,6 @@
  * The hash ranges as this replica sees them: their horizons, which give the entry of an absent key, and their freezes. A
  * frozen replica promises, accepts, proposes, learns and answers nothing in the hash range (F4).
  */
-import { assert } from "../../base/assert.js";
 import { slotOfName } from "../../base/hash-slot.js";
 import { isDataKey, type Key } from "../../base/key.js";
 import { type Entry, GENESIS } from "../../paxos/entry.js";
@@ -32,6 +31,8 @@ export class HashRanges {
   readonly #records: LocalRecords<(typeof RANGE_FIELDS)[number]>;
   readonly databases: Databases;
   readonly saves = new Saves();
+  /** This process has taken over a peer's freeze, which can happen amid work on the keys (F14, E8). */
+  hasAdoptedFreeze = false;
   /** The record with ANY_RANGE_KEY is durable. */
   #isMarked = false;
   /** The last batch that has got it. Thousands of copies in one batch would not fit into a run (D6). */
@@ -153,14 +154,10 @@ export class HashRanges {
     return range.phase === "active" ? "held" : "frozen";
   }
 
-  /**
-   * Called for each record that a key of hash range `number` gets. A replica freezes only while nothing is under way, and
-   * its report relies on that (F4, E3). After a loss of all state it may take over a peer's freeze at any time (F14, E8).
-   */
-  assertNotFrozen(key: Key, number: number, lossAll: number): void {
-    if (!this.isPaused || lossAll > 0) return;
-    assert(this.pauseOf(number, key) !== "frozen", "no key of a frozen hash range gets a record");
-    assert((this.databases.of(key)?.attempt ?? 0) === 0, "no key of a frozen database gets a record");
+  /** True if this replica is frozen for a collection or a flush that concerns the key of hash range `number` (F4, E3). */
+  isFrozenAt(key: Key, number: number): boolean {
+    if (!this.isPaused) return false;
+    return this.pauseOf(number, key) === "frozen" || (this.databases.of(key)?.attempt ?? 0) > 0;
   }
 
   pause(range: HashRange): void {

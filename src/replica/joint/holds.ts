@@ -84,6 +84,11 @@ export class Holds {
     return hold;
   }
 
+  /** Only a hold from before the start can meet a freeze, because a replica does not freeze beside a hold (J2, F19). */
+  waitsForFreeze({ isRestored, views }: Hold): boolean {
+    return isRestored && !views.every(({ key, range }) => this.#host.records.takes(key, range));
+  }
+
   /** Writes the new entries as chosen, and releases the keys. */
   commit(hold: Hold): void {
     const { records } = this.#host;
@@ -94,7 +99,7 @@ export class Holds {
 
   /** Adds the entries to the open batch. Until `release`, nobody sees them. */
   write(hold: Hold, afterEach: () => void): Change[] {
-    const { slots, ranges, records, batches, context } = this.#host;
+    const { slots, records, batches, context } = this.#host;
     const views = hold.isRestored ? this.#views.of(hold.commit.parts, "outlines") : hold.views;
     const changes: Change[] = [];
     for (let at = 0; at < views.length; at++) {
@@ -105,8 +110,7 @@ export class Holds {
       // A repair brings the entry of a key without a vote.
       if (entry === null || plog === null || plog.learner || entry.position <= plog.chosen.position) continue;
       if (slots.stateOf(key) === ELSEWHERE) continue;
-      ranges.databases.onRecord(key);
-      records.writeChosen(key, entry, plog);
+      records.writeChosen(key, view.range, entry, plog);
       this.#lastToken = batches.nextToken;
       if (context.replicas > 1) held.unsaved = { entry, rights: plog };
       changes.push({ key, before: plog.chosen, entry });

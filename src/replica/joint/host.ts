@@ -25,7 +25,8 @@ export interface Batches {
 export interface JointRecords {
   readonly batchBytes: number;
   readonly maxBatchBytes: number;
-  writeChosen(key: Key, entry: Entry, rights: VotingRights): void;
+  takes(key: Key, range: number): boolean;
+  writeChosen(key: Key, range: number, entry: Entry, rights: VotingRights): void;
   /** Counts a record that is put into the store directly. Unless it `isAwaited`, its batch may stay open for a while. */
   onOwnRecord(bytes: number, isAwaited: boolean): void;
   submit(): void;

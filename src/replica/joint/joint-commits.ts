@@ -254,12 +254,17 @@ export class JointCommits {
     }
   }
 
-  /** A batch that the store refuses would end the node. So the entries wait until merge has made room (D12). */
   #apply(pending: Pending): void {
-    const { context, store } = this.#host;
+    const { context } = this.#host;
     const isCommitted = pending.remembered.isCommitted === true;
-    if (!isCommitted || context.space.hasEnough || store.headroomBytes() > 0) this.#end(pending, isCommitted);
+    if (!isCommitted || this.#mayWrite(pending.hold)) this.#end(pending, isCommitted);
     else this.#dueTick = Math.min(this.#dueTick, context.tick + context.retryTimeoutTicks);
+  }
+
+  /** A batch that the store refuses would end the node. So the entries also wait until merge has made room (D12). */
+  #mayWrite(hold: Hold): boolean {
+    const { context, store } = this.#host;
+    return !this.holds.waitsForFreeze(hold) && (context.space.hasEnough || store.headroomBytes() > 0);
   }
 
   #end({ remembered, hold }: Pending, isCommitted: boolean): void {

@@ -93,7 +93,7 @@ export class CopiedKeys {
   }
 
   #put(item: ChosenKey, found: LoadedKey): Verdict {
-    const { slots, ranges, isInUse, context } = this.#parts;
+    const { slots, ranges, isInUse } = this.#parts;
     const { key, entry } = item;
     if (!slots.isOpen(key) || ranges.databases.isFlushed(key, entry.position)) return "skip";
     if (this.has(key) || isInUse(key)) return "instance";
@@ -102,8 +102,7 @@ export class CopiedKeys {
     const verdict = this.judge(item, plog, found.slots === 0 ? 0 : newestRecord(found).position);
     if (verdict !== "store") return verdict;
     if (!this.#isPlain(entry) || hasPin(plog)) return "instance";
-    ranges.assertNotFrozen(key, rangeOfBucket(found.bucket), context.lossAll);
-    this.#write(item, plog);
+    this.#write(item, rangeOfBucket(found.bucket), plog);
     return verdict;
   }
 
@@ -133,7 +132,7 @@ export class CopiedKeys {
     return learner && votesFrom !== null && loss <= this.#parts.context.loss;
   }
 
-  #write(item: ChosenKey, plog: PLog): void {
+  #write(item: ChosenKey, range: number, plog: PLog): void {
     const { context, records, held } = this.#parts;
     const { key, entry, votesFrom } = item;
     assert(entry.position >= plog.chosen.position, "a copy takes no key back");
@@ -143,8 +142,8 @@ export class CopiedKeys {
     this.#writing.add(key);
     if (votesFrom !== null && this.#restores(item, plog)) {
       batch.restored++;
-      records.writeChosen(key, entry, { learner: false, votesFrom, loss: context.loss });
-    } else records.writeChosen(key, entry, plog);
+      records.writeChosen(key, range, entry, { learner: false, votesFrom, loss: context.loss });
+    } else records.writeChosen(key, range, entry, plog);
     records.submitIfLarge();
     if (entry.version !== plog.chosen.version) this.#parts.onChange(key, plog.chosen, entry);
   }

@@ -268,7 +268,6 @@ export class TurnLoop {
         else sessions.send(to, notice, this.#watermark);
       },
       record: (record, header, isNew) => {
-        if (isNew) ranges.assertNotFrozen(record.flight.key, record.flight.range, context.lossAll);
         this.#records.writeFlight(record, header, isNew);
         this.#records.submitIfLarge();
       },
@@ -490,7 +489,7 @@ export class TurnLoop {
   }
 
   /** For work without key instances. It adds to the open batch, which `schedule` has submitted. */
-  get records(): Pick<RecordWriter, "writeChosen" | "dropThrough" | "erase"> {
+  get records(): Pick<RecordWriter, "writeImported" | "dropThrough" | "erase"> {
     return this.#records;
   }
 
@@ -697,7 +696,6 @@ export class TurnLoop {
       open.touchedTurn = context.turn;
       this.#touched.push(open);
     }
-    if (effects.persist.length > 0) this.#onRecord(open.instance.key, open.range);
     this.#records.write(open, effects);
     if (open.instance.restore !== null) this.#delay.cancel(); // only a durable record gives the vote back (P31)
     const token =
@@ -715,12 +713,6 @@ export class TurnLoop {
     if (effects.isBlocked) this.onBlocked(open.instance.key);
     if (effects.alarm !== null) this.#host.onAlarm(open.instance.key, effects.alarm);
     this.#records.submitIfLarge();
-  }
-
-  #onRecord(key: Key, range: number): void {
-    const { ranges, context } = this.#host;
-    ranges.assertNotFrozen(key, range, context.lossAll);
-    ranges.databases.onRecord(key);
   }
 
   /** Reports an expired value that was deleted without a tombstone, because its hash range was collected. */

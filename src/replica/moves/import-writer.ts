@@ -87,7 +87,7 @@ export class ImportWriter {
     for (const { key, entry } of entries) {
       // An earlier page can have brought another entry at this position, or one above it. It need not be durable yet.
       if (!areNew) turns.records.erase(key);
-      turns.records.writeChosen(key, entry, rights);
+      turns.records.writeImported(key, entry, rights);
     }
   }
 

@@ -1,19 +1,27 @@
-// Goal: a replica stops instead of breaking what its freezes rely on (F4, F8, E3). Method: direct calls.
+// Goal: a replica stops instead of breaking what its freezes rely on (F4, F8, F19, E3). Method: direct calls.
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
+import { NEWEST_LEVEL } from "../../../src/base/levels.js";
+import { USUAL_SIZES } from "../../../src/base/sizes.js";
+import type { Context } from "../../../src/paxos/context.js";
+import { absentEntry, GENESIS } from "../../../src/paxos/entry.js";
+import { emptyPLog } from "../../../src/paxos/plog.js";
 import { enterPhase, newHashRange, setHorizon } from "../../../src/replica/gate/hash-range.js";
 import { HashRanges } from "../../../src/replica/gate/ranges.js";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
+import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
+import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
+import type { SpaceGauge } from "../../../src/replica/loop/space-gauge.js";
 import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
 
 const KEY = userKey("k");
 const ignore = (): void => undefined;
+const SINK = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
+const STORE = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, SINK);
 
 function newRanges(): HashRanges {
-  const sink = { onDurable: ignore, onRead: ignore, onFailed: ignore, onDamaged: ignore };
-  const store = openMemoryStore({ disk: new MemoryDisk("0".repeat(32)), nodeId: "n1", schedule: ignore }, sink);
-  return new HashRanges(store, new SlotNotes(store, 0));
+  return new HashRanges(STORE, new SlotNotes(STORE, 0));
 }
 
 it("the horizon of a hash range only rises", () => {
@@ -28,19 +36,32 @@ it("a hash range deletes nothing before its freeze is durable", () => {
   expect(() => enterPhase(range, "deleting", 2)).toThrow("does not become");
 });
 
+function writerOn(ranges: HashRanges): () => void {
+  const context = { level: NEWEST_LEVEL } as Context; // a chosen record needs nothing else
+  const parts = { context, store: STORE, held: new HeldMessages(), ranges, onRecorded: ignore, sizes: USUAL_SIZES };
+  const slots = { isOn: false, isOpen: () => true };
+  const writer = new RecordWriter({ ...parts, slots, gauge: {} as SpaceGauge }); // no batch is submitted
+  return () => writer.writeChosen(KEY, 7, absentEntry(5), emptyPLog(GENESIS));
+}
+
 it("a key gets records while its hash range is held, but not while it is frozen", () => {
   const ranges = newRanges();
+  const write = writerOn(ranges);
   ranges.pause(ranges.get(7));
-  ranges.assertNotFrozen(KEY, 7, 0);
+  write();
+  ranges.pause(ranges.get(8));
+  enterPhase(ranges.get(8), "freezing", 1);
+  write();
   enterPhase(ranges.get(7), "freezing", 1);
-  ranges.assertNotFrozen(KEY, 8, 0);
-  expect(() => ranges.assertNotFrozen(KEY, 7, 0)).toThrow("frozen hash range");
+  expect(write).toThrow("no frozen key gets a record");
 });
 
 it("a key gets no record while its database is frozen, unless the freeze may be a peer's", () => {
   const ranges = newRanges();
+  const write = writerOn(ranges);
   Object.assign(ranges.databases.of(KEY) ?? {}, { attempt: 1 });
   ranges.databases.onChange();
-  expect(() => ranges.assertNotFrozen(KEY, 7, 0)).toThrow("frozen database");
-  ranges.assertNotFrozen(KEY, 7, 1);
+  expect(write).toThrow("no frozen key gets a record");
+  ranges.hasAdoptedFreeze = true;
+  write();
 });

@@ -19,6 +19,7 @@ import { Pauses } from "../../../../src/replica/loop/pauses.js";
 import { PinnedKeys } from "../../../../src/replica/loop/pinned-keys.js";
 import { RecordWriter } from "../../../../src/replica/loop/record-writer.js";
 import { all, around } from "../../swarm/mutants/replaced.js";
+import { writesWhileFrozen } from "../../swarm/mutants/unasserted.js";
 import type { NodesMutant } from "../profile.js";
 import * as scenes from "./scenarios.js";
 import { A, B, C, reads, writes } from "./scene.js";
@@ -114,6 +115,13 @@ const skipsEntriesWithoutBase = around(Holds, "write", (write, [hold, afterEach]
   return write({ ...hold, commit: { ...hold.commit, parts } }, afterEach);
 });
 
+const skipsFrozenKeys = all(
+  around(Holds, "waitsForFreeze", () => false),
+  around(RecordWriter, "writeChosen", (write, given, records) => {
+    if (records.takes(given[0], given[1])) write(...given);
+  }),
+);
+
 const seesUnwrittenKeys = around(KeyViews, "of", (of, given) =>
   of(...given).map((view) => ({ ...view, plog: emptyPLog(absentEntry(0)) })),
 );
@@ -205,6 +213,8 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ],
   ["behind-holder-skips-entry", "J5", scenes.holderWithoutBase, skipsEntriesWithoutBase],
   ["applies-below-chosen", "J5", scenes.heldAgain, during(Holds, "write", seesUnwrittenKeys)],
+  ["applies-in-freeze", "F19", scenes.heldAgainInCollection, writesWhileFrozen],
+  ["skips-frozen-keys", "F19", scenes.heldAfterAbortedCollection, skipsFrozenKeys],
   [
     "finishes-at-majority",
     "J6",

@@ -4,7 +4,9 @@ import type { Key } from "../../../../src/base/key.js";
 import { Random } from "../../../../src/base/random.js";
 import type { Branch } from "../../../../src/executor/transactions/commits.js";
 import { type ClusterMap, rangeOfSlot } from "../../../../src/map/cluster-map.js";
+import { Collector } from "../../../../src/replica/collection/collector.js";
 import type { NodeTuning } from "../../../../src/sim/nodes.js";
+import { around } from "../../swarm/mutants/replaced.js";
 import { Operator } from "../operator.js";
 import { A, AMPLE_MS, type Answer, B, C, D, inScene, type JointScene, overwrites, reads, writes } from "./scene.js";
 
@@ -12,6 +14,7 @@ import { A, AMPLE_MS, type Answer, B, C, D, inScene, type JointScene, overwrites
 const SETTLED_MS = 700;
 /** While these are stopped, no holder but the coordinator finds a verdict. */
 const UNINFORMED = "verdict|inquiry";
+const EAGER_COLLECTIONS: NodeTuning = { collection: { collects: true, passSeconds: 0.5, retryMs: 20 } };
 
 function scenario(
   expected: string,
@@ -161,7 +164,7 @@ export const collection = scenario(
     return `${scene.node("n1").stats().forgottenKeys} forgotten`;
   },
   3,
-  { collection: { collects: true, passSeconds: 0.5, retryMs: 20 } },
+  EAGER_COLLECTIONS,
 );
 
 function hasLeftFirstGroup(map: ClusterMap, key: Key): boolean {
@@ -282,6 +285,63 @@ export const heldAgain = scenario("later,new", (scene) => {
   scene.run(AMPLE_MS);
   return [scene.get("n2", A), scene.get("n2", B)].join();
 });
+
+/**
+ * The commit is never settled, because an earlier one stays undecided. Key a is deleted, and n2 and n3 die when a
+ * collection has removed its tombstone, but has not recorded the horizon. They hold the commit again.
+ */
+export const heldAgainInCollection = scenario(
+  "absent,absent,new",
+  (scene) => {
+    const victims = [scene.host("n2"), scene.host("n3")];
+    holdUndecided(scene, [writes(C), writes(D)]);
+    scene.stops = /inquiry/;
+    scene.answerOf(scene.commit("n1"));
+    scene.serve();
+    scene.answerOf(scene.command("n1", "DEL", "a"));
+    scene.until("all have both keys", () => victims.every(({ id }) => scene.hasRecord(id, A)));
+    scene.until("the tombstone is gone at both", () => {
+      for (const host of victims) if (host.process !== null && !scene.hasRecord(host.id, A)) scene.kill(host);
+      return victims.every(({ process }) => process === null);
+    });
+    for (const { id } of victims) scene.restart(id);
+    // The verdicts must come before the registers of the frozen hash ranges are read.
+    for (const { to, message } of scene.letters.filter(({ name }) => name.endsWith("verdict")))
+      scene.hand({ from: "n1", to, message });
+    scene.stops = null;
+    scene.run(SETTLED_MS);
+    return [scene.get("n2", A), scene.get("n3", A), scene.get("n2", B)].join();
+  },
+  3,
+  EAGER_COLLECTIONS,
+);
+
+/** A collection was aborted, so its freeze is still on the disks when the commit begins. The commit must not be lost. */
+export const heldAfterAbortedCollection = scenario(
+  "ok,new",
+  (scene) => {
+    const restore = around(Collector, "isSame", () => false)();
+    scene.serve();
+    scene.set("n1", A, "old");
+    scene.answerOf(scene.command("n1", "DEL", "a"));
+    scene.run(1500);
+    restore();
+    scene.stops = /verdict|inquiry/;
+    const outcome = scene.answerOf(scene.commit("n1", [overwrites(A), overwrites(B)]));
+    for (const id of ["n2", "n3"]) scene.arrival(new RegExp(`${id} verdict`));
+    for (const host of scene.hosts) scene.kill(host);
+    // Alone, n2 cannot read the register.
+    scene.restart("n2");
+    scene.deliver(/n2 verdict/);
+    scene.run(AMPLE_MS);
+    scene.restart("n3");
+    scene.deliver(/n3 verdict/);
+    scene.run(SETTLED_MS);
+    return [outcome, scene.get("n2", A)].join();
+  },
+  3,
+  EAGER_COLLECTIONS,
+);
 
 // Forgetting.
 

@@ -5,6 +5,7 @@ import type { JointMessage } from "../../../../src/codec/joint.js";
 import { type Branch, DECLINED, NO_TERMS } from "../../../../src/executor/transactions/commits.js";
 import { TurnLoop } from "../../../../src/replica/loop/turn.js";
 import type { NodesOptions } from "../../../../src/sim/nodes.js";
+import { loadKey } from "../../../../src/storage/loaded-key.js";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
 import type { Condition } from "../../../../src/values/operation.js";
 import type { RespValue } from "../../../support/reply.js";
@@ -195,6 +196,11 @@ export class JointScene extends NodesScene {
     const host = this.host(id);
     this.start(host);
     this.until(`${id} serves`, () => host.process?.opened?.node.stats().state === "serving");
+  }
+
+  hasRecord(id: string, key: Key): boolean {
+    const store = this.host(id).process?.store ?? null;
+    return store !== null && loadKey(store, key).slots > 0;
   }
 
   /** The number of commits that the node remembers. */
