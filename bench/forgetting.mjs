@@ -11,7 +11,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { parseSize } from "../dist/config/units.js";
-import { NEWEST_LEVEL } from "../dist/base/levels.js";
+import { PROTOCOL_VERSION } from "../dist/base/levels.js";
 import { Cluster } from "../test/support/cluster.mjs";
 import { until } from "../test/support/processes.mjs";
 import { withHome } from "./lib/home.mjs";
@@ -55,7 +55,7 @@ const set = (connection, key) => new Promise((resolve) => connection.set(key, "0
 async function fill(cluster) {
   await until("the nodes have met", async () => {
     const infos = await Promise.all(cluster.nodes.map((node) => node.info()));
-    return infos.every((info) => info.get("protocol_version") === String(NEWEST_LEVEL));
+    return infos.every((info) => info.get("protocol_version") === String(PROTOCOL_VERSION));
   });
   await Promise.all(cluster.nodes.map((node) => node.process.end("SIGTERM")));
   const dead = Math.round((expirations * pass) / 3600);

@@ -87,8 +87,13 @@ type Bodies<Message extends { readonly type: string }> = {
   readonly [Type in Message["type"]]: Format<Omit<Extract<Message, { readonly type: Type }>, "type">>;
 };
 
+/** Keeps the number of a type that no supported release sends. Such a message is malformed. */
+export const retired: Format<object> = checked(record({}), () => false);
+
 /** Messages of several types: the number of the type, then the fields of that type. */
-export function messages<Message extends { readonly type: string }>(formats: Bodies<Message>): Format<Message> {
+export function messages<Message extends { readonly type: string }>(
+  formats: Bodies<Message> & Readonly<Record<`retired-${number}`, typeof retired>>,
+): Format<Message> {
   const types = Object.keys(formats) as [Message["type"], ...Message["type"][]];
   const bodies = formats as unknown as Readonly<Record<Message["type"], Format<object>>>; // each gets its own type only
   return {

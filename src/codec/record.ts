@@ -22,13 +22,12 @@
  *   | 56-63    | 56-63    | first position at which the writer votes, 0 = from the beginning (P31)            |
  *
  * Sizes in brackets are those of format 2. The engine finds expired keys by bytes 2 and 8 to 11. In format 1 only the
- * value contains the expiry time. Format 1 is written while the group may contain a release that does not know format 2.
- * It is also written for ballots whose round does not fit into format 2.
+ * value contains the expiry time. Version 0.1.0 wrote format 1, and a header update keeps it. It is also written for
+ * ballots whose round does not fit into format 2.
  *
  * The code of an outline (P36) is 1 for a tombstone. For a value it is 2, plus the steps of 4 ms from its expiry time to
  * the next full second. With an outline, bytes 56 to 63 hold the rest of the version, and the writer votes from the
- * beginning. Releases without outlines take that rest for the first position with a vote. It is never above the record's
- * position, so it has the same meaning for them.
+ * beginning. That rest is never above the record's position.
  */
 import { assert } from "../base/assert.js";
 import { joinHalves } from "../base/cursor.js";

@@ -323,13 +323,12 @@ it("the engine can be used with the exports of the package alone", async () => {
   store.submit();
   await expect.poll(() => ended).toEqual(["ok"]);
   expect(store.newest(rawKey("a"))).toEqual(new Uint8Array([7]));
-  // Method names of version 0.1.
-  store.mark(rawKey("a"), 0, 0, new Uint8Array(HEADER_BYTES).fill(9));
+  store.updateHeader(rawKey("a"), 0, 0, new Uint8Array(HEADER_BYTES).fill(9));
   store.submit();
   await expect.poll(() => ended).toEqual(["ok", "ok"]);
   const loaded = [emptyLoadedKey()];
   store.load([rawKey("a")], loaded);
   expect(loaded[0]?.slot[0].header[0]).toBe(9);
-  expect([store.isFull(), store.isShort()]).toEqual([false, false]);
+  expect([store.isOutOfSpace(), store.isLowOnSpace()]).toEqual([false, false]);
   await closed(store);
 });

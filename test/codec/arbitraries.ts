@@ -292,18 +292,9 @@ export const ANTI_ENTROPY_MESSAGES = byType<AntiEntropyMessage>({
     .record({ loss: wide, query: wide, first: bucket, end: fc.nat(), after: u64 })
     .map((query) => ({ ...query, end: query.first + 1 + (query.end % (65_536 - query.first)) })),
   list: fc.record({ loss: wide, query: wide, keys, open: fc.boolean(), busy: fc.boolean(), next: u64 }),
-  "states-query": fc.record({ loss: wide, query: wide, keys: names }),
-  "order-query": fc.record({ stream: wide, isOptional: fc.boolean() }),
-  order: fc.record({ stream: wide, rest: fc.constantFrom("some", "none", "declined"), progress: bucket, keys: names }),
-  "values-query": fc.record({
-    query: wide,
-    records: keys.map((all) => all.map(({ key, top }) => ({ key, position: top }))),
-  }),
-  values: fc.record({ query: wide, values: fc.array(fc.option(fc.uint8Array())) }),
   "sums-query": fc.record({ loss: wide, query: wide, bits: fc.nat(13), buckets: rising }),
   sums: fc.record({ loss: wide, query: wide, open: fc.boolean(), busy: fc.boolean(), sums: digests }),
   "parts-query": fc.record({ loss: wide, query: wide, after: u64, bits: fc.nat(16), numbers: rising }),
-  sample: fc.record({ stream: wide, keys: names }),
   "page-query": fc.record({ loss: wide, stream: wide, isPoll: fc.boolean(), keys: wide, lacking: wide, sample: names }),
   page: fc.record({
     loss: wide,

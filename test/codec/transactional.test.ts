@@ -39,7 +39,6 @@ const operation = fc.oneof(
   fc.record({ kind: is("chain"), id: name, isEarly: fc.boolean(), finished: fc.array(name), change: changing }),
   fc.record({ kind: is("revoke"), transaction }),
   fc.record({ kind: is("resolve-early"), id: name }),
-  fc.record({ kind: is("follow"), id: name, stamp: number, writer, transaction, next: change }),
   fc.record({ kind: is("commit"), writer, transaction, finished: fc.array(name), keys: value, next: change }),
   fc.record({ kind: is("abort"), transaction }),
   fc.record({ kind: is("resolve"), id: name, isCommitted: fc.boolean() }),

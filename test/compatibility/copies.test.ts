@@ -5,12 +5,12 @@ import { expect, it } from "vitest";
 import { LONG } from "../support/cluster.mjs";
 import { COPIES } from "../verification/nodes/copies.js";
 import { runNodes } from "../verification/nodes/run.js";
-import { releases, unpackProgram } from "./programs.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./programs.js";
 
 const SEEDS = { least: LONG ? 10 : 1, most: 100 } as const;
 
-it.each(releases.slice(-1))("pages are copied under faults beside nodes of %s", { tags: "slow" }, async (release) => {
-  const older = join(unpackProgram(release), "../../..");
+it.runIf(hasProgram)(`pages are copied under faults beside nodes of ${PREVIOUS}`, { tags: "slow" }, async () => {
+  const older = join(unpackProgram(), "../../..");
   let unseen = LONG ? (COPIES.mustOccur ?? []) : ["copied anew"];
   for (let seed = 1; seed <= (unseen.length > 0 ? SEEDS.most : SEEDS.least); seed++) {
     const { violations, counts } = runNodes(COPIES, seed, { older, engine: seed % 2 === 1 ? "native" : "memory" });

@@ -1,4 +1,4 @@
-// Goal: what version 0.6.0 leaves after long use is whole in this version, and beside it: stores that merge has
+// Goal: what the previous release leaves after long use is whole in this version, and beside it: stores that merge has
 // turned over, strings that renewals have moved into pages, and the states of verifying jobs. Method: the recorded program writes them.
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -8,9 +8,8 @@ import { type Cluster, type ClusterNode, LONG, runCommand, startCommand, withClu
 import { PATIENT } from "../support/patience.mjs";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { releases, unpackProgram } from "./programs.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./programs.js";
 
-const RELEASE = "0.6.0";
 const KEYS = Array.from({ length: 40 }, (_, at) => `key:${at}`);
 const YEAR_2200_MS = 7_258_118_400_000;
 
@@ -81,11 +80,11 @@ async function crashInto(node: ClusterNode, command: string): Promise<void> {
 }
 
 function withOldCluster(nodes: number, body: (cluster: Cluster) => Promise<void>): Promise<void> {
-  const command = unpackProgram(RELEASE);
+  const command = unpackProgram();
   return withCluster({ nodes, command, storage: "{ size: 16MiB }", extra: PATIENT }, body);
 }
 
-describe.runIf(releases.includes(RELEASE))(`after long use of ${RELEASE}`, { tags: "slow" }, () => {
+describe.runIf(hasProgram)(`after long use of ${PREVIOUS}`, { tags: "slow" }, () => {
   // A single node, because peers would repair what it has lost.
   it("an aged store with renewed strings opens whole, and again after further use", () =>
     withOldCluster(1, async (cluster) => {
@@ -127,7 +126,7 @@ describe.runIf(releases.includes(RELEASE))(`after long use of ${RELEASE}`, { tag
       return `${await tool.exited} ${tool.stdout}${tool.stderr}`;
     };
     const check = "verify_only verify_state_load=1";
-    expect(await run(unpackProgram(RELEASE), "do_verify=0")).toMatch(/^0 /);
+    expect(await run(unpackProgram(), "do_verify=0")).toMatch(/^0 /);
     expect(await run(COMMAND, check)).toMatch(/^0 .*PASSED/s);
     writeFileSync(join(dir, "data"), readFileSync(join(dir, "data")).fill(7, 0, 128 << 10));
     expect(await run(COMMAND, check)).toMatch(/^[1-9] .*FAILED/s);

@@ -10,9 +10,8 @@ import { type Cluster, type ClusterNode, runCommand, withCluster } from "../supp
 import { PATIENT } from "../support/patience.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
-import { releases, unpackProgram } from "./programs.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./programs.js";
 
-const RELEASE = releases.at(-1) ?? "";
 const STORAGE = "{ size: 64MiB }";
 const SLOWLY = "repair: { keys: 1 }";
 /** Enough for a stream (P37). */
@@ -93,7 +92,7 @@ async function expectEqualCopies(cluster: Cluster): Promise<void> {
 }
 
 function withOldCluster(body: (cluster: Cluster, contents: Contents) => Promise<void>): Promise<void> {
-  const options = { command: unpackProgram(RELEASE), storage: STORAGE, extra: `${PATIENT}\n${SLOWLY}` };
+  const options = { command: unpackProgram(), storage: STORAGE, extra: `${PATIENT}\n${SLOWLY}` };
   return withCluster(options, async (cluster) => {
     const contents = new Contents();
     await contents.fill(cluster.node(0));
@@ -101,7 +100,7 @@ function withOldCluster(body: (cluster: Cluster, contents: Contents) => Promise<
   });
 }
 
-describe.runIf(releases.length > 0)(`an upgrade from ${RELEASE}`, { tags: "long", timeout: 900_000 }, () => {
+describe.runIf(hasProgram)(`an upgrade from ${PREVIOUS}`, { tags: "long", timeout: 900_000 }, () => {
   it.each(["n1 n2 n3 n4", "n1 n4", "n2 n3"])("of %s in the middle of a move to n4", (names) =>
     withOldCluster(async (cluster, contents) => {
       const n4 = await startSpare(cluster, "n4", "a", STORAGE, `${PATIENT}\n${SLOWLY}`);

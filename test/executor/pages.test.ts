@@ -26,7 +26,7 @@ const pageCount = () => Math.max(...cluster.hosts.map((host) => storedPages(host
 
 function start(options: Partial<NodesOptions> = {}): void {
   cluster = new SimulatedNodes({ seed: 1, nodes: 3, ...options });
-  until(() => cluster.hosts.every((host) => cluster.isWhole(host) && nodeOf(host.id).executor.isEnabled), 10_000);
+  until(() => cluster.hosts.every((host) => cluster.isWhole(host)), 10_000);
 }
 
 function resultOf<T>(begin: (done: (result: T) => void) => unknown): T {

@@ -92,7 +92,7 @@ describe("a peer is", () => {
 it("a peer with an older version than its group is refused", () => {
   const old = helloOf(2, { protocolVersion: 7 });
   expect(judgeVersion(old, 7)).toBeNull();
-  expect(judgeVersion(old, 8)).toMatch(/"n2" has protocol version 7, but its group has changed to version 8: start/);
+  expect(judgeVersion(old, 8)).toMatch(/"n2" has protocol version 7, but the cluster needs version 8: start/);
 });
 
 describe("a reason", () => {

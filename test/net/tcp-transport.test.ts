@@ -259,10 +259,10 @@ describe("a node is refused, and both sides report the reason, when", () => {
 
   it("its group requires a newer protocol version (P34)", async () => {
     const low = await start(0);
-    low.transport.requireVersion(8);
-    const high = await start(1, { 0: low.port }, { hello: { protocolVersion: 7 } });
-    expect(await low.sink.event("refused")).toContain("protocol version 7, but its group has changed to version 8");
-    expect(await high.sink.event("refused 0")).toMatch(/start plogdb 0\.\d\.0 or later there/);
+    low.transport.requireVersion(18);
+    const high = await start(1, { 0: low.port }, { hello: { protocolVersion: 17 } });
+    expect(await low.sink.event("refused")).toContain("protocol version 17, but the cluster needs version 18");
+    expect(await high.sink.event("refused 0")).toContain("start plogdb 0.10.0 or later there");
   });
 
   it("another node answers at the address", async () => {

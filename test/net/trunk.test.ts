@@ -64,7 +64,7 @@ function connect(count: number) {
   };
   const [out, back] = [new HeldWire(), new HeldWire()];
   const nothing = (): void => undefined;
-  const dialler = new Trunk({ wire: out, clock, atTurnEnd }, { dials: true, onDeclined: nothing, onEnded: nothing });
+  const dialler = new Trunk({ wire: out, clock, atTurnEnd }, { dials: true, onEnded: nothing });
   const near = Array.from({ length: count }, () => new End(dialler.open()));
   dialler.onConnected();
   endTurn();

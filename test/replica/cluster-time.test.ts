@@ -146,18 +146,6 @@ describe("the time of three nodes", () => {
     hear("n2", 0, 1000);
     expect(off()).toEqual([300, 300]);
   });
-
-  it("is that of this node while its peers run a release that does not report clocks", () => {
-    clock.offMs = HOUR_MS;
-    time.onSilentPeer("n2");
-    expect(off()).toEqual([HOUR_MS, HOUR_MS]);
-    time.onSilentPeer("n3");
-    expect(off()).toEqual([HOUR_MS, HOUR_MS]);
-    hear("n2", 0);
-    hear("n3", 0);
-    pass();
-    expect(off()).toEqual([0, 0]);
-  });
 });
 
 it("of a single node is that of its own clock", () => {

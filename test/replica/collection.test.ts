@@ -26,18 +26,7 @@ import {
 import { nameInRange } from "../verification/swarm/names.js";
 import { replaced } from "../verification/swarm/mutants/replaced.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
-import {
-  breakRecords,
-  keysOf,
-  read,
-  runUntil,
-  set,
-  setFor,
-  started,
-  startedWithOldReplica,
-  textOf,
-  write,
-} from "./harness.js";
+import { breakRecords, keysOf, read, runUntil, set, setFor, started, textOf, write } from "./harness.js";
 
 const COLLECTING = { collection: { collects: true, passSeconds: 0.5 } };
 
@@ -228,25 +217,6 @@ describe("a new key of a forgotten name", () => {
     const stale = { kind: "set", value: new Uint8Array(0), expiryMs: 0, condition: old, returnOld: false } as const;
     expect(write(cluster, 2, key, stale).status).toBe("failed");
     expect(textOf(read(cluster, 0, key))).toBe("two");
-    cluster.end();
-  });
-});
-
-describe("a cluster with a node of the released program", () => {
-  it("collects nothing, says why, and begins when that node is upgraded", () => {
-    const cluster = startedWithOldReplica(10, COLLECTING);
-    const key = userKey("dead");
-    write(cluster, 0, key, set("one"));
-    write(cluster, 0, key, { kind: "delete" });
-    cluster.run(3000);
-    expect([0, 1, 2].map((replica) => heldBy(cluster, replica, [key]))).toEqual([1, 1, 1]);
-    expect(cluster.opened(0)?.stats()).toMatchObject({
-      collections: 0,
-      deadKeysProblem: expect.stringContaining("n3"),
-    });
-    cluster.kill(2);
-    cluster.start(2);
-    expect(runUntil(cluster, 10_000, () => cluster.node(2) !== null && areForgotten(cluster, [key]))).toBe(true);
     cluster.end();
   });
 });

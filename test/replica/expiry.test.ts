@@ -14,19 +14,8 @@ import { NativeStore } from "../../src/storage/native/native-store.js";
 import { wallMsAt } from "../../src/sim/virtual-time.js";
 import { MEDIA } from "../verification/swarm/engine-medium.js";
 import { replaced } from "../verification/swarm/mutants/replaced.js";
-import {
-  keysOf,
-  read,
-  restart,
-  runUntil,
-  set,
-  setFor,
-  started,
-  startedWithOldReplica,
-  statsOf,
-  textOf,
-  write,
-} from "./harness.js";
+import { keysOf, read, restart, runUntil, set, setFor, started, statsOf, textOf, write } from "./harness.js";
+import { writeFirstFormat } from "./first-format.js";
 import { Requests } from "../../src/replica/loop/requests.js";
 
 const ENGINES = ["memory", "native"] as const;
@@ -188,10 +177,12 @@ describe("a node that becomes a learner while expired values wait", () => {
 describe("the walk that gives older records their deadlines", () => {
   it("is recorded as complete only when the new records are durable", () => {
     const [leastFlushUs, mostFlushUs] = [5000, 5000];
-    const cluster = startedWithOldReplica(6, { medium: MEDIA.native, leastFlushUs, mostFlushUs });
+    const upgrade = writeFirstFormat();
+    const cluster = started(6, { medium: MEDIA.native, leastFlushUs, mostFlushUs });
     const key = userKey("old");
     writeFor(cluster, key, 600_000, 0, "v".repeat(1100));
     cluster.run(1000);
+    upgrade(cluster);
     const namesExpiry: boolean[] = [];
     const putBack = replaced(
       NativeStore.prototype,
@@ -209,8 +200,7 @@ describe("the walk that gives older records their deadlines", () => {
         },
     );
     onTestFinished(putBack);
-    cluster.kill(2);
-    restart(cluster, 2);
+    restart(cluster, 0, 1, 2);
     cluster.run(5000);
     expect(new Set(namesExpiry)).toEqual(new Set([true]));
   });
@@ -235,8 +225,9 @@ describe("a resting node with many keys", () => {
 });
 
 describe.each(ENGINES)("values whose records do not name their deadlines, on the %s engine", (engine) => {
-  it("disappear too after the last node was upgraded, even if all nodes restart before", () => {
-    const cluster = startedWithOldReplica(6, { medium: MEDIA[engine] });
+  it("disappear too after an upgrade, even if all nodes restart before", () => {
+    const upgrade = writeFirstFormat();
+    const cluster = started(6, { medium: MEDIA[engine] });
     const [brief, long, forever] = [keysOf(50, "brief"), keysOf(250, "long"), keysOf(50, "forever")];
     for (const key of brief) writeFor(cluster, key, 2000);
     const large = "v".repeat(1100); // too large for a state reply, so a read does not write it again
@@ -244,8 +235,8 @@ describe.each(ENGINES)("values whose records do not name their deadlines, on the
     for (const key of forever) write(cluster, 1, key, set("v"));
     cluster.run(10_000);
     expect(liveKeys(cluster, 0)).toBe(350);
-    cluster.kill(2);
-    restart(cluster, 2);
+    upgrade(cluster);
+    restart(cluster, 0, 1, 2);
     // A read completes the records of the restarted replica in memory only. They need new ones all the same.
     for (const key of long) expect(textOf(read(cluster, 2, key))).toBe(large);
     expect(isLeft(cluster, 300, 10_000)).toBe(true);

@@ -40,16 +40,12 @@ export function claimVersion(cluster: SimulatedCluster, replica: number, protoco
   if (end?.hello) end.changeHello({ ...end.hello, protocolVersion });
 }
 
-/** Starts a cluster in which one replica, by default the last, claims to be of an old release until it is started again. */
-export function startedWithOldReplica(
-  seed: number,
-  options: Partial<ClusterOptions> = {},
-  [replica, version] = [2, OLDEST_PROTOCOL_VERSION],
-): SimulatedCluster {
+/** Starts a cluster in which the last replica claims to be of the previous release until it is started again. */
+export function startedWithOldReplica(seed: number, options: Partial<ClusterOptions> = {}): SimulatedCluster {
   const cluster = new SimulatedCluster({ ...QUIET, ...options, seed });
   cluster.startAll();
   cluster.time.runUntil(1_000_000, () => cluster.network.ends().every((end) => end?.hello));
-  claimVersion(cluster, replica, version);
+  claimVersion(cluster, 2, OLDEST_PROTOCOL_VERSION);
   expect(cluster.runUntilServing(10_000)).toBe(true);
   return cluster;
 }

@@ -1,9 +1,9 @@
 /**
- * Goal: a group changes to a newer protocol version when every replica supports it, and never back (P34). Method: the
- * simulated cluster, in which one replica claims to be of an older release.
+ * Goal: a replica keeps the level of its cluster, and never goes back (P35). Method: a simulated group, in which one
+ * replica claims to be of the previous release.
  */
 import { describe, expect, it } from "vitest";
-import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL as NEW, OLDEST_PROTOCOL_VERSION as OLD } from "../../src/base/levels.js";
+import { OLDEST_PROTOCOL_VERSION as OLD, PROTOCOL_VERSION as NEW } from "../../src/base/levels.js";
 import type { SimulatedCluster } from "../verification/group/cluster.js";
 import { claimVersion, runUntil, started, startedWithOldReplica } from "./harness.js";
 
@@ -11,15 +11,17 @@ function levelsOf(cluster: SimulatedCluster): (number | undefined)[] {
   return [0, 1, 2].map((replica) => cluster.opened(replica)?.stats().protocolVersion);
 }
 
-describe("the level of a group", () => {
-  it("stays while one replica is of an older release, and rises when the last one was replaced", () => {
+describe("the level of a replica", () => {
+  it("stays while one replica is of the previous release, and spreads from a peer that has the new one", () => {
     const cluster = startedWithOldReplica(3);
     cluster.run(1000);
     expect(levelsOf(cluster).slice(0, 2)).toEqual([OLD, OLD]);
     cluster.kill(2);
     cluster.start(2);
     cluster.run(2000);
-    for (const level of levelsOf(cluster)) expect(level).toBeGreaterThanOrEqual(NEWEST_GROUP_LEVEL);
+    cluster.opened(0)?.raiseLevel(NEW);
+    cluster.run(1000);
+    expect(levelsOf(cluster)).toEqual([NEW, NEW, NEW]);
     cluster.end();
   });
 
@@ -36,7 +38,7 @@ describe("the level of a group", () => {
     cluster.run(2000);
     const peer = cluster.opened(0)?.stats().peers[2];
     expect(peer?.state).toBe("refused");
-    expect(peer?.detail).toContain(`its group has changed to version ${NEW}`);
+    expect(peer?.detail).toContain(`the cluster needs version ${NEW}`);
     cluster.end();
   });
 });

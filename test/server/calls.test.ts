@@ -8,7 +8,7 @@ import { ScriptThread } from "../../src/redis/scripts/script-thread.js";
 import { ShortRuns } from "../../src/redis/scripts/short-runs.js";
 import { until } from "../support/processes.mjs";
 import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { startTestServer, testConfig } from "./harness.js";
+import { limitAtomicKeys, startTestServer, testConfig } from "./harness.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";
 
 const LOST = { status: "failed", reason: "version", version: 0, result: null } as const;
@@ -85,16 +85,6 @@ describe("a pipeline", () => {
     const { client } = await startTestServer();
     client.send(["SETBIT", "a", "1", "1"], ["VGET", "a"], ["SET", "a", "x"], ["VSET", "a", "y", "1"]);
     expect(await client.receiveMany(4)).toEqual([0, [1, bulk("@")], OK, null]);
-  });
-});
-
-describe("a pipeline during an upgrade", () => {
-  it("runs the commands behind a script one by one", async () => {
-    const { client, service } = await startTestServer();
-    service.hasTransactions = false;
-    client.send(["EVAL", "return 1", "0"], ...Array.from({ length: 50 }, (_, at) => ["SET", `k${at}`, "v"]));
-    await client.receiveMany(51);
-    expect([service.writes, service.reads]).toEqual([50, 0]);
   });
 });
 
@@ -328,10 +318,10 @@ describe("a call", () => {
   });
 
   it("counts keys one by one whose values exceed the limit of output", async () => {
-    const { client, service } = await startTestServer({}, { maxOutputBytes: 100_000 });
-    service.hasTransactions = false;
+    const { client } = await startTestServer({}, { maxOutputBytes: 100_000 });
+    limitAtomicKeys(1);
     await client.ask("SET", "a", "x".repeat(60_000));
-    expect(await client.ask("EXISTS", "a", "a", "a")).toBe(3);
+    expect(await client.ask("EXISTS", "a", "a", "a", "b")).toBe(3);
   });
 
   it("copies, renames and moves a large structure with its expiry", async () => {

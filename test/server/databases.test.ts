@@ -65,19 +65,6 @@ describe("a database", () => {
     expect(await client.ask("CONFIG", "GET", "databases")).toEqual([bulk("databases"), bulk(String(DATABASES))]);
   });
 
-  it("other than 0 can be used only when all nodes support databases", async () => {
-    const { client, service } = await startTestServer();
-    service.protocolVersion = 7;
-    expect(JSON.stringify(await client.ask("SELECT", "1")), "on a new disk").toContain(
-      "LOADING the node is still joining",
-    );
-    service.clusterLevel = 0;
-    expect(JSON.stringify(await client.ask("SELECT", "1"))).toContain("once all nodes run plogdb 0.2.0 or later");
-    expect(await client.ask("SELECT", "0")).toEqual(OK);
-    service.protocolVersion = 8;
-    expect(await client.ask("SELECT", "1")).toEqual(OK);
-  });
-
   it("has its own keyspace notifications", async () => {
     const { connect } = await startTestServer();
     const [listener, writer] = [connect(), connect()];

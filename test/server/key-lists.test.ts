@@ -3,9 +3,8 @@
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { globMatches } from "../../src/base/glob.js";
-import { userKey } from "../../src/base/key.js";
+import { type Key, userKey } from "../../src/base/key.js";
 import { joinPages } from "../../src/services/keys/agreement.js";
-import { rankInEngine } from "../../src/services/keys/earlier-releases.js";
 import { NameFilter, partOfPage, patternOfPrefix, rankOfCursor, RANKS } from "../../src/values/key-lists.js";
 import { openServers } from "../api/real-nodes.js";
 import type { RespClient } from "../support/resp-client.mjs";
@@ -14,6 +13,19 @@ import { errorLike } from "./sessions.js";
 import { TestCluster } from "../support/test-cluster.js";
 
 const PATIENT = { timeouts: { requestMs: 20_000 } };
+
+/** KeyHash of native/format/format.cc. */
+function rankInEngine(key: Key): number {
+  const mix = (value: bigint): bigint => BigInt.asUintN(64, value * 0x9e3779b97f4a7c15n);
+  const words = Buffer.alloc(Math.ceil(key.length / 8) * 8);
+  words.write(key, "latin1");
+  let hash = mix(BigInt(key.length));
+  for (let at = 0; at < words.length; at += 8) {
+    hash = mix(hash ^ words.readBigUInt64LE(at));
+    hash ^= hash >> 32n;
+  }
+  return Number(mix(hash) >> 36n);
+}
 
 async function fill(client: RespClient, prefix: string, count: number): Promise<string[]> {
   const keys = Array.from({ length: count }, (_, at) => `${prefix}${at}`).sort();

@@ -12,7 +12,7 @@ import { PageCache, PageNames, treeLimits } from "../../src/values/structures/tr
 const MAX_VALUE_BYTES = 1 << 20;
 
 /** Its timers do not keep a test running. */
-const clock: Clock = {
+export const clock: Clock = {
   tick: () => Math.floor(performance.now()) + 1,
   microseconds: () => Math.floor(performance.now() * 1000),
   wallMs: () => Date.now(),
@@ -29,14 +29,12 @@ export interface NaiveSettings {
 }
 
 export function naiveExecutor(
-  keys: Pick<TransactionHost, "read" | "write" | "isEnabled">,
+  keys: Pick<TransactionHost, "read" | "write">,
   { requestTicks, maxValueBytes }: NaiveSettings = { requestTicks: 3000, maxValueBytes: MAX_VALUE_BYTES },
 ): { executor: Executor; commits: Transactions; pages: PageStore; storedPages: Map<Key, Uint8Array> } {
   const common = { clock, requestTicks, wallMs: () => Date.now() };
   const host = { ...keys, ...common, name: "naive.", isClosing: () => false, retryTimeoutTicks: () => 10 };
   const alone = {
-    hasGrowthLevel: () => true,
-    hasStagingLevel: () => true,
     hasSeveralGroups: () => false,
     isOfLateNode: () => false,
     hasSlowDisk: () => false,
@@ -70,7 +68,7 @@ export function naiveExecutor(
     discard: drop,
   };
   const neighbours = {
-    ...{ nodeId: "naive", isEnabled: () => false, send: () => undefined, isReachable: () => true, isNear: () => true },
+    ...{ nodeId: "naive", send: () => undefined, isReachable: () => true, isNear: () => true },
     health: { of: () => undefined, isAside: () => false, hasJustBecomeLate: () => false },
     ...{ groupOf: () => 0, membersOf: () => ["naive"] },
   };

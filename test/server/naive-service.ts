@@ -5,7 +5,7 @@ import { NUMBERS } from "../../src/node/index.js";
 import { noFindings, type PassFindings } from "../../src/replica/repair/findings.js";
 import { Random } from "../../src/base/random.js";
 import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
-import { databaseOf, type Key } from "../../src/base/key.js";
+import { databaseOf, isUserKey, type Key } from "../../src/base/key.js";
 import type { ChangeListener, ReplySink } from "../../src/values/keys.js";
 import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/replica/service.js";
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
@@ -16,9 +16,11 @@ import type { Transactions } from "../../src/executor/transactions/transactions.
 import { STRUCTURE } from "../../src/replica/loop/change-details.js";
 import { Draft } from "../../src/values/draft.js";
 import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.js";
-import { naiveExecutor, type NaiveSettings } from "./naive-executor.js";
+import type { NodeFlushes } from "../../src/executor/flushes/node-flushes.js";
+import { naiveFlushes } from "./naive-flushes.js";
+import { clock, naiveExecutor, type NaiveSettings } from "./naive-executor.js";
 import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { NEWEST_LEVEL } from "../../src/base/levels.js";
+import { PROTOCOL_VERSION } from "../../src/base/levels.js";
 import { GroupNames } from "../../src/replica/group-names.js";
 import { MemoryNames } from "../../src/sim/store/memory-names.js";
 import { HEADER_BYTES } from "../../src/storage/store.js";
@@ -51,7 +53,7 @@ export class NaiveService implements KeyService {
   readonly leastWriteUs = 0;
   readonly hasAwaitedSpace = false;
   readonly refusalOfInput = (): null => null;
-  clusterLevel = NEWEST_LEVEL;
+  readonly clusterLevel = PROTOCOL_VERSION;
   servesAllKeys = true;
   readonly isJoined = true;
   isCutOff = false;
@@ -71,15 +73,14 @@ export class NaiveService implements KeyService {
   forceWrite: (key: Key, operation: AnyOperation) => WriteOutcome | undefined = () => undefined;
   forceRead: (key: Key) => ReadOutcome | undefined = () => undefined;
   state: NodeStats["state"] = "serving";
-  protocolVersion = 8;
+  readonly protocolVersion = PROTOCOL_VERSION;
   /** Why no deadline can be counted from now. */
   clockRefusal: string | null = null;
 
-  /** False: the cluster has a node of an older release. */
-  hasTransactions = true;
   readonly executor: Executor;
   readonly pages: PageStore;
   readonly commits: Transactions;
+  readonly flushes: NodeFlushes;
   readonly storedPages: Map<Key, Uint8Array>;
   /** Writes that wait for the end of an intent. */
   readonly #blocked: (() => void)[] = [];
@@ -88,7 +89,6 @@ export class NaiveService implements KeyService {
     this.#random = new Random(seed);
     const { executor, commits, pages, storedPages } = naiveExecutor(
       {
-        isEnabled: () => this.hasTransactions,
         read: (key, _how, done) => this.#read(key, done),
         write: (key, operation, done) => {
           this.#write(key, operation, done);
@@ -101,6 +101,20 @@ export class NaiveService implements KeyService {
     this.pages = pages;
     this.commits = commits;
     this.storedPages = storedPages;
+    this.flushes = naiveFlushes(this, clock);
+  }
+
+  get highestPosition(): number {
+    return [...this.#values.values()].reduce((highest, { position }) => Math.max(highest, position), 0);
+  }
+
+  hasKeysIn(database: number): boolean {
+    return [...this.#values].some(([key, { exists }]) => exists && isUserKey(key) && databaseOf(key) === database);
+  }
+
+  clear(database: number, horizon: number): void {
+    for (const key of this.#values.keys())
+      if (isUserKey(key) && databaseOf(key) === database) this.#values.set(key, { ...NEW_KEY, position: horizon });
   }
 
   now(): Now {
@@ -244,7 +258,6 @@ export class NaiveService implements KeyService {
       wallMs: Date.now(),
       hasAllVotes: true,
       isConfirmed: true,
-      hasMutePeer: false,
     });
   }
 

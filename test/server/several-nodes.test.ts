@@ -1,9 +1,7 @@
 // Goal: FLUSHDB, FLUSHALL, PUBLISH and PUBSUB cover all nodes, whichever node receives them. Method: three real nodes with
 // stores in memory, connected by real sockets.
 import { Cluster } from "ioredis";
-import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { STAGING_LEVEL } from "../../src/base/levels.js";
-import type { KeyService } from "../../src/replica/service.js";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../support/processes.mjs";
 import type { Reply } from "../support/reply.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";
@@ -64,37 +62,6 @@ describe("FLUSHDB and FLUSHALL", () => {
       }
     },
   );
-
-  it("wait during an upgrade while INFO of their node still counts the removed keys", async () => {
-    // The counts fall only after some queries, as at a node that stores the removals late.
-    const left = new Map<KeyService, number>();
-    const { connect } = await startNodes((service) => {
-      left.set(service, 2);
-      vi.spyOn(service, "clusterLevel", "get").mockReturnValue(STAGING_LEVEL);
-      vi.spyOn(service, "countKeys").mockReturnValue(1);
-      vi.spyOn(service, "countBySlot").mockImplementation(() => {
-        const calls = left.get(service) ?? 0;
-        left.set(service, Math.max(0, calls - 1));
-        return Uint32Array.of(calls);
-      });
-    });
-    expect(await connect(0).ask("FLUSHDB")).toEqual(OK);
-    expect([...left.values()].sort()).toEqual([0, 2, 2]);
-  });
-
-  it("wait during an upgrade for nodes that do not serve yet", async () => {
-    const left = new Map<KeyService, number>();
-    const { connect } = await startNodes((service) => {
-      vi.spyOn(service, "clusterLevel", "get").mockReturnValue(STAGING_LEVEL);
-      const groupNames = service.groupNames.bind(service);
-      vi.spyOn(service, "groupNames").mockImplementation((group) => {
-        left.set(service, (left.get(service) ?? 4) - 1);
-        return (left.get(service) ?? 0) > 0 ? null : groupNames(group);
-      });
-    });
-    expect(await connect(0).ask("FLUSHALL")).toEqual(OK);
-    expect([...left.values()].filter((calls) => calls <= 0).length).toBeGreaterThanOrEqual(2);
-  });
 
   it("do not reply OK without a majority", { tags: "slow" }, async () => {
     const { servers, connect } = await startNodes();

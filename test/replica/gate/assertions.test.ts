@@ -1,9 +1,7 @@
 // Goal: a replica stops instead of breaking what its freezes rely on (F4, F8, F19, E3). Method: direct calls.
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
-import { NEWEST_LEVEL } from "../../../src/base/levels.js";
 import { USUAL_SIZES } from "../../../src/base/sizes.js";
-import type { Context } from "../../../src/paxos/context.js";
 import { absentEntry, GENESIS } from "../../../src/paxos/entry.js";
 import { emptyPLog } from "../../../src/paxos/plog.js";
 import { enterPhase, newHashRange, setHorizon } from "../../../src/replica/gate/hash-range.js";
@@ -37,8 +35,7 @@ it("a hash range deletes nothing before its freeze is durable", () => {
 });
 
 function writerOn(ranges: HashRanges): () => void {
-  const context = { level: NEWEST_LEVEL } as Context; // a chosen record needs nothing else
-  const parts = { context, store: STORE, held: new HeldMessages(), ranges, onRecorded: ignore, sizes: USUAL_SIZES };
+  const parts = { store: STORE, held: new HeldMessages(), ranges, onRecorded: ignore, sizes: USUAL_SIZES };
   const slots = { isOn: false, isOpen: () => true };
   const writer = new RecordWriter({ ...parts, slots, gauge: {} as SpaceGauge }); // no batch is submitted
   return () => writer.writeChosen(KEY, 7, absentEntry(5), emptyPLog(GENESIS));

@@ -4,6 +4,8 @@ import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
 import { USUAL_SIZES } from "../../../src/base/sizes.js";
 import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
+import { HashRanges } from "../../../src/replica/gate/ranges.js";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
 import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
@@ -21,9 +23,10 @@ import { SpaceGauge } from "../../../src/replica/loop/space-gauge.js";
 const ignore = (): void => undefined;
 
 function writerOf(context: Context, store: Store): RecordWriter {
-  const parts = { slots: { isOn: false }, onRecorded: ignore, sizes: USUAL_SIZES };
+  const parts = { slots: { isOn: false, isOpen: () => true }, onRecorded: ignore, sizes: USUAL_SIZES };
+  const ranges = new HashRanges(store, new SlotNotes(store, 0));
   const gauge = new SpaceGauge({ context, store, requestTicks: 3000, sizes: USUAL_SIZES });
-  return new RecordWriter({ ...parts, context, store, held: new HeldMessages(), gauge });
+  return new RecordWriter({ ...parts, store, ranges, held: new HeldMessages(), gauge });
 }
 
 it("a header update keeps the form of the record on the disk, and a new record changes it", () => {
@@ -58,7 +61,7 @@ it("a header update keeps the form of the record on the disk, and a new record c
   };
   store.put(key, 1, 1, header, entry.bytes);
   expect(deadline()).toBeNull();
-  const writer = writerOf({ level: 8 } as Context, store);
+  const writer = writerOf({} as Context, store);
   const slot = new InstanceTable().add(newKeyInstance(key, { ...emptyPLog(), chosen: entry }));
   const effects = new Effects();
   effects.updateHeaderAt = 1;

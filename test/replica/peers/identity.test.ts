@@ -2,7 +2,7 @@
 import { describe, expect, it } from "vitest";
 import type { BindingMessage } from "../../../src/codec/control.js";
 import type { Hello } from "../../../src/net/transport.js";
-import { NEWEST_GROUP_LEVEL, NEWEST_LEVEL } from "../../../src/base/levels.js";
+import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from "../../../src/base/levels.js";
 import { type Binding, judgeBinding, judgeHello } from "../../../src/replica/peers/binding-rules.js";
 import {
   encodeIdentity,
@@ -108,7 +108,7 @@ describe("the next identity", () => {
     const bindings = new Map(nodeIds.slice(1).map((nodeId) => [nodeId, { ...bound }]));
     const own = {
       ...firstIdentity({ ...FACTS, nodeId: "node-0", nodeIds }),
-      level: NEWEST_LEVEL,
+      level: PROTOCOL_VERSION,
       incarnation: 999,
       bootstrapped: true,
       bindings,
@@ -123,7 +123,9 @@ describe("the next identity", () => {
     expect(bindings.size).toBe(1);
     const record = { clusterId, nodeId, nodeIds, storageId, incarnation: 7, born: true, forgot: "" };
     const text = JSON.stringify({ ...record, format: 1, bindings: { n2: bound } });
-    expect(nextIdentity(FACTS, new TextEncoder().encode(text))).toEqual(identity({ incarnation: 8 }));
+    expect(nextIdentity(FACTS, new TextEncoder().encode(text))).toEqual(
+      identity({ incarnation: 8, level: PROTOCOL_VERSION }),
+    );
   });
 
   // Stored by released versions: these names may not change.
@@ -146,27 +148,31 @@ describe("the next identity", () => {
     format: 3,
   };
 
+  const UPGRADED_ID = "c (upgraded: start a newer plogdb)";
+
   it("is read from format 3 and written with the same fields", () => {
     const next = nextIdentity(FACTS, new TextEncoder().encode(JSON.stringify(STORED)));
     const written = JSON.parse(new TextDecoder().decode(encodeIdentity(next))) as unknown;
-    expect(written).toEqual({ ...STORED, incarnation: 8 });
+    expect(written).toEqual({ ...STORED, incarnation: 8, clusterId: UPGRADED_ID, level: PROTOCOL_VERSION });
   });
 
-  it("keeps its level, and from the second one on programs of version 7 report why they refuse the disk (P34)", () => {
-    const raised = identity({ level: 8 });
+  it("keeps its level, and makes programs that read no level refuse the disk (P35)", () => {
+    const raised = identity({ level: OLDEST_PROTOCOL_VERSION });
     expect(nextIdentity(FACTS, encodeIdentity(raised))).toEqual({ ...raised, incarnation: 8 });
     const stored = JSON.parse(new TextDecoder().decode(encodeIdentity(raised))) as Record<string, unknown>;
     // Those programs accept format 3 only, compare the cluster id and print it.
-    expect(stored).toMatchObject({ format: 3, clusterId: "c (upgraded: start a newer plogdb)" });
+    expect(stored).toMatchObject({ format: 3, clusterId: UPGRADED_ID });
   });
 
-  it("has the newest level of groups at once in a group of one, whatever wrote it", () => {
-    const alone = { ...FACTS, nodeIds: ["n1"] };
-    expect(firstIdentity(alone).level).toBe(NEWEST_GROUP_LEVEL);
-    expect(nextIdentity(alone, encodeIdentity(identity({ nodeIds: ["n1"], level: 7 }))).level).toBe(NEWEST_GROUP_LEVEL);
+  it.each([7, 9, 13, 16])("of level %d skips the previous release's level, unless its disk is empty (P35)", (level) => {
+    const levelAtStart = (bootstrapped: boolean): number => {
+      const record = { ...STORED, clusterId: level === 7 ? "c" : UPGRADED_ID, level, born: bootstrapped };
+      return nextIdentity(FACTS, new TextEncoder().encode(JSON.stringify(record))).level;
+    };
+    expect([levelAtStart(true), levelAtStart(false)]).toEqual([PROTOCOL_VERSION, OLDEST_PROTOCOL_VERSION]);
   });
 
-  it.each([{ format: 5 }, { level: NEWEST_LEVEL + 1 }])("of a newer release is refused as such: %j", (change) => {
+  it.each([{ format: 5 }, { level: PROTOCOL_VERSION + 1 }])("of a newer release is refused as such: %j", (change) => {
     const record = JSON.parse(new TextDecoder().decode(encodeIdentity(identity()))) as Record<string, unknown>;
     const bytes = new TextEncoder().encode(JSON.stringify({ ...record, ...change }));
     expect(() => nextIdentity(FACTS, bytes)).toThrow(/upgraded by a newer release of plogdb: start that release/);

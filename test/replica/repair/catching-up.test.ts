@@ -4,7 +4,6 @@
  */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import type { Key } from "../../../src/base/key.js";
-import { STATES_VERSION } from "../../../src/base/levels.js";
 import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
 import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
 import { Outbox } from "../../../src/replica/peers/outbox.js";
@@ -14,18 +13,7 @@ import type { ClusterOptions, SimulatedCluster } from "../../verification/group/
 import { MEDIA } from "../../verification/swarm/engine-medium.js";
 import { replaced } from "../../verification/swarm/mutants/replaced.js";
 import { rewritten } from "../../verification/swarm/mutants/tampered-frames.js";
-import {
-  startedWithOldReplica,
-  keysOf,
-  read,
-  restart,
-  runUntil,
-  set,
-  started,
-  statsOf,
-  textOf,
-  write,
-} from "../harness.js";
+import { keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.js";
 
 const KEYS = keysOf(300);
 const MISSED = KEYS.filter((_, at) => at % 60 === 0);
@@ -152,17 +140,6 @@ describe("a replica that has missed some writes", () => {
     expect(results).toEqual([]);
     for (; held.length > 0; cluster.run(100)) held.shift()?.();
     expect(results).toEqual([true]);
-  });
-
-  it("asks a peer of an earlier release for whole buckets", () => {
-    const cluster = missing(1, NATIVE, (seed, options) => startedWithOldReplica(seed, options, [0, STATES_VERSION]));
-    cluster.kill(1);
-    const types = new Set<string>();
-    watch(({ type }) => types.add(type));
-    restart(cluster, 2);
-    expect(poll(cluster, 3000, isUpToDate)).toBe(true);
-    expect(hasAll(cluster)).toBe(true);
-    expect(types).toContain("list-query");
   });
 
   describe.each(["sums-query", "parts-query", "list"])("is not up to date without them after %s", (type) => {

@@ -171,17 +171,6 @@ describe("scripts on one key", () => {
     expect(await client.ask("EVAL", "redis.call('PEXPIRE', KEYS[1], 0) return 1", "1", "n")).toBe(1);
     expect(await client.ask("EXISTS", "n")).toBe(0);
   });
-
-  it("refuse a second key while a node runs an older release", async () => {
-    const { client, service } = await startTestServer();
-    service.hasTransactions = false;
-    const second = "redis.call('SET', KEYS[1], 1) return redis.call('SET', KEYS[2], 1)";
-    expect(await client.ask("EVAL", second, "2", "a", "b")).toEqual(
-      errorLike(/^CROSSKEY .*plogdb 0\.3\.0 or later on all nodes/),
-    );
-    expect(await client.ask("EVAL", INCR, "2", "c", "b")).toBe(1);
-    expect(await client.ask("EXISTS", "a", "b")).toBe(0);
-  });
 });
 
 describe("a store whose limit for values is below the configured one", () => {

@@ -209,15 +209,6 @@ describe("a transaction", () => {
     expect((await client.receiveMany(3)).at(-1)).toEqual(NOTHING);
   });
 
-  it("is refused for a second key while a node runs an older release", async () => {
-    const { client, service } = await startTestServer();
-    service.hasTransactions = false;
-    client.send(["MULTI"], ["SET", "a", "1"], ["SET", "b", "1"], ["EXEC"], ["EXISTS", "a", "b"]);
-    const refused = errorLike(/^CROSSKEY /);
-    expect(await client.receiveMany(5)).toEqual([OK, QUEUED, refused, errorLike(/^EXECABORT .*CROSSKEY/), 0]);
-    expect(await client.ask("HSET", "h", "f", "v")).toEqual(refused);
-  });
-
   it("has a bounded number of keys", async () => {
     const { client } = await startTestServer();
     const keys = Array.from({ length: 16_384 }, (_, at) => `k${at}`);

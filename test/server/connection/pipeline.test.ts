@@ -2,7 +2,7 @@
 // bound holds. Method: a service that answers in random order and reads at random moments, or holds its answers back.
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { startTestServer, userEntry } from "../harness.js";
+import { limitAtomicKeys, startTestServer, userEntry } from "../harness.js";
 import { bulk, OK } from "../sessions.js";
 import type { Reply } from "../../support/reply.js";
 import { SystemClock } from "../../../src/node/system-clock.js";
@@ -337,7 +337,7 @@ describe("outcomes", () => {
 
   it("an MSET or DEL that goes key by key and is partly applied is answered UNKNOWN", async () => {
     const { client, service } = await startTestServer();
-    service.hasTransactions = false;
+    limitAtomicKeys(1);
     await client.ask("MSET", "a", "1", "b", "1", "c", "1");
     service.forceWrite = (key) => (key === "ub" ? { status: "not-applied", code: "NOQUORUM", message } : undefined);
     for (const args of [
@@ -419,7 +419,7 @@ describe("bounds", () => {
     [true, 256],
   ])("a command on many keys has a bounded number of operations at the node (atomic: %s)", async (isAtomic, most) => {
     const { client, service } = await startTestServer({}, { maxInFlight: 50 });
-    service.hasTransactions = isAtomic;
+    if (!isAtomic) limitAtomicKeys(1);
     const pairs = Array.from({ length: 2000 }, (_, index) => [`k${index}`, "v"]).flat();
     expect(await client.ask("MSET", ...pairs)).toEqual(OK);
     expect(service.maxPending).toBeLessThanOrEqual(most);

@@ -1,6 +1,5 @@
 // Goal: a warm-up begins, yields, pauses and ends as S6 says. Method: virtual time, and a node that consists of its figures.
 import { expect, it } from "vitest";
-import { NEWEST_LEVEL } from "../../../src/base/levels.js";
 import type { ServerContext } from "../../../src/server/state/server-context.js";
 import { WarmUp } from "../../../src/server/warm-up/warm-up.js";
 import type { Services } from "../../../src/services/services.js";
@@ -16,7 +15,7 @@ function start(incarnation: number) {
   const signal = { havePeersClients: true, waitUs: 0 };
   const sick = new Map<string, object>();
   const service = {
-    ...{ isJoined: true, clusterLevel: NEWEST_LEVEL, budget: { signal } },
+    ...{ isJoined: true, budget: { signal } },
     stats: () => ({ incarnation, peers: [1, 2, 3], hasCompared: true }),
     health: { of: (node: string) => sick.get(node) },
   };

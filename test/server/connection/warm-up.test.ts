@@ -2,9 +2,7 @@
 // servers in this process, which are told that their peers are busy. warm-up-timing.test.ts has the rates.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { clusterMapKey, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
-import { GROWTH_LEVEL } from "../../../src/base/levels.js";
 import { LoadSignal } from "../../../src/base/load-signal.js";
-import { Node } from "../../../src/node/node.js";
 import { Requests } from "../../../src/replica/loop/requests.js";
 import { ProgramCall } from "../../../src/server/calls/program-call.js";
 import { PeerLoad } from "../../../src/server/warm-up/peer-load.js";
@@ -63,11 +61,4 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
     found: true,
     value: new TextEncoder().encode("0"),
   });
-
-  await cluster.stop(2);
-  cleanUp.mockClear();
-  vi.spyOn(Node.prototype, "clusterLevel", "get").mockReturnValue(GROWTH_LEVEL - 1);
-  await cluster.open(2);
-  await until("it settles again", async () => (await probe()).includes("[+] settled"));
-  expect(cleanUp, "there is no warm-up beside nodes that do not know hidden keys").not.toHaveBeenCalled();
 });

@@ -6,7 +6,7 @@
 import { assert } from "../../../src/base/assert.js";
 import type { Key } from "../../../src/base/key.js";
 import { Random } from "../../../src/base/random.js";
-import { NEWEST_LEVEL } from "../../../src/base/levels.js";
+import { PROTOCOL_VERSION } from "../../../src/base/levels.js";
 import type { ReplicaId } from "../../../src/paxos/ballot.js";
 import type { Context } from "../../../src/paxos/context.js";
 import { HandoffLog } from "../../../src/paxos/handoffs.js";
@@ -142,7 +142,7 @@ export class ModelCluster {
       loss: 0,
       lossAll: 0,
       lossOpen: false,
-      level: NEWEST_LEVEL,
+      level: PROTOCOL_VERSION,
       storeWorks: true,
       space: new Space(),
       maxEntryBytes: Number.POSITIVE_INFINITY,

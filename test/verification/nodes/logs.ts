@@ -6,7 +6,6 @@
 import type { Clock } from "../../../src/base/clock.js";
 import { type Key, userKey } from "../../../src/base/key.js";
 import { PlogError } from "../../../src/base/plog-error.js";
-import { NeedsUpgrade } from "../../../src/executor/call.js";
 import type { Database } from "../../../src/executor/logs/delivery.js";
 import { Follower } from "../../../src/executor/logs/follower.js";
 import { LogCalls, ok, type Submit } from "../../../src/executor/logs/log-calls.js";
@@ -209,8 +208,7 @@ class LogWorkload implements Workload {
       }) as Keyspace;
     return (call, done) =>
       node.executor.submit({ ...call, run: (keyspace) => call.run(hurried(keyspace)) }, (outcome) => {
-        if (outcome.status === "thrown" && !(outcome.error instanceof NeedsUpgrade))
-          this.#fail(`a call threw ${outcome.error}`);
+        if (outcome.status === "thrown") this.#fail(`a call threw ${outcome.error}`);
         done(outcome);
       });
   }

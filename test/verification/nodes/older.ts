@@ -1,4 +1,4 @@
-/** Nodes of an earlier release in a simulated cluster. All begin with that release, and some are upgraded when they start again. */
+/** Nodes of the previous release in a simulated cluster. All begin with that release, and some are upgraded when they start again. */
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
 import type { Random } from "../../../src/base/random.js";
@@ -15,21 +15,12 @@ export class OlderRelease {
   /** Null until the first upgrade. */
   #older: Set<string> | null = null;
 
-  /** `folder`: a built checkout or an installed package, of version 0.4.0 or later. */
+  /** `folder`: a built checkout or an installed package. */
   constructor(folder: string, random: Random) {
     this.#folder = folder;
     this.#random = random;
-    this.level = (this.load("base/levels") as { NEWEST_LEVEL: number }).NEWEST_LEVEL;
-    const open = (this.load("node/open-groups") as { openGroups: typeof openGroups }).openGroups;
-    this.openGroups = (options, machine, done) => {
-      const openStore: typeof machine.openStore = (sink, onOpened) =>
-        machine.openStore(sink, (store) => {
-          // The stores are those of this version, which index their names by themselves.
-          if (!(store instanceof Error)) Object.assign(store.bulk, { indexNames: () => true });
-          onOpened(store);
-        });
-      open(options, { ...machine, openStore }, done);
-    };
+    this.level = (this.load("base/levels") as { PROTOCOL_VERSION: number }).PROTOCOL_VERSION;
+    this.openGroups = (this.load("node/open-groups") as { openGroups: typeof openGroups }).openGroups;
   }
 
   /** The exports of these modules together. */

@@ -106,7 +106,6 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
     case "list-query":
       return `asks for the keys of buckets ${message.first} to ${message.end}, loss ${message.loss}`;
     case "poll-query":
-    case "states-query":
       return `asks for the states of ${message.keys.length} keys, loss ${message.loss}`;
     case "sums-query":
       return `asks for the sums of ${message.buckets.length} buckets, loss ${message.loss}`;
@@ -114,20 +113,10 @@ function renderAntiEntropy(message: AntiEntropyMessage): string {
       return `sends sums${message.open ? ", and may have lost keys" : ""}`;
     case "parts-query":
       return `asks for the keys of ${message.numbers.length} parts, loss ${message.loss}`;
-    case "sample":
-      return `lacks ${message.keys.map((key) => key.slice(1)).join(", ")}`;
     case "page-query":
       return `asks for a page of stream ${message.stream}, loss ${message.loss}`;
     case "page":
       return `streams ${message.entries.map(({ key, entry }) => `${key.slice(1)} at ${entry.position}`).join(", ")}; rest: ${message.rest}`;
-    case "order-query":
-      return `asks for the next keys of stream ${message.stream}`;
-    case "order":
-      return `names ${message.keys.length} keys of stream ${message.stream}, rest: ${message.rest}`;
-    case "values-query":
-      return `asks for ${message.records.map(({ key, position }) => `${key.slice(1)} at ${position}`).join(", ")}`;
-    case "values":
-      return `sends ${message.values.length} values`;
     case "list": {
       const states = message.keys.map(({ key, top, chosenPosition, votes }) => {
         const undecided = top > chosenPosition ? `, up to ${top}` : "";

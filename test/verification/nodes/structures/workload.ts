@@ -3,7 +3,7 @@
  * root may lack a page. In the end the stores must hold exactly the pages that roots reach.
  */
 import { type Key, userKey } from "../../../../src/base/key.js";
-import { type CallOutcome, NeedsUpgrade } from "../../../../src/executor/call.js";
+import type { CallOutcome } from "../../../../src/executor/call.js";
 import type { Keyspace } from "../../../../src/values/keyspace.js";
 import type { Operation, WriteOutcome } from "../../../../src/values/operation.js";
 import { oneOf } from "../../draw.js";
@@ -128,8 +128,7 @@ export class StructureWorkload implements Workload {
     };
     const onOutcome = (outcome: CallOutcome<Answer>): void => {
       world.log(`${call.what} -> ${JSON.stringify(outcome)}`);
-      // A node with a new disk does not know the level of the cluster yet.
-      if (outcome.status === "thrown" && !(outcome.error instanceof NeedsUpgrade)) throw outcome.error;
+      if (outcome.status === "thrown") throw outcome.error;
       if (outcome.status === "unknown") onUnknown();
       else if (outcome.status === "ok") {
         for (const name of [command.name, ...features]) world.count(name);
@@ -175,7 +174,8 @@ export class StructureWorkload implements Workload {
   #watch(client: Client, { keys, history }: Pair, side: Side): void {
     const world = this.#world;
     const { executor } = client.node;
-    const [key, begunUs, hasStamps] = [keys[side], world.nowUs(), executor.isEnabled];
+    const key = keys[side];
+    const begunUs = world.nowUs();
     const before = this.#stamps.get(key);
     const check = (stamp: number): void => {
       if (stamp > (this.#stamps.get(key)?.stamp ?? -1)) this.#stamps.set(key, { stamp, sinceUs: world.nowUs() });
@@ -189,7 +189,7 @@ export class StructureWorkload implements Workload {
         world.report("stamps", `${key} has stamp ${stamp} before and after ${change.what}`);
     };
     executor.submit({ keys: [key], access: "read", run: (keyspace) => keyspace.stampOf(key) }, (outcome) => {
-      if (outcome.status === "ok" && hasStamps) check(outcome.result);
+      if (outcome.status === "ok") check(outcome.result);
       client.done(outcome.status === "ok");
     });
   }

@@ -10,9 +10,6 @@ class OwnClock extends ClusterTime {
   override onClock(): void {
     // ignored
   }
-  override onSilentPeer(): void {
-    // ignored
-  }
 }
 
 export const CLOCK_MUTANTS: readonly ClusterMutant[] = [
