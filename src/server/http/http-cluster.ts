@@ -28,7 +28,7 @@ import { eventsReport, slowReport, usersReport } from "./http-operators.js";
 import { encodeValue } from "./json-value.js";
 import { contentsOf } from "./key-contents.js";
 import { KeyOperations, recovering } from "./key-operations.js";
-import { keyOf, type RequestTarget } from "./request-target.js";
+import { checkQuery, keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 import { cursorOfRank, rankOfCursor } from "../../values/key-lists.js";
 
@@ -53,21 +53,23 @@ interface Route {
   /** The command that its user must be allowed. Without one, `run` checks the key or database. */
   readonly needs?: string;
   /** Returns null if there is nothing to report. */
+  /** See `mistakeInQuery`. Default: none. */
+  readonly query?: readonly string[];
   readonly run: (call: Call, method: string) => Promise<object | null>;
 }
 
 const READING = ["GET", "HEAD"];
 
 const ROUTES: readonly Route[] = [
-  { path: "/v1/cluster", methods: READING, run: clusterReport },
+  { path: "/v1/cluster", methods: READING, query: ["history"], run: clusterReport },
   { path: "/v1/clients", methods: READING, needs: "client|list", run: clientsReport },
   { path: "/v1/events", methods: READING, run: eventsReport },
   { path: "/v1/users", methods: READING, needs: "acl|list", run: usersReport },
   { path: "/v1/slowlog", methods: READING, needs: "slowlog|get", run: slowReport },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
-  { path: "/v1/scan", methods: READING, run: scanReport },
-  { path: CONTENTS_PATH, methods: READING, run: contentsReport },
-  { path: PLOG_PATH, methods: READING, run: plogReport },
+  { path: "/v1/scan", methods: READING, query: ["match=", "database=", "cursor="], run: scanReport },
+  { path: CONTENTS_PATH, methods: READING, query: ["database=", "from=", "long"], run: contentsReport },
+  { path: PLOG_PATH, methods: READING, query: ["database=", "read"], run: plogReport },
   { path: "/v1/cluster/verification", methods: ["PUT"], needs: "replica|verify", run: verify },
   { path: DRAINED_PATH, methods: ["PUT", "DELETE"], needs: "replica|drain", run: drain },
 ];
@@ -89,7 +91,7 @@ export function clusterRoute(path: string): Route | null {
 /** Answers every request, or closes its connection. */
 export async function respondCluster(
   context: ServerContext,
-  { methods, needs, run }: Route,
+  { methods, needs, query = [], run }: Route,
   target: RequestTarget,
   request: IncomingMessage,
   response: ServerResponse,
@@ -102,6 +104,7 @@ export async function respondCluster(
       response.setHeader("allow", allowed);
       throw new HttpError(405, "ERR", `this path has the methods ${allowed}`);
     }
+    checkQuery(target, query);
     const { user, permit } = await accessOf(context, request);
     if (needs !== undefined) permit(needs.split("|"));
     const queries = context.node?.queries;

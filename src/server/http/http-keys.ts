@@ -22,7 +22,7 @@ import {
   singleCondition,
 } from "./preconditions.js";
 import { readValue } from "./request-body.js";
-import { keyOf, type RequestTarget } from "./request-target.js";
+import { checkQuery, keyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 import type { UnreadOutput } from "./unread-output.js";
 import { whyTooEarly } from "../../base/expiry-time.js";
@@ -32,6 +32,7 @@ import type { Keyspace } from "../../values/keyspace.js";
 
 const BYTES_TYPE = "application/octet-stream";
 const METHODS = "GET, HEAD, PUT, DELETE";
+const QUERY_ADVICE = ". Keys are those of database 0, a condition is the header If-Match, and ? in a key is %3F";
 /** Clients that want to wait longer repeat the request. */
 const MAX_WAIT_MS = 60_000;
 /** The latest date that HTTP can express. Expiry times can be later. */
@@ -63,12 +64,15 @@ export class HttpKeys {
       switch (request.method) {
         case "GET":
         case "HEAD":
+          checkQuery(target, ["waitMs="], QUERY_ADVICE);
           await this.#get(key, permit, target, request, response);
           return;
         case "PUT":
+          checkQuery(target, ["ttlMs=", "expiresAtMs="], QUERY_ADVICE);
           await this.#put(key, permit, target, request, response);
           return;
         case "DELETE":
+          checkQuery(target, [], QUERY_ADVICE);
           permit(["del", clientBytes(key)]);
           await this.#delete(key, request, response);
           return;

@@ -11,7 +11,7 @@ import { badRequest, HttpError, refused } from "./http-error.js";
 import { encodeValue, isJson, JSON_TYPE } from "./json-value.js";
 import { KeyOperations } from "./key-operations.js";
 import { readJson } from "./request-body.js";
-import type { RequestTarget } from "./request-target.js";
+import { checkQuery, type RequestTarget } from "./request-target.js";
 import { send, sendError } from "./responses.js";
 import type { UnreadOutput } from "./unread-output.js";
 import { EXPIRY_ADVICE, whyTooEarly } from "../../base/expiry-time.js";
@@ -29,7 +29,10 @@ function requestShape(encoding: "utf-8" | "base64") {
     .transform((text) => Buffer.from(text, encoding));
   const key = bytes.transform((name) => userKey(name.toString("latin1")));
   const time = z.int().min(1).optional();
-  const expiresAtMs = time.refine((ms) => whyTooEarly(ms ?? 0) === null, `is too early. ${EXPIRY_ADVICE}`);
+  const expiresAtMs = time.refine(
+    (ms) => ms === undefined || whyTooEarly(ms) === null,
+    `is too early. ${EXPIRY_ADVICE}`,
+  );
   const condition = z
     .strictObject({ key, version: z.int().min(0).optional(), exists: z.boolean().optional(), value: bytes.optional() })
     .refine((given) => Object.keys(given).length > 1, 'a condition needs "version", "exists" or "value"');
@@ -71,6 +74,7 @@ export async function respondTransaction(
       response.setHeader("allow", "POST");
       throw new HttpError(405, "ERR", "this path has the method POST");
     }
+    checkQuery(target, []);
     // A page of another site cannot send this type without the server's consent (CORS).
     const type = request.headers["content-type"] ?? "";
     if (!isJson(type) || type.includes(",")) throw new HttpError(415, "ERR", `send Content-Type: ${JSON_TYPE}`);

@@ -17,7 +17,7 @@ import { HttpConnections } from "./http-connections.js";
 import { HttpError } from "./http-error.js";
 import { HttpKeys } from "./http-keys.js";
 import { respondTransaction, TRANSACTION_PATH } from "./http-transaction.js";
-import { KEYS_PATH, type RequestTarget, targetOf } from "./request-target.js";
+import { KEYS_PATH, mistakeInCheck, type RequestTarget, targetOf } from "./request-target.js";
 import { infoText } from "../monitoring/info.js";
 import { AUTHENTICATE, sendError } from "./responses.js";
 import { UnreadOutput } from "./unread-output.js";
@@ -220,8 +220,11 @@ export class HttpListener {
     }
   }
 
-  #answer({ method }: IncomingMessage, { path, query }: RequestTarget): Answer {
+  #answer({ method }: IncomingMessage, target: RequestTarget): Answer {
+    const { path, query } = target;
     if (method !== "GET" && method !== "HEAD") return WRONG_METHOD;
+    const mistake = mistakeInCheck(target);
+    if (mistake !== null) return plain(400, `${mistake}\n`);
     switch (path) {
       case "/livez":
         return plain(200, "ok\n");

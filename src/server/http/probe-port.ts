@@ -7,7 +7,7 @@ import type { Logger } from "pino";
 import type { Address } from "../../config/index.js";
 import { listenOn } from "../connection/listener.js";
 import { HttpConnections } from "./http-connections.js";
-import { type RequestTarget, targetOf } from "./request-target.js";
+import { mistakeInCheck, type RequestTarget, targetOf } from "./request-target.js";
 
 export type Probe = "/livez" | "/readyz" | "/readyz?settled";
 
@@ -48,9 +48,11 @@ export class ProbeListener {
 }
 
 async function answerTo(
-  { path, query }: RequestTarget,
+  target: RequestTarget,
   passes: ProbeParts["passes"],
 ): Promise<readonly [status: number, text: string]> {
+  const [{ path, query }, mistake] = [target, mistakeInCheck(target)];
+  if (mistake !== null) return [400, mistake];
   if (path === "/livez") return (await passes(path)) ? [200, "ok"] : [503, "a worker does not answer"];
   if (path === "/readyz")
     return (await passes(query.has("settled") ? "/readyz?settled" : path)) ? [200, "ready"] : [503, "not ready"];

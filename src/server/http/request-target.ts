@@ -22,6 +22,42 @@ export function targetOf({ url = "", headers }: IncomingMessage): RequestTarget 
 }
 
 /**
+ * What is wrong with the query, or null. `known` has parameters, as in "database=", and flags, as in "read". The request
+ * would otherwise run without the condition or the database that its client has named.
+ */
+export function mistakeInQuery({ query }: RequestTarget, known: readonly string[]): string | null {
+  for (const [name, value] of query) {
+    const shown = `?${name.slice(0, 100)}`;
+    if (known.includes(name) && !name.endsWith("=")) {
+      if (!["", "1", "true"].includes(value)) return `${shown} takes no value; leave it out to turn it off`;
+    } else if (!known.includes(`${name}=`)) {
+      const takes = known.length === 0 ? "no query" : `only ${known.map((one) => `?${one}`).join(", ")}`;
+      return `${shown} is unknown; this request takes ${takes}`;
+    }
+    if (query.getAll(name).length > 1) return `${shown} is given twice`;
+  }
+  return null;
+}
+
+const CHECK_QUERIES = new Map([
+  ["/livez", ["verbose"]],
+  ["/readyz", ["verbose", "settled"]],
+  ["/metrics", []],
+]);
+
+/** Like `mistakeInQuery`, for the paths of monitoring. */
+export function mistakeInCheck(target: RequestTarget): string | null {
+  const known = CHECK_QUERIES.get(target.path);
+  return known === undefined ? null : mistakeInQuery(target, known);
+}
+
+/** Throws an HttpError. */
+export function checkQuery(target: RequestTarget, known: readonly string[], advice = ""): void {
+  const mistake = mistakeInQuery(target, known);
+  if (mistake !== null) throw badRequest(mistake + advice);
+}
+
+/**
  * The key in the path: everything after `prefix`, including slashes and dots. Throws an HttpError. The path without a
  * key is invalid, so that a script with an unset variable in its URL neither reads nor deletes anything.
  */

@@ -227,3 +227,21 @@ describe("a key over HTTP", () => {
     expect(await ask(`${base}a`)).toMatchObject({ status: 404 });
   });
 });
+
+it.each([
+  ["DELETE", "a?database=1", "?database is unknown"],
+  ["DELETE", "a?version=9", "If-Match"],
+  ["GET", "a?b", "%3F"],
+  ["PUT", "a?ttlMs=5&ttlMs=6", "given twice"],
+  ["PUT", "a?expiresAtMs=1", "can mean"],
+  ["GET", "../scan?prefix=a", "only ?match=, ?database=, ?cursor="],
+  ["GET", "../plog/a?read=false", "takes no value"],
+  ["POST", "../transaction?database=1", "takes no query"],
+  ["GET", "../../readyz?setled", "?settled"],
+])("refuses the query of %s %s", async (method, path, hint) => {
+  const { base } = await startHttpNode();
+  await ask(`${base}a`, "PUT", {}, "one");
+  const answer = await ask(new URL(path, base).href, method, {}, method.startsWith("P") ? "two" : undefined);
+  expect(answer).toMatchObject({ status: 400, text: expect.stringContaining(hint) });
+  expect(await ask(`${base}a`)).toMatchObject({ etag: '"1"' });
+});
