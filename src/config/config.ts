@@ -56,7 +56,7 @@ function parse(text: string, path: string, environment: Environment, flags: Flag
   if (!result.success) throw new ConfigError(problemsOf(result.error.issues, source, overrides));
   const doubts = [...doubtsAboutValues(merged, source.typedAt), ...doubtsAboutNodes(machinesOf(result.data))];
   const warnings = doubts.map((one) => `${whereIs(one.path, source, overrides)}: ${shownKey(one.path)}: ${one.text}`);
-  return { ...assemble(result.data, dirname(resolve(path))), ...(warnings.length > 0 ? { warnings } : {}) };
+  return { ...assemble(result.data, dirname(resolve(path)), source), ...(warnings.length > 0 ? { warnings } : {}) };
 }
 
 function whereIs(path: KeyPath, source: YamlSource, overrides: readonly Override[]): string {
@@ -178,7 +178,7 @@ function machinesOf(file: ConfigFile): Omit<NodeEntry, "replica">[] {
   });
 }
 
-function usersOf({ users = {} }: ConfigFile): ServerConfig["users"] {
+function usersOf({ users = {} }: ConfigFile, source: YamlSource): ServerConfig["users"] {
   return Object.entries(users).map(([name, { role, rules, password: all }]) => {
     const [password, ...otherPasswords] = all;
     return {
@@ -186,7 +186,7 @@ function usersOf({ users = {} }: ConfigFile): ServerConfig["users"] {
       role,
       password,
       ...(all.length === 1 ? {} : { otherPasswords }),
-      ...(rules === undefined ? {} : { rules }),
+      ...(rules === undefined ? {} : { rules, rulesPlace: source.locate(["users", name, "rules"]) }),
     };
   });
 }
@@ -213,7 +213,7 @@ function storageOf(file: ConfigFile): ServerConfig["storage"] {
   };
 }
 
-function assemble(file: ConfigFile, baseDir: string): ServerConfig {
+function assemble(file: ConfigFile, baseDir: string, source: YamlSource): ServerConfig {
   const { workers = 1 } = file;
   const machines = machinesOf(file);
   const nodes = machines.flatMap((one) => workerEntries(one, workers)).map((node, replica) => ({ ...node, replica }));
@@ -239,7 +239,7 @@ function assemble(file: ConfigFile, baseDir: string): ServerConfig {
     nodes,
     ...(file.join === undefined ? {} : { join: file.join }),
     placement,
-    users: usersOf(file),
+    users: usersOf(file, source),
     tls: tlsFiles(file.tls, baseDir),
     httpTls: tlsFiles(file.httpTls, baseDir),
     peerTls: peerTlsFiles(file, baseDir),

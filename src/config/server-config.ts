@@ -46,6 +46,8 @@ export interface UserEntry {
   readonly otherPasswords?: readonly PasswordHash[];
   /** In the language of ACL SETUSER. They change what the role allows. */
   readonly rules?: string;
+  /** File and line of the rules, for messages. */
+  readonly rulesPlace?: string;
 }
 
 export interface TlsFiles {

@@ -95,7 +95,7 @@ export function parseHours(input: unknown): Parsed<number> {
 
 /** Parses addresses such as "127.0.0.1:7001", "localhost:7001" and "[::1]:7001". */
 export function parseAddress(input: unknown): Parsed<Address> {
-  const example = "write host:port, such as 127.0.0.1:7001 or [::1]:7001";
+  const example = 'write host:port, such as 127.0.0.1:7001, or "[::1]:7001" with the quotes';
   if (typeof input !== "string") return bad(`${show(input)} is not an address; ${example}`);
   const match = /^(?:\[([0-9A-Fa-f:.]+)\]|([A-Za-z0-9_.-]{1,253})):(\d{1,5})$/.exec(input.trim());
   const host = match?.[1] ?? match?.[2];
@@ -124,9 +124,11 @@ export function isLoopback(host: string): boolean {
 /** The most similar of the `known` words, with at most two edits, for "did you mean". */
 export function nearest(word: string, known: readonly string[]): string | undefined {
   let best: string | undefined;
-  let bestDistance = 3;
+  let bestDistance = 2.5;
   for (const candidate of known) {
-    const distance = editDistance(word.toLowerCase(), candidate.toLowerCase());
+    const [typed, meant] = [word.toLowerCase(), candidate.toLowerCase()];
+    // At the same distance, a missing or surplus end is the likelier slip.
+    const distance = editDistance(typed, meant) - (meant.startsWith(typed) || typed.startsWith(meant) ? 0.1 : 0);
     if (distance < bestDistance) {
       best = candidate;
       bestDistance = distance;

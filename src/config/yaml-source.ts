@@ -25,13 +25,15 @@ export class YamlSource {
       prettyErrors: false,
       logLevel: "error",
     });
+    const lines = text.split(/\r\n?|\n/);
     const problems = [...document.errors, ...document.warnings].map((error) => ({
       where: this.#at(error.pos[0]),
       key: "",
-      message: explain(error.message),
+      message: explain(error.message, lines[this.#lines.linePos(error.pos[0]).line - 1] ?? ""),
     }));
     for (const offset of rulesTakenForAnchors(document))
       problems.push({ where: this.#at(offset), key: "", message: ANCHOR });
+    for (const [offset, message] of changedKeys(document)) problems.push({ where: this.#at(offset), key: "", message });
     if (problems.length > 0) throw new ConfigError(problems);
     this.#root = document.contents;
     try {
@@ -93,8 +95,24 @@ function rulesTakenForAnchors(document: Document): number[] {
   return anchors.filter(([name]) => !used.has(name)).map(([, offset]) => offset);
 }
 
+/** Keys that YAML takes for numbers or null, and writes differently. The user 007 would become the user 7. */
+function changedKeys(document: Document): [offset: number, message: string][] {
+  const found: [number, string][] = [];
+  visit(document, {
+    Pair: (_, { key }) => {
+      if (!isScalar(key) || typeof key.value === "string" || !key.source) return;
+      const read = key.value === null ? "" : String(key.toJSON());
+      if (read !== key.source)
+        found.push([key.range?.[0] ?? 0, `YAML reads the key ${key.source} as "${read}"; put it in quotes`]);
+    },
+  });
+  return found;
+}
+
 /** Adds the usual cause to the parser's message. */
-function explain(message: string): string {
+function explain(message: string, line: string): string {
+  const address = /(?<!["'])\[[\dA-Fa-f:.]+\]:\d+/.exec(line)?.[0];
+  if (address !== undefined) return `YAML takes the [ of this address for a list; put it in quotes: "${address}"`;
   const first = withoutSource(message);
   if (/tab/i.test(first)) return `${first}; indent with spaces`;
   if (/unique/i.test(first)) return `${first}; remove one of the two`;

@@ -453,3 +453,14 @@ it("refuses rules whose first word YAML takes for an anchor, and accepts an anch
   const { users } = parse(withRules("&same ~shop:*", "*same", '"&shop:* ~shop:*"'));
   expect(users.map(({ rules }) => rules)).toEqual(["~shop:*", "~shop:*", "&shop:* ~shop:*"]);
 });
+
+it.each([
+  [
+    GOOD.replace("listen: 127.0.0.1", "listen: [::1]"),
+    ':4:14: YAML takes the [ of this address for a list; put it in quotes: "[::1]:7001"',
+  ],
+  [`${GOOD}users: { 007: { role: read } }`, 'YAML reads the key 007 as "7"; put it in quotes'],
+  [`${GOOD}users: { app: { role: read, rule: "~a" } }`, "did you mean rules?"],
+])("names the cause of a slip in YAML (%#)", (text, hint) => {
+  expect(refusal(text).join("\n")).toContain(hint);
+});

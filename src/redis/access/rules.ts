@@ -38,8 +38,9 @@ const afterAll = (what: string, list: string): string =>
   `Try 'reset${what}' to start with an empty list of ${list}`;
 
 /** A pattern would swallow the next rule, and that one may be a restriction. Text from web pages has such spaces. */
-const JOINED = /[\p{Z}\p{Cf}\u0085]([&~%+(-]|db=|reset|off$|nocommands)|\*[,;]([&~%]|[+-]@|db=)/iu;
+const JOINED = /[\p{Z}\p{Cf}\u0085]([&~%+(-]|db=|reset|off$|nocommands)|\*[,;]([&~%]|[+-]@|db=|$)/iu;
 const NO_SEPARATOR = "Two rules are joined by a comma or a special space, such as a no-break space; use a plain space";
+const TWO_LISTS = "A second db= would replace the first one; name all databases in one word, as in db=0,3";
 
 const ALIASES = new Map(
   Object.entries({ allkeys: "~*", allchannels: "&*", allcommands: "+@all", nocommands: "-@all" }),
@@ -63,6 +64,7 @@ export function hasSpace(text: string): boolean {
 /** The rules after all words, or the error of the first wrong one. */
 export function applyRules(before: UserRules, words: readonly string[], commands: CommandTable): UserRules | string {
   const rules = structuredClone(before);
+  let hasDatabases = false;
   for (let at = 0; at < words.length; at++) {
     const first = words[at] ?? "";
     let word = first;
@@ -70,7 +72,10 @@ export function applyRules(before: UserRules, words: readonly string[], commands
       if (++at === words.length) return `Unmatched parenthesis in acl selector starting at '${shown(first)}'.`;
       word += ` ${words[at] ?? ""}`;
     }
-    const problem = applyToUser(rules, word, commands);
+    const namesDatabases = word.match(/(^\(?| )db=/gi)?.length ?? 0;
+    const isRepeated = word.startsWith("(") ? namesDatabases > 1 : namesDatabases > 0 && hasDatabases;
+    hasDatabases ||= namesDatabases > 0 && !word.startsWith("(");
+    const problem = isRepeated ? TWO_LISTS : applyToUser(rules, word, commands);
     if (problem !== null) return `Error in ACL SETUSER modifier '${shown(word)}': ${problem}`;
   }
   return rules;

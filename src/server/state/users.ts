@@ -10,10 +10,10 @@ import { assert } from "../../base/assert.js";
 import type { Role, UserEntry } from "../../config/index.js";
 import type { PasswordHash } from "../../config/password.js";
 import { Rights } from "../../redis/access/rights.js";
-import { applyRules, hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
+import { hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
-import { OpenError } from "../../services/common/open-error.js";
 import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
+import { configuredRules } from "./configured-rules.js";
 import { PasswordChecks } from "./password-checks.js";
 
 /** The object lasts while its connections may stay open. Its fields follow the changes of its rules. */
@@ -194,27 +194,4 @@ function continues(old: UserEntry | null, next: UserEntry | null): boolean {
   return (
     old.role === next.role && hashesOf(old).some(({ hash }) => hashesOf(next).some((one) => one.hash.equals(hash)))
   );
-}
-
-/** A role gives commands. It also gives all keys and all channels, unless the rules name some. */
-export function configuredRules(
-  { name, role, rules = "" }: Omit<UserEntry, "password">,
-  commands: CommandTable,
-): UserRules {
-  const words: readonly string[] =
-    Buffer.from(rules)
-      .toString("latin1")
-      .match(/[^ \t-\r]+/g) ?? [];
-  const names = (pattern: RegExp): boolean => words.some((word) => pattern.test(word));
-  const above: readonly Role[] = role === "read" ? ["write", "admin"] : role === "write" ? ["admin"] : [];
-  const others = commands.withSubcommands.filter(({ spec }) => spec.role !== null && above.includes(spec.role));
-  const base = ["on", names(/^\(?[~%]/) ? "" : "~*", names(/^\(?&/) ? "" : "&*", "+@all"];
-  const denied = [...above.map((one) => `-@${one}`), ...others.map(({ spec }) => `-${spec.name}`)];
-  // ROLE and LASTSAVE are in the category of operators, but clients of any role send them.
-  const asked = role === "admin" ? [] : ["+role", "+lastsave"];
-  const result = names(/^([<>#!]|nopass$)/i)
-    ? "passwords belong under password, as the output of `plogdb hash-password`"
-    : applyRules(newRules(), [...base, ...denied, ...asked, ...words], commands);
-  if (typeof result !== "string") return result;
-  throw new OpenError("CONFIG", `users.${name}.rules: ${Buffer.from(result, "latin1").toString()}`);
 }

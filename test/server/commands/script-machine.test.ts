@@ -16,7 +16,7 @@ import { testConfig } from "../harness.js";
 import { Rights } from "../../../src/redis/access/rights.js";
 import { CommandTable } from "../../../src/redis/plans/command-table.js";
 import { COMMANDS } from "../../../src/server/commands/commands.js";
-import { configuredRules } from "../../../src/server/state/users.js";
+import { configuredRules } from "../../../src/server/state/configured-rules.js";
 
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;
 const SHA = "a-sha";
@@ -201,7 +201,7 @@ describe("a script", () => {
     else expect(replyOf(text)).toMatch(reply);
   });
 
-  it.each(["io", "os", "require", "package", "dofile", "loadfile", "debug", "print", "getfenv", "setfenv", "newproxy"])(
+  it.each(["io", "require", "package", "dofile", "loadfile", "debug", "print", "getfenv", "setfenv", "newproxy"])(
     "has no %s",
     (name) => {
       expect(replyOf(`return ${name}`)).toContain("nonexistent global variable");

@@ -6,7 +6,7 @@ import { applyRules, newRules, rulesText } from "../../../src/redis/access/rules
 import { CommandTable } from "../../../src/redis/plans/command-table.js";
 import { TextArguments } from "../../../src/redis/resp/stored-arguments.js";
 import { COMMANDS } from "../../../src/server/commands/commands.js";
-import { configuredRules } from "../../../src/server/state/users.js";
+import { configuredRules } from "../../../src/server/state/configured-rules.js";
 
 const TABLE = new CommandTable(COMMANDS);
 const parse = (text: string) => applyRules(newRules(), text.split(" "), TABLE);
@@ -81,4 +81,32 @@ it("rules that are joined by anything but a plain space are refused, and other o
     for (const rule of ["&shop:*", "-@admin", "db=0"])
       expect(inBytes(`+@all ~a:*${joint}${rule}`)).toMatch(/plain space/);
   expect(inBytes("~a\u00a0b ~x,-1 ~voilà-* +cluster|addslots -module|help")).toMatchObject({ isOn: false });
+});
+
+it.each([
+  ["+get +set", "the role write allows get anyway"],
+  ["~shop:* +@read +@connection", "begin with -@all"],
+  ["+select|1", "begin with -@all"],
+  ["-flushall +@all", "-flushall has no effect"],
+  ["~shop:*, ~cart:*", "joined by a comma"],
+  ["~shop:*,cart:*", "as a word of its own"],
+  ["&'news'", "as a word of its own"],
+  ["db=0 db=3", "as in db=0,3"],
+  ["(db=0 +get db=3)", "as in db=0,3"],
+  ["reset ~* +get", "turns the user off"],
+])("the configuration cannot have the rules %s", (rules, hint) => {
+  const use = () => configuredRules({ name: "u", role: "write", rules, rulesPlace: "n1.yaml:9:5" }, TABLE);
+  expect(use).toThrow(/^n1\.yaml:9:5: users\.u\.rules: /);
+  expect(use).toThrow(hint);
+});
+
+it.each([
+  "-@all +get +set +@read",
+  "+@all -@admin",
+  "-@dangerous +keys",
+  "+client|list -flushall -config",
+  "-select +select|0 +select|1",
+  "~a\\,b ~[,;] db=0,3 (+get ~b db=1)",
+])("the configuration can have the rules %s", (rules) => {
+  expect(configuredRules({ name: "u", role: "write", rules }, TABLE).isOn).toBe(true);
 });
