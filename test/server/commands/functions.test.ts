@@ -132,3 +132,14 @@ it("reads its own dumps, and answers any other payload or first line without an 
   });
   fc.assert(property, { numRuns: 1000 });
 });
+
+it("runs scripts and libraries that are written for Valkey", async () => {
+  const { client } = await startTestServer();
+  const code =
+    "#!lua name=v\nserver.register_function('visit', function(keys) return server.call('INCR', keys[1]) end)";
+  await client.must("FUNCTION", "LOAD", code);
+  expect(await client.ask("FCALL", "visit", "1", "k")).toBe(1);
+  const script = "local at = os.clock() while os.clock() - at < 0.002 do end return server.call('INCR', KEYS[1])";
+  expect(await client.ask("EVAL", script, "1", "k")).toBe(2);
+  expect(await client.ask("EVAL", "server.call = nil", "0")).toEqual(errorLike(/readonly table/));
+});

@@ -11,7 +11,7 @@ const MAX_STEPS = 5_000_000;
 
 /**
  * Returns a function of the compiled library. Its result has a table for each registered function, by number and by its
- * name in lower case. With `isNew`, the library sees no global but `redis`. One that has passed that uses no other one
+ * name in lower case. With `isNew`, the library sees no global but `redis` and `server`. One that has passed that uses no other one
  * while it registers, so its functions can later be made with the usual globals.
  */
 export const REGISTRATION = `
@@ -96,13 +96,13 @@ return function(library, isNew)
     return name == "register_function" and register or name == "log" and log or SHARED[name] and redis[name]
   end)
   if isNew then
-    setfenv(library, viewOf(function(name) return name == "redis" and early end))
+    setfenv(library, viewOf(function(name) return (name == "redis" or name == "server") and early end))
     sethook(timeOut, "", ${MAX_STEPS})
   end
-  globals.redis, globals.KEYS, globals.ARGV, registered = early, nil, nil, {}
+  globals.redis, globals.server, globals.KEYS, globals.ARGV, registered = early, early, nil, nil, {}
   local isDone, reason = pcall(library)
   local all = registered
-  globals.redis, registered = redis, nil
+  globals.redis, globals.server, registered = redis, redis, nil
   if isNew then sethook() end
   if not isDone then error(reason, 0) end
   return all

@@ -39,6 +39,9 @@ return function(reason)
 end
 `;
 
+/** All that Redis 7.4 and Valkey have of it. Scripts use the seconds only to measure a duration. */
+const OS: Library = { clock: (lua) => lua.pushNumber(performance.now() / 1000) };
+
 /** Between scripts, the stack holds the functions of WATCH_STATE and REGISTRATION, the error handler, and all that is kept. */
 const [WATCH, REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3, 4];
 
@@ -105,7 +108,7 @@ export class Sandbox {
     lua.call(0, 1);
     lua.pushTable();
     lua.copy(GLOBALS);
-    for (const [name, library] of Object.entries({ redis, bit: BIT, struct: STRUCT, cmsgpack: CMSGPACK })) {
+    for (const [name, library] of Object.entries({ redis, os: OS, bit: BIT, struct: STRUCT, cmsgpack: CMSGPACK })) {
       lua.pushTable();
       lua.setFields(library);
       lua.setField(name);
@@ -126,6 +129,10 @@ export class Sandbox {
     widenIntegers(lua);
     budget?.guardLibraries(lua);
     makeReadOnly(lua);
+    pushRealGlobals(lua);
+    lua.getField("redis");
+    lua.setField("server"); // its name in Valkey
+    lua.pop();
     budget?.watch(lua);
   }
 
