@@ -71,12 +71,10 @@ describe("keyspace notifications", () => {
     await writer.ask("CONFIG", "SET", "notify-keyspace-events", "Exg$");
     const event = (name: string, key: string) => bulks("pmessage", "__keyevent@0__:*", `__keyevent@0__:${name}`, key);
     await writer.ask("SET", "unread", "1", "PX", "50");
-    expect(await reader.receiveMany(4)).toEqual(
-      ["set", "expire", "expired", "del"].map((name) => event(name, "unread")),
-    );
+    expect(await reader.receiveMany(3)).toEqual(["set", "expire", "expired"].map((name) => event(name, "unread")));
     await writer.ask("SET", "read", "1", "PX", "40");
     await until("the key expires", async () => (await writer.ask("GET", "read")) === null);
-    expect(await reader.receiveMany(4)).toEqual(["set", "expire", "expired", "del"].map((name) => event(name, "read")));
+    expect(await reader.receiveMany(3)).toEqual(["set", "expire", "expired"].map((name) => event(name, "read")));
     await writer.ask("SET", "renewed", "1", "PX", "50000");
     await writer.ask("SET", "renewed", "2", "PX", "60000");
     await writer.ask("SET", "written", "1", "PX", "40");

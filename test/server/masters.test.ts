@@ -171,3 +171,20 @@ it("gives each of six nodes one role, and brings clients back to a node that has
     return client.nodes("master").length === 6;
   });
 });
+
+it("lists all keys at a port for all clients, whatever its connection has asked", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(6, { settings: { groups: "separate" } });
+  const client = cluster.connect(0);
+  await cluster.connect(5).must("SUBSCRIBE", "news");
+  await cluster.fill(
+    0,
+    KEYS.map((key) => [key, "v"]),
+  );
+  for (const question of [["READONLY"], ["CLUSTER", "NODES"]]) {
+    await client.must(...question);
+    expect(await scan(client)).toEqual(KEYS);
+    expect(await client.must("KEYS", "*")).toHaveLength(KEYS.length);
+    expect(await client.must("DBSIZE")).toBe(KEYS.length);
+    expect(await client.must("PUBSUB", "CHANNELS", "n*")).toEqual(["news"]);
+  }
+});

@@ -70,7 +70,7 @@ export function checkClientPorts({
 }: Pick<ServerConfig, "nodes" | "placement" | "masters">): readonly Finding[] {
   const without = nodes.filter(({ clusterClientPort }) => clusterClientPort === undefined).map(({ id }) => id);
   if ((placement.groups.length === 1 && masters !== "all") || without.length === 0) return [];
-  const text = `SCAN, KEYS and DBSIZE of ${without.join(", ")} can show a cluster client each key at every master`;
+  const text = `SCAN, KEYS and DBSIZE of ${without.join(", ")} show a cluster client each key at every master`;
   return [note("client ports", text, "add clusterClientPort to every node, if cluster clients list keys")];
 }
 

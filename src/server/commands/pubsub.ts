@@ -135,7 +135,9 @@ function counting(
       new Map([...all].filter(([name]) => client.user?.rights.mayHear(name, "channel")));
     const atOnce = (out: ReplyWriter, { feed }: ServerState): void =>
       write(out, own(countHere(feed.subscriptions, { of, names })), names);
-    const scope = scopeOf(client, server);
+    // Cluster clients join lists of names, so a repeated name does no harm.
+    const isList = of.endsWith("channels") && client.audience !== "cluster" && server.service !== null;
+    const scope = isList ? "all" : scopeOf(client, server);
     if (scope !== "all") return reply(scope === "own" ? atOnce : (out) => write(out, new Map(), names));
     let counts: Counts | null = null;
     return {

@@ -75,9 +75,9 @@ function flushPlan({ databases, how }: Extract<ListRequest, { kind: "flush" }>, 
   };
 }
 
-/** A cluster client asks every master, so each lists a part. Any other client gets all keys. */
+/** A cluster client asks every master, so its port lists a part. Any other port lists all keys. */
 function planAlone(request: ListRequest, client: ClientFacts, { cluster }: ServerFacts): AskPlan {
-  const slots = (client.knowsCluster ? listedIntervals(cluster) : null) ?? ALL_SLOTS;
+  const slots = (client.audience === "cluster" ? listedIntervals(cluster) : null) ?? ALL_SLOTS;
   switch (request.kind) {
     case "flush":
       return flushPlan(request, client);

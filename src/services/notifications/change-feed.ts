@@ -3,15 +3,14 @@
  * key-waits.ts.
  *
  * Commands on structures announce events of their own (command-events.ts).
- * All others name the kind of change, not the command. "set": the key has a new string. "del": the key was deleted or has
- * expired. An event "expired" precedes either of these if the previous value expired. "new" can precede a "set", and
+ * All others name the kind of change, not the command. "set": the key has a new string. "del": the key was deleted.
+ * "expired": the previous value has expired; a "set" can follow. "new" can precede a "set", and
  * "expire" or "persist" can follow it. Each change is reported at most once.
  * If several changes of a key arrive together, only the latest is reported.
  *
  * A node can have one port for all clients, or two (Audience in subscriptions.ts). Depending on its port, a
  * subscriber gets the changes of these keys:
- * - "any": the keys that this node holds;
- * - "single": all keys of the cluster;
+ * - "any" and "single": all keys of the cluster;
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
  */
 import type { Clock } from "../../base/clock.js";
@@ -41,6 +40,8 @@ function mayNotify(kind: SubscriptionKind, name: string): boolean {
   const fixed = kind === "pattern" ? name.replace(/[*?[\\].*/s, "") : name;
   return kind !== "shard" && (fixed.startsWith(NOTIFYING) || (fixed !== name && NOTIFYING.startsWith(fixed)));
 }
+
+const wantsAllKeys: Receives = ({ audience }) => audience === "single" || audience === "any";
 
 export class ChangeFeed {
   readonly subscriptions = new Subscriptions(() => this.onInterest());
@@ -94,7 +95,7 @@ export class ChangeFeed {
   /** Some subscriber wants the changes of all keys, wherever they are held. */
   get wantsAllChanges(): boolean {
     if (this.#followers.size > 0) return true;
-    return this.#isEnabled() && this.subscriptions.has((client) => client.audience === "single");
+    return this.#isEnabled() && this.subscriptions.has(wantsAllKeys);
   }
 
   get wantsEvents(): boolean {
@@ -103,8 +104,7 @@ export class ChangeFeed {
 
   onCommandEvents(events: readonly KeyEvent[]): void {
     for (const [key, eventClass, event] of events) {
-      const isFor: Receives = ({ audience }) =>
-        audience === "single" || (this.#holds(key) && (audience === "any" || this.isListed(key)));
+      const isFor: Receives = (client) => wantsAllKeys(client) || (this.#holds(key) && this.isListed(key));
       this.#publishEvent(key, eventClass, event, isFor);
     }
   }
@@ -134,7 +134,7 @@ export class ChangeFeed {
   /** Another node reports a change of a key that this one does not hold. */
   onRemoteChange(key: Key, live: boolean, expired: boolean, details: number): void {
     for (const onKey of this.#followers) onKey(key);
-    this.#notify(key, live, expired, details, ({ audience }) => audience === "single");
+    this.#notify(key, live, expired, details, wantsAllKeys);
   }
 
   /** Messages of any kind were lost, none of them sent after this tick. */
@@ -146,7 +146,7 @@ export class ChangeFeed {
   onEventsLost(which: "remote" | "any"): void {
     if (!this.wantsEvents) return;
     for (const client of this.subscriptions.subscribedAt(NOW, mayNotify))
-      if (which === "any" || client.audience === "single") client.onMissed();
+      if (which === "any" || wantsAllKeys(client)) client.onMissed();
   }
 
   /** Ends all waits as if they had timed out, and allows no new ones. */
@@ -158,8 +158,8 @@ export class ChangeFeed {
   #notify(key: Key, live: boolean, expired: boolean, details: number, isFor: Receives): void {
     if (expired) this.#publishEvent(key, "x", "expired", isFor);
     if ((details & CREATED) !== 0) this.#publishEvent(key, "n", "new", isFor);
-    if (!live) this.#publishEvent(key, "g", "del", isFor);
-    else if ((details & STRUCTURE) === 0) this.#publishEvent(key, "$", "set", isFor);
+    if (!live && !expired) this.#publishEvent(key, "g", "del", isFor);
+    if (live && (details & STRUCTURE) === 0) this.#publishEvent(key, "$", "set", isFor);
     if ((details & EXPIRY_SET) !== 0) this.#publishEvent(key, "g", "expire", isFor);
     if ((details & EXPIRY_DROPPED) !== 0) this.#publishEvent(key, "g", "persist", isFor);
   }
