@@ -5,7 +5,7 @@ import { PlogNode } from "./api/node.js";
 import { openServing, serveHosted } from "./api/node/serving.js";
 import { type NodeOptions, settingsOf } from "./api/options.js";
 import type { ServerConfig } from "./config/index.js";
-import { warnOfSurplus } from "./kv/no-options.js";
+import { refuseSurplus } from "./kv/no-options.js";
 import { openWithPorts } from "./server/embedded.js";
 import { type ConfigSource, openServer as openPorts, type RunningServer as Ports } from "./server/index.js";
 
@@ -28,7 +28,7 @@ export interface RunningServer extends Ports {
  * ```
  */
 export async function openNode(options: NodeOptions): Promise<PlogNode> {
-  warnOfSurplus("openNode", arguments.length, 1);
+  refuseSurplus("openNode", arguments, 1);
   const settings = settingsOf(options);
   const { http, httpTls, probes, protectedMode } = options;
   const hasPorts = (http ?? httpTls ?? probes) !== undefined;

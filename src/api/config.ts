@@ -1,6 +1,6 @@
 /** `loadConfig` for programs. Unlike the command line, they can pass flags that do not exist. */
 import { type FlagValues, loadConfig as load, type ServerConfig, SETTINGS } from "../config/index.js";
-import { warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
+import { refuseUnknownOptions, warnOnce } from "../config/known-options.js";
 import type { Environment } from "../config/settings.js";
 
 const FLAG_NAMES = Object.fromEntries(SETTINGS.map(({ option }) => [option, true] as const));
@@ -16,7 +16,7 @@ const FLAG_NAMES = Object.fromEntries(SETTINGS.map(({ option }) => [option, true
  * ```
  */
 export function loadConfig(path: string, environment: Environment, flags: FlagValues): ServerConfig {
-  warnOfUnknownOptions("loadConfig", flags, FLAG_NAMES);
+  refuseUnknownOptions("loadConfig", flags, FLAG_NAMES);
   const config = load(path, environment, flags);
   for (const warning of config.warnings ?? []) warnOnce(warning);
   return config;

@@ -4,7 +4,7 @@
  * @module plogdb/keyv
  */
 import type { KvStore } from "../kv/storage.js";
-import { warnOfSurplus } from "../kv/no-options.js";
+import { refuseSurplus } from "../kv/no-options.js";
 
 /** What Keyv calls. It sets `namespace`. */
 export interface KeyvAdapter {
@@ -40,7 +40,7 @@ const CLEARED_AT_ONCE = 512;
  * ```
  */
 export function keyvAdapter(store: KvStore): KeyvAdapter {
-  warnOfSurplus("keyvAdapter", arguments.length, 1);
+  refuseSurplus("keyvAdapter", arguments, 1);
   let isVersion6 = false;
   // Keyv's own prefix can be switched off, and `clear` must find exactly the keys of this namespace. Version 6 has neither
   // that prefix nor the default namespace, so both are added for it.

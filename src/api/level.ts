@@ -8,7 +8,7 @@ import { existsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type AbstractDatabaseOptions, AbstractLevel, type AbstractOpenOptions } from "abstract-level";
-import { warnOfUnknownOptions } from "../config/known-options.js";
+import { refuseUnknownOptions } from "../config/known-options.js";
 import { VOLUME_FILE } from "../storage/native/open-native.js";
 import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.js";
 import { STORE_NAMES } from "../kv/options.js";
@@ -68,7 +68,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
    */
   constructor(location: string, options: PlogLevelOptions<K, V> = {}) {
     if (typeof location !== "string" || location === "") throw new TypeError("`location` is the name of a directory");
-    warnOfUnknownOptions<object>("PlogLevel", options, { ...STORE_NAMES, ...LEVEL_NAMES });
+    refuseUnknownOptions<object>("PlogLevel", options, { ...STORE_NAMES, ...LEVEL_NAMES });
     super(MANIFEST, Object.fromEntries(Object.entries(options).filter(([name]) => !(name in STORE_NAMES))));
     this.#options = options;
     this.location = location;

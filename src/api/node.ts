@@ -17,7 +17,7 @@ import { NodeElection } from "./locks/election.js";
 import type { NodeLock } from "./locks/lock.js";
 import { type LockOptions, Locks, type LockWaitOptions } from "./locks/locks.js";
 import { Logs } from "./logs/logs.js";
-import { warnOfSurplusOptions } from "../kv/no-options.js";
+import { refuseSurplusArguments } from "../kv/no-options.js";
 import type { ServingNode } from "./node/serving.js";
 import type { Address } from "../config/index.js";
 import {
@@ -28,7 +28,6 @@ import {
   expiryOf,
   flagOf,
   invalid,
-  isOptions,
   keyOf,
   limitOf,
   MAX_KEY_BYTES,
@@ -38,7 +37,6 @@ import {
   nodeNamesOf,
   pathOf,
   prefixOf,
-  refuseOptions,
   type SetOptions,
   setOptionsOf,
   signalOf,
@@ -68,7 +66,7 @@ import {
 import { NodeStream } from "./node/structures/stream.js";
 import { READY_POLL_MS } from "./node/start-gate.js";
 import { EXPIRY_NAMES } from "../kv/expiry.js";
-import { type OnlyKnown, warnOfUnknownOptions } from "../config/known-options.js";
+import { isOptions, type OnlyKnown, refuseUnknownOptions } from "../config/known-options.js";
 import { type NodeBatchOperation, type VersionsOptions, wantsVersions, writeBatch } from "./node/batch.js";
 import type { Encoding } from "./node/encodings.js";
 import { ManyKeys } from "./node/many-keys.js";
@@ -261,7 +259,7 @@ export class PlogNode {
    * ```
    */
   async compareAndSet(key: Bytes, value: Bytes, version: number, options?: NodeExpiry): Promise<number | null> {
-    warnOfUnknownOptions<NodeExpiry>("compareAndSet", options ?? {}, EXPIRY_NAMES);
+    refuseUnknownOptions<NodeExpiry>("compareAndSet", options ?? {}, EXPIRY_NAMES);
     return this.#single.set(key, value, { kind: "version", version: versionOf(version) }, expiryOf(options ?? {}));
   }
 
@@ -288,9 +286,7 @@ export class PlogNode {
    * await node.deletePrefix("tenant/7/"); // => 1
    * ```
    */
-  deletePrefix(prefix: Bytes): Promise<number>;
-  async deletePrefix(prefix: Bytes, ...surplus: readonly unknown[]): Promise<number> {
-    refuseOptions("deletePrefix", surplus);
+  async deletePrefix(prefix: Bytes): Promise<number> {
     if (prefixOf(prefix) === "") throw invalid("deletePrefix needs a prefix, because an empty one means all keys");
     return deleteAll(this.#many.pages(prefixOf(prefix)), (key) => this.delete(key));
   }
@@ -560,8 +556,7 @@ export class PlogNode {
     const [inner, seen] = [keyOf(key), versionOf(version)];
     if (!options || !isOptions(options) || "aborted" in options)
       return this.#single.waitForChange(inner, seen, signalOf(options));
-    // With a mere warning, a call with `timeoutMs` might never end.
-    if (Object.keys(options).some((name) => name !== "signal")) throw new TypeError("the only option is `signal`");
+    checkOptions("waitForChange", options, { signal: true });
     const signal = signalOf(options.signal);
     return this.#single.waitForChange(inner, seen, signal).catch((error: unknown) => {
       throw signal?.aborted === true ? signal.reason : error;
@@ -581,7 +576,7 @@ export class PlogNode {
    * ```
    */
   keys(options: KeysOptions = {}): KeyList {
-    checkOptions("keys", options, { prefix: true, limit: true }, ["prefix"]);
+    checkOptions("keys", options, { prefix: true, limit: true });
     const checkOpen = (): void => this.#life.closed.throwIfAborted();
     return keyList(this.#many.pages(prefixOf(options.prefix)), limitOf(options.limit), checkOpen);
   }
@@ -667,7 +662,7 @@ export class PlogNode {
     // isOptions tells the two forms apart, and keyOf refuses all that is no key.
     if (!isOptions(target)) return watchKey(this.#watches, keyOf(target as Bytes), signalOf(keyOptions.signal));
     const options = { ...keyOptions, ...(target as WatchOptions) };
-    checkOptions("watch", options, WATCH_NAMES, ["prefix"]);
+    checkOptions("watch", options, WATCH_NAMES);
     const [prefix, initial] = [userKey(prefixOf(options.prefix)), flagOf("initial", options.initial)];
     return watchPrefix(this.#watches, prefix, initial, signalOf(options.signal));
   }
@@ -719,7 +714,7 @@ export class PlogNode {
    * ```
    */
   async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
-    checkOptions("restore", options, { replace: true, signal: true }, [], directory);
+    checkOptions("restore", options, { replace: true, signal: true });
     const [from, replace] = [resolvePath(pathOf("directory", directory)), flagOf("replace", options.replace)];
     return this.#life.runLong("restore", signalOf(options.signal), (services, signal) =>
       restore({ services, signal, maxValueBytes: this.#replica.maxValueBytes() }, from, { replace }),
@@ -830,14 +825,14 @@ export class PlogNode {
   }
 }
 
-warnOfSurplusOptions(PlogNode.prototype, {
+refuseSurplusArguments(PlogNode.prototype, {
   get: 1,
   getWithVersion: 1,
   getMany: 2,
   range: 1,
   view: 1,
   batch: 2,
-  deletePrefix: 2,
+  deletePrefix: 1,
   lock: 2,
   tryLock: 2,
   election: 1,

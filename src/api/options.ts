@@ -6,7 +6,7 @@ import { resolve } from "node:path";
 import type { Logger } from "pino";
 import { replicaOrder } from "../config/config.js";
 import type { Address, Durability, NodeEntry } from "../config/index.js";
-import { type OptionNames, warnOfDoubts, warnOfUnknownOptions } from "../config/known-options.js";
+import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
 import { GROUPINGS, NO_PLACEMENT, placementOf } from "../map/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
 import { parseAddress, type Parsed, parseName, parseSize } from "../config/units.js";
@@ -163,7 +163,7 @@ function sizeOf(option: string, given: number | string | undefined, otherwise: n
 export function settingsOf(options: NodeOptions): NodeSettings {
   if (!isObject(options))
     throw new TypeError("the `options` of openNode are an object: { cluster, node, data, nodes }");
-  warnOfUnknownOptions("openNode", options, NODE_NAMES);
+  refuseUnknownOptions("openNode", options, NODE_NAMES);
   const nodes = nodeEntries(options);
   warnOfDoubts("openNode", [...doubtsAboutValues(options), ...doubtsAboutNodes(nodes)]);
   const join = options.join === undefined ? undefined : joinOf(options.join, nodes);
@@ -278,7 +278,7 @@ function nodeEntries({ nodes, zone: ownZone }: NodeOptions): readonly NodeEntry[
     take(option, parseName(id));
     const given = nodes[id] ?? "";
     const entry: NodeAddress = typeof given === "object" ? given : { peer: given };
-    warnOfUnknownOptions(`openNode: ${option}`, entry, { peer: true, zone: true, client: true });
+    refuseUnknownOptions(`openNode: ${option}`, entry, { peer: true, zone: true, client: true });
     const peer = dialled(option, entry.peer);
     const client = entry.client === undefined ? peer : dialled(`${option}.client`, entry.client);
     return { id, replica, peer, client, zone: take(`${option}.zone`, parseName(entry.zone ?? loneZone ?? id)) };

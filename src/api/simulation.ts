@@ -13,8 +13,8 @@ import { DEFAULT_LIMITS } from "../net/options.js";
 import { HARDWARE, type Host, REQUEST_MS, SimulatedNodes } from "../sim/nodes.js";
 import { wallMsAt } from "../sim/virtual-time.js";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.js";
-import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
-import { warnOfSurplusOptions } from "../kv/no-options.js";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
+import { refuseSurplusArguments } from "../kv/no-options.js";
 import { PlogNode } from "./node.js";
 import { SimulatedNode } from "./node/simulated.js";
 import { nextTurn } from "../storage/real-timers.js";
@@ -333,7 +333,7 @@ export class Simulation {
   }
 }
 
-warnOfSurplusOptions(Simulation.prototype, {
+refuseSurplusArguments(Simulation.prototype, {
   now: 0,
   sleep: 1,
   random: 1,
@@ -370,7 +370,7 @@ export function simulate<T>(
 }
 
 function checkOptions(options: SimulationOptions): void {
-  warnOfUnknownOptions("simulate", options, SIMULATION_NAMES);
+  refuseUnknownOptions("simulate", options, SIMULATION_NAMES);
   const { seed, faults, replicas, networkUs, diskUs, faultEveryMs } = options;
   const refuse = (why: string): never => {
     throw new RangeError(`simulate: ${why}`);

@@ -6,8 +6,9 @@ const YEAR_MS = 365.25 * 86_400_000;
 
 export const EXPIRY_ADVICE = "It counts milliseconds since 1970, not seconds; for a duration, use ttlMs";
 
-/** Null: the time can be meant. Programs write 0 or 1 for "at once". */
+/** Null: the time can be meant. */
 export function whyTooEarly(atMs: number): string | null {
-  if (atMs <= 1 || atMs >= EARLIEST_EXPIRY_MS) return null;
+  if (atMs >= EARLIEST_EXPIRY_MS) return null;
+  if (atMs <= 1) return `the expiry time ${atMs} can mean "never" or "at once"; give no time, or delete the key`;
   return `the expiry time ${atMs} lies in ${1970 + Math.floor(atMs / YEAR_MS)}. ${EXPIRY_ADVICE}`;
 }

@@ -1,6 +1,6 @@
 /**
  * The field names of ServerConfig. A program may change the result of loadConfig, so its fields are checked against
- * these names, and misspelt ones are reported.
+ * these names, and misspelt ones are refused.
  */
 import type { OptionNames } from "./known-options.js";
 import { byParameter } from "./parameters.js";

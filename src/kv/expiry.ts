@@ -2,10 +2,10 @@
  * The expiry of a key, as an option and in the header of its record. The header has the engine's expiry time in seconds
  * (D24), the exact time, and a mark that tells it from the headers of `putRecord`.
  */
-import { type OptionNames, warnOfUnknownOptions, warnOnce } from "../config/known-options.js";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
 import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../storage/store.js";
 import { NO_HEADER, type Write } from "./values.js";
-import { EARLIEST_EXPIRY_MS, EXPIRY_ADVICE, whyTooEarly } from "../base/expiry-time.js";
+import { EARLIEST_EXPIRY_MS, whyTooEarly } from "../base/expiry-time.js";
 
 /** When a value expires. Give at most one of the two. */
 export interface ExpiryOptions {
@@ -33,19 +33,13 @@ export function expiryFrom({ ttlMs, expiresAtMs }: ExpiryOptions): number | unde
 /** Like `expiryFrom`, for the last argument of a call. */
 export function expiryOption(call: string, options: ExpiryOptions | null | undefined): number | undefined {
   if (options === undefined || options === null) return undefined;
-  warnOfUnknownOptions(call, options, EXPIRY_NAMES);
+  refuseUnknownOptions(call, options, EXPIRY_NAMES);
   return expiryFrom(options);
 }
 
-/** Like `whyTooEarly`, with a warning for "at once". `nowMs` is early too under the false clock of a test. */
-export function mistakeInTime(atMs: number, nowMs = Infinity): string | null {
-  if (nowMs < EARLIEST_EXPIRY_MS) return null;
-  if (atMs <= 1) warnOnce(`the expiry time ${atMs} deletes the key at once`, `. ${EXPIRY_ADVICE}`);
-  return whyTooEarly(atMs);
-}
-
 function timeOf(atMs: number): number {
-  const mistake = mistakeInTime(atMs, Date.now());
+  // The present is early too under the false clock of a test.
+  const mistake = Date.now() < EARLIEST_EXPIRY_MS ? null : whyTooEarly(atMs);
   if (mistake !== null) throw new RangeError(`\`expiresAtMs\`: ${mistake}`);
   return atMs;
 }

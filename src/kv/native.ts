@@ -1,5 +1,5 @@
 /** `openNativeStore` for programs, whose options no compiler may have checked. */
-import { type OptionNames, warnOfUnknownOptions } from "../config/known-options.js";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
 import { type NativeStoreOptions, type OnOpened, openNativeStore as open, type StoreSink } from "../storage/index.js";
 
 const NATIVE_NAMES: OptionNames<NativeStoreOptions> = {
@@ -33,6 +33,6 @@ const NATIVE_NAMES: OptionNames<NativeStoreOptions> = {
  * ```
  */
 export function openNativeStore(options: NativeStoreOptions, sink: StoreSink, onOpened: OnOpened): void {
-  warnOfUnknownOptions("openNativeStore", options, NATIVE_NAMES);
+  refuseUnknownOptions("openNativeStore", options, NATIVE_NAMES);
   open(options, sink, onOpened);
 }

@@ -2,7 +2,7 @@
  * The options of `openStore`, and their conversion to options of the engine. An invalid option causes a StoreError with
  * code "bad-options" that names the option.
  */
-import { type OptionNames, warnOfDoubts, warnOfUnknownOptions } from "../config/known-options.js";
+import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
 import { parseHours, type Parsed, parseSize } from "../config/units.js";
 import { MEDIUM } from "../storage/native/disk-tools.js";
 import { LAYOUT } from "../storage/native/layout.js";
@@ -224,7 +224,7 @@ function maxValueBytes(maxValue: Size): number {
 }
 
 export function nativeOptions(options: StoreOptions & Pick<NativeStoreOptions, typeof MEDIUM>): NativeStoreOptions {
-  warnOfUnknownOptions("openStore", options, STORE_NAMES);
+  refuseUnknownOptions("openStore", options, STORE_NAMES);
   warnOfDoubts("openStore", doubtsAboutValues(options));
   const { path, durability, cache, maxValue, readerThreads, digestOffset, preallocate } = options;
   if (durability !== undefined && !["flush", "device", "none"].includes(durability)) {

@@ -1,6 +1,6 @@
 /** Ranges of keys in byte order: their options, and an iterator that reads them from a view, page by page. */
 import { rawKey } from "../base/key.js";
-import { checkBounds, type OptionNames } from "../config/known-options.js";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
 import { endOfPrefix, type KeySpan, type PageItem, spanAfter } from "../storage/native/ordered-pages.js";
 import { type Bytes, keyOf, MAX_KEY_BYTES } from "./values.js";
 import type { View } from "./views.js";
@@ -59,8 +59,6 @@ export const RANGE_NAMES: OptionNames<RangeOptions> = {
   values: true,
 };
 
-const BOUNDS = ["gt", "gte", "lt", "lte", "prefix"] as const;
-
 /** Without a limit, the first page is small, because many callers want only the first entries. */
 const FIRST_PAGE_KEYS = 8;
 /** After so many keys, the iterator also lets other work run. */
@@ -109,7 +107,7 @@ export function queryOf(call: string, options: RangeOptions = {}, names = RANGE_
   if (typeof given !== "object" || given === null || Array.isArray(given) || ArrayBuffer.isView(given)) {
     throw new TypeError(`the \`options\` of ${call} are an object, such as { prefix }`);
   }
-  checkBounds(call, options, names, BOUNDS);
+  refuseUnknownOptions(call, options, names);
   const { limit = Number.POSITIVE_INFINITY, values = true } = options;
   return { span: spanOf(options), limit: limitOf(limit), values: flagOf("values", values) };
 }

@@ -5,7 +5,7 @@ import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type Val
 import { type Bytes, keyOf } from "./values.js";
 import type { MomentView, View } from "./views.js";
 import { type Listing, listingOf } from "./listing.js";
-import { warnOfSurplusOptions } from "./no-options.js";
+import { refuseSurplusArguments } from "./no-options.js";
 
 export interface StableView extends View {
   /** Null: the key is absent. */
@@ -132,4 +132,4 @@ export class Snapshot extends Reader {
 }
 
 export const READER_ARGUMENTS = { get: 1, has: 1, range: 1, keys: 1 };
-warnOfSurplusOptions(Snapshot.prototype, { ...READER_ARGUMENTS, close: 0 });
+refuseSurplusArguments(Snapshot.prototype, { ...READER_ARGUMENTS, close: 0 });

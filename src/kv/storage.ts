@@ -15,13 +15,7 @@
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
  * `getRecord` reject with a programming error, and all other methods throw it.
  */
-import {
-  checkBounds,
-  type OnlyKnown,
-  type OptionNames,
-  warnOfUnknownOptions,
-  warnOnce,
-} from "../config/known-options.js";
+import { type OnlyKnown, type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
 import { openNativeStore } from "../storage/native/open-native.js";
 import {
   DEFAULT_MERGE,
@@ -35,7 +29,7 @@ import {
   type StoreStats,
 } from "../storage/store.js";
 import { StoreError, statusError } from "../storage/errors.js";
-import { warnOfSurplus, warnOfSurplusOptions } from "./no-options.js";
+import { refuseSurplus, refuseSurplusArguments } from "./no-options.js";
 import {
   BACKUP_NAMES,
   type BackupOptions,
@@ -283,7 +277,7 @@ export class KvStore {
    */
   batch(operations: readonly BatchOperation[]): Promise<void> {
     for (const operation of operations) {
-      if (!hasUsualNames(operation)) warnOfUnknownOptions("batch", operation, OPERATION_NAMES);
+      if (!hasUsualNames(operation)) refuseUnknownOptions("batch", operation, OPERATION_NAMES);
     }
     return this.#writer.write(operations.map(check), this.maxBatchBytes);
   }
@@ -458,7 +452,7 @@ export class KvStore {
    * ```
    */
   putRecord(key: Bytes, record: RecordWrite): Promise<void> {
-    warnOfUnknownOptions("putRecord", record, RECORD_NAMES);
+    refuseUnknownOptions("putRecord", record, RECORD_NAMES);
     return this.#writer.write([check({ type: "record", key, record })]);
   }
 
@@ -474,7 +468,7 @@ export class KvStore {
    * ```
    */
   markRecord(key: Bytes, mark: { position: number; header: Uint8Array; decided: boolean }): Promise<void> {
-    warnOfUnknownOptions("markRecord", mark, MARK_NAMES);
+    refuseUnknownOptions("markRecord", mark, MARK_NAMES);
     const inner = keyOf(key);
     const position = positionOf(mark.position);
     const floor = mark.decided ? position : Math.max(0, position - 1);
@@ -616,7 +610,7 @@ export class KvStore {
    * ```
    */
   backup(directory: string, options: BackupOptions = {}): Promise<BackupResult> {
-    warnOfUnknownOptions("backup", options, BACKUP_NAMES);
+    refuseUnknownOptions("backup", options, BACKUP_NAMES);
     return backupStore(this.#store, this.#turn, directory, options);
   }
 
@@ -633,7 +627,7 @@ export class KvStore {
    * ```
    */
   restore(directory: string, options: RestoreOptions = {}): Promise<number> {
-    checkBounds("restore", options, RESTORE_NAMES, [], directory);
+    refuseUnknownOptions("restore", options, RESTORE_NAMES);
     return restoreStore(this, directory, options);
   }
 
@@ -675,7 +669,7 @@ export class KvStore {
    * ```
    */
   setMerge(settings: MergeSettings): void {
-    warnOfUnknownOptions("setMerge", settings, MERGE_NAMES);
+    refuseUnknownOptions("setMerge", settings, MERGE_NAMES);
     this.#merge = mergeOptions(settings, this.#merge);
     this.#store.setMerge(this.#merge);
   }
@@ -714,7 +708,7 @@ export class KvStore {
    * ```
    */
   setScrub(settings: ScrubSettings): void {
-    warnOfUnknownOptions("setScrub", settings, SCRUB_NAMES);
+    refuseUnknownOptions("setScrub", settings, SCRUB_NAMES);
     this.#scrub = scrubOptions(settings, this.#scrub);
     this.#store.setScrub(this.#scrub);
   }
@@ -750,7 +744,7 @@ export class KvStore {
   }
 }
 
-warnOfSurplusOptions(KvStore.prototype, {
+refuseSurplusArguments(KvStore.prototype, {
   peek: 1,
   get: 1,
   has: 1,
@@ -800,10 +794,11 @@ function check(operation: BatchOperation): Write {
     case "put":
       return putOf(key, valueOf(operation.value), headerWithExpiry(expiryFrom(operation)), operation.ttlMs);
     case "delete":
+      if (!hasUsualNames(operation)) throw new TypeError("a deletion of a batch has only a `type` and a `key`");
       return deletionOf(key);
     case "record": {
       const { record } = operation;
-      if ("ttlMs" in operation || "expiresAtMs" in operation) warnOnce("batch: an expiry has no effect on a record");
+      if ("ttlMs" in operation || "expiresAtMs" in operation) throw new TypeError("a record of a batch has no expiry");
       const position = positionOf(record.position);
       return {
         kind: "put",
@@ -847,7 +842,7 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
  * ```
  */
 export async function openStore(options: StoreOptions): Promise<KvStore> {
-  warnOfSurplus("openStore", arguments.length, 1);
+  refuseSurplus("openStore", arguments, 1);
   const native = nativeOptions(options);
   const [pendingBytes, given, ordered, preload] = [
     maxPendingBytes(options),

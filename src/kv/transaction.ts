@@ -12,7 +12,7 @@ import { coveredBy, overlay, sortedKeys } from "../storage/sorted-keys.js";
 import { type Bytes, deletionOf, keyOf, putOf, valueOf, type Write } from "./values.js";
 import { MomentView, type PresentView, type View } from "./views.js";
 import { copyOf, costOf } from "./writer.js";
-import { warnOfSurplusOptions } from "./no-options.js";
+import { refuseSurplusArguments } from "./no-options.js";
 import { clearTimeout, setTimeout } from "../storage/real-timers.js";
 import { callersContext } from "./callers.js";
 
@@ -164,7 +164,7 @@ export class Transaction extends Reader {
   }
 }
 
-warnOfSurplusOptions(Transaction.prototype, { ...READER_ARGUMENTS, put: 3, delete: 1 });
+refuseSurplusArguments(Transaction.prototype, { ...READER_ARGUMENTS, put: 3, delete: 1 });
 
 type Body<T> = (attempt: Attempt) => T | Promise<T>;
 /** Null: a conflict. */

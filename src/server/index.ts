@@ -12,7 +12,7 @@
  */
 import { type Logger, pino } from "pino";
 import { CONFIG_NAMES, type ServerConfig } from "../config/index.js";
-import { warnOfUnknownOptions } from "../config/known-options.js";
+import { refuseUnknownOptions } from "../config/known-options.js";
 import type { ConfigSource } from "../services/common/lone-node.js";
 import { OpenError } from "../services/common/open-error.js";
 import { openRunningNode } from "../services/replica.js";
@@ -25,14 +25,14 @@ export type { RunningServer } from "./server.js";
 export { checkConfig } from "./check-config.js";
 
 /** Opens the replica of a configuration and serves it. src/open.ts has the public form. */
-export function openServer(
+export async function openServer(
   config: ServerConfig,
   log: Logger = pino({ level: "silent" }),
   source: ConfigSource | null = null,
 ): ReturnType<typeof startServer> {
-  warnOfUnknownOptions("openServer", config, CONFIG_NAMES);
+  refuseUnknownOptions("openServer", config, CONFIG_NAMES);
   if ((config.workers ?? 1) > 1) {
-    return Promise.reject(new OpenError("CONFIG", "workers: each needs a process of its own; use plogdb server"));
+    throw new OpenError("CONFIG", "workers: each needs a process of its own; use plogdb server");
   }
   return startServer(config, log, openRunningNode, undefined, source);
 }

@@ -34,7 +34,9 @@ describe("keys", () => {
     const name = fc.string({ unit: fc.constantFrom(...Array.from("a*?[]\\\0\xff")), maxLength: 3 });
     const step = fc.asyncProperty(name, fc.nat(3), name, async (key, action, prefix) => {
       const bytes = Buffer.from(key, "latin1");
-      await (action === 0 ? node.delete(bytes) : node.set(bytes, "v", action === 1 ? { expiresAtMs: 1 } : {}));
+      await (action === 0
+        ? node.delete(bytes)
+        : node.set(bytes, "v", action === 1 ? { expiresAtMs: Date.UTC(2000) } : {}));
       if (action < 2) model.delete(key);
       else model.add(key);
       const wanted = prefix || key.slice(0, 1) || "k11";
@@ -233,7 +235,7 @@ it("backs up a log with its snapshot and request ids, while transactions run", a
   const stateAt = ({ logs }: PlogNode) =>
     Promise.all([logs.info("log"), logs.snapshot("log"), logs.read("log", { from: 2 })]);
   deepStrictEqual(await stateAt(restored), await stateAt(first));
-  expect(await restored.logs.append("log", "again", { requestId: "b" })).toBe(2);
+  expect(await restored.logs.append("log", "b".repeat(100_000), { requestId: "b" })).toBe(2);
   expect((await restored.increment("x", 0)) + (await restored.increment("y", 0))).toBe(0n);
 });
 

@@ -86,7 +86,7 @@ describe("three nodes", () => {
     expect(await a.getWithVersion("k")).toMatchObject({ expiresAtMs: later });
     expect(await a.expire("k", null)).toBe(true);
     expect(await a.expire("k", null)).toBe(false);
-    expect(await a.expire("k", 1)).toBe(true);
+    expect(await a.expire("k", Date.UTC(2000))).toBe(true);
     expect(await b.get("k")).toBeNull();
   });
 

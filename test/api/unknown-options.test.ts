@@ -1,6 +1,5 @@
-// Goal: a misspelt option is reported and not silently ignored, whichever function of the library gets it. Method: the
-// warnings of this process.
-import { afterEach, beforeEach, expect, it } from "vitest";
+// Goal: a call with an option or argument that it does not understand is refused, and its error names the right form.
+import { expect, it } from "vitest";
 import { PlogNode } from "../../src/api/node.js";
 import { settingsOf } from "../../src/api/options.js";
 import { simulate } from "../../src/api/simulation.js";
@@ -8,19 +7,6 @@ import { openNativeStore, openStore } from "../../src/api/storage.js";
 import { loadConfig, openServer } from "../../src/index.js";
 import { testConfig, naiveServing } from "../server/harness.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-
-let warnings: string[] = [];
-const listener = (warning: Error & { code?: string }): void => {
-  if (warning.code === "PLOGDB_OPTION") warnings.push(warning.message);
-};
-
-beforeEach(() => {
-  warnings = [];
-  process.on("warning", listener);
-});
-afterEach(() => {
-  process.off("warning", listener);
-});
 
 const node = { cluster: "c", node: "n1", data: "d", nodes: { n1: "127.0.0.1:1" } };
 /** An invalid address, so that no server opens. */
@@ -33,8 +19,9 @@ function call(target: object, method: string, ...values: unknown[]): unknown {
 
 async function callStore(method: string, ...values: unknown[]): Promise<void> {
   const store = await openStore({ path: temporaryDirectory(), size: "8MiB", durability: "none" });
-  await call(store, method, ...values);
-  await store.close();
+  await Promise.resolve()
+    .then(() => call(store, method, ...values))
+    .finally(() => store.close());
 }
 
 it.each<[string, () => unknown, string]>([
@@ -43,16 +30,18 @@ it.each<[string, () => unknown, string]>([
   [
     "openStore",
     () => openStore({ ...noPath, merge: { rates: 1 } } as never),
-    "merge.rates, and it has no effect; did you mean merge.rate?",
+    "`merge.rates`; did you mean merge.rate?",
   ],
   ["openNode", () => settingsOf({ ...node, requestMS: 5 } as never), "did you mean requestMs?"],
   [
     "openNode",
     () => settingsOf({ ...node, storage: { scrub: { speed: 1 } } } as never),
-    "storage.scrub.speed, and it has no effect; the options are rate",
+    "`storage.scrub.speed`; the options are rate",
   ],
   ["set", () => new PlogNode(naiveServing()).set("k", "v", { expiresAt: 1 } as never), "did you mean expiresAtMs?"],
-  ["set", () => new PlogNode(naiveServing()).set("k", "v", "EX" as never), "that is a string"],
+  ["set", () => new PlogNode(naiveServing()).set("k", "v", { NX: true } as never), 'use when: "absent"'],
+  ["set", () => new PlogNode(naiveServing()).set("k", "v", Object.create({ EX: 5 }) as never), "use ttlMs"],
+  ["delete", () => call(new PlogNode(naiveServing()), "delete", "k", { version: 1 }), "it has no options"],
   [
     "compareAndSet",
     () => call(new PlogNode(naiveServing()), "compareAndSet", "k", "v", 0, { ttl: 1 }),
@@ -75,32 +64,56 @@ it.each<[string, () => unknown, string]>([
     () => openServer({ ...testConfig(), listen: NO_PORT, limits: { maxClient: 1 } } as never),
     "did you mean limits.maxClients?",
   ],
-])("%s warns of an option that does not exist", async (call, use, hint) => {
-  // That some of these calls fail for another reason does not matter here.
-  await Promise.resolve()
-    .then(use)
-    .catch(() => undefined);
-  await expect.poll(() => warnings).toEqual([expect.stringContaining(hint)]);
-  expect(warnings[0]).toMatch(new RegExp(`^${call}: there is no option `));
+])("%s refuses an option that does not exist", async (call, use, hint) => {
+  const refusal = Promise.resolve().then(use);
+  await expect(refusal).rejects.toThrow(new RegExp(`^${call} has no option `));
+  await expect(refusal).rejects.toThrow(hint);
 });
 
-it.each<[string, () => unknown]>([
-  ["delete takes 1 argument", () => call(new PlogNode(naiveServing()), "delete", "x", "y")],
-  ["set takes 2 arguments", () => call(new PlogNode(naiveServing()).hash("h"), "set", "a", "1", "b", "2")],
-  ["pop: there is no option that is a number", () => call(new PlogNode(naiveServing()).list("l"), "pop", 2)],
-  ["put: there is no option that is a function", () => callStore("put", "k", "v", () => undefined)],
+it.each<[string, (facade: PlogNode) => unknown]>([
+  ["delete takes 1 argument, not 2", (facade) => call(facade, "delete", "k", "y")],
+  ["set takes 3 arguments", (facade) => call(facade, "set", "k", "v", "EX", 60)],
+  ["the `options` of set are an object", (facade) => call(facade, "set", "k", "v", 60)],
+  ["set takes 2 arguments", (facade) => call(facade.hash("h"), "set", "a", "1", "b", "2")],
+  ["the `options` of pop are an object", (facade) => call(facade.list("l"), "pop", 2)],
+  ["Uint8Array", (facade) => call(facade.list("l"), "push", "a", { ttlMs: 5 })],
+  ["the option `storage` of openNode is an object", () => settingsOf({ ...node, storage: "64MiB" } as never)],
+  ["the `options` of put are an object", () => callStore("put", "k", "v", () => undefined)],
+  ["a deletion of a batch has only", () => callStore("batch", [{ type: "delete", key: "k", ttlMs: 5 }])],
   ["has takes 1 argument", () => callStore("transaction", (tx: object) => call(tx, "has", "x", "y"))],
-  ["time 0 deletes the key", () => new PlogNode(naiveServing()).expire("k", 0)],
-])("no argument is dropped in silence: %s", async (text, use) => {
-  await use();
-  await expect.poll(() => warnings).toEqual([expect.stringContaining(text)]);
+  ['time 0 can mean "never"', (facade) => facade.expire("k", 0)],
+  ['time -1 can mean "never"', (facade) => facade.set("k", "v", { expiresAtMs: -1 })],
+  ...["", "5", true, null].map((by): [string, (facade: PlogNode) => unknown] => [
+    "an increment is a whole number",
+    (facade) => call(facade, "increment", "k", by),
+  ]),
+])("an argument that is not understood changes nothing: %s", async (text, use) => {
+  const facade = new PlogNode(naiveServing());
+  await facade.set("k", "7");
+  await expect(Promise.resolve(facade).then(use)).rejects.toThrow(text);
+  expect(await facade.getWithVersion("k")).toMatchObject({ version: 1 });
 });
 
-it("a correct call warns of nothing, and one in a loop warns once", async () => {
+it("takes what asks for nothing: undefined options, and the further arguments of `map`", async () => {
   const facade = new PlogNode(naiveServing());
-  settingsOf({ ...node, storage: { size: "64MiB", merge: { rate: 1 } }, repair: { verifySeconds: 1 } });
-  await Promise.all(["a", "b"].map(facade.get.bind(facade)));
-  await expect(facade.set("k", "v", { when: "nx" } as never)).rejects.toMatchObject({ code: "INVALID" });
-  for (let i = 0; i < 5; i++) await facade.set("k", "v", { when: "present", ttl: 5 } as never);
-  await expect.poll(() => warnings).toEqual([expect.stringContaining("no option ttl")]);
+  expect(await facade.set("a", "v", { ttl: undefined } as never)).toBe(1);
+  expect(await Promise.all(["a", "b"].map(facade.has.bind(facade)))).toEqual([true, false]);
+});
+
+it.each<[unknown, string]>([
+  [new Map([["a", 1]]), "a value of the type Map"],
+  [{ tags: new Set(["a"]) }, 'a value of the type Set at "tags"'],
+  [{ price: Number.NaN }, 'NaN at "price"'],
+  [[Infinity], "Infinity"],
+  [[undefined], "undefined in an array"],
+  [{ at: new Date("never") }, "an invalid Date"],
+  [{ bytes: new Uint8Array(1) }, "a value of the type Uint8Array"],
+  [{ run: () => 1 }, "a value of the type Function"],
+  [{ count: 1n }, "a value of the type BigInt"],
+])("a view refuses %o, which JSON would change", async (value, text) => {
+  const view = new PlogNode(naiveServing()).view({ encoding: "json" });
+  const kept = { list: [1, null, "a"], left: undefined, at: new Date(0) };
+  await view.set("k", kept);
+  await expect(view.set("k", value)).rejects.toThrow(`JSON cannot store ${text}`);
+  expect(await view.get("k")).toEqual({ list: kept.list, at: kept.at.toJSON() });
 });

@@ -1,7 +1,7 @@
 /** An election is a lock whose holder publishes a text. */
 import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import { warnOfSurplusOptions } from "../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../kv/no-options.js";
 import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.js";
 import { checkOptions, signalOf } from "../node/arguments.js";
 import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../node/watch.js";
@@ -94,4 +94,4 @@ function leaderIn(bytes: Uint8Array | null): Leader | null {
   return { value: Buffer.from(value, "latin1").toString(), token };
 }
 
-warnOfSurplusOptions(NodeElection.prototype, { campaign: 2, leader: 0, observe: 1 });
+refuseSurplusArguments(NodeElection.prototype, { campaign: 2, leader: 0, observe: 1 });

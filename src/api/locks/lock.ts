@@ -4,7 +4,7 @@
  */
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
-import { warnOfSurplusOptions } from "../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../kv/no-options.js";
 import type { Operation, WriteOutcome } from "../../values/operation.js";
 import { writeError } from "../errors.js";
 import type { Fence } from "../node/batch.js";
@@ -152,4 +152,4 @@ export class NodeLock {
   }
 }
 
-warnOfSurplusOptions(NodeLock.prototype, { release: 0 });
+refuseSurplusArguments(NodeLock.prototype, { release: 0 });

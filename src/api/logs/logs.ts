@@ -3,8 +3,8 @@ import { PlogError } from "../../base/plog-error.js";
 import { type Checkpointed, LogCalls, type LogPage, type Snapshot } from "../../executor/logs/log-calls.js";
 import type { Appended } from "../../values/structures/log.js";
 import type { Bytes } from "../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../kv/no-options.js";
-import { checkOptions, signalOf } from "../node/arguments.js";
+import { refuseSurplusArguments } from "../../kv/no-options.js";
+import { checkOptions, invalid, signalOf } from "../node/arguments.js";
 import { bufferOf, byteStringOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
 import { follow } from "./follow.js";
 import { type LogHost, resultOf } from "./host.js";
@@ -60,6 +60,8 @@ export class Logs {
       after: after === undefined ? undefined : wholeOf("after", after, 0),
     };
     const result = await resultOf<Appended>("write", (done) => this.#calls.append(keyOf(entity), append, done));
+    if (result === "reused")
+      throw invalid("the log has another entry with this `requestId`; give each request its own");
     if (result !== "forgotten") return result === "conflict" ? null : result;
     const text = "the log no longer knows whether an earlier try has succeeded; this one has appended nothing";
     throw new PlogError("UNKNOWN", text, "unknown");
@@ -76,7 +78,7 @@ export class Logs {
    * ```
    */
   async read(entity: string, options: ReadLogOptions = {}): Promise<LogEntry[]> {
-    checkOptions("read", options, { from: true, limit: true }, [], entity);
+    checkOptions("read", options, { from: true, limit: true });
     let index = wholeOf("from", options.from ?? 1, 1);
     const end = index + wholeOf("limit", options.limit ?? 1000, 0);
     const all: LogEntry[] = [];
@@ -155,9 +157,7 @@ export class Logs {
    * ```
    */
   follow(target: string | { readonly prefix: string }, options: FollowOptions = {}): AsyncIterableIterator<LogEvent> {
-    const given: unknown = target;
-    const name = typeof given === "object" && given !== null && "prefix" in given ? given.prefix : given;
-    checkOptions("follow", options, { from: true, signal: true }, [], name);
+    checkOptions("follow", options, { from: true, signal: true });
     const [{ from }, inContext] = [options, callersContext()];
     const checked = {
       from: typeof from === "function" ? (entity: string) => inContext(() => from(entity)) : from,
@@ -195,7 +195,7 @@ export class Logs {
   }
 }
 
-warnOfSurplusOptions(Logs.prototype, {
+refuseSurplusArguments(Logs.prototype, {
   append: 3,
   read: 2,
   info: 1,

@@ -1,11 +1,12 @@
 /** Checks arguments of a node's calls. Callers in JavaScript pass anything. */
+import { whyTooEarly } from "../../base/expiry-time.js";
 import { type Key, userKey } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import { checkBounds, type OptionNames, warnOfUnknownOptions } from "../../config/known-options.js";
+import { type OptionNames, refuseUnknownOptions } from "../../config/known-options.js";
 import { parseName } from "../../config/units.js";
 import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.js";
 import { type Bytes, bytesOf } from "../../kv/bytes.js";
-import { EXPIRY_NAMES, mistakeInTime } from "../../kv/expiry.js";
+import { EXPIRY_NAMES } from "../../kv/expiry.js";
 
 export const MAX_KEY_BYTES = 16 * 1024;
 
@@ -59,16 +60,16 @@ export function expiryOf({ ttlMs, expiresAtMs }: NodeExpiry): Expiry {
 export function newExpiryOf(when: ExpiresAt): Expiry {
   if (when === null) return () => NO_EXPIRY;
   const options: NodeExpiry = typeof when === "object" ? when : { expiresAtMs: when };
-  warnOfUnknownOptions<NodeExpiry>("expire", options, EXPIRY_NAMES);
+  refuseUnknownOptions<NodeExpiry>("expire", options, EXPIRY_NAMES);
   if (typeof (options.ttlMs ?? options.expiresAtMs) === "number") return expiryOf(options);
   throw invalid("expire takes { ttlMs }, a time in milliseconds since 1970, or null");
 }
 
 function timeOf(atMs: number): number {
   if (!Number.isSafeInteger(atMs)) throw invalid("a time is a whole number of milliseconds since 1970");
-  const mistake = mistakeInTime(atMs);
+  const mistake = whyTooEarly(atMs);
   if (mistake !== null) throw invalid(mistake);
-  return Math.max(1, atMs);
+  return atMs;
 }
 
 export function invalid(message: string): PlogError {
@@ -76,7 +77,7 @@ export function invalid(message: string): PlogError {
 }
 
 export function setOptionsOf(options: SetOptions): { readonly condition: Condition; readonly expiry: Expiry } {
-  warnOfUnknownOptions("set", options, SET_NAMES);
+  refuseUnknownOptions("set", options, SET_NAMES);
   const condition: Condition = { kind: options.when ?? "none" };
   if (!CONDITIONS.includes(condition.kind)) throw invalid('the option when is "absent" or "present"');
   return { condition, expiry: expiryOf(options) };
@@ -95,37 +96,17 @@ export function versionOf(version: number): number {
 }
 
 export function deltaOf(by: bigint | number): bigint {
-  if (typeof by === "number" && !Number.isSafeInteger(by)) throw invalid("an increment is a whole number");
-  return BigInt(by);
-}
-
-export function isOptions(given: unknown): boolean {
-  return Object.prototype.toString.call(given) === "[object Object]";
+  if (typeof by === "bigint" || Number.isSafeInteger(by)) return BigInt(by);
+  throw invalid("an increment is a whole number or a bigint");
 }
 
 export function checkArray(name: string, given: unknown): void {
   if (!Array.isArray(given)) throw new TypeError(`\`${name}\` is an array`);
 }
 
-/** With `bounds`, an unknown option can be an error. See `checkBounds`. */
-export function checkOptions<T>(
-  call: string,
-  options: T,
-  known: OptionNames<T>,
-  bounds?: readonly (keyof T)[],
-  argument?: unknown,
-): void {
-  if (!isOptions(options)) {
-    throw new TypeError(`the \`options\` of ${call} are an object: { ${Object.keys(known).join(", ")} }`);
-  }
-  if (bounds === undefined) warnOfUnknownOptions(call, options, known);
-  else checkBounds(call, options, known, bounds, argument);
-}
-
-/** With a mere warning, a call with `limit` or `dryRun` would delete more than its caller has meant. */
-export function refuseOptions(call: string, [options]: readonly unknown[]): void {
-  const [name] = isOptions(options) ? Object.keys(options as object) : [];
-  if (name !== undefined) throw new TypeError(`${call} has no option \`${name}\`, so it has deleted nothing`);
+/** Like `refuseUnknownOptions`, where the options must be given. */
+export function checkOptions<T>(call: string, options: T, known: OptionNames<T>): void {
+  refuseUnknownOptions<unknown>(call, options ?? false, known);
 }
 
 /** The result has one character per byte. */

@@ -1,6 +1,6 @@
 /** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
 import type { Key } from "../../base/key.js";
-import { warnOfUnknownOptions } from "../../config/known-options.js";
+import { isOptions, refuseUnknownOptions } from "../../config/known-options.js";
 import type { Bytes } from "../../kv/bytes.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { type BatchVersions, runWriteBatch, type WriteType } from "../../values/write-batch.js";
@@ -11,7 +11,6 @@ import {
   expiryOf,
   flagOf,
   invalid,
-  isOptions,
   keyOf,
   type NodeExpiry,
   valueOf,
@@ -74,7 +73,7 @@ export interface VersionsOptions {
 }
 
 export function wantsVersions(call: string, options: VersionsOptions | undefined): boolean {
-  warnOfUnknownOptions(call, options ?? {}, { versions: true });
+  refuseUnknownOptions(call, options ?? {}, { versions: true });
   return flagOf("versions", options?.versions);
 }
 
@@ -121,7 +120,6 @@ export async function writeBatch(
   return result === true ? [] : [...result];
 }
 
-/** A condition such as `when` or `version` must not be dropped with a mere warning. */
 function checkFields(operation: NodeBatchOperation): void {
   if (!isOptions(operation) || !Object.hasOwn(FIELDS, operation.type))
     throw new TypeError(`the \`type\` of an operation is one of ${Object.keys(FIELDS).join(", ")}`);
@@ -145,7 +143,7 @@ function wordsOf(operation: NodeBatchOperation, maxValueBytes: number): string[]
     case "put":
       return [textOf(valueOf(operation.value, maxValueBytes))];
     case "increment":
-      return [String(deltaOf(operation.by ?? 1))];
+      return [String(deltaOf(operation.by === undefined ? 1 : operation.by))];
     case "hash.set":
       return [textOf(operation.field), textOf(operation.value)];
     case "hash.delete":

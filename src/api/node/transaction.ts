@@ -7,7 +7,7 @@ import type { Step } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { failureError } from "../errors.js";
-import { warnOfSurplusOptions } from "../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../kv/no-options.js";
 import { deltaOf, type ExpiresAt, keyOf, newExpiryOf, type SetOptions, setOptionsOf, valueOf } from "./arguments.js";
 import type { RunOnKey } from "./structures/common.js";
 import { NodeHash } from "./structures/hash.js";
@@ -240,7 +240,7 @@ export class NodeTransaction {
   }
 }
 
-warnOfSurplusOptions(NodeTransaction.prototype, {
+refuseSurplusArguments(NodeTransaction.prototype, {
   get: 1,
   has: 1,
   set: 3,

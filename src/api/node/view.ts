@@ -3,8 +3,8 @@ import { PlogError } from "../../base/plog-error.js";
 import type { OnlyKnown } from "../../config/known-options.js";
 import { callersContext, copied } from "../../kv/callers.js";
 import type { Bytes } from "../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../kv/no-options.js";
-import { checkArray, checkOptions, keyOf, type NodeExpiry, type SetOptions, refuseOptions } from "./arguments.js";
+import { refuseSurplusArguments } from "../../kv/no-options.js";
+import { checkArray, checkOptions, keyOf, type NodeExpiry, type SetOptions } from "./arguments.js";
 import { type KeyOperation, type VersionsOptions, wantsVersions } from "./batch.js";
 import { type Encoding, encodingOf, TEXT } from "./encodings.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
@@ -20,7 +20,7 @@ export interface ViewOptions<Form> {
 
 /** What the watch of a view yields. */
 export interface ViewState<Value> extends KeyState<string, Value> {
-  /** The key has a value that the encoding cannot read. Then `value` is null, and `version` is that of the key. */
+  /** The key has a value that the encoding cannot read. Reading `value` then throws this error, and so does a `key` that is no text. */
   readonly error?: PlogError;
 }
 
@@ -49,18 +49,17 @@ type PrefixOptions = WatchOptions & { readonly prefix?: string | undefined };
 
 /**
  * Its calls do what those of {@link PlogNode} do. Keys are text without the prefix. A call that meets a value which the
- * encoding cannot read rejects with WRONG_TYPE, and names the key. Only a watch continues.
+ * encoding cannot read rejects with WRONG_TYPE, and names the key. A watch throws when you take such a `value`.
  */
 export class NodeView<Value> {
   readonly #node: Viewed;
   readonly #source: RangeSource;
   readonly #prefix: string;
   readonly #encoding: Encoding<Value>;
-  #hasWarned = false;
 
   /** @internal */
   constructor(node: Viewed, source: RangeSource, options: ViewOptions<"text" | "json" | Encoding<Value>>) {
-    checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true }, []);
+    checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true });
     const { prefix = "", encoding } = options;
     if (typeof prefix !== "string" || !prefix.isWellFormed()) throw new TypeError("`prefix` is well-formed text");
     this.#node = node;
@@ -188,9 +187,7 @@ export class NodeView<Value> {
    * await users.deletePrefix(""); // => 0
    * ```
    */
-  deletePrefix(prefix: string): Promise<number>;
-  async deletePrefix(prefix: string, ...surplus: readonly unknown[]): Promise<number> {
-    refuseOptions("deletePrefix", surplus);
+  async deletePrefix(prefix: string): Promise<number> {
     return this.#node.deletePrefix(this.#whole(prefix));
   }
 
@@ -237,7 +234,7 @@ export class NodeView<Value> {
    */
   watch(options?: PrefixOptions): KeysWatch<ViewState<Value>>;
   watch(target: string | PrefixOptions = {}, options?: Pick<WatchOptions, "signal">): Watch<ViewState<Value>> {
-    if (typeof target !== "string") checkOptions("watch", target, WATCH_NAMES, ["prefix"]);
+    if (typeof target !== "string") checkOptions("watch", target, WATCH_NAMES);
     const inner =
       typeof target === "string"
         ? this.#node.watch(this.#whole(target), options)
@@ -245,18 +242,27 @@ export class NodeView<Value> {
     return mapWatch(inner, (state) => this.#stateOf(state));
   }
 
-  /** A watch continues after a value that it cannot decode. Otherwise each new one would end at the same key. */
-  #stateOf(state: KeyState): ViewState<Value> | undefined {
+  /** A watch can continue after a value that it cannot decode. Otherwise each new one would end at the same key. */
+  #stateOf(state: KeyState): ViewState<Value> {
     let key: string | undefined;
     try {
       key = this.#nameOf(state.key);
       return { ...state, key, value: state.value && this.#decode(key, state.value) };
     } catch (error) {
       if (!(error instanceof PlogError)) throw error;
-      if (!this.#hasWarned)
-        process.emitWarning(`watch: ${error.message}`, { type: "PlogdbWarning", code: "PLOGDB_UNREADABLE" });
-      this.#hasWarned = true;
-      return key === undefined ? undefined : { ...state, key, value: null, error };
+      const fail = (): never => {
+        throw error;
+      };
+      return {
+        ...state,
+        error,
+        get key(): string {
+          return key ?? fail();
+        },
+        get value(): never {
+          return fail();
+        },
+      };
     }
   }
 
@@ -324,11 +330,11 @@ export class NodeView<Value> {
   }
 }
 
-warnOfSurplusOptions(NodeView.prototype, {
+refuseSurplusArguments(NodeView.prototype, {
   get: 1,
   getWithVersion: 1,
   getMany: 2,
-  deletePrefix: 2,
+  deletePrefix: 1,
   has: 1,
   set: 3,
   compareAndSet: 4,

@@ -8,12 +8,13 @@
  * |-----------------|--------------------------------------------------------------------|
  * | meta            | the numbers of FIELDS; zeros at the end may be missing             |
  * | 0 index         | the bytes of all earlier entries as a number, then the entry       |
- * | 1 request id    | the index of its entry                                             |
+ * | 1 request id    | the index of its entry; since 0.10.0 also the entry's XXH3 in hex  |
  * | 2 index         | the time of the append in ms since 1970, then its request id       |
  * | 3 upload offset | a chunk of a snapshot                                              |
  */
 import { assert } from "../../base/assert.js";
 import { uint48, uint48At } from "./big-endian.js";
+import { xxh3 } from "../xxh3.js";
 import type { Tree } from "./tree.js";
 
 const [ENTRIES, BY_REQUEST, REQUESTS, CHUNKS] = ["\x00", "\x01", "\x02", "\x03"];
@@ -67,14 +68,19 @@ export interface Append {
   readonly expectedIndex?: number | undefined;
 }
 
-/** The index, or why nothing was appended. "forgotten": the log cannot tell whether an earlier try has succeeded. */
-export type Appended = number | "conflict" | "forgotten";
+/**
+ * The index, or why nothing was appended. "forgotten": the log cannot tell whether an earlier try has succeeded.
+ * "reused": the id of the request belongs to another entry.
+ */
+export type Appended = number | "conflict" | "forgotten" | "reused";
 
 /** The time and the random numbers of a run. */
 interface Circumstances {
   readonly nowMs: number;
   random(): number;
 }
+
+const digestOf = (entry: string): string => xxh3(Buffer.from(entry, "latin1"));
 
 export class Log {
   readonly #tree: Tree;
@@ -98,7 +104,7 @@ export class Log {
     const index = this.#get("last") + 1;
     if (requestId !== undefined) {
       const known = this.#tree.get(BY_REQUEST + requestId);
-      if (known !== undefined) return uint48At(known, 0);
+      if (known !== undefined) return this.#isSame(known, entry) ? uint48At(known, 0) : "reused";
       const earliest = expectedIndex ?? (after === undefined ? index : after + 1);
       if (earliest <= this.#get("forgotten")) return "forgotten";
       // The log has never had the index `after`, so the first try may have gone to a log that is deleted.
@@ -112,10 +118,16 @@ export class Log {
     this.#set("bytes", bytes + entry.length);
     if (requestId !== undefined) {
       this.#forgetRequests(FORGOTTEN_PER_APPEND, run.nowMs);
-      this.#tree.add(BY_REQUEST + requestId, uint48(index));
+      this.#tree.add(BY_REQUEST + requestId, uint48(index) + digestOf(entry));
       this.#tree.add(REQUESTS + uint48(index), uint48(run.nowMs) + requestId);
     }
     return index;
+  }
+
+  /** The id of a request outlives its entry, so it has a digest. Releases before 0.10.0 stored none. */
+  #isSame(known: string, entry: string): boolean {
+    if (known.length > WIDTH) return known.slice(WIDTH) === digestOf(entry);
+    return (this.#tree.get(ENTRIES + known)?.slice(WIDTH) ?? entry) === entry;
   }
 
   /** Up to `count` entries from the index `from` on. Only a single one can exceed `maxBytes`. Null: it is trimmed. */

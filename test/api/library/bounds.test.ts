@@ -1,5 +1,4 @@
 // An unknown option never widens a result. The compiler checks the lines with @ts-expect-error.
-import { join } from "node:path";
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
 import { openStore, type RangeOptions } from "../../../src/api/storage.js";
 import type { NodeEntry, NodeRange, NodeRangeOptions, NodeView, PlogNode } from "../../../src/index.js";
@@ -42,19 +41,9 @@ it("refuses an unknown option that may be a bound, in each call that has bounds"
   expect(() => node.range({ prefix: "bob/", limt: 1 } as object)).toThrow("did you mean limit?");
 });
 
-it("still takes an object that a program also uses for other things", async () => {
-  const { node } = await openBoth();
-  await fill(node, "bob/", 2);
-  const shared = { limit: 5, signal: new AbortController().signal, verbose: true, start: undefined };
-  const bounded = { prefix: "bob/", tenant: "bob", id: 7 };
-  for (const options of [shared, bounded]) expect(await node.range(options).toArray()).toHaveLength(2);
-});
-
-it("refuses only what looks like a bound in calls that need none", async () => {
+it("refuses unknown options in calls that need no bound", async () => {
   const { node, store } = await openBoth();
   expect(() => node.view({ encoding: "text", ...{ prefx: "bob/" } })).toThrow("did you mean prefix?");
-  for (const other of [{ keyPrefix: "bob/" }, { namespace: "bob" }])
-    expect(() => node.view({ encoding: "text", ...other })).toThrow("did you mean prefix?");
   await expect(node.logs.read("l", { form: 5 } as object)).rejects.toThrow("did you mean from?");
   expect(() => node.logs.follow("l", { start: 5 } as object)).toThrow(/has no option/);
   await expect(node.restore("backup", { prefix: "bob/" } as object)).rejects.toThrow(/has no option/);
@@ -69,23 +58,6 @@ it("deletes nothing if deletePrefix gets an option", async () => {
     await expect(deletion).rejects.toThrow("has no option `dryRun`");
   }
   expect(await node.deletePrefix("bob/")).toBe(2);
-});
-
-it("takes the object from which the other arguments of a call come", async () => {
-  const { node, store } = await openBoth();
-  const scores = { min: 1, max: 2, limit: 5 };
-  expect(await node.sortedSet("z").between(scores.min, scores.max, scores)).toEqual([]);
-  const query = { entity: "l", group: "g", limit: undefined };
-  await expect(node.stream("s").pending(query.group, query)).rejects.not.toBeInstanceOf(TypeError);
-  expect(await node.logs.read(query.entity, query)).toEqual([]);
-  const followed = { prefix: "l", signal: new AbortController().signal };
-  await node.logs.follow(followed, followed).return?.();
-  expect(await node.view({ encoding: "json", ...{ name: "users" } }).get("absent")).toBe(null);
-  for (const target of [node, store]) {
-    const job = { from: join(temporaryDirectory(), "backup"), name: "nightly", replace: true };
-    await target.backup(job.from);
-    expect(await target.restore(job.from, job)).toBe(0);
-  }
 });
 
 it("lets the compiler refuse unknown options, and infer the type of values", async () => {
@@ -116,8 +88,6 @@ it("keeps the types that programs of 0.8.0 use", async () => {
   expectTypeOf(ofNode({ values: false })).toEqualTypeOf(node.range<{ values: false }>({ values: false }));
   expectTypeOf(ofStore({ values: false })).toEqualTypeOf(store.range<{ values: false }>({ values: false }));
   expectTypeOf(store.range({ values: false })).toEqualTypeOf<Range<undefined>>();
-  const shared = { prefix: "bob/", tenant: "bob" };
-  expect(await node.range(shared).toArray()).toEqual([]);
   expectTypeOf<ReturnType<PlogNode["batch"]>>().toEqualTypeOf<Promise<boolean>>();
   expectTypeOf<ReturnType<PlogNode["getMany"]>>().toEqualTypeOf<Promise<(Uint8Array | null)[]>>();
   expectTypeOf<ReturnType<NodeView<string>["getMany"]>>().toEqualTypeOf<Promise<(string | null)[]>>();

@@ -3,6 +3,7 @@ import { expect, it } from "vitest";
 import { type NodeBatchOperation, type PlogNode, simulate } from "../../../src/api/simulation.js";
 import { fill, openCluster, sorted } from "../real-nodes.js";
 import { withSixNodes } from "./six-nodes.js";
+import type { ViewState } from "../../../src/api/node/view.js";
 
 it("returns the versions that a batch has made, also if batches meet at a host", async () => {
   await withSixNodes(async (sim, node) => {
@@ -54,8 +55,13 @@ it("watches on behind a value or a key that its view cannot read", async () => {
     const view = node.view({ prefix: "v/", encoding: "json" });
     await Promise.all([node.set("v/a", "{"), node.set(Buffer.from("v/\xff", "latin1"), "1")]);
     const watches = [view.watch({ initial: true }), view.watch("a")];
-    const unreadable = { key: "a", value: null, version: 1, error: { code: "WRONG_TYPE" } };
-    for (const watch of watches) expect((await watch.next()).value).toMatchObject(unreadable);
+    const states = [];
+    for (const watch of [watches[0], ...watches]) states.push((await watch?.next())?.value as ViewState<unknown>);
+    for (const state of states) {
+      expect([state.version, state.error?.code]).toEqual([1, "WRONG_TYPE"]);
+      expect(() => state.value).toThrow(state.error);
+    }
+    expect(states[2]?.key).toBe("a");
     await view.set("a", 7);
     for (const watch of watches) expect((await watch.next()).value).toEqual({ key: "a", value: 7, version: 2 });
   });

@@ -43,10 +43,11 @@ describe("a log", () => {
   it("recognizes a request after its entry is trimmed, and admits when it has forgotten one", () => {
     const { local, append, upload } = logWith(100);
     upload(50, "s")();
-    expect(append({ entry: "", requestId: "r1", expectedIndex: 1 })).toBe(1);
+    expect(append({ entry: "e1", requestId: "r1", expectedIndex: 1 })).toBe(1);
+    for (const requestId of ["r1", "r99"]) expect(append({ entry: "other", requestId })).toBe("reused");
     local.nowMs += REQUEST_MEMORY_MS;
     upload(60, "s")();
-    expect(append({ entry: "", requestId: "r61" })).toBe(61);
+    expect(append({ entry: "e61", requestId: "r61" })).toBe(61);
     expect(append({ entry: "", requestId: "r60", after: 59 })).toBe("forgotten");
     expect(append({ entry: "", requestId: "r60", expectedIndex: 60 })).toBe("forgotten");
     expect(append({ entry: "", requestId: "new", expectedIndex: 61 })).toBe("conflict");
@@ -100,7 +101,7 @@ describe("a log", () => {
     expect(tree.meta).toBe(n(1, 3, 11, 2, 0, 3, 4, 5, 11, 5, 201));
     expect(tree.range(0, 9)).toEqual([
       [`\x00${n(3)}`, `${n(6)}three`],
-      ["\x01id", n(3)],
+      ["\x01id", `${n(3)}c11df15eb3a3e385`],
       [`\x02${n(3)}`, `${n(200)}id`],
       [`\x03${n(4, 0)}`, "state"],
     ]);

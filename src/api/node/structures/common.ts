@@ -5,8 +5,9 @@ import type { StructureKind } from "../../../values/content.js";
 import type { Tree } from "../../../values/structures/tree.js";
 import type { ScanStep } from "../../../values/structures/member-hash.js";
 import { type Bytes, bytesOf } from "../../../kv/bytes.js";
-import { isOptions, signalOf } from "../arguments.js";
+import { signalOf } from "../arguments.js";
 import { PURPOSE } from "../../../values/purpose.js";
+import { isOptions } from "../../../config/known-options.js";
 
 type Access = "read" | "write";
 

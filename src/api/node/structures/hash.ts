@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.js";
 import { Hash } from "../../../values/structures/hash.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import {
   bufferOf,
   countEach,
@@ -147,7 +147,7 @@ export class NodeHash {
   }
 }
 
-warnOfSurplusOptions(NodeHash.prototype, {
+refuseSurplusArguments(NodeHash.prototype, {
   size: 0,
   get: 1,
   set: 2,

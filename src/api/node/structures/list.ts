@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.js";
 import { type End, List } from "../../../values/structures/list.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import {
   bufferOf,
   type RunOnKey,
@@ -14,7 +14,7 @@ import {
   waitingOf,
   type WaitOptions,
 } from "./common.js";
-import { warnOfUnknownOptions } from "../../../config/known-options.js";
+import { refuseUnknownOptions } from "../../../config/known-options.js";
 
 /** A sequence of elements under one key. The key exists while it has an element. */
 export class NodeList {
@@ -122,13 +122,13 @@ export class NodeList {
   }
 
   async #pop(end: End, options: WaitOptions): Promise<Uint8Array | null> {
-    warnOfUnknownOptions(end === "left" ? "shift" : "pop", options, WAIT_NAMES);
+    refuseUnknownOptions(end === "left" ? "shift" : "pop", options, WAIT_NAMES);
     const [element] = await this.#use("write", (list) => list.pop(end, 1), waitingOf(options));
     return element === undefined ? null : bufferOf(element);
   }
 }
 
-warnOfSurplusOptions(NodeList.prototype, {
+refuseSurplusArguments(NodeList.prototype, {
   size: 0,
   push: Infinity,
   unshift: Infinity,

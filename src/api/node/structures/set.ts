@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.js";
 import { MemberSet } from "../../../values/structures/set.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import { bufferOf, countEach, type RunOnKey, scanned, textOf, textsOf, type Use, useOf } from "./common.js";
 import { type Listing, listingOf } from "../../../kv/listing.js";
 
@@ -92,4 +92,4 @@ export class NodeSet {
   }
 }
 
-warnOfSurplusOptions(NodeSet.prototype, { size: 0, add: Infinity, delete: Infinity, has: 1, members: 0, scan: 0 });
+refuseSurplusArguments(NodeSet.prototype, { size: 0, add: Infinity, delete: Infinity, has: 1, members: 0, scan: 0 });

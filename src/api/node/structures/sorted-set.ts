@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.js";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import { bufferOf, type RunOnKey, spanOf, textOf, textsOf, type Use, useOf } from "./common.js";
 import { checkOptions, limitOf } from "../arguments.js";
 
@@ -152,7 +152,7 @@ export class NodeSortedSet {
   }
 }
 
-warnOfSurplusOptions(NodeSortedSet.prototype, {
+refuseSurplusArguments(NodeSortedSet.prototype, {
   size: 0,
   set: 2,
   increment: 2,

@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.js";
 import { PlogError } from "../../../base/plog-error.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { warnOfSurplusOptions } from "../../../kv/no-options.js";
+import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
 import { idText, MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.js";
 import { Stream, type StreamEntry } from "../../../values/structures/stream.js";
@@ -171,7 +171,7 @@ export class NodeStream {
    * ```
    */
   async range(options: StreamRangeOptions = {}): Promise<NodeStreamEntry[]> {
-    checkOptions("range", options, { from: true, to: true, limit: true, reverse: true }, ["from", "to"]);
+    checkOptions("range", options, { from: true, to: true, limit: true, reverse: true });
     const [first, last] = [
       idOf(options.from ?? "0"),
       options.to === undefined ? MAX_ID : idOf(options.to, MAX_ID_PART),
@@ -354,7 +354,7 @@ export class NodeStream {
   }
 }
 
-warnOfSurplusOptions(NodeStream.prototype, {
+refuseSurplusArguments(NodeStream.prototype, {
   size: 0,
   lastId: 0,
   add: 2,
