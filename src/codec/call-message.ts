@@ -1,4 +1,4 @@
-/** Messages between the executors of two nodes, from protocol level 12 on. docs/internals/hosts.md has the rules. */
+/** Messages between the executors of two nodes. docs/internals/hosts.md has the rules. */
 import { type HealthReport, SICKNESSES } from "../base/health.js";
 import type { Key } from "../base/key.js";
 import type { Receipt } from "../values/transaction-fields.js";
@@ -58,7 +58,7 @@ export type CallMessage =
   | { readonly type: "received"; readonly id: string }
   /** When the sender's process began, by its own clock (H1). With `asks`, it wants the same of the receiver. */
   | { readonly type: "started"; readonly atMs: number; readonly asks: boolean }
-  /** Nodes before version 0.7.0 ignore it, and all messages that are packed behind it (S2). */
+  /** What the sender observes of the other nodes (S2). */
   | ({ readonly type: "health" } & HealthReport);
 
 /**
@@ -73,7 +73,7 @@ export type ReturnReason = (typeof RETURN_REASONS)[number];
 /**
  * - hot: other nodes use its keys too
  * - foreign: the origin does not hold its keys
- * - direct: the origin expects no offer (H6). Hosts of versions 0.5.0 and 0.6.0 return such a call
+ * - direct: the origin expects no offer (H6)
  */
 const WAYS = ["hot", "foreign", "direct"] as const;
 export type Way = (typeof WAYS)[number];

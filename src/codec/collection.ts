@@ -95,8 +95,7 @@ export interface HorizonsReply {
   readonly frozen: readonly (readonly [range: number, attempt: number])[];
   /** The registers that the query named. */
   readonly registers: readonly HeldRegister[];
-  /** Only for peers that support protocol version 16. */
-  readonly flushes?: FlushNotes | undefined;
+  readonly flushes: FlushNotes;
 }
 
 export interface FlushNotes {
@@ -105,7 +104,7 @@ export interface FlushNotes {
   readonly frozen: readonly number[];
 }
 
-/** What the sender knows of flushes (E5). Only for peers that support protocol version 16. */
+/** What the sender knows of flushes (E5). */
 export interface FlushesMessage {
   readonly type: "flushes";
   readonly state: FlushState;
@@ -142,14 +141,6 @@ const sums: Format<SurveyMessage["sums"]> = {
 
 const notes = record<FlushNotes>({ state: flushState, frozen: byDatabase });
 
-/** Older releases end the message before this field. */
-const lastNotes: Format<FlushNotes | undefined> = {
-  write: (out, value) => {
-    if (value !== undefined) notes.write(out, value);
-  },
-  read: (reader) => (reader.remaining > 0 ? notes.read(reader) : undefined),
-};
-
 /** The order of the types and of their fields is part of the wire format: append only. */
 const FORMAT = messages<CollectionMessage>({
   hold: record({ range, token: varint }),
@@ -165,7 +156,7 @@ const FORMAT = messages<CollectionMessage>({
     horizons: list(pair, HASH_RANGES),
     frozen: list(pair, HASH_RANGES),
     registers: list(record({ range, state: optional(keyState) }), HASH_RANGES),
-    flushes: lastNotes,
+    flushes: notes,
   }),
   flushes: record({ state: flushState, isAnswer: flag }),
 });

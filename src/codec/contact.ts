@@ -18,12 +18,11 @@ export interface Introduction {
   readonly clusterClientPort?: number;
   /** The sender's disk holds data of a group, so the sender cannot take the place of another node. */
   readonly hasData: boolean;
-  /** Of the sender's store. Older releases neither send nor read it. */
-  readonly extentBytes?: number;
-  /** Of the sender's store. Sent only together with `extentBytes`. */
-  readonly storageId?: string;
-  /** The size up to which that store may grow. Sent only together with `storageId`. */
-  readonly limitBytes?: number;
+  /** Of the sender's store. */
+  readonly extentBytes: number;
+  readonly storageId: string;
+  /** The size up to which that store may grow. */
+  readonly limitBytes: number;
 }
 
 export type ContactMessage = Introduction | MapMessage | RelayMessage;
@@ -42,11 +41,9 @@ export function encodeContact(message: ContactMessage, out = new ByteWriter()): 
     for (const text of [id, zone, peer.host, client.host]) writeText(out, text);
     for (const port of [peer.port, client.port, clusterClientPort]) out.varint(port);
     writeFlag(out, hasData);
-    if (message.extentBytes !== undefined) {
-      out.varint(message.extentBytes);
-      if (message.storageId !== undefined) writeText(out, message.storageId);
-      if (message.storageId !== undefined && message.limitBytes !== undefined) out.varint(message.limitBytes);
-    }
+    out.varint(message.extentBytes);
+    writeText(out, message.storageId);
+    out.varint(message.limitBytes);
   } else {
     out.u8(KIND_CONTROL);
     encodeControl(out, message);
@@ -73,9 +70,9 @@ function readIntroduction(reader: ByteReader): Introduction | null {
   const [id, zone, peerHost, clientHost] = [readText(reader), readText(reader), readText(reader), readText(reader)];
   const [peerPort, clientPort, clusterClientPort] = [reader.varint(), reader.varint(), reader.varint()];
   const hasData = readFlag(reader);
-  const extentBytes = reader.remaining > 0 ? reader.varint() : 0;
-  const storageId = reader.remaining > 0 ? readText(reader) : "";
-  const limitBytes = reader.remaining > 0 ? reader.varint() : 0;
+  const extentBytes = reader.varint();
+  const storageId = readText(reader);
+  const limitBytes = reader.varint();
   const isComplete = [id, zone, peerHost, clientHost].every((text) => text.length > 0);
   const arePorts = peerPort > 0 && clientPort > 0 && Math.max(peerPort, clientPort, clusterClientPort) <= MAX_PORT;
   if (reader.failed || !isComplete || !arePorts) return null;
@@ -87,8 +84,8 @@ function readIntroduction(reader: ByteReader): Introduction | null {
     client: { host: clientHost, port: clientPort },
     ...(clusterClientPort === 0 ? {} : { clusterClientPort }),
     hasData,
-    ...(extentBytes === 0 ? {} : { extentBytes }),
-    ...(storageId === "" ? {} : { storageId }),
-    ...(limitBytes === 0 ? {} : { limitBytes }),
+    extentBytes,
+    storageId,
+    limitBytes,
   };
 }

@@ -6,7 +6,7 @@
 import type { ByteReader } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
 import { readDataKey, readOwnBytes } from "./fields.js";
-import { choice, flag, list, messages, readMessage, record, text, varint } from "./format.js";
+import { choice, flag, list, messages, readMessage, record, retired, text, varint } from "./format.js";
 import type { LoadReport } from "../base/load-signal.js";
 import type { UsedReserve } from "../values/purpose.js";
 
@@ -16,13 +16,13 @@ export interface HeartbeatMessage {
   readonly sentTick: number;
 }
 
-/** The heartbeat while the sender's groups have clients (B1). Only for peers that support protocol version 14. */
+/** The heartbeat while the sender's groups have clients (B1). */
 export interface LoadHeartbeatMessage extends Omit<HeartbeatMessage, "type">, LoadReport {
   readonly type: "load-heartbeat";
 }
 
-export interface HeartbeatReplyMessage {
-  readonly type: "heartbeat-reply";
+export interface TimedReplyMessage {
+  readonly type: "timed-reply";
   /** `sentTick` of the heartbeat. */
   readonly sentTick: number;
   /** Recent duration of a write with its flush at the sender, in microseconds, 0 = unknown (P17). */
@@ -34,11 +34,6 @@ export interface HeartbeatReplyMessage {
   readonly reaches: number;
   /** Version of the sender's cluster map, 0 = none. A node with an older map asks for the new one. */
   readonly mapVersion: number;
-}
-
-/** The reply to peers that support protocol version 8. */
-export interface TimedReplyMessage extends Omit<HeartbeatReplyMessage, "type"> {
-  readonly type: "timed-reply";
   /** The sender's wall clock, in ms since 1970 (P25). */
   readonly wallMs: number;
 }
@@ -49,14 +44,12 @@ export interface TimedReplyMessage extends Omit<HeartbeatReplyMessage, "type"> {
  */
 export const VOTES = ["all", "most", "some", "none"] as const;
 /**
- * "low": values wait for merge. "full": merge can free nothing. "no-memory" needs protocol version 15. Part of the wire
- * format: append only.
+ * "low": values wait for merge. "full": merge can free nothing. Part of the wire format: append only.
  */
 export const SPACES = ["enough", "low", "full", "no-memory"] as const;
 
 /**
- * What the sender can contribute to a majority. It is advice, on which no safety rule depends (P10). Only for peers
- * that support protocol version 10.
+ * What the sender can contribute to a majority. It is advice, on which no safety rule depends (P10).
  */
 export interface StandingMessage {
   readonly type: "standing";
@@ -66,18 +59,18 @@ export interface StandingMessage {
   readonly isBehind: boolean;
 }
 
-/** How many bytes of values each proposer may have under way to the sender's store. It is advice (D12). Protocol version 14. */
+/** How many bytes of values each proposer may have under way to the sender's store. It is advice (D12). */
 export interface WindowMessage {
   readonly type: "window";
   readonly bytes: number;
 }
 
-/** It is advice, like the window. Protocol version 16. */
+/** It is advice, like the window. */
 export interface ReserveMessage extends UsedReserve {
   readonly type: "reserve";
 }
 
-/** All nodes of the cluster support this level (P35). Only for peers that support protocol version 11. */
+/** All nodes of the cluster support this level (P35). */
 export interface LevelMessage {
   readonly type: "level";
   readonly level: number;
@@ -100,7 +93,7 @@ export interface MapMessage {
 export const RELAY_CHANNELS = ["servers", "keys", "moves", "calls"] as const;
 export type RelayChannel = (typeof RELAY_CHANNELS)[number];
 
-/** A message that peers pass on until it reaches its targets. Only for peers that support protocol version 8. */
+/** A message that peers pass on until it reaches its targets. */
 export interface RelayMessage {
   readonly type: "relay";
   readonly channel: RelayChannel;
@@ -137,7 +130,7 @@ export interface BindingMessage {
   readonly reason: string;
 }
 
-/** Asks whether the receiver has accepted anything above these positions. Only for peers that support protocol version 13. */
+/** Asks whether the receiver has accepted anything above these positions. */
 export interface PositionsQueryMessage {
   readonly type: "positions-query";
   readonly query: number;
@@ -157,7 +150,6 @@ export type ControlMessage =
   | PositionsReplyMessage
   | HeartbeatMessage
   | LoadHeartbeatMessage
-  | HeartbeatReplyMessage
   | TimedReplyMessage
   | StandingMessage
   | WindowMessage
@@ -168,12 +160,10 @@ export type ControlMessage =
   | MapMessage
   | RelayMessage;
 
-const reply = { sentTick: varint, flushUs: varint, reaches: varint, mapVersion: varint };
-
 /** The order of the types and of their fields is part of the wire format: append only. */
 const FORMAT = messages<ControlMessage>({
   heartbeat: record({ sentTick: varint }),
-  "heartbeat-reply": record(reply),
+  "retired-1": retired,
   binding: record({
     bound: flag,
     first: flag,
@@ -190,7 +180,7 @@ const FORMAT = messages<ControlMessage>({
     targets: list(varint),
     bytes: { write: (out, bytes) => out.shared(bytes), read: readOwnBytes },
   }),
-  "timed-reply": record({ ...reply, wallMs: varint }),
+  "timed-reply": record({ sentTick: varint, flushUs: varint, reaches: varint, mapVersion: varint, wallMs: varint }),
   standing: record({ votes: choice(VOTES), space: choice(SPACES), isBehind: flag }),
   level: record({ level: varint }),
   "positions-query": record({

@@ -13,9 +13,9 @@ import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields
 import { isPurpose } from "../values/purpose.js";
 
 /**
- * The outcome repeats the `number` of its operation. Older releases know only "read" and "read-outcome", which lack the
- * kind, the stamp and the fields of transactions. They drop a message of an unknown type.
- * "read-past" is a "read-entry" for any state that the key once had (C7). It needs level 12.
+ * The outcome repeats the `number` of its operation. "read-past" is a "read-entry" for any state that the key once had (C7).
+ * Only a node of 0.9.0 sends "read", until it knows its level. "read-outcome" lacks the kind, the stamp and the fields of
+ * transactions.
  */
 export type KeyCall =
   | { readonly type: "read" | "read-entry" | "read-past"; readonly number: number; readonly key: Key }
@@ -43,10 +43,7 @@ const TYPES = [
   "read-past",
 ] as const satisfies readonly KeyCall["type"][];
 
-/**
- * The sender does not know the release of the receiver. So the purpose of a write travels before it, as "supports" with a
- * number that is below all levels. Older releases ignore that.
- */
+/** The purpose of a write travels before it, as "supports" with a number that is below all levels. */
 export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
   if (call.type === "write" && call.operation.purpose)
     encodeKeyCall(out, { type: "supports", number: call.operation.purpose });

@@ -49,7 +49,7 @@ const percent = (/** @type {number} */ share) => `${Math.round(100 * share)} %`;
  */
 export function backgroundRows({ nodes }) {
   return nodes.flatMap(({ id, report }) => {
-    if (report?.background === undefined) return [];
+    if (report === null) return [];
     const { ownWaitUs, share, brakeMs, work } = report.background;
     // The share shrinks while no work wants it. It would then look like that of an overloaded node.
     const shown = work.some(isUnderWay) ? percent(share) : "not needed";

@@ -140,7 +140,7 @@ function show(cluster) {
   }
   waits.add({
     atMs: cluster.atMs,
-    values: [Math.max(0, ...cluster.nodes.map(({ report }) => report?.background?.ownWaitUs ?? 0))],
+    values: [Math.max(0, ...cluster.nodes.map(({ report }) => report?.background.ownWaitUs ?? 0))],
   });
   background.update(backgroundRows(cluster));
   setText(find("#zones", HTMLElement), zonesText(cluster));

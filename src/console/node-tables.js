@@ -55,9 +55,9 @@ export function nodeRows({ nodes, user }, loads) {
             rate(load?.writes ?? null),
             latency(load?.readUs ?? null),
             latency(load?.writeUs ?? null),
-            report.memory === undefined ? "–" : bytes(report.memory.usedBytes),
-            report.cache === undefined ? "–" : bytes(report.cache.bytes),
-            report.processorLoad === undefined ? "–" : `${count(100 * report.processorLoad)} %`,
+            bytes(report.memory.usedBytes),
+            bytes(report.cache.bytes),
+            `${count(100 * report.processorLoad)} %`,
             duration(report.uptimeMs),
           ];
     const [verb, name] = drained ? ["Use again", `Use ${id} again`] : ["Drain", `Drain ${id}: clients use it last`];
@@ -86,7 +86,7 @@ function stateOf({ reachable, report, drained }, sickness) {
   if (report.state !== "serving") return { text: report.state + more, tone: "bad" };
   if (report.mode === "learner") return { text: `restores its votes${more}`, tone: "warn" };
   if (report.mode === "learner-by-order") return { text: `learner, does not vote${more}`, tone: "warn" };
-  if (report.isWarming === true) return { text: `warms up${more}`, tone: "warn" };
+  if (report.isWarming) return { text: `warms up${more}`, tone: "warn" };
   return `votes${more}`;
 }
 

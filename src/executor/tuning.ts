@@ -12,7 +12,7 @@ export interface CommitOptions {
   readonly batchKeys: number;
   /** Most keys that are read as one operation (P39). */
   readonly jointKeys: number;
-  /** False: the keys of one group get intents too, as they do in an upgrade. */
+  /** False: the keys of one group get intents too. */
   readonly jointCommits: boolean;
   /** From this number on, the keys that were only read are checked (T18). */
   readonly checkedKeys: number;

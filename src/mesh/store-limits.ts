@@ -28,7 +28,7 @@ export class StoreLimits {
     return this.#leastExtentBytes;
   }
 
-  /** Undefined: the node was not met since this start, or runs an older release. */
+  /** Undefined: the node was not met since this start. */
   extentBytesOf(nodeId: string): number | undefined {
     return this.#others.get(nodeId);
   }

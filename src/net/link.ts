@@ -43,7 +43,7 @@ import type { Wire, WireSink } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
 const NO_PAYLOAD: Pieces = [new Uint8Array(0)];
-/** Releases up to 0.8.0 ignore the payload of a keepalive, and go on sending. */
+/** The mark of the last keepalive. */
 const RETIRED: Pieces = [Uint8Array.of(1)];
 const NOT_NEEDED = "this connection is not needed any more";
 /**
@@ -180,7 +180,7 @@ export class Link implements FrameReceiver, WireSink {
   }
 
   /**
-   * Ends the link when all frames of both sides have arrived. With an older peer, it ends when none has been under way for long.
+   * Ends the link when all frames of both sides have arrived, or none has been under way for long.
    * Only the side that connected begins this. Until that side is open, the other one is not, and has sent no data.
    */
   retire(): void {

@@ -51,7 +51,7 @@ export interface Transport {
   start(sink: TransportSink, hello: Hello, listening: (error: Error | null) => void): void;
   /** Sends another Hello from now on: all connections end and are opened again. */
   changeHello(hello: Hello): void;
-  /** From now on refuses peers that support only older versions. May be called before the start (P34). */
+  /** From now on refuses peers that support only older versions. May be called before the start (P35). */
   requireVersion(version: number): void;
   /**
    * Queues one frame. The pieces at odd indexes never change and are not copied. The other pieces are copied before the

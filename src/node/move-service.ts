@@ -261,7 +261,7 @@ export class MoveService {
 
   /**
    * The group that can take the cluster map over now (M13). All groups are asked, because every replica must support a
-   * move of the map. A replica whose group has too low a protocol level reports that it is not ready.
+   * move of the map.
    */
   *#readyHome(map: ClusterMap, homes: readonly MapGroup[]): Task<MapGroup | undefined> {
     const numbers = map.groups.map(({ number }) => number);

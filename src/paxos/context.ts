@@ -18,8 +18,8 @@ export interface Context {
    */
   incarnation: number;
   /**
-   * The protocol version that every replica of the group supports. It is durable and only rises. Everything that this
-   * replica or a peer stores must have a format that this version can read (P34).
+   * The protocol version that all nodes of the cluster support. It is durable and only rises. Everything that this
+   * replica or a peer stores must have a format that this version can read (P35).
    */
   level: number;
   readonly random: Random;

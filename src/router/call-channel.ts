@@ -51,7 +51,7 @@ export class CallChannel {
     this.#outbox.add(node, { bytes, onSent });
   }
 
-  /** Sends a message that older releases do not know, so no other one may share its bytes. There is only one try. */
+  /** Sends a message at once, without waiting for others. There is only one try. */
   sendAlone(nodes: readonly string[], message: CallMessage): void {
     const bytes = this.#encode(message);
     for (const node of nodes) this.#relay.sendUnordered("calls", node, bytes);

@@ -107,7 +107,7 @@ export function partOfPage({ keys, ranks, next }: RankedPage, begin: number, cou
   return { keys: keys.slice(begin, end), ranks: ranks.slice(begin, end), next: ranks[end] ?? next };
 }
 
-/** Version 0.3.0 continues such a cursor in a cluster of one group, and makes none with these low bits. */
+/** The low bits tell a cursor of plogdb from other numbers. */
 const [CURSOR_UNIT, CURSOR_MARK] = [2 ** 20, 0x7ff];
 
 /** Below 2^48, so that a client may keep it in a double. */
@@ -115,7 +115,7 @@ export function cursorOfRank(rank: number): string {
   return String(rank === RANKS ? 0 : rank * CURSOR_UNIT + CURSOR_MARK);
 }
 
-/** The cursor of an earlier release begins the list again, which repeats keys but misses none. */
+/** Any other number begins the list again, which repeats keys but misses none. */
 export function rankOfCursor(cursor: bigint): number {
   const rank = (Number(cursor) - CURSOR_MARK) / CURSOR_UNIT;
   return Number.isInteger(rank) && rank < RANKS ? rank : 0;

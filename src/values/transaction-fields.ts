@@ -44,7 +44,7 @@ export interface Roster {
   readonly bases: Uint8Array;
 }
 
-/** The end of the id of a transaction that takes effect before its decision. Nodes before version 0.4.0 ignore it. */
+/** The end of the id of a transaction that takes effect before its decision. */
 export const HOLDING = "!";
 /** The end of the id of a staged transaction, which holds its keys too. */
 export const STAGED = `+${HOLDING}`;

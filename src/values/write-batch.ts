@@ -34,7 +34,7 @@ const SET = { kind: "set", condition: { kind: "none" }, returnOld: false } as co
 const WRITES = {
   put: (keyspace, key, [value = "", expiryMs]) =>
     apply(keyspace, key, { ...SET, value: toBytes(value), expiryMs: Number(expiryMs) }),
-  // A type of its own, so that a host of version 0.8.0 returns the batch, and does not drop the duration (C30).
+  // The duration travels with the write (C30).
   "put-for": (keyspace, key, [value = "", expiryMs, ttlMs]) =>
     apply(keyspace, key, { ...SET, value: toBytes(value), expiryMs: Number(expiryMs), ttlMs: Number(ttlMs) }),
   delete: (keyspace, key) => keyspace.delete(key),

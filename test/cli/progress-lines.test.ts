@@ -11,6 +11,7 @@ it.each([
 ])("prints a repair with %s seconds left", (secondsLeft, end) => {
   const output = new Printed();
   const repair = { step: "copying", share: 0.999, secondsLeft } as const;
-  reportRepairs([{ node: "n1" }, { node: "n2", repair }], output);
+  const atRest = { node: "n1", repair: null, movesWaitFor: "", movesPace: null };
+  reportRepairs([atRest, { ...atRest, node: "n2", repair }], output);
   expect(output.lines).toEqual([`repairing: n2 is copying keys, 99 % done${end}`]);
 });

@@ -245,7 +245,6 @@ export const CONTROLS = byType<ControlMessage>({
   reserve: fc.record({ disk: wide, memory: wide }),
   heartbeat: fc.record({ sentTick: wide }),
   "load-heartbeat": fc.record({ sentTick: wide, hasClients: fc.boolean(), waitUs: wide }),
-  "heartbeat-reply": fc.record(heartbeatReply),
   "timed-reply": fc.record({ ...heartbeatReply, wallMs: wide }),
   standing: fc.record({ votes: fc.constantFrom(...VOTES), space: fc.constantFrom(...SPACES), isBehind: fc.boolean() }),
   "map-query": fc.record({}),
@@ -320,6 +319,8 @@ export const anyAntiEntropyMessage = fc.oneof(...Object.values(ANTI_ENTROPY_MESS
 const range = fc.nat(HASH_RANGES - 1);
 const u32 = fc.nat(0xffff_ffff);
 const sums = fc.tuple(u32, u32, u32, u32);
+const byDatabase = fc.array(wide, { minLength: 16, maxLength: 16 });
+const flushState = fc.record({ attempts: wide, horizons: byDatabase });
 
 export const COLLECTION_MESSAGES = byType<CollectionMessage>({
   hold: fc.record({ range, token: wide }),
@@ -335,9 +336,7 @@ export const COLLECTION_MESSAGES = byType<CollectionMessage>({
     horizons: fc.array(fc.tuple(range, wide), { maxLength: 8 }),
     frozen: fc.array(fc.tuple(range, wide), { maxLength: 4 }),
     registers: fc.array(fc.record({ range, state: fc.option(keyState) }), { maxLength: 4 }),
+    flushes: fc.record({ state: flushState, frozen: byDatabase }),
   }),
-  flushes: fc.record({
-    state: fc.record({ attempts: wide, horizons: fc.array(wide, { minLength: 16, maxLength: 16 }) }),
-    isAnswer: fc.boolean(),
-  }),
+  flushes: fc.record({ state: flushState, isAnswer: fc.boolean() }),
 });

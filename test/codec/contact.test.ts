@@ -11,12 +11,13 @@ const INTRODUCTION = {
   peer: at(7104),
   client: at(7004),
   hasData: false,
+  extentBytes: 64 << 20,
+  storageId: "a".repeat(32),
+  limitBytes: 2 ** 40,
 } as const;
 const MESSAGES: readonly ContactMessage[] = [
   INTRODUCTION,
   { ...INTRODUCTION, clusterClientPort: 7054, hasData: true },
-  { ...INTRODUCTION, extentBytes: 64 << 20 },
-  { ...INTRODUCTION, extentBytes: 64 << 20, storageId: "a".repeat(32) },
   { type: "map", bytes: new Uint8Array([1, 2, 3]) },
   { type: "relay", channel: "servers", origin: 3, targets: [0, 1], bytes: new Uint8Array([4]) },
 ];

@@ -44,7 +44,14 @@ it.each([
     const message: ContactMessage =
       "mapOf" in step
         ? { type: "map", bytes: encodeMap(fixedMap(GROUPS, 2)) }
-        : { type: "introduction", ...step, hasData: true, extentBytes: 4096, storageId: step.peer.host };
+        : {
+            type: "introduction",
+            ...step,
+            hasData: true,
+            extentBytes: 4096,
+            storageId: step.peer.host,
+            limitBytes: 2 ** 30,
+          };
     const sender = "mapOf" in step ? step.mapOf : step;
     contacts.onFrame(sender.id, sender === SIBLING ? 1 : 2, joinPieces(encodeContact(message)));
   }

@@ -32,7 +32,15 @@ it.each([
 ])("a new store %s", (_, liveBytes, needed) => {
   const members = ["n1", "n2", "n3"];
   const map = firstMap({ groups: [{ number: 0, space: 0, members, first: 0, last: 16_383 }], digest: 0 });
-  const space = { liveBytes, usedBytes: 99, capacityBytes: 100, allocatedBytes: 100, limitBytes: 100, level: "soft" };
+  const space = {
+    liveBytes,
+    usedBytes: 99,
+    capacityBytes: 100,
+    allocatedBytes: 100,
+    limitBytes: 100,
+    level: "soft",
+    secondsToFull: null,
+  };
   expect(bytesNeededFor("n3", map, new Map([["n1", { ...COMPLETE, space }]]))).toBeCloseTo(needed);
 });
 
@@ -45,7 +53,14 @@ it.each<[string, CopyReport | undefined, number]>([
     { number: 0, space: 0, members: ["n1", "n2", "n3"], first: 0, last: 8191 },
     { number: 1, space: 1, members: ["n3", "n4", "n5"], first: 8192, last: 16_383 },
   ];
-  const space = { usedBytes: 99, capacityBytes: 100, allocatedBytes: 100, limitBytes: 100, level: "soft" };
+  const space = {
+    usedBytes: 99,
+    capacityBytes: 100,
+    allocatedBytes: 100,
+    limitBytes: 100,
+    level: "soft",
+    secondsToFull: null,
+  };
   const reports = new Map([["n1", { ...COMPLETE, space: { ...space, liveBytes: 60 } }]]);
   if (own !== undefined) reports.set("n3", { ...own, space: { ...space, liveBytes: 30 } });
   expect(bytesNeededFor("n3", firstMap({ groups, digest: 0 }), reports)).toBeCloseTo(needed);

@@ -29,7 +29,7 @@ class Cluster {
     if (typeof placement === "string") throw new Error(placement);
     this.map = firstMap(placement);
     this.spares = Array.from({ length: spares }, (_, i) => nodeOf(count + i + 1));
-    for (const { id } of nodes) this.report(id, { movesSlots: true });
+    for (const { id } of nodes) this.report(id, {});
     const change = (edit: (map: ClusterMap) => ClusterMap | string, done: (result: unknown) => void): void => {
       this.meanwhile();
       const next = edit(this.map);
@@ -85,7 +85,7 @@ describe("an order to move slots", () => {
 
   it("removes no node while another one lacks keys, unless the operator insists", async () => {
     const cluster = new Cluster(6, 0);
-    cluster.report("n2", { movesSlots: true, catchUp: LACKING.catchUp });
+    cluster.report("n2", { catchUp: LACKING.catchUp });
     const nodes = ["n4", "n5", "n6"];
     expect(await cluster.order({ kind: "remove", nodes })).toMatch(/^n2 lacks keys.*--anyway$/);
     expect(await cluster.order({ kind: "remove", nodes, isForced: true })).toBeNull();
@@ -137,26 +137,19 @@ describe("an order to move slots", () => {
     expect(cluster.map.order?.groups).toEqual([["n1", "n2", "n3"]]);
   });
 
-  it("is refused for the first time while a node is away or runs an older release", async () => {
+  it("is taken while a node is away", async () => {
     const cluster = new Cluster(3, 3);
     cluster.reports.delete("n2");
-    const add = { kind: "add", nodes: ["n4", "n5", "n6"] } as const;
-    expect(await cluster.order(add)).toMatch(/^n2 is not reached/);
-    cluster.report("n2", {});
-    expect(await cluster.order(add)).toMatch(/^n2 runs an older release/);
-    cluster.report("n2", { movesSlots: true });
-    expect(await cluster.order(add)).toBeNull();
-    cluster.reports.delete("n2");
-    expect(await cluster.order({ kind: "rebalance" })).toBeNull();
+    expect(await cluster.order({ kind: "add", nodes: ["n4", "n5", "n6"] })).toBeNull();
   });
 
   it("leaves no node with more data than it has space for", async () => {
     const cluster = new Cluster(9, 0);
-    for (const id of orderedNodes(cluster.map)) cluster.report(id, { movesSlots: true }, 60);
+    for (const id of orderedNodes(cluster.map)) cluster.report(id, {}, 60);
     const remove = { kind: "remove", nodes: ["n7", "n8", "n9"] } as const;
     expect(await cluster.order(remove)).toBe("n1 has space for 83 % of its new share: add a node, or use --anyway");
     expect(await new Cluster(9, 0).order({ ...remove, isForced: true })).toBeNull();
-    for (const id of orderedNodes(cluster.map)) cluster.report(id, { movesSlots: true }, 40);
+    for (const id of orderedNodes(cluster.map)) cluster.report(id, {}, 40);
     expect(await cluster.order(remove)).toBeNull();
   });
 

@@ -100,7 +100,9 @@ describe("an order", () => {
     const map = valid(remove("n4", "n5")(FIVE));
     const stateWith = (n2: CopyReport, isForced = false) => {
       const reports = Object.entries({ n1: COMPLETE, n2, n3: COMPLETE });
-      const known = new Map(reports.map(([id, report]) => [id, { ...report, mapVersion: map.version }]));
+      const known = new Map(
+        reports.map(([id, report]) => [id, { ...report, mapVersion: map.version, movesWaitFor: "" }]),
+      );
       return orderState({ command: { kind: "remove", nodes: ["n4", "n5"], isForced }, map }, map, known);
     };
     expect(stateWith(BEHIND)).toMatchObject({
@@ -114,7 +116,9 @@ describe("an order", () => {
     const moved = valid(remove("n4", "n5")(FIVE));
     const stateWith = (others: Record<string, CopyReport>): string => {
       const reports = Object.entries({ n1: COMPLETE, n3: COMPLETE, ...others });
-      const known = new Map(reports.map(([id, report]) => [id, { ...report, mapVersion: moved.version }]));
+      const known = new Map(
+        reports.map(([id, report]) => [id, { ...report, mapVersion: moved.version, movesWaitFor: "" }]),
+      );
       return orderState({ command: { kind: "replace", node: "n4", by: "n3" }, map: moved }, moved, known).kind;
     };
     expect(stateWith({ n2: LACKING })).toBe("done");

@@ -20,7 +20,7 @@ const REPORTS: Readonly<Record<string, CopyReport>> = {
 
 type Parts = Parameters<typeof replaceMachine>[0];
 
-/** `modes`: of the nodes that answer. "old": a voter of a release that knows no replacements. */
+/** `modes`: of the nodes that answer. */
 function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): { parts: Parts; orders: string[] } {
   const orders: string[] = [];
   const reports = new Map(
@@ -30,7 +30,6 @@ function parts(modes: Readonly<Record<string, string>>, map: ClusterMap = MAP): 
         ...(REPORTS[mode] ?? COMPLETE),
         node,
         space: { liveBytes: 60 << 20, limitBytes: 200 << 20 },
-        ...(mode === "old" ? {} : { followsMap: true }),
       } as NodeReport,
     ]),
   );
@@ -83,12 +82,6 @@ describe("the order to replace a machine", () => {
 
   it("is refused for a new machine that the keys would fill", async () => {
     expect(await replaceMachine(parts({ n1: "voter", n2: "voter" }).parts, "n3", "small")).toContain("at least 81MiB");
-  });
-
-  it("is refused while another member runs a release that would refuse the new machine", async () => {
-    const { parts: all, orders } = parts({ n1: "voter", n2: "old" });
-    expect(await replaceMachine(all, "n3", "n4")).toContain("n2 runs an older release");
-    expect(orders).toEqual([]);
   });
 
   it("is refused for a new machine that does not run", async () => {

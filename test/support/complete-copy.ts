@@ -7,7 +7,7 @@ export const COMPLETE: CopyReport = {
   mode: "voter",
   loss: { open: false, restoring: false },
   corruptKeys: 0,
-  catchUp: { backlog: 0, ageMs: 0, keysFetched: 0, isDone: true },
+  catchUp: { backlog: 0, ageMs: 0, keysFetched: 0, isDone: true, lacksKeys: false, lacksSlots: false },
   verification: { passes: 1, bucketsDone: 0, sinceMs: 0, found: noFindings() },
   peers: ["n1", "n2", "n3"].map((node) => ({ node, state: "ready", detail: "" })),
 };

@@ -35,7 +35,7 @@ interface Target {
 
 const OLD_VERSIONS =
   "If it is from another cluster, old versions and tokens can match again. " +
-  "To avoid that, restore into an empty cluster whose nodes all run plogdb 0.9.0 or later";
+  "To avoid that, restore into an empty cluster";
 const KEYS_AT_ONCE = 256;
 const MOST_ATTEMPTS = 8;
 const RETRY_MS = 100;

@@ -17,8 +17,8 @@ export function reportRepairs(statuses: readonly Status[], output: Output): void
 /** Prints nothing if no slots are to move. */
 export function reportMoves(map: ClusterMap | null, statuses: readonly Status[], output: Output): void {
   if (map?.order === undefined) return;
-  const waitsFor = statuses.map(({ movesWaitFor = "" }) => movesWaitFor).find((text) => text !== "");
-  const secondsLeft = statuses.find(({ movesPace = null }) => movesPace !== null)?.movesPace?.secondsLeft ?? null;
+  const waitsFor = statuses.map(({ movesWaitFor }) => movesWaitFor).find((text) => text !== "");
+  const secondsLeft = statuses.find(({ movesPace }) => movesPace !== null)?.movesPace?.secondsLeft ?? null;
   const { text, ...progress } = moveProgress(map, waitsFor);
   output.event("moves", { ...progress, text, secondsLeft });
   if (text !== "") output.line(`moving: ${text}${timeLeft(secondsLeft)}`);

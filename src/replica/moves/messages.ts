@@ -24,7 +24,7 @@ const areSlots = ({ first, last }: SlotInterval): boolean => first <= last && la
 
 const place = record<PagePlace>({ edition: varint, slot: varint, at: varint });
 
-/** The last field of its message. Older programs do not send it. */
+/** The last field of its message, which ends before it if it is null. */
 const changes: Format<PagePlace | null> = {
   write: (out, value) => {
     if (value !== null) place.write(out, value);

@@ -9,7 +9,7 @@ import { decodeMessage, encodeMessage } from "../../services/common/node-message
 import type { Services } from "../../services/services.js";
 
 const SILENCE_MS = 1000;
-/** For a node that was silent last time. One before version 0.4.0 always is. */
+/** For a node that was silent last time. */
 const SHORT_SILENCE_MS = 50;
 /** Pauses between the tries to copy the scripts of a node. */
 const [FIRST_RETRY_MS, LAST_RETRY_MS] = [25, 2000];

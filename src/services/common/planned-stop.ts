@@ -11,7 +11,6 @@ import type { NodeCalls } from "./node-calls.js";
 import { decodeMessage, encodeMessage } from "./node-message.js";
 import { waitUntil } from "./timers.js";
 
-/** Nodes before version 0.6.0 never answer. */
 const SILENCE_MS = 1000;
 /** The writes get the time of a request, but no more than this. */
 const WORK_MS = 10_000;

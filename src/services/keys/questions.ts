@@ -56,11 +56,11 @@ export const questionShape = z.object({
   }),
   /** Null: the member counts the keys of the database. */
   page: z.object({ from: countShape.lt(RANKS), limit: z.int().positive().lte(MOST_NAMES) }).nullable(),
-  /** The page follows the order of names, and `from` has no meaning. Releases before 0.8.0 ignore this field. */
+  /** The page follows the order of names, and `from` has no meaning. */
   span: z.object({ low: boundShape, high: boundShape, reverse: z.boolean() }).optional(),
-  /** The member says which of these keys are dead, and `page` has no meaning. Releases before 0.9.0 ignore this field. */
+  /** The member says which of these keys are dead, and `page` has no meaning. */
   named: z.object({ keys: z.array(keyShape).max(MOST_NAMES) }).optional(),
-  /** The member promises that this time has passed (L10), and `page` has no meaning. Releases before 0.9.0 ignore this field. */
+  /** The member promises that this time has passed (L10), and `page` has no meaning. */
   promiseMs: countShape.optional(),
   /** All members must answer, and have promised this time. For `span` and `named`, values that have expired by then are dead. */
   passedMs: countShape.optional(),
@@ -68,7 +68,7 @@ export const questionShape = z.object({
 export type Question = z.infer<typeof questionShape>;
 export type GroupPart = Pick<Question, "group" | "slots">;
 
-/** For a question that a member of an earlier release takes for a list. The last rank costs it nothing. */
+/** For a question in which `page` has no meaning. */
 export const NO_PAGE = { from: RANKS - 1, limit: 1 } as const;
 
 export interface TimePromise {

@@ -41,11 +41,11 @@ export interface NodeCondition {
   readonly mapVersion: number;
   readonly drained: boolean;
   /** Why ordered moves of slots are waiting. Empty if nothing is in the way, or if another node runs the moves. */
-  readonly movesWaitFor?: string;
-  /** From 0.8.0 on, at the node that runs the moves. `slotsMoved` counts since it began or resumed them. */
-  readonly movesPace?: { readonly slotsLeft: number; readonly slotsMoved: number; readonly secondsLeft: number } | null;
-  /** From 0.8.0 on: how far the present step of a repair is. */
-  readonly repair?: { readonly step: string; readonly share: number; readonly secondsLeft: number | null } | null;
+  readonly movesWaitFor: string;
+  /** At the node that runs the moves. `slotsMoved` counts since it began or resumed them. */
+  readonly movesPace: { readonly slotsLeft: number; readonly slotsMoved: number; readonly secondsLeft: number } | null;
+  /** How far the present step of a repair is. */
+  readonly repair: { readonly step: string; readonly share: number; readonly secondsLeft: number | null } | null;
   readonly waitingFor: readonly string[];
   readonly loss: {
     readonly number: number;
@@ -63,12 +63,12 @@ export interface NodeCondition {
     readonly backlog: number;
     readonly ageMs: number;
     readonly keysFetched: number;
-    /** It has compared all keys since it last reached a majority again. Reported from 0.4.0 on. */
-    readonly isDone?: boolean;
-    /** It had no memory or disk space for some writes, and has not fetched them yet. Reported from 0.8.0 on. */
-    readonly lacksKeys?: boolean;
-    /** Slots have moved to one of its groups, and it has not imported them yet. Reported from 0.9.0 on. */
-    readonly lacksSlots?: boolean;
+    /** It has compared all keys since it last reached a majority again. */
+    readonly isDone: boolean;
+    /** It had no memory or disk space for some writes, and has not fetched them yet. */
+    readonly lacksKeys: boolean;
+    /** Slots have moved to one of its groups, and it has not imported them yet. */
+    readonly lacksSlots: boolean;
   };
   readonly verification: {
     readonly passes: number;
@@ -87,8 +87,8 @@ export interface NodeCondition {
   readonly corruptKeys: number;
   readonly space: {
     readonly usedBytes: number;
-    /** Without what merge can free. From 0.9.0 on. */
-    readonly liveBytes?: number;
+    /** Without what merge can free. */
+    readonly liveBytes: number;
     /** What the store can use now. */
     readonly capacityBytes: number;
     /** What its volumes occupy, and the size up to which they may grow. */
@@ -96,36 +96,33 @@ export interface NodeCondition {
     readonly limitBytes: number;
     readonly level: string;
     /** Null: the store is not filling up, or is too empty to tell. */
-    readonly secondsToFull?: number | null;
+    readonly secondsToFull: number | null;
   };
   readonly clockAheadMs: number;
-  /** Older releases do not report it. */
-  readonly transactions?: Readonly<Record<"intents" | "oldestIntentMs" | "commits" | "conflicts", number>>;
+  readonly transactions: Readonly<Record<"intents" | "oldestIntentMs" | "commits" | "conflicts", number>>;
   readonly peers: readonly {
     readonly node: string;
     readonly state: string;
     readonly detail: string;
-    /** The id of the store with which the peer was last accepted. Since 0.8.0. */
+    /** The id of the store with which the peer was last accepted. */
     readonly storageId?: string | undefined;
   }[];
-  // Older releases report none of the following fields.
-  readonly groups?: readonly GroupReport[];
+  readonly groups: readonly GroupReport[];
   /** The node refuses requests at once, because a group has had no majority for `timeouts.cutOffMs`. */
-  readonly cutOff?: boolean;
-  /** From 0.7.0 on: the nodes that have been sick for some seconds, as far as this one knows. It can be among them. */
-  readonly sick?: readonly { readonly node: string; readonly sickness: string; readonly isAside: boolean }[];
+  readonly cutOff: boolean;
+  /** The nodes that have been sick for some seconds, as far as this one knows. It can be among them. */
+  readonly sick: readonly { readonly node: string; readonly sickness: string; readonly isAside: boolean }[];
   /** It has sent its clients to other nodes, because it is or was sick. */
-  readonly isOnSickLeave?: boolean;
+  readonly isOnSickLeave: boolean;
   /** It has restarted, and compiles its code before clients return. */
-  readonly isWarming?: boolean;
+  readonly isWarming: boolean;
   /** The certificates in use. */
-  readonly certificates?: readonly CertificateReport[];
+  readonly certificates: readonly CertificateReport[];
   /** Resident memory of the process, and what the machine or the control group allows. */
-  readonly memory?: {
+  readonly memory: {
     readonly usedBytes: number;
     readonly limitBytes: number;
-    /** From 0.7.0 on. */
-    readonly indexBytes?: number;
+    readonly indexBytes: number;
     /** Only at a node that limits its memory. Writes are refused when `neededBytes` reach `limitBytes`. */
     readonly keys?: {
       readonly level: string;
@@ -134,7 +131,7 @@ export interface NodeCondition {
       readonly fit: number;
     };
   };
-  readonly cache?: {
+  readonly cache: {
     readonly bytes: number;
     readonly limitBytes: number;
     readonly uncachedKeys: number;
@@ -144,14 +141,14 @@ export interface NodeCondition {
     readonly diskRotates: boolean;
   };
   /** Why the log cannot be written, null = it can. */
-  readonly logFailure?: string | null;
+  readonly logFailure: string | null;
   /** What was wrong with the places of the volumes at the start. */
-  readonly placeWarnings?: readonly { readonly kind: string; readonly text: string }[];
+  readonly placeWarnings: readonly { readonly kind: string; readonly text: string }[];
   /** The first blocks of each volume that could not be read, since the start. */
-  readonly badBlocks?: readonly { readonly path: string; readonly offset: number }[];
-  readonly problems?: readonly Problem[];
-  /** Of plogdb. Read it with `versionOf`, which also knows the releases before 0.4.0. */
-  readonly version?: string;
+  readonly badBlocks: readonly { readonly path: string; readonly offset: number }[];
+  readonly problems: readonly Problem[];
+  /** Of plogdb. */
+  readonly version: string;
 }
 
 /** What the last pass of verification found. */
@@ -182,7 +179,7 @@ export interface Failures {
 
 /** A node's counters at an earlier time. */
 export interface LoadSample {
-  readonly failures?: Failures;
+  readonly failures: Failures;
   readonly uptimeMs: number;
   readonly reads: Durations;
   readonly writes: Durations;
@@ -206,24 +203,20 @@ export interface DiskReport {
 
 /** One node's own answer. */
 export interface NodeReport extends NodeCondition {
-  readonly version: string;
-  /** The node follows a cluster map that names other members than its configuration. Older releases do not report it. */
-  readonly followsMap?: boolean;
-  /** The node understands a cluster map whose slots move between groups. Older releases do not report it. */
-  readonly movesSlots?: boolean;
+  /** A node of 0.9.0 takes no order to replace a machine, or to move slots, unless all nodes report these. */
+  readonly followsMap: true;
+  readonly movesSlots: true;
   readonly uptimeMs: number;
-  /** Processor time per second in the last second: 1 = one whole processor. Older releases do not report it. */
-  readonly processorLoad?: number;
+  /** Processor time per second in the last second: 1 = one whole processor. */
+  readonly processorLoad: number;
   /** Only with ?history: the last five minutes, the oldest sample first. */
   readonly history?: readonly LoadSample[];
-  /** Only for /v1/events, from 0.5.0 on. */
+  /** Only for /v1/events. */
   readonly events?: readonly RecentEvent[];
   readonly clients: number;
   readonly refusedBusy: number;
-  /** Both from 0.6.0 on. */
-  readonly failures?: Failures;
-  readonly background?: BudgetFigures;
-  /** From 0.7.0 on. */
+  readonly failures: Failures;
+  readonly background: BudgetFigures;
   readonly flow?: FlowReport;
   /** The number of digest buckets that a verification compares, summed over all groups of the node. */
   readonly bucketsTotal: number;
@@ -310,7 +303,7 @@ export interface SlowReport {
   readonly slowerThanUs: number;
   /** The newest first. */
   readonly commands: readonly SlowCommand[];
-  /** One for each name of a command, the slowest first. They cover the last 30 to 60 minutes of the nodes from 0.6.0 on. */
+  /** One for each name of a command, the slowest first. They cover the last 30 to 60 minutes. */
   readonly groups: readonly {
     readonly name: string;
     readonly count: number;
@@ -364,7 +357,7 @@ export interface ContentsReport {
   readonly size: number;
   readonly pageRows: number;
   /** Of a stream, if the user may run XINFO GROUPS. */
-  readonly groups?: { readonly total: number; readonly first: readonly StreamGroupReport[] } | undefined;
+  readonly groups: { readonly total: number; readonly first: readonly StreamGroupReport[] } | undefined;
   /** `length` and `bytes` give the whole size of a row or cell that is cut. */
   readonly rows: readonly {
     readonly cells: readonly (EncodedName & { readonly bytes: number })[];

@@ -31,7 +31,7 @@ export function gapOf(node: string, report: CopyReport | undefined): Gap | null 
   if (loss.restoring || (corruptKeys > 0 && !isAlone)) return gap("damaged", `${node} does not vote for all keys.`);
   const lacking = lackingText({ node, catchUp });
   if (lacking !== null) return gap("no-space", lacking);
-  if (catchUp.lacksSlots === true) return gap("behind", `${node} still copies slots that have moved.`);
+  if (catchUp.lacksSlots) return gap("behind", `${node} still copies slots that have moved.`);
   return isAlone || (catchUp.isDone ?? verification.passes > 0) ? null : gap("behind", `${node} catches up.`);
 }
 

@@ -27,7 +27,7 @@ export function watchHealth(node: ReportedNode, listener: HealthListener, log: L
     const { problems, cutOff } = status;
     vitals.events.observe({ status, map: node.map.map, members: node.layout.memberIds }, platform.clock.wallMs());
     problemLog.update(problems, platform.clock.tick());
-    const count = cutOff === true ? service.groupStats().filter(({ stats }) => stats.isCutOff).length : 0;
+    const count = cutOff ? service.groupStats().filter(({ stats }) => stats.isCutOff).length : 0;
     if (count > cutOffGroups) listener.onGroupCutOff();
     cutOffGroups = count;
     if (service.isCutOff) listener.onCutOff?.();

@@ -51,19 +51,19 @@ function quorumOf({ group, hasMajority, voters, learners, silent }: GroupReport,
 
 /** Null: the node can do the work of another one. */
 export function reasonToWait(status: JudgedStatus): string | null {
-  const { node, state, groups = [] } = status;
+  const { node, state, groups } = status;
   if (state === "spare") return null;
   const gap = gapOf(node, status);
   if (gap !== null && gap.kind !== "behind") return gap.text;
   if (groups.some(({ silent }) => silent.length > 0)) return `${node} does not reach all its peers.`;
-  if (status.sick?.some((one) => one.node === node) === true) return `${node} is sick.`;
-  return loadingText(status) ?? gap?.text ?? (status.isWarming === true ? `${node} warms up.` : null);
+  if (status.sick.some((one) => one.node === node)) return `${node} is sick.`;
+  return loadingText(status) ?? gap?.text ?? (status.isWarming ? `${node} warms up.` : null);
 }
 
 /** The status of a node, as if it did not lack the keys for which it had no space. */
 export function apartFromLackingKeys(status: JudgedStatus): JudgedStatus {
   const { catchUp } = status;
-  if (catchUp.lacksKeys !== true) return status;
+  if (!catchUp.lacksKeys) return status;
   return { ...status, isWarming: false, catchUp: { ...catchUp, lacksKeys: false, isDone: true } };
 }
 

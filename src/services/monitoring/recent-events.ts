@@ -33,7 +33,7 @@ export class RecentEvents {
 
   observe(now: Observation, atMs: number): void {
     const last = this.#last;
-    const { node, version = "", catchUp } = now.status;
+    const { node, version, catchUp } = now.status;
     const add = (severity: Tone, text: string): void => this.#add({ atMs, severity, text });
     this.#last = now;
     if (last === null) add("note", `${node} has started, with plogdb ${version}.`);
@@ -53,7 +53,7 @@ export class RecentEvents {
       this.#add(isOver ? { atMs, severity: "note", text: `No longer true: ${text}` } : { atMs, severity, text });
   }
 
-  #observePeers({ status: { groups = [] } }: Observation, add: (severity: Tone, text: string) => void): void {
+  #observePeers({ status: { groups } }: Observation, add: (severity: Tone, text: string) => void): void {
     const answering = new Set(groups.flatMap(({ voters, learners }) => [...voters, ...learners]));
     const peers = new Set([...answering, ...groups.flatMap(({ silent }) => silent)]);
     for (const peer of this.#answers.keys()) if (!peers.has(peer)) this.#answers.delete(peer);

@@ -12,9 +12,7 @@ import type { ReportedNode } from "./vitals.js";
 /** The growth of an emptier store says little about its future. */
 const TELLING_SHARE = 0.5;
 
-export type OwnStatus = NodeCondition & Required<Pick<NodeCondition, "problems" | "groups" | "version">>;
-
-export function replicaStatus({ service, map, layout, vitals }: ReportedNode): OwnStatus {
+export function replicaStatus({ service, map, layout, vitals }: ReportedNode): NodeCondition {
   const { clock } = vitals.platform;
   const stats = service.stats();
   const status = {
@@ -48,7 +46,7 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
   };
 }
 
-function statusOfData(service: ReplicaService, map: ClusterMapService, stats: GroupStats["stats"]): NodeCondition {
+function statusOfData(service: ReplicaService, map: ClusterMapService, stats: GroupStats["stats"]) {
   const { nodeId, sweepFound } = stats;
   const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);
   return {
@@ -118,7 +116,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
   };
 }
 
-function memoryOf(stats: GroupStats["stats"], vitals: ReportedNode["vitals"]): NonNullable<NodeCondition["memory"]> {
+function memoryOf(stats: GroupStats["stats"], vitals: ReportedNode["vitals"]): NodeCondition["memory"] {
   const { memoryLevel: level, memoryLimitBytes, indexBytes, keyBytes, keyLimitBytes, keysThatFit: fit } = stats;
   const used = { usedBytes: vitals.platform.residentBytes(), indexBytes };
   if (memoryLimitBytes === Infinity) return { ...used, limitBytes: vitals.memoryLimitOf(stats.nodeId) };
@@ -129,7 +127,7 @@ function memoryOf(stats: GroupStats["stats"], vitals: ReportedNode["vitals"]): N
   };
 }
 
-function cacheOf(stats: GroupStats["stats"]): NonNullable<NodeCondition["cache"]> {
+function cacheOf(stats: GroupStats["stats"]): NodeCondition["cache"] {
   return {
     bytes: stats.cacheBytes,
     limitBytes: stats.cacheLimitBytes,

@@ -26,7 +26,7 @@ const pollShape = z.object({
   stream: z.number(),
   number: z.int(),
   groups: z.array(z.int()),
-  /** The follower wants only the keys that it names. Releases before 0.9.0 ignore this, and report all. */
+  /** The follower wants only the keys that it names. */
   isFiltered: z.boolean().optional(),
 });
 export type Poll = z.infer<typeof pollShape>;
@@ -41,8 +41,8 @@ export const changesShape = z.object({
   /** The groups in which the node votes, and those of them in which it hears from every member. */
   voting: z.array(z.int()),
   whole: z.array(z.int()),
-  /** The last poll that the node has answered. Missing before version 0.5.0, whose nodes do not know "catch-up". */
-  answered: z.int().optional(),
+  /** The last poll that the node has answered. */
+  answered: z.int(),
   /** The source reports only named keys. It has none of them at its first answer. */
   filter: z.enum(["new", "known"]).optional(),
 });

@@ -61,7 +61,7 @@ export class ChangeStreams {
   readonly #polls = new Map<string, Poll>();
   /** Null: the node has not answered its last poll. */
   readonly #standings = new Map<string, Standing | null>();
-  /** The nodes that have answered their last poll and their last call to catch up, and know that call. */
+  /** The nodes that have answered their last poll and their last call to catch up. */
   readonly #prompt = new Set<string>();
   /** What waits for the next calls to catch up. Null: none are under way. */
   #behind: (() => void)[] | null = null;
@@ -273,7 +273,7 @@ export class ChangeStreams {
       const answer = bytes === undefined ? null : decodeMessage(changesShape, bytes);
       const isGap = answer?.isGap ?? this.#standings.get(node) !== null;
       this.#standings.set(node, answer);
-      if (answer?.answered === undefined) this.#prompt.delete(node);
+      if (answer === null) this.#prompt.delete(node);
       else this.#prompt.add(node);
       if (isGap) this.#onGap();
       this.#onReported(answer?.changes);

@@ -67,7 +67,7 @@ export class KnownReceivers {
     this.#check(FIRST_CHECK_MS);
   }
 
-  /** They are incomplete while a node that can be reached has not reported, as one before version 0.4.0 never does. */
+  /** They are incomplete while a node that can be reached has not reported. */
   get counts(): ReceiverCounts {
     const { others, isReachable } = this.#host;
     const incoming = this.#incoming;

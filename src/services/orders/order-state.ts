@@ -34,7 +34,7 @@ export function orderState(
   if (map === null || map.version < order.map.version) return waiting("no node answers that knows the order", null);
   const instead = whatWasReversed(order, map);
   if (instead !== null) return { kind: "called-off", text: `a later order has called this one off: ${instead}` };
-  const waitsFor = [...reports.values()].map(({ movesWaitFor = "" }) => movesWaitFor).find((text) => text !== "");
+  const waitsFor = [...reports.values()].map(({ movesWaitFor }) => movesWaitFor).find((text) => text !== "");
   const { isDone, slotsLeft, text } = moveProgress(map, waitsFor);
   if (!isDone && text !== "") return waiting(text, slotsLeft);
   if (map.replacement !== undefined)

@@ -52,13 +52,13 @@ export function bytesNeededFor(
     if (id !== node) leastLimitBytes = Math.min(leastLimitBytes, space.limitBytes);
   }
   const own = reports.get(node);
-  if (own?.space === undefined || gapOf(node, own) !== null)
+  if (own === undefined || gapOf(node, own) !== null)
     return Math.min(estimatedBytes / FILLED_SHARE, leastLimitBytes * SAME_SIZE);
   const liveBytes = liveBytesOf(own.space);
   const enoughBytes = Math.min(leastLimitBytes, own.space.limitBytes) * SAME_SIZE;
   return Math.min(liveBytes / FILLED_SHARE, Math.max(liveBytes, enoughBytes));
 }
 
-function liveBytesOf({ liveBytes, usedBytes, limitBytes }: NonNullable<JudgedStatus["space"]>): number {
-  return Math.min(liveBytes ?? usedBytes, limitBytes);
+function liveBytesOf({ liveBytes, limitBytes }: JudgedStatus["space"]): number {
+  return Math.min(liveBytes, limitBytes);
 }

@@ -1,4 +1,5 @@
 /** Asks one node of a running cluster for its state, or for a comparison of its keys. */
+import { RELEASES } from "../../base/levels.js";
 import { formatAddress, hasClientPort, type NodeEntry } from "../../config/index.js";
 import { needsDecision } from "../../replica/repair/findings.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
@@ -24,11 +25,24 @@ function showsLife({ kind, text }: Answer): boolean {
   return kind === "error" || /certificate|ssl routines|\balert\b/i.test(text);
 }
 
+const TOO_OLD =
+  `a plogdb before ${RELEASES[0].version} runs there, which does not work beside this release. ` +
+  "Stop all such nodes, and start them with this release: see docs/operate/upgrade.md";
+
+/** The status of an unsupported release lacks fields, and perhaps its version. */
+function readStatus(place: Pick<NodeStatus, "node" | "address">, text: string): NodeStatus {
+  const status = JSON.parse(text) as Partial<JudgedStatus>; // the format of our own server
+  const isTooOld = (status.version ?? "0").localeCompare(RELEASES[0].version, "en", { numeric: true }) < 0;
+  return isTooOld
+    ? { ...place, reached: false, why: TOO_OLD, mayRun: true }
+    : { ...place, reached: true, status: status as JudgedStatus };
+}
+
 export async function statusOf({ id, client }: Pick<NodeEntry, "id" | "client">, access: Access): Promise<NodeStatus> {
   const address = formatAddress(client);
   const answer = await askNode(client, ["REPLICA", "STATUS"], ASK_MS, access);
   if (answer.kind !== "text") return { node: id, address, reached: false, why: answer.text, mayRun: showsLife(answer) };
-  return { node: id, address, reached: true, status: JSON.parse(answer.text) as JudgedStatus }; // the format of our own server
+  return readStatus({ node: id, address }, answer.text);
 }
 
 /** Like `statusOf`. A node inside a program has no Redis port, so one of the servers among `nodes` asks it. */
@@ -42,7 +56,7 @@ export async function statusOfMember(
   let why = "it has no Redis port";
   for (const { client } of nodes.filter(hasClientPort)) {
     const { kind, text } = await askNode(client, ["REPLICA", "STATUS", node.id], ASK_MS, access);
-    if (kind === "text") return { ...place, reached: true, status: JSON.parse(text) as JudgedStatus }; // as above
+    if (kind === "text") return readStatus(place, text);
     if (kind === "error") why = text;
   }
   // Only a server that has accepted the question knows that the node is silent.

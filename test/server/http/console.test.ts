@@ -337,7 +337,7 @@ describe("what needs attention", () => {
       "warning: The clock of n1 is 5.0 s behind.",
       `note: The nodes run several releases: ${PLOGDB_VERSION}, 9.`,
     ]);
-    expect(texts({ state: "failed", memory: { usedBytes: 90 << 20, limitBytes: 100 << 20 } })).toEqual([
+    expect(texts({ state: "failed", memory: { usedBytes: 90 << 20, indexBytes: 0, limitBytes: 100 << 20 } })).toEqual([
       "critical: n1 has stopped serving after a failure.",
       "warning: n1 uses 90 of 100 MiB of memory.",
     ]);

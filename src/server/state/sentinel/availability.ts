@@ -37,7 +37,6 @@ const reportShape = z.object({
   /** Some node of the cluster has been asked as a Sentinel. */
   isAsked: z.boolean(),
   sentinelPort: portShape,
-  // Nodes before version 0.6.0 ignore the other fields, and send none of them.
   standalonePort: portShape,
   masters: z.array(appointmentShape).optional(),
   /** The masters that this node would replace. */
@@ -46,7 +45,7 @@ const reportShape = z.object({
   hasListeners: z.boolean().optional(),
   /** It runs no command, because it hands a master over. */
   isQuiet: z.boolean().optional(),
-  /** It is sick, so all workers of its machine send their clients away. From version 0.7.0 on. */
+  /** It is sick, so all workers of its machine send their clients away. */
   wantsLeave: z.boolean().optional(),
 });
 export type AvailabilityReport = z.infer<typeof reportShape>;
@@ -55,7 +54,7 @@ const messageShape = reportShape.extend({ from: z.string() });
 
 const UNANSWERED: AvailabilityReport = { state: "unavailable", isAsked: false };
 const UNAVAILABLE: AvailabilityReport = { state: "unavailable", isAsked: false };
-/** A node of an earlier release serves, but answers no such report. */
+/** A node inside a program serves, but answers no such report. */
 const OF_SILENT_NODE: AvailabilityReport = { state: "ready", isAsked: false };
 const SILENCE_MS = 1000;
 /** Suspicion comes and goes with the load. So a node in none of our groups counts as gone only after this time. */

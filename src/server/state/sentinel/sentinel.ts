@@ -261,10 +261,7 @@ export class Sentinel {
     const due = (all: readonly Machine[]): Machine[] =>
       all.filter(({ name, state }) => {
         const master = this.#masters.of(name) ?? name;
-        // A node before version 0.6.0 gives no name back, so the home takes it.
-        const isOld = (): boolean =>
-          this.#reportsOf(master).some((one) => isUsable(one.state) && one.masters === undefined);
-        return state === "ready" && master !== name && (master === this.#self() || (name === this.#self() && isOld()));
+        return state === "ready" && master !== name && master === this.#self();
       });
     const tick = this.#server.clock.tick();
     this.#returnTick = due(machines).length === 0 ? null : (this.#returnTick ?? tick + RETURN_MS);
