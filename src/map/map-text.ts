@@ -1,12 +1,11 @@
 /**
- * The stored form of a cluster map, in JSON. It has three variants, so that an older program refuses a map that it
- * would misunderstand:
+ * The stored form of a cluster map, in JSON. It has three variants:
  *
- * - Slots have never moved: `groups` with their slots. All programs read this.
- * - Slots have moved: `groups`, `ranges` and `nextGroup`. Programs that cannot move slots refuse this.
- * - A group other than the first one keeps the map: `next` and `home` in place of `nextGroup`. Programs that cannot
- *   move the map refuse this, because they would write the next version into the wrong group (M13).
+ * - Slots have never moved: `groups` with their slots.
+ * - Slots have moved: `groups`, `ranges` and `nextGroup`.
+ * - A group other than the first one keeps the map: `next` and `home` in place of `nextGroup` (M13).
  */
+import { z } from "zod";
 import { SLOTS } from "../base/hash-slot.js";
 import { isAlike, MAX_GROUPS_OF_NODE } from "./map-changes.js";
 import {
@@ -14,21 +13,85 @@ import {
   fixedMap,
   heldRange,
   homeOf,
-  type MapAddress,
-  type MapGroup,
-  type MapNode,
-  type MoveOrder,
-  type PinnedSlots,
   type PlacedGroup,
-  type RangeContent,
-  type Replacement,
-  type SlotInterval,
   type ClusterMap,
   type SlotRange,
-  type Stage,
 } from "./cluster-map.js";
 
-const STAGES: readonly Stage[] = ["held", "copy", "close", "take"];
+const count = z.int().nonnegative();
+const name = z.string().min(1);
+const texts = z.array(z.string());
+const address = z.object({ host: name, port: count });
+const interval = z.object({ first: count, last: count.lt(SLOTS) }).refine(({ first, last }) => first <= last);
+const members = z.array(name).min(1);
+
+const rangeShape = z
+  .object({
+    first: count,
+    group: count,
+    stage: z.enum(["held", "copy", "close", "take"]).default("held"),
+    to: z.int().min(-1).default(-1),
+    wasMoved: z.boolean().default(false),
+    token: count.min(1).exactOptional(),
+    content: z.object({ digest: z.string(), horizon: count }).exactOptional(),
+  })
+  .refine(({ group, stage, to }) => to !== group && (to === -1) === (stage === "held"))
+  .refine(({ stage, token }) => (token !== undefined) === (stage === "close" || stage === "take"))
+  .refine(({ stage, content }) => (content !== undefined) === (stage === "take"));
+
+const commonShape = z.object({
+  version: count.min(1),
+  drained: texts,
+  home: count.exactOptional(),
+  nodes: z
+    .array(
+      z.object({
+        id: name,
+        peer: address,
+        client: address,
+        clusterClientPort: count.exactOptional(),
+        zone: z.string(),
+      }),
+    )
+    .exactOptional(),
+  placement: count.exactOptional(),
+  lineage: z.string().exactOptional(),
+  replacement: z.object({ node: z.string(), by: z.string() }).exactOptional(),
+  order: z
+    .object({
+      groups: z.array(texts).min(1),
+      pinned: z.array(interval.safeExtend({ members: texts })),
+      isPaused: z.boolean(),
+    })
+    .exactOptional(),
+});
+
+const fixedShape = commonShape
+  .extend({
+    groups: z.array(interval.safeExtend({ number: count, space: count, members })),
+    nextGroup: z.never().exactOptional(),
+    next: z.never().exactOptional(),
+  })
+  .transform(
+    ({ groups, ...common }): ClusterMap => ({ ...fixedMap(groups, common.version, common.drained), ...common }),
+  );
+
+const movedShape = commonShape
+  .extend({
+    groups: z.array(
+      z.object({ number: count, isAdded: z.boolean().default(false), space: count, members, past: z.array(interval) }),
+    ),
+    ranges: z.array(rangeShape),
+    nextGroup: count.exactOptional(),
+    next: count.exactOptional(),
+  })
+  // Without either number, `validated` refuses the groups.
+  .transform(({ next = 0, nextGroup = next, ranges, ...rest }): ClusterMap => {
+    const lastOf = (at: number): number => (ranges[at + 1]?.first ?? SLOTS) - 1;
+    return { ...rest, nextGroup, ranges: ranges.map((range, at) => ({ ...range, last: lastOf(at) })) };
+  });
+
+const mapShape = z.union([movedShape, fixedShape]);
 
 export function mapText(map: ClusterMap): string {
   const { version, nextGroup, home, groups, ranges, drained, nodes, placement, lineage, replacement, order } = map;
@@ -72,127 +135,8 @@ export function parseMap(text: string): ClusterMap | null {
   } catch {
     return null;
   }
-  if (!isFields(read)) return null;
-  const { version, home, nextGroup = read["next"], drained, placement, lineage } = read;
-  const nodes = parseIfAny(read["nodes"], (list) => parseAll(list, parseNode));
-  const replacement = parseIfAny(read["replacement"], parseReplacement);
-  const order = parseIfAny(read["order"], parseOrder);
-  if (!isNumber(version, 1) || !isTexts(drained) || !(placement === undefined || isNumber(placement, 0))) return null;
-  if (nodes === null || replacement === null || order === null) return null;
-  if (lineage !== undefined && typeof lineage !== "string") return null;
-  if (home !== undefined && !isNumber(home, 0)) return null;
-  const others = withoutUndefined({ home, nodes, placement, lineage, replacement, order });
-  if (nextGroup === undefined) {
-    const fixed = parseAll(read["groups"], parsePlacedGroup);
-    return fixed === null ? null : validated({ ...fixedMap(fixed, version, drained), ...others });
-  }
-  const groups = parseAll(read["groups"], parseGroup);
-  const starts = parseAll(read["ranges"], parseRange);
-  if (!isNumber(nextGroup, 0) || groups === null || starts === null) return null;
-  const ranges = starts.map((range, i) => ({ ...range, last: (starts[i + 1]?.first ?? SLOTS) - 1 }));
-  return validated({ version, nextGroup, groups, ranges, drained, ...others });
-}
-
-type Fields = Readonly<Record<string, unknown>>;
-
-function isFields(value: unknown): value is Fields {
-  return typeof value === "object" && value !== null && !Array.isArray(value);
-}
-
-function isNumber(value: unknown, least: number): value is number {
-  return typeof value === "number" && Number.isSafeInteger(value) && value >= least;
-}
-
-function isTexts(value: unknown): value is string[] {
-  return Array.isArray(value) && value.every((one) => typeof one === "string");
-}
-
-function withoutUndefined<T extends object>(fields: T): T {
-  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T; // the same fields
-}
-
-/** Undefined if the map does not have this part. Null if the part is not valid. */
-function parseIfAny<T>(value: unknown, parse: (fields: Fields) => T | null): T | null | undefined {
-  if (value === undefined) return undefined;
-  return typeof value === "object" && value !== null ? parse(value as Fields) : null; // every field is checked
-}
-
-function parseAll<T>(list: unknown, parse: (fields: Fields) => T | null): T[] | null {
-  if (!Array.isArray(list)) return null;
-  const all: T[] = [];
-  for (const one of list as unknown[]) {
-    const parsed = isFields(one) ? parse(one) : null;
-    if (parsed === null) return null;
-    all.push(parsed);
-  }
-  return all;
-}
-
-function parseInterval({ first, last }: Fields): SlotInterval | null {
-  return isNumber(first, 0) && isNumber(last, first) && last < SLOTS ? { first, last } : null;
-}
-
-function parseGroup(fields: Fields): MapGroup | null {
-  const { number, isAdded = false, space, members } = fields;
-  const past = parseAll(fields["past"], parseInterval);
-  if (!isNumber(number, 0) || typeof isAdded !== "boolean" || !isNumber(space, 0)) return null;
-  if (!isTexts(members) || members.length === 0 || members.includes("") || past === null) return null;
-  return { number, isAdded, space, members, past };
-}
-
-function parsePlacedGroup(fields: Fields): PlacedGroup | null {
-  const group = parseGroup({ ...fields, past: [] });
-  const slots = parseInterval(fields);
-  if (group === null || slots === null) return null;
-  const { number, space, members } = group;
-  return { number, space, members, ...slots };
-}
-
-function parseRange(fields: Fields): SlotRange | null {
-  const { first, group, stage = "held", to = -1, wasMoved = false, token } = fields;
-  const known = STAGES.find((one) => one === stage);
-  if (!isNumber(first, 0) || !isNumber(group, 0) || known === undefined || typeof wasMoved !== "boolean") return null;
-  if (!isNumber(to, -1) || (to === -1) !== (known === "held") || to === group) return null;
-  const range = { first, last: first, group, stage: known, to, wasMoved };
-  const content = parseIfAny(fields["content"], parseContent);
-  if ((content === undefined) !== (known !== "take") || content === null) return null;
-  if (token === undefined) return known === "held" || known === "copy" ? range : null;
-  if (!isNumber(token, 1) || known === "held" || known === "copy") return null;
-  return content === undefined ? { ...range, token } : { ...range, token, content };
-}
-
-function parseContent({ digest, horizon }: Fields): RangeContent | null {
-  return typeof digest === "string" && isNumber(horizon, 0) ? { digest, horizon } : null;
-}
-
-function parseAddress(value: unknown): MapAddress | null {
-  if (!isFields(value)) return null;
-  const { host, port } = value;
-  return typeof host === "string" && host !== "" && isNumber(port, 0) ? { host, port } : null;
-}
-
-function parseNode(fields: Fields): MapNode | null {
-  const { id, zone, clusterClientPort } = fields;
-  const [peer, client] = [parseAddress(fields["peer"]), parseAddress(fields["client"])];
-  if (typeof id !== "string" || id === "" || typeof zone !== "string" || peer === null || client === null) return null;
-  if (clusterClientPort === undefined) return { id, peer, client, zone };
-  return isNumber(clusterClientPort, 0) ? { id, peer, client, clusterClientPort, zone } : null;
-}
-
-function parseReplacement({ node, by }: Fields): Replacement | null {
-  return typeof node === "string" && typeof by === "string" ? { node, by } : null;
-}
-
-function parseOrder({ groups, pinned, isPaused }: Fields): MoveOrder | null {
-  const slots = parseAll(pinned, parsePinned);
-  if (!Array.isArray(groups) || groups.length === 0 || !groups.every(isTexts)) return null;
-  return slots !== null && typeof isPaused === "boolean" ? { groups, pinned: slots, isPaused } : null;
-}
-
-function parsePinned(fields: Fields): PinnedSlots | null {
-  const slots = parseInterval(fields);
-  const { members } = fields;
-  return slots !== null && isTexts(members) ? { ...slots, members } : null;
+  const { data } = mapShape.safeParse(read);
+  return data === undefined ? null : validated(data);
 }
 
 /** The map if its parts fit together, else null. */

@@ -3,6 +3,7 @@
  * drained (map/cluster-map.ts). It is one value under one key of one group, so its changes have one order. Pure
  * functions.
  */
+import { isUtf8 } from "node:buffer";
 import { fixedGroups, parseMap, mapText } from "./map-text.js";
 import { fixedMap, holderOf, homeOf, type ClusterMap } from "./cluster-map.js";
 import type { Group, Placement } from "./placement.js";
@@ -32,12 +33,7 @@ const decoded = new WeakMap<Uint8Array, ClusterMap | null>();
 export function decodeMap(bytes: Uint8Array): ClusterMap | null {
   const known = decoded.get(bytes);
   if (known !== undefined) return known;
-  let map: ClusterMap | null = null;
-  try {
-    map = parseMap(new TextDecoder("utf-8", { fatal: true }).decode(bytes));
-  } catch {
-    // Not UTF-8.
-  }
+  const map = isUtf8(bytes) ? parseMap(new TextDecoder().decode(bytes)) : null;
   decoded.set(bytes, map);
   return map;
 }

@@ -6,8 +6,8 @@ import { jsonLine, visible } from "../../src/tools/common/output.js";
 const TRICKY = "\u001b]0;title\u0007\r\u009b2J\n{}\u2028\u202e";
 
 it("escapes what a terminal takes for a command, and keeps bold and dim text", () => {
-  expect(visible(`\u001b[1mkey\u001b[0m ${TRICKY}`)).toBe(
-    "\u001b[1mkey\u001b[0m \\u001b]0;title\\u0007\\u000d\\u009b2J\\u000a{}\\u2028\\u202e",
+  expect(visible(`\u001b[1mkey\u001b[22m ${TRICKY}`)).toBe(
+    "\u001b[1mkey\u001b[22m \\u001b]0;title\\u0007\\u000d\\u009b2J\\u000a{}\\u2028\\u202e",
   );
 });
 

@@ -1,4 +1,5 @@
 /** The JSON form of a value: `{ "value": "...", "encoding": "utf-8" or "base64" }`. */
+import { isUtf8 } from "node:buffer";
 import { badRequest, type HttpError, valueTooLarge } from "./http-error.js";
 
 export const JSON_TYPE = "application/json";
@@ -13,11 +14,8 @@ export function isJson(contentType: string | undefined): boolean {
 
 /** Uses text if the bytes are valid UTF-8, else base64. */
 export function encodeValue(bytes: Uint8Array): { readonly value: string; readonly encoding: "utf-8" | "base64" } {
-  try {
-    return { value: new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes), encoding: "utf-8" };
-  } catch {
-    return { value: Buffer.from(bytes).toString("base64"), encoding: "base64" };
-  }
+  const encoding = isUtf8(bytes) ? "utf-8" : "base64";
+  return { value: Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString(encoding), encoding };
 }
 
 /** Most characters of a body outside its strings, without white space. A valid body has about ten. */

@@ -2,7 +2,7 @@
  * Output of a command: either one JSON line per event, or text. Colours are used only on a terminal that supports them.
  * A closed pipe is not an error.
  */
-import { WriteStream } from "node:tty";
+import { styleText } from "node:util";
 
 export interface Output {
   readonly json: boolean;
@@ -19,8 +19,6 @@ export function makeOutput({ json = false }: { readonly json?: boolean }): Outpu
   const stream = process.stdout;
   stream.on("error", ignoreClosedPipe);
   process.stderr.on("error", ignoreClosedPipe);
-  const colours = stream instanceof WriteStream && stream.hasColors() && (process.env.NO_COLOR ?? "") === "";
-  const paint = (code: string, text: string): string => (colours ? `\u001b[${code}m${text}\u001b[0m` : text);
   return {
     json,
     event(event, fields) {
@@ -29,13 +27,13 @@ export function makeOutput({ json = false }: { readonly json?: boolean }): Outpu
     line(text) {
       if (!json) stream.write(`${visible(text)}\n`);
     },
-    bold: (text) => paint("1", text),
-    dim: (text) => paint("2", text),
+    bold: (text) => styleText("bold", text),
+    dim: (text) => styleText("dim", text),
   };
 }
 
 /** Control characters, which a terminal can take for commands, and characters that change the direction of text. */
-const UNSEEN = /\u001b\[[012]m|[\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
+const UNSEEN = /\u001b\[(?:1|2|22)m|[\u0000-\u001f\u007f-\u009f\u200e\u200f\u2028-\u202e\u2066-\u2069]/g;
 
 /**
  * Text for a terminal. Messages can contain text of users, such as a server's error that repeats a key: its control

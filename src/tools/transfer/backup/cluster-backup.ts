@@ -1,4 +1,5 @@
 /** `plogdb backup`: reads a running cluster through its Redis ports, and shows the progress and the result. */
+import { formatSize } from "../../../config/units.js";
 import { workerCount } from "../../../backup/cluster/bucket-ranges.js";
 import { ClusterBackup } from "../../../backup/cluster/cluster-backup.js";
 import { BackupError } from "../../../backup/backup-error.js";
@@ -14,7 +15,7 @@ import { SlotsMoved } from "../../common/cluster-nodes.js";
 import { EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { askNode, Nodes } from "./nodes.js";
-import { Progress, shownBytes } from "./progress.js";
+import { Progress } from "./progress.js";
 
 export interface BackupOptions extends AdminOptions {
   readonly to: string;
@@ -122,7 +123,7 @@ function report({ manifest, writer, seconds }: Written, output: Output): ExitCod
     startedAt,
   });
   const what = earlier === null ? "" : `, ${keysRead} of them read again`;
-  output.line(`${counted(keys, "key")}${what} (${shownBytes(bytesRead)}) in ${seconds} s`);
+  output.line(`${counted(keys, "key")}${what} (${formatSize(bytesRead)}) in ${seconds} s`);
   output.line(`The backup contains every write that was acknowledged before ${startedAt}.`);
   if (users === undefined)
     output.line("It has no users: that needs nodes of plogdb 0.5.0 or later, and a login that may run ACL LIST.");

@@ -52,15 +52,8 @@ export class Progress {
       return;
     }
     const left = share > 0.01 ? `, ${Math.ceil((this.seconds / share) * (1 - share))} s left` : "";
-    const text = `${what}: ${Math.floor(share * 100)} %, ${counted(keys, "key")}, ${shownBytes(bytes)}${left}`;
+    const text = `${what}: ${Math.floor(share * 100)} %, ${counted(keys, "key")}, ${formatSize(bytes)}${left}`;
     const line = this.#problem === "" ? text : `${text} (${visible(this.#problem)})`;
     process.stderr.write(`\r\u001b[K${line.slice(0, Math.max(20, process.stderr.columns - 1))}`);
   }
-}
-
-export function shownBytes(bytes: number): string {
-  const [kib, mib] = [2 ** 10, 2 ** 20];
-  if (bytes < 10 * kib) return `${bytes} bytes`;
-  if (bytes < mib) return `${Math.round(bytes / kib)} KiB`;
-  return bytes < 10 * mib ? `${(bytes / mib).toFixed(1)} MiB` : formatSize(Math.round(bytes / mib) * mib);
 }

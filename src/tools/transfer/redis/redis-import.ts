@@ -3,11 +3,12 @@
  * follows its changes until the application has switched over (docs/operate/import.md). A Redis Cluster is copied from
  * all of its masters at once; masters that join it meanwhile are copied too.
  */
+import { formatSize } from "../../../config/units.js";
 import { setTimeout as sleep } from "node:timers/promises";
 import { readAllKeys } from "../backup/all-keys.js";
 import { KeyClient } from "../backup/key-client.js";
 import { Nodes } from "../backup/nodes.js";
-import { Progress, shownBytes } from "../backup/progress.js";
+import { Progress } from "../backup/progress.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
@@ -154,7 +155,7 @@ class RedisImport {
     const { keys, bytes } = this.#target;
     const { seconds } = this.#progress;
     this.#output.event("copied", { keys, bytes, seconds, left: copier.left.counts });
-    this.#output.line(`${counted(keys, "key")} copied (${shownBytes(bytes)}) in ${seconds.toFixed(1)} s`);
+    this.#output.line(`${counted(keys, "key")} copied (${formatSize(bytes)}) in ${seconds.toFixed(1)} s`);
     copier.left.print(this.#output, "left out");
   }
 
