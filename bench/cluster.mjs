@@ -1,7 +1,7 @@
 // Throughput and latency of three real nodes on this machine. With --peer, another system is measured in the same run,
 // in turns.
 //
-// npm run bench:cluster -- [--clients 16,64,256] [--seconds 5] [--runs 1] [--points mixed,write,read]
+// npm run bench -- cluster [--clients 16,64,256] [--seconds 5] [--runs 1] [--points mixed,write,read]
 //                          [--peer etcd,redis,bare,tls,six,workers] [--against DIR] [--flush-ms 0] [--isolated] [--json]
 //
 // --help explains the columns.

@@ -1,6 +1,6 @@
 // Runs the same job files with fio and with `plogdb bench disk`, in turns, and reads both results with the same code.
 //
-// npm run bench:fio -- [--dir D] [--seconds 3] [--runs 5] [--only TEXT] [--json]
+// npm run bench -- fio [--dir D] [--seconds 3] [--runs 5] [--only TEXT] [--json]
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";

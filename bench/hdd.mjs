@@ -1,6 +1,6 @@
 // Measures on a model of a mechanical disk: clusters of real nodes, and storage engines alone. Needs cmake and g++.
 //
-// npm run bench:hdd -- [--parts six,three,etcd,redis,queue,engines,start] [--keys N] [--rewrites N] [--cache SIZE] [--json]
+// npm run bench -- hdd [--parts six,three,etcd,redis,queue,engines,start] [--keys N] [--rewrites N] [--cache SIZE] [--json]
 //
 // --help explains the parts, and bench/README.md the limits of the model.
 import { tmpdir } from "node:os";

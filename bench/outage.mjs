@@ -1,9 +1,9 @@
 // What clients notice when a node is killed (outage/kill.mjs), when the node of an application fails
 // (outage/applications.mjs), or when a site is cut off and returns (outage/site.mjs).
 //
-// npm run bench:outage -- [--seconds 10] [--runs 5] [--clients 32] [--against DIR] [--no-etcd] [--json]
-// npm run bench:outage -- --applications [--seconds 10] [--runs 5] [--each 50] [--faults kill hang cut restart] [--json]
-// npm run bench:outage -- --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
+// npm run bench -- outage [--seconds 10] [--runs 5] [--clients 32] [--against DIR] [--no-etcd] [--json]
+// npm run bench -- outage --applications [--seconds 10] [--runs 5] [--each 50] [--faults kill hang cut restart] [--json]
+// npm run bench -- outage --site [--seconds 10] [--before 20] [--after 60] [--keys 200000] [--changed 0.75]
 //                         [--share 0.5 | --rate N] [--zone c] [--chart FILE] [--against DIR] [--no-etcd] [--json]
 //
 // --help explains the columns.

@@ -1,7 +1,7 @@
 // The comparison that the design was made for: the workload of WeChat's memory cloud on six machines with plogdb, and on nine
 // machines with a model of the quorum store that served it before. Everything runs on virtual time.
 //
-// npm run bench:quorum -- [--minutes 0.5] [--rate 1000] [--keys 20000] [--writes 0.05,0.23,0.5] [--skews 0,0.99] [--sticky]
+// npm run bench -- quorum [--minutes 0.5] [--rate 1000] [--keys 20000] [--writes 0.05,0.23,0.5] [--skews 0,0.99] [--sticky]
 //                         [--seed 1] [--chart FILE.svg] [--json]
 //
 // One site of three loses its power for `--minutes`. The chart shows the last workload. bench/README.md explains the models,

@@ -1,7 +1,7 @@
 // Creates and removes large structures on three small stores, at a fixed rate. Shows whether the space in use stays level.
 // Exit code 1: a command failed, the space grew, or pages were left at the end.
 //
-// npm run bench:structure-soak -- [--seconds 3600] [--kib 160] [--size 256MiB] [--json]
+// npm run bench -- structure-soak [--seconds 3600] [--kib 160] [--size 256MiB] [--json]
 //
 // --help explains the columns.
 import { tmpdir } from "node:os";

@@ -6,8 +6,31 @@ import { join } from "node:path";
 import { npmScript } from "./options.mjs";
 import { printTable, requireLinux, root } from "./steps.mjs";
 
-/** Each `bench:NAME` is `node`, followed by a file and its words. @type {{ scripts: Record<string, string> }} */
-const { scripts } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+/** The file of each benchmark, and its first words. @type {Readonly<Record<string, string>>} */
+const PROGRAMS = {
+  "applications": "bench/calls/applications.mjs",
+  "cluster": "bench/cluster.mjs",
+  "copies": "bench/copies/copies.mjs",
+  "curve": "bench/curve/curve.mjs",
+  "disk": "dist/cli/main.js bench disk",
+  "endurance": "bench/endurance/endurance.mjs",
+  "engine": "bench/engine.mjs",
+  "fio": "bench/fio-agreement.mjs",
+  "hdd": "bench/hdd.mjs",
+  "import": "bench/import.mjs",
+  "keys": "bench/keys.mjs",
+  "library": "bench/calls/library.mjs",
+  "moves": "bench/copies/moves.mjs",
+  "outage": "bench/outage.mjs",
+  "programs": "bench/programs.mjs",
+  "queue": "bench/queue.mjs",
+  "quorum": "bench/quorum.mjs",
+  "size": "bench/hdd/size.mjs",
+  "start": "bench/start.mjs",
+  "structure-soak": "bench/structure-soak.mjs",
+  "summary": "bench/summary.mjs",
+  "transactions": "bench/transactions.mjs",
+};
 
 const rows = readFileSync(join(root, "bench/README.md"), "utf8").matchAll(/^\| \[?`bench:([\w-]+)`\S* \| (.+) \|$/gm);
 const benchmarks = new Map([...rows].map(([, name = "", question = ""]) => [name, question]));
@@ -23,7 +46,7 @@ if (name !== undefined) {
   if (!benchmarks.has(name))
     command.error(`error: there is no ${name}; choose from ${[...benchmarks.keys()].join(", ")}`);
   requireLinux("bench");
-  const [, ...program] = scripts[`bench:${name}`]?.split(" ") ?? command.error(`error: no script bench:${name}`);
+  const program = PROGRAMS[name]?.split(" ") ?? command.error(`error: ${name} has no program`);
   process.on("SIGINT", () => undefined); // Ctrl-C reaches the benchmark too, which first removes its data
   process.exitCode = spawnSync(process.execPath, [...program, ...words], { cwd: root, stdio: "inherit" }).status ?? 1;
 } else if (command.opts()["json"]) {

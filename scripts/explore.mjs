@@ -6,7 +6,7 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
-import { alsoNamed, npmScript, printer, wholeNumber } from "./options.mjs";
+import { npmScript, printer, wholeNumber } from "./options.mjs";
 import { buildVerification, fromVerification } from "./steps.mjs";
 
 /**
@@ -30,7 +30,6 @@ async function main() {
     .option("--mutant <name>", "search a mutant of the protocol, which should be found", "")
     .option("--heal-every <n>", "how often a state is healed, which must end every operation", wholeNumber(), 500)
     .option("--jobs <n>", "processes", wholeNumber(), Math.min(2, availableParallelism()));
-  alsoNamed(command, "--canary <name>", "mutant");
   /** @type {any} */
   const options = command.parse().opts();
   const print = printer(options.json);

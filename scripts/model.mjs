@@ -6,7 +6,7 @@ import { spawnSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { alsoNamed, npmScript, printer } from "./options.mjs";
+import { npmScript, printer } from "./options.mjs";
 import { hasCommand, root, secondsSince } from "./steps.mjs";
 
 const command = npmScript("model", "Searches the Spin models of the protocol.")
@@ -17,7 +17,6 @@ const command = npmScript("model", "Searches the Spin models of the protocol.")
   .option("--hashes", "print for each name a hash of its model and of this script, as JSON")
   .option("--large", "also search scopes of some million states")
   .option("--mutants", "search the mutants of the models; each must break an assertion");
-alsoNamed(command, "--canaries", "mutants");
 const options = command.parse().opts();
 const print = printer(options.json);
 

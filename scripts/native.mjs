@@ -1,7 +1,7 @@
 // The npm scripts that run a program of native/test: native.mjs NAME, with the script's name. The programs ignore options
 // that they do not know, so the options are declared and checked here.
 // @ts-check
-import { alsoNamed, npmScript, positiveNumber, wholeNumber } from "./options.mjs";
+import { npmScript, positiveNumber, wholeNumber } from "./options.mjs";
 import { run, runNative, secondsSince } from "./steps.mjs";
 
 /** @type {Record<string, [flags: string, about: string, parse?: (text: string) => unknown]>} */
@@ -83,7 +83,6 @@ for (const option of options) {
   if (parse === undefined) command.option(flags, text);
   else command.option(flags, text, parse);
 }
-if (options.includes("mutants")) alsoNamed(command, "--canaries", "mutants");
 if (program === undefined && name !== "nightly:damage")
   command.argument("[claim]", "text in the names of the tests to run");
 const { json, ...values } = command.parse().opts();

@@ -1,15 +1,16 @@
 // The command line that all npm scripts share. Each has --help and --json, and answers a mistake with one line and exit
 // code 2.
 // @ts-check
-import { Command, InvalidArgumentError, Option } from "commander";
+import { Command, InvalidArgumentError } from "commander";
 
 /**
  * A command without options of its own yet. With --json, standard output carries JSON only.
- * @param {string} script name in package.json
+ * @param {string} script name in package.json, or `bench:NAME`
  * @param {string} about one sentence for --help
  */
 export function npmScript(script, about) {
-  return new Command(`npm run ${script} --`)
+  const call = script.startsWith("bench:") ? `npm run bench -- ${script.slice("bench:".length)}` : `npm run ${script} --`;
+  return new Command(call)
     .description(about)
     .usage("[options]")
     .option("--json", "print JSON only")
@@ -21,7 +22,7 @@ export function npmScript(script, about) {
           .trim()
           .replaceAll("\n", " ")
           .replace(/\.$/, "");
-        write(`${script}: ${problem} (see npm run ${script} -- --help)\n`);
+        write(`${script}: ${problem} (see ${call} --help)\n`);
       },
     })
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2));
@@ -62,18 +63,6 @@ export function namesFrom(known) {
     if (unknown === undefined) return names;
     throw new InvalidArgumentError(`There is no ${unknown}; choose from ${known.join(", ")}.`);
   };
-}
-
-/**
- * Keeps an option's earlier name working; --help does not show it.
- * @param {Command} command
- * @param {string} earlier as in "--canary <name>"
- * @param {string} option key of the option that it sets
- */
-export function alsoNamed(command, earlier, option) {
-  const hidden = new Option(earlier).hideHelp();
-  command.addOption(hidden);
-  command.on(`option:${hidden.name()}`, (value) => command.setOptionValueWithSource(option, value ?? true, "cli"));
 }
 
 /**

@@ -7,7 +7,7 @@ import { createHash } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { Option } from "commander";
-import { alsoNamed, namesFrom, npmScript, printer, wholeNumber } from "./options.mjs";
+import { namesFrom, npmScript, printer, wholeNumber } from "./options.mjs";
 import { buildVerification, fromVerification, root } from "./steps.mjs";
 
 /** A search passes with at most one undecided run in this many seeds. */
@@ -119,8 +119,6 @@ function readOptions() {
     .option("--log", "print every event; a single seed that fails prints its last events anyway")
     .option("--shrink", "look for the smallest run in which the first failed seed still fails")
     .option("--keep-going", `do not stop after ${MAX_FAILED_SEEDS} failed seeds`);
-  alsoNamed(command, "--in-space", "inNamespace");
-  alsoNamed(command, "--story", "log");
   const { seed: first, replicas, ops: operations, ...given } = command.parse().opts();
   const { engine, clients, keys, faultyMs, distantMs, without, inNamespace, collects, older } = given;
   const plan = { engine, operations, clients, keys, faultyMs, distantMs, without, inNamespace, collects, older };

@@ -1,7 +1,7 @@
 // Measures how long three nodes need to repair a lost disk, and to give a fourth machine its share of the keys. Redis fills
 // a new replica, and Redis Cluster rebalances from three masters to four.
 //
-// npm run bench:copies -- [--keys 500000] [--runs 3] [--json]
+// npm run bench -- copies [--keys 500000] [--runs 3] [--json]
 //
 // --help says what is timed. Needs Debian's redis-server and redis-tools.
 // @ts-check

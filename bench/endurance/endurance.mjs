@@ -1,7 +1,7 @@
 // Real programs at a fixed rate on three nodes, with a fault every minute. Shows whether anything creeps.
 // Exit code 1: an invariant of a program does not hold, a node has ended by itself, or a figure has grown.
 //
-// npm run bench:endurance -- [--seconds 3600] [--rate 1] [--fault-seconds 60] [--out build/endurance] [--json]
+// npm run bench -- endurance [--seconds 3600] [--rate 1] [--fault-seconds 60] [--out build/endurance] [--json]
 //
 // --help explains the columns.
 import { mkdirSync, writeFileSync } from "node:fs";

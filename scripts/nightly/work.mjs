@@ -172,13 +172,13 @@ export function stepsOfUnits(scale, seed) {
       })),
     traces: one("sim:versions"),
     "engine mutants": one("mutants:engine"),
-    "job queue": one(`bench:queue --jobs ${scaled(10_000)}`),
-    "outage of a site": one("bench:outage --site --no-etcd --keys 20000 --rate 500 --after 15"),
+    "job queue": one(`bench queue --jobs ${scaled(10_000)}`),
+    "outage of a site": one("bench outage --site --no-etcd --keys 20000 --rate 500 --after 15"),
     "debug build": () => [{ argv: npm("build --debug --if-changed"), cleanUp: removeDebugAddon }],
     damage: one(`nightly:damage --seed ${seed}`, 30),
     "native, sanitizers": one(`test:sanitize --workloads ${scaled(100)} --seed ${seed}`, 15),
-    "space of structures": one(`bench:structure-soak --seconds ${scaled(3600, 60)} --kib 1024`, scaled(60)),
-    "an hour of programs": one(`bench:endurance --seconds ${scaled(3600, 90)}`, scaled(60)),
+    "space of structures": one(`bench structure-soak --seconds ${scaled(3600, 60)} --kib 1024`, scaled(60)),
+    "an hour of programs": one(`bench endurance --seconds ${scaled(3600, 90)}`, scaled(60)),
   };
 }
 
@@ -196,8 +196,6 @@ export async function releaseSet(seed) {
     const more = step === "crash images" ? { evidence: /"extentsReused":[1-9]\d*,"recordsMerged":[1-9]/ } : {};
     return count === undefined ? [] : { step, name, argv: argvOf(count, seed), ...more };
   });
-  const { RELEASES } = await import("../../dist/base/levels.js");
-  const earlier = RELEASES.slice(0, -1).map(({ version }) => version);
   const upgrade = "test/compatibility/upgrade.test.ts";
   const interrupted = "test/compatibility/interrupted.test.ts";
   const units = [
@@ -211,12 +209,7 @@ export async function releaseSet(seed) {
       name: `upgrade in the middle of ${work}`,
       ...vitest(interrupted, "-t", `in the middle of ${work}`),
     })),
-    ...earlier.map((version) => ({
-      step: "upgrades",
-      name: `upgrade from ${version}`,
-      // Six nodes of older releases are left to the nightly run.
-      ...vitest(upgrade, "-t", `a cluster of ${version}${version === earlier.at(-1) ? "" : " with 3 nodes"}`),
-    })),
+    { step: "upgrades", name: "rolling upgrade", ...vitest(upgrade) },
     ...searches,
     ...(await quickSuiteOfRedis()).map(({ part, argv }) => ({
       step: "suite of Redis",

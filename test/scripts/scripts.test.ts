@@ -9,7 +9,6 @@ import { patternWithout, updated } from "../../scripts/costly-tests.mjs";
 import { recordSource, requireCurrentDist, sourceHash } from "../../scripts/dist.mjs";
 import { helpOf } from "../../bench/lib/options.mjs";
 import { TINY } from "../../scripts/nightly/benchmarks.mjs";
-import { alsoNamed, npmScript } from "../../scripts/options.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
@@ -26,14 +25,16 @@ describe("the npm scripts", () => {
     const listed = Object.keys(JSON.parse(bench("--json").stdout) as object);
     expect(listed.map((name) => `bench:${name}`)).toEqual(expect.arrayContaining(BENCHMARKS));
     expect(Object.keys(TINY).sort(), "sizes in scripts/nightly/benchmarks.mjs").toEqual(listed.toSorted());
-    for (const name of BENCHMARKS.filter((one) => one !== "bench:disk" && one !== "bench:fio"))
-      expect(scripts[name]).toMatch(new RegExp(`^node bench/(\\w+/)?${name.replace("bench:", "")}\\.mjs$`));
-    expect(bench("fio", "--help").stdout).toContain("bench:fio");
+    expect(bench("fio", "--help").stdout).toContain("npm run bench -- fio");
     expect(
       listed.filter((name) => helpOf(name) === ""),
       "sections of bench/lib/help.txt",
     ).toEqual(["disk"]);
     expect([bench("nonsense").status, bench("disk", "--nonsense").status]).toEqual([2, 2]);
+  });
+
+  it("are at most 45", () => {
+    expect(Object.keys(scripts).length).toBeLessThanOrEqual(45);
   });
 
   it("are described in scripts/README.md, apart from the benchmarks", () => {
@@ -50,15 +51,9 @@ describe("the npm scripts", () => {
 
   // Most benchmarks import modules of dist/, and no compiler checks those imports.
   it.each(Object.keys(TINY))("can be loaded: bench %s", { tags: "slow" }, (name) => {
-    const command = `${scripts[`bench:${name}`] ?? `node scripts/bench.mjs ${name}`} --help`;
+    const command = `node scripts/bench.mjs ${name} --help`;
     const { status, stderr } = spawnSync(command, { cwd: ROOT, encoding: "utf8", shell: true });
     expect({ status, stderr }).toEqual({ status: 0, stderr: "" });
-  });
-
-  it("take the earlier name of an option", () => {
-    const command = npmScript("explore", "").option("--mutant <name>");
-    alsoNamed(command, "--canary <name>", "mutant");
-    expect(command.parse(["--canary", "a"], { from: "user" }).opts()["mutant"]).toBe("a");
   });
 });
 

@@ -18,7 +18,7 @@ export async function startPlogdb(
       "logLevel: warn",
       extra,
       hosts === undefined ? "" : "protectedMode: false",
-      command === undefined ? `groups: ${groups}` : "", // older releases do not know the option
+      `groups: ${groups}`,
     ].join("\n"),
     hosts,
     nodeFlags,
