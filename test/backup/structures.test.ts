@@ -50,7 +50,6 @@ describe("structures", () => {
     expect(await contentsOf(copy)).toEqual(await contentsOf(client));
     expect(await restore(source, full)).toMatchObject({ code: 1, written: 1, different: 1 });
     expect(await restore(source, full, { policy: "replace" })).toMatchObject({ code: 0, written: 1 });
-    await expect(client.must("REPLICA", "EXPORT", "0", "0", "65536", "0")).rejects.toThrow("keys that are no strings");
   });
 
   it("are written and verified together if they are small, and a changed one is found", async () => {

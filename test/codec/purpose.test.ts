@@ -1,4 +1,4 @@
-// Goal: the purpose of a write reaches other nodes, and does not disturb those of older releases (D12).
+// Goal: the purpose of a write reaches other nodes (D12).
 import { expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
 import { userKey } from "../../src/base/key.js";

@@ -43,14 +43,6 @@ describe.each([
     }
   });
 
-  it("connect to an older release, which knows no trunks", async () => {
-    const old = await start(0);
-    vi.spyOn(old.peerPort, "takesTrunk").mockReturnValue(false);
-    const { sink } = await start(1, { 0: old.port }, { isShared });
-    await sink.event("connected 0");
-    expect(sink.count("refused")).toBe(0);
-  });
-
   it("disconnect and reconnect independently", async () => {
     const { a0, a3, b0, b3 } = await twoNodes(isShared);
     a3.transport.changeHello(helloOf(0, { group: 3, loss: 1 }));

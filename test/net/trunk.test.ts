@@ -3,7 +3,6 @@
 import { describe, expect, it, vi } from "vitest";
 import { Random } from "../../src/base/random.js";
 import { FRAME_GOODBYE, FRAME_OVERHEAD } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
 import type { Wire, WireSink } from "../../src/net/sockets.js";
 import { Trunk } from "../../src/net/trunk.js";
 import { Trunks } from "../../src/net/trunks.js";
@@ -174,15 +173,5 @@ describe("dialling a node", () => {
     dial();
     dial();
     expect(wires).toHaveLength(3);
-  });
-
-  it("uses plain connections after a refusal, and later tries a trunk again", () => {
-    const { wires, tick, dial } = dialler();
-    const end = new End(dial());
-    wires[0]?.sink?.onBytes(encodeFrame(FRAME_GOODBYE, Buffer.from("frame of kind 5 while greeting")));
-    expect(end.events).toEqual(["broken"]);
-    expect(dial()).toBe(wires[1]);
-    tick.mockReturnValue(10_000);
-    expect(dial()).not.toBe(wires[2]);
   });
 });

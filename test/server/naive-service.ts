@@ -17,7 +17,7 @@ import { STRUCTURE } from "../../src/replica/loop/change-details.js";
 import { Draft } from "../../src/values/draft.js";
 import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.js";
 import type { NodeFlushes } from "../../src/executor/flushes/node-flushes.js";
-import { naiveFlushes } from "./naive-flushes.js";
+import { naiveFlushes } from "../support/naive-flushes.js";
 import { clock, naiveExecutor, type NaiveSettings } from "./naive-executor.js";
 import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
 import { PROTOCOL_VERSION } from "../../src/base/levels.js";

@@ -109,19 +109,6 @@ it("slows senders down while much waits for a node that answers", () => {
   expect(takenAtRoom[0]).toBeGreaterThanOrEqual(6);
 });
 
-it("sends single calls to a node that knows no streams", () => {
-  const { nodes, send, counts } = network(() => 1);
-  const plain: number[] = [];
-  nodes[1]?.calls.handle("changes", (_request, { answer }) => answer(Buffer.from("true")));
-  nodes[1]?.calls.handle("publish", (request, { answer }) => {
-    plain.push(Buffer.from(request).readUInt32LE(0));
-    answer(Uint8Array.of(3, 0, 0, 0));
-  });
-  for (let step = 0; step < 6; step++, vi.advanceTimersByTime(400)) send();
-  expect(plain).toEqual([0, 1, 2, 3, 4, 5]);
-  expect(counts.map(({ receivers }) => receivers)).toEqual([3, 3, 3, 3, 3, 3]);
-});
-
 it("reads the batches that it writes, and survives damaged ones", () => {
   const random = new Random(1);
   const head = { to: "n2", stream: 0.5, first: 3, oldest: 1, lostBefore: 0, lostAgeMs: 9 };

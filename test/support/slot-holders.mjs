@@ -1,6 +1,6 @@
 // @ts-check
 // The nodes that hold each slot. CLUSTER SLOTS names no master as a replica, so the others come from the configuration.
-// That is right only until slots move. Releases before 0.7.0 name all holders.
+// That is right only until slots move.
 import { loadConfig } from "../../dist/config/index.js";
 
 /**

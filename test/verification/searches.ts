@@ -18,8 +18,6 @@ export interface Search {
 }
 
 const SEEDS_FOR_ALL = { nodes: 50, swarm: 200 };
-/** These happen only after all nodes are upgraded, which is rare in a run with nodes of an earlier release. */
-const NEED_UPGRADE = new Set(["early resolutions", "WAIT for forgotten keys"]);
 
 export const SEARCHES: readonly Search[] = [
   ...NODE_PROFILES.map(
@@ -27,9 +25,9 @@ export const SEARCHES: readonly Search[] = [
       name: profile.name,
       runsNodes: true,
       run: (seed, options, withLog) => runNodes(profile, seed, { ...options, withLog }),
-      mustOccur: (seeds, { without = [], older }) => {
+      mustOccur: (seeds, { without = [] }) => {
         const faults = profile.plan === undefined ? NODE_FAULTS.filter((kind) => !without.includes(kind)) : [];
-        const features = (profile.mustOccur ?? []).filter((name) => older === undefined || !NEED_UPGRADE.has(name));
+        const features = profile.mustOccur ?? [];
         return seeds < (profile.seedsForAll ?? SEEDS_FOR_ALL.nodes) ? [] : [...faults, ...features];
       },
     }),

@@ -41,7 +41,7 @@ it("every message is read as it was written, and not if its end is missing", () 
     expect(decodeMove(new ByteReader(bytes))).toEqual(message);
     for (let length = 0; length < Math.min(bytes.length, 100); length++) {
       const cut = decodeMove(new ByteReader(bytes.subarray(0, length)));
-      // Older programs do not send the last field.
+      // A message without changes ends before that field.
       if (message.type === "keys" && cut !== null) expect(cut).toEqual({ ...message, changes: null });
       else expect(cut, message.type).toBeNull();
     }

@@ -126,11 +126,7 @@ it("reads calls as they were written, and nothing if their end is missing", () =
     const bytes = joinPieces(out.pieces());
     expect(decodeMoveCall(new ByteReader(bytes))).toEqual(call);
     for (let length = 0; length < bytes.length; length++) {
-      const cut = decodeMoveCall(new ByteReader(bytes.subarray(0, length)));
-      // Older programs do not send the last two fields.
-      if (call.type === "progress-query" && cut !== null)
-        expect(cut).toEqual({ ...call, query: { ...QUERY, token: 0, version: 0 } });
-      else expect(cut).toBeNull();
+      expect(decodeMoveCall(new ByteReader(bytes.subarray(0, length)))).toBeNull();
     }
   }
 });

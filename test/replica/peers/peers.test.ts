@@ -1,9 +1,6 @@
 // Goal: suspicion (P10), the retry timeout, and leadership (P17). Method: the function, with measurements as input.
-import { describe, expect, it, vi } from "vitest";
+import { describe, expect, it } from "vitest";
 import { MemberHealth } from "../../../src/base/health.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { Space } from "../../../src/paxos/space/space.js";
-import { Majority } from "../../../src/replica/peers/majority.js";
 import {
   isReady,
   isSilent,
@@ -391,25 +388,4 @@ it("a peer is silent when it has sent nothing for a while after it got a message
   expect([50, 53, 54].map(isSilentAt)).toEqual([false, false, true]);
   noteReceived(peer);
   expect(isSilentAt(54)).toBe(false);
-});
-
-it.each([
-  ["enough", { disk: 0, memory: 0 }],
-  ["full", { disk: 3, memory: 0 }],
-  ["no-memory", { disk: 0, memory: 3 }],
-] as const)("a peer before protocol 16 has no reserve of what it lacks (%s)", (space, used) => {
-  const context = { tick: 0, replicas: 3, mayVote: true, space: new Space() } as Context;
-  const onReport = vi.spyOn(context.space, "onReport");
-  const peers = readyPeers();
-  for (const [at, peer] of peers.entries())
-    Object.assign(peer, { version: 15 + at, standing: { ...peer.standing, space } });
-  new Majority({
-    context,
-    cutOffTicks: 0,
-    isServing: () => true,
-    isRestoring: () => false,
-    isBehind: () => false,
-  }).judge(peers);
-  const votingPeers = [{ usedReserve: used }, { usedReserve: { disk: 0, memory: 0 } }];
-  expect(onReport.mock.lastCall).toMatchObject([{ votingPeers }]);
 });

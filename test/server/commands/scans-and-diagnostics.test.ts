@@ -31,13 +31,6 @@ const SESSIONS: Sessions = {
     ["MGET m n o", [bulk("2"), bulk("1"), bulk("2")]],
     ["MSETNX m 1 n", arity("msetnx")],
   ],
-  "the group and the buckets of a backup are integers": [
-    ["REPLICA DIGESTS x 0 1", NOT_INTEGER],
-    ["REPLICA DIGESTS 0 0.5 1", NOT_INTEGER],
-    ["REPLICA DIGESTS 0 0 x", NOT_INTEGER],
-    ['REPLICA EXPORT 0 "" 1 0', NOT_INTEGER],
-    ["REPLICA DIGESTS 0 1 1", error("ERR there are 65536 buckets, and the first one must lie before the end")],
-  ],
   diagnostics: [
     ["CONFIG SET slowlog-log-slower-than -1", OK],
     ["CONFIG GET slowlog-log-slower-than", [bulk("slowlog-log-slower-than"), bulk("-1")]],

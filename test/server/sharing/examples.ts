@@ -91,7 +91,7 @@ export const DETOURS = [
   ...["SORT own:list BY their:*", "SORT own:list ALPHA GET their:*->0", "SORT_RO own:list LIMIT 0 1 GET *"],
   ...["COPY own:str own:str DB 2 REPLACE", "MOVE own:str 2", "SELECT 2", "FLUSHDB", "FLUSHALL", "PSUBSCRIBE *"],
   "XREADGROUP GROUP g c GROUP streams own:c STREAMS their:stream >",
-  ...["CLUSTER GETKEYSINSLOT 0 1", "REPLICA EXPORT 0 0 65536 0", "REPLICA DIGESTS 0 0 1", "REPLICA BACKUP x"],
+  ...["CLUSTER GETKEYSINSLOT 0 1", "REPLICA BACKUP x"],
 ].map((command) => command.split(" "));
 
 export function seeds(prefix: string, value: string): string[] {

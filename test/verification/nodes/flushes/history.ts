@@ -28,8 +28,8 @@ function lackedBy({ values, startUs }: Read, { appends }: History): Append[] {
   );
 }
 
-/** Returns a violation, or null. Without `isAtomic`, a flush removes its keys one by one (L5). */
-export function judgeFlushes(history: History, isAtomic: boolean): string | null {
+/** Returns a violation, or null. */
+export function judgeFlushes(history: History): string | null {
   const flushes = history.flushes.filter(({ isRefused }) => !isRefused);
   /** A flush has taken effect within each of these spans. */
   const certain: Span[] = flushes.filter(({ endUs }) => endUs < Infinity);
@@ -38,11 +38,11 @@ export function judgeFlushes(history: History, isAtomic: boolean): string | null
     if (last === undefined) continue;
     if (!flushes.some((flush) => lastChanceOf(flush) >= last.startUs && flush.startUs <= read.endUs))
       return `write ${last.number} is lost at ${read.endUs} us, without a flush`;
-    if (isAtomic) certain.push({ startUs: last.startUs, endUs: read.endUs });
+    certain.push({ startUs: last.startUs, endUs: read.endUs });
   }
   for (const read of history.reads) {
     const flushedUs = Math.max(...certain.filter(({ endUs }) => endUs < read.startUs).map(({ startUs }) => startUs));
-    const problem = judgeRead(read, history, flushedUs, isAtomic);
+    const problem = judgeRead(read, history, flushedUs);
     if (problem !== null) return `${problem}, in the read from ${read.startUs} to ${read.endUs} us`;
   }
   return null;
@@ -59,14 +59,14 @@ export function lastChanceOf({ endUs, closedUs }: Flush): number {
   return closedUs ?? endUs;
 }
 
-function judgeRead({ values }: Read, { appends }: History, flushedUs: number, isAtomic: boolean): string | null {
+function judgeRead({ values }: Read, { appends }: History, flushedUs: number): string | null {
   for (const [key, numbers] of values) {
     if (new Set(numbers).size < numbers.length) return `${key} has a write twice`;
     for (const number of numbers) {
       const write = appends.get(number);
       if (write === undefined || write.isRefused) return `${key} has the refused write ${number}`;
       if (write.endUs < flushedUs) return `${key} has write ${number} from before a flush`;
-      if (isAtomic && write.keys.some((other) => values.get(other)?.includes(number) === false))
+      if (write.keys.some((other) => values.get(other)?.includes(number) === false))
         return `write ${number} is half flushed`;
     }
   }

@@ -178,7 +178,7 @@ export class FlushWorkload implements Workload {
     const world = this.#world;
     const how =
       given ?? oneOf(world.random, ["FLUSHDB", "FLUSHDB", "ASYNC", "ASYNC", "FLUSHALL", "MULTI", "script"] as const);
-    const usesRegister = how !== "MULTI" && how !== "script" && world.older === undefined;
+    const usesRegister = how !== "MULTI" && how !== "script";
     const flush: Flush = { ...this.#begin(), isCall: !usesRegister };
     const earlier = [...this.#abandoned];
     for (const one of how === "FLUSHALL" ? DATABASES : [database]) this.#histories[one].flushes.push(flush);
@@ -216,7 +216,7 @@ export class FlushWorkload implements Workload {
       if (violation !== null) this.#world.report("backups", violation);
     }
     for (const database of DATABASES) {
-      const violation = judgeFlushes(this.#histories[database], this.#world.older === undefined);
+      const violation = judgeFlushes(this.#histories[database]);
       if (violation !== null) this.#world.report("flushes", `database ${database}: ${violation}`);
     }
   }

@@ -58,8 +58,7 @@ function slander(world: World, untilUs: number): void {
   const sickness = oneOf(random, ["late", "late", "stalled-disk"] as const);
   const report = { complaints: [{ node, sickness }], isBusy: false };
   for (const host of cluster.hosts.filter(() => random.chance(0.8))) {
-    cluster.enter(host, ({ health }: { readonly health?: Health }) => {
-      if (health === undefined) return; // an older release
+    cluster.enter(host, ({ health }) => {
       for (const from of sickness === "late" ? ["one", "another"] : [node]) health.onReport(from, report);
       if (health.isAside(host.id)) world.count("nodes aside");
     });
