@@ -4,12 +4,14 @@
  */
 import { resolve } from "node:path";
 import type { Logger } from "pino";
+import { z } from "zod";
 import { replicaOrder } from "../config/config.js";
-import type { Address, Durability, NodeEntry } from "../config/index.js";
-import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
+import type { Durability, NodeEntry } from "../config/index.js";
+import { isOptions, type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
 import { GROUPINGS, NO_PLACEMENT, placementOf } from "../map/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
-import { parseAddress, type Parsed, parseName, parseSize } from "../config/units.js";
+import { parseName } from "../config/units.js";
+import { address, dialled, filePath, name, oneOf, read, sizeFrom } from "../config/value-shapes.js";
 import { DEFAULT_REPAIR } from "../replica/common/options.js";
 import type { NodeSettings } from "../services/replica.js";
 import { PlogError } from "../base/plog-error.js";
@@ -65,8 +67,6 @@ export interface NodeOptions {
     readonly size?: number | string;
     /** Allocates files completely when the node opens, instead of in steps. Default: false. */
     readonly preallocate?: boolean;
-    /** Has no effect: every node indexes its keys by name. */
-    readonly ordered?: boolean;
     /** When a write is acknowledged. "flush", the default: when a majority has flushed it to disk. */
     readonly durability?: Durability;
     /** Memory for cached values. By default, keys and values share a quarter of the memory. */
@@ -126,7 +126,6 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   storage: {
     size: true,
     preallocate: true,
-    ordered: true,
     durability: true,
     cache: true,
     memory: true,
@@ -144,104 +143,133 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   log: true,
 };
 
+const ADDRESS_NAMES: OptionNames<NodeAddress> = { peer: true, zone: true, client: true };
+
 const DEFAULT_REQUEST_MS = 3000;
 const BLOCK_BYTES = 4096;
+
+const positive = z.int({ error: "is a whole number from 1" }).min(1);
+const pem = filePath("./tls/n1.crt");
+
+/** `merge`, `scrub` and the options of the HTTP port are checked where they are used. */
+const optionsShape = z.object({
+  cluster: name('"demo"'),
+  data: z.preprocess(
+    (given) => (typeof given === "string" ? [given] : given),
+    z.array(filePath('"./data"'), { error: "name at least one directory or block device" }).min(1),
+  ),
+  nodes: z.record(
+    z.string(),
+    z.preprocess(
+      (given) => (typeof given === "object" ? given : { peer: given }),
+      z.object({
+        peer: dialled('"10.0.0.1:7101"'),
+        client: dialled('"10.0.0.1:7001"').optional(),
+        zone: name('"a"').nullish(),
+      }),
+    ),
+    { error: 'names each node with its address, as in { n1: "10.0.0.1:7101" }' },
+  ),
+  groups: oneOf(GROUPINGS).optional(),
+  join: z
+    .array(dialled('"10.0.0.1:7101"'), { error: 'is a list of addresses, such as ["10.0.0.1:7101"]' })
+    .min(1)
+    .optional(),
+  zone: name('"a"').optional(),
+  listen: address('"0.0.0.0:7101"').optional(),
+  storage: z
+    .object({
+      size: sizeFrom(0, '"4GiB"').optional(),
+      preallocate: z.boolean({ error: "is true or false" }).nullish(),
+      durability: oneOf(["flush", "device", "none"]).nullish(),
+      cache: sizeFrom(0, '"256MiB"').optional(),
+      memory: read(parseMemory, '"16GiB"').optional(),
+      maxValue: sizeFrom(0, '"1MiB"').optional(),
+    })
+    .nullish(),
+  peerTls: z.object({ cert: pem, key: pem, ca: pem }).optional(),
+  requestMs: positive.nullish(),
+  repair: z
+    .object({
+      keysPerSecond: positive.default(DEFAULT_REPAIR.keysPerSecond),
+      bytesPerSecond: sizeFrom(1, '"64MiB"').default(DEFAULT_REPAIR.bytesPerSecond),
+      verifySeconds: positive.default(DEFAULT_REPAIR.verifySeconds),
+    })
+    .nullish(),
+});
+type Checked = z.infer<typeof optionsShape>;
 
 function refuse(option: string, problem: string): never {
   throw new PlogError("CONFIG", `${option}: ${problem}`);
 }
 
-function take<T>(option: string, parsed: Parsed<T>): T {
-  return parsed.ok ? parsed.value : refuse(option, parsed.problem);
-}
-
-function sizeOf(option: string, given: number | string | undefined, otherwise: number): number {
-  return given === undefined ? otherwise : take(option, parseSize(given));
+function check(options: NodeOptions): Checked {
+  if (!isOptions(options))
+    throw new TypeError("the `options` of openNode are an object: { cluster, node, data, nodes }");
+  refuseUnknownOptions("openNode", options, NODE_NAMES);
+  const { data, error } = optionsShape.safeParse(options);
+  if (data !== undefined) return data;
+  const { path = [], message = "" } = error.issues[0] ?? {};
+  // A node's address is usually written without the name `peer`.
+  return refuse(path.join(".").replace(/\.peer$/, ""), message);
 }
 
 /** Throws a PlogError with code CONFIG. */
 export function settingsOf(options: NodeOptions): NodeSettings {
-  if (!isObject(options))
-    throw new TypeError("the `options` of openNode are an object: { cluster, node, data, nodes }");
-  refuseUnknownOptions("openNode", options, NODE_NAMES);
-  const nodes = nodeEntries(options);
+  const given = check(options);
+  const { join, peerTls } = given;
+  const nodes = nodeEntries(given);
+  for (const [id, entry] of Object.entries(options.nodes)) {
+    if (typeof entry === "object") refuseUnknownOptions(`openNode: nodes.${id}`, entry, ADDRESS_NAMES);
+  }
   warnOfDoubts("openNode", [...doubtsAboutValues(options), ...doubtsAboutNodes(nodes)]);
-  const join = options.join === undefined ? undefined : joinOf(options.join, nodes);
-  if (options.groups !== undefined && !GROUPINGS.includes(options.groups))
-    refuse("groups", `is ${GROUPINGS.join(" or ")}`);
-  const placement = join === undefined ? placementOf(nodes, options.groups) : NO_PLACEMENT;
+  if (join !== undefined && nodes.length > 1)
+    refuse("nodes", "with join, the running cluster names the other nodes: list only this one");
+  const placement = join === undefined ? placementOf(nodes, given.groups) : NO_PLACEMENT;
   if (typeof placement === "string") refuse("nodes", placement);
   const own = nodes.find((entry) => entry.id === options.node);
   if (own === undefined) {
     refuse("node", `${JSON.stringify(options.node)} is not among the nodes (${Object.keys(options.nodes).join(", ")})`);
   }
-  if (options.zone !== undefined && options.zone !== own.zone) {
+  if (given.zone !== undefined && given.zone !== own.zone) {
     refuse("zone", `all first nodes must know it: give it to each as nodes: { ${own.id}: { peer, zone }, ... }`);
   }
-  const data = typeof options.data === "string" ? [options.data] : options.data;
-  if (!isList(data) || data.length === 0) refuse("data", "name at least one directory or block device");
-  const requestMs = options.requestMs ?? DEFAULT_REQUEST_MS;
-  if (!Number.isSafeInteger(requestMs) || requestMs < 1)
-    refuse("requestMs", "is a whole number of milliseconds from 1");
   return {
-    clusterId: take("cluster", parseName(options.cluster)),
+    clusterId: given.cluster,
     nodeId: own.id,
-    data: data.map((path) => resolve(path)),
-    peer: options.listen === undefined ? own.peer : take("listen", parseAddress(options.listen)),
+    data: given.data.map((path) => resolve(path)),
+    peer: given.listen ?? own.peer,
     nodes,
     ...(join === undefined ? {} : { join }),
     placement,
-    storage: storageOf(options.storage ?? {}, data.length, nodesBeside(own.id, nodes)),
-    repair: repairOf(options.repair ?? {}),
-    timeouts: { requestMs },
+    storage: {
+      ...storageOf(given, nodesBeside(own.id, nodes)),
+      merge: checked(() => mergeOptions(options.storage?.merge ?? {})),
+      scrub: checked(() =>
+        scrubOptions(options.storage?.scrub ?? {}, { bytesPerSecond: DEFAULT_SCRUB_BYTES_PER_SECOND }),
+      ),
+    },
+    repair: given.repair ?? DEFAULT_REPAIR,
+    timeouts: { requestMs: given.requestMs ?? DEFAULT_REQUEST_MS },
     peerTls:
-      options.peerTls === undefined
+      peerTls === undefined
         ? null
-        : {
-            cert: resolve(options.peerTls.cert),
-            key: resolve(options.peerTls.key),
-            ca: resolve(options.peerTls.ca),
-          },
+        : { cert: resolve(peerTls.cert), key: resolve(peerTls.key), ca: resolve(peerTls.ca) },
   };
 }
 
-function repairOf(given: NonNullable<NodeOptions["repair"]>): NodeSettings["repair"] {
-  const { keysPerSecond, verifySeconds } = { ...DEFAULT_REPAIR, ...given };
-  for (const [option, value] of Object.entries({ keysPerSecond, verifySeconds })) {
-    if (!Number.isSafeInteger(value) || value < 1) refuse(`repair.${option}`, "is a whole number from 1");
-  }
-  const bytesPerSecond = sizeOf("repair.bytesPerSecond", given.bytesPerSecond, DEFAULT_REPAIR.bytesPerSecond);
-  if (bytesPerSecond < 1) refuse("repair.bytesPerSecond", "must be at least 1");
-  return { keysPerSecond, bytesPerSecond, verifySeconds };
-}
-
-function storageOf(
-  given: NonNullable<NodeOptions["storage"]>,
-  volumes: number,
-  nodes: number,
-): NodeSettings["storage"] {
-  if (!["flush", "device", "none"].includes(given.durability ?? "flush"))
-    refuse("storage.durability", "must be flush, device or none");
-  if (typeof (given.ordered ?? false) !== "boolean") refuse("storage.ordered", "is true or false");
-  const size = sizeOf("storage.size", given.size, DEFAULT_SIZE_BYTES);
-  const sizeBytes = Math.floor(size / BLOCK_BYTES) * BLOCK_BYTES;
-  const bound = largestValueBytes(sizeBytes, volumes);
-  const maxValueBytes = sizeOf("storage.maxValue", given.maxValue, bound);
-  if (maxValueBytes > bound) refuse("storage.maxValue", `is too large; use at most ${bound}`);
+function storageOf({ storage, data }: Checked, nodes: number): Omit<NodeSettings["storage"], "merge" | "scrub"> {
+  const { size, preallocate, durability, memory, cache, maxValue } = storage ?? {};
+  const sizeBytes = Math.floor((size ?? DEFAULT_SIZE_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
+  const bound = largestValueBytes(sizeBytes, data.length);
+  if (maxValue !== undefined && maxValue > bound) refuse("storage.maxValue", `is too large; use at most ${bound}`);
   return {
     sizeBytes,
-    keepsSize: given.size === undefined,
-    preallocate: given.preallocate ?? false,
-    ordered: given.ordered ?? false,
-    durability: given.durability ?? "flush",
-    ...memorySizes(
-      { kind: "library", nodes, workers: 1 },
-      given.memory === undefined ? undefined : take("storage.memory", parseMemory(given.memory)),
-      given.cache === undefined ? undefined : take("storage.cache", parseSize(given.cache)),
-    ),
-    maxValueBytes,
-    merge: checked(() => mergeOptions(given.merge ?? {})),
-    scrub: checked(() => scrubOptions(given.scrub ?? {}, { bytesPerSecond: DEFAULT_SCRUB_BYTES_PER_SECOND })),
+    keepsSize: size === undefined,
+    preallocate: preallocate ?? false,
+    durability: durability ?? "flush",
+    ...memorySizes({ kind: "library", nodes, workers: 1 }, memory, cache),
+    maxValueBytes: maxValue ?? bound,
   };
 }
 
@@ -255,32 +283,14 @@ function checked<T>(read: () => T): T {
   }
 }
 
-const isList = (given: unknown): boolean => Array.isArray(given);
-const isObject = (given: unknown): boolean => typeof given === "object" && given !== null;
-
-function dialled(option: string, given: unknown): Address {
-  const address = take(option, parseAddress(given));
-  return address.port === 0 ? refuse(option, "has no port; the other nodes need it to connect") : address;
-}
-
-function joinOf(join: readonly string[], nodes: readonly NodeEntry[]): readonly Address[] {
-  if (!isList(join) || join.length === 0) refuse("join", 'is a list of addresses, such as ["10.0.0.1:7101"]');
-  if (nodes.length > 1) refuse("nodes", "with join, the running cluster names the other nodes: list only this one");
-  return Array.from(join, (address) => dialled("join", address));
-}
-
-function nodeEntries({ nodes, zone: ownZone }: NodeOptions): readonly NodeEntry[] {
-  if (!isObject(nodes)) refuse("nodes", 'names each node with its address, as in { n1: "10.0.0.1:7101" }');
+function nodeEntries({ nodes, zone: ownZone }: Checked): readonly NodeEntry[] {
   const ids = replicaOrder(Object.keys(nodes));
-  const loneZone = ids.length === 1 && ownZone !== undefined ? take("zone", parseName(ownZone)) : undefined;
-  return ids.map((id, replica): NodeEntry => {
-    const option = `nodes.${id}`;
-    take(option, parseName(id));
-    const given = nodes[id] ?? "";
-    const entry: NodeAddress = typeof given === "object" ? given : { peer: given };
-    refuseUnknownOptions(`openNode: ${option}`, entry, { peer: true, zone: true, client: true });
-    const peer = dialled(option, entry.peer);
-    const client = entry.client === undefined ? peer : dialled(`${option}.client`, entry.client);
-    return { id, replica, peer, client, zone: take(`${option}.zone`, parseName(entry.zone ?? loneZone ?? id)) };
-  });
+  const loneZone = ids.length === 1 ? ownZone : undefined;
+  return Object.entries(nodes)
+    .map(([id, { peer, client = peer, zone }]): NodeEntry => {
+      const parsed = parseName(id);
+      if (!parsed.ok) refuse(`nodes.${id}`, parsed.problem);
+      return { id, replica: ids.indexOf(id), peer, client, zone: zone ?? loneZone ?? id };
+    })
+    .sort((a, b) => a.replica - b.replica);
 }

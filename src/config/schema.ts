@@ -7,7 +7,8 @@ import { byParameter, type ParameterName, parameterText, parseParameter, type Se
 import { parsePasswordHash, type PasswordHash } from "./password.js";
 import { GROUPINGS, placementOfMachines } from "../map/placement.js";
 import { formatAddress, type Address } from "./server-config.js";
-import { formatSize, isLoopback, type Parsed, parseAddress, parseHours, parseName, parseSize, show } from "./units.js";
+import { formatSize, isLoopback, type Parsed, parseHours, parseName, show } from "./units.js";
+import { address, countFrom, dialled, filePath, name, oneOf, read, sizeFrom, yesOrNo } from "./value-shapes.js";
 import { MOST_WORKERS } from "../base/workers.js";
 import { checkPortRanges, firstClusterPort, type PortRange } from "./workers.js";
 import { parseMemory } from "./cache-size.js";
@@ -25,76 +26,6 @@ const VALUE_OVERHEAD_BYTES = 128 * 1024;
 const MAX_VOLUMES = 16;
 /** A store has space for a name of 64 characters, and a worker adds up to six. */
 const MAX_MACHINE_NAME = 58;
-
-/** The schema of a value that `parse` reads. If the value is missing, the error shows `example`. */
-function read<T>(parse: (input: unknown) => Parsed<T>, example: string) {
-  return z.unknown().transform((input, context): T => {
-    const parsed = isMissing(input) ? missing<T>(example) : parse(input);
-    if (parsed.ok) return parsed.value;
-    context.issues.push({ code: "custom", message: parsed.problem, input });
-    return z.NEVER;
-  });
-}
-
-function isMissing(input: unknown): boolean {
-  return input === undefined || input === null || input === "";
-}
-
-function missing<T>(example: string): Parsed<T> {
-  return { ok: false, problem: `is missing; add it, for example ${example}` };
-}
-
-/** A size of at least `minBytes`. */
-function sizeFrom(minBytes: number, example: string) {
-  return read((input): Parsed<number> => {
-    const parsed = parseSize(input);
-    if (!parsed.ok || parsed.value >= minBytes) return parsed;
-    return { ok: false, problem: `${show(input)} is too small; use at least ${formatSize(minBytes)}` };
-  }, example);
-}
-
-/** An integer within limits. Variables and flags provide it as text. */
-function countFrom(min: number, max: number, example: string) {
-  return read((input): Parsed<number> => {
-    const value = typeof input === "string" && /^\d{1,12}$/.test(input) ? Number(input) : input;
-    if (typeof value === "number" && Number.isSafeInteger(value) && value >= min && value <= max) {
-      return { ok: true, value };
-    }
-    return { ok: false, problem: `${show(input)} is not a whole number from ${min} to ${max}` };
-  }, example);
-}
-
-function oneOf<const T extends string>(words: readonly T[]) {
-  return read((input): Parsed<T> => {
-    const word = words.find((candidate) => candidate === input);
-    if (word !== undefined) return { ok: true, value: word };
-    return { ok: false, problem: `${show(input)} is not one of ${words.join(", ")}` };
-  }, words[0] ?? "");
-}
-
-/** Also accepts text, because variables and flags are text. */
-const yesOrNo = read((input): Parsed<boolean> => {
-  if (input === true || input === "true") return { ok: true, value: true };
-  if (input === false || input === "false") return { ok: true, value: false };
-  return { ok: false, problem: `${show(input)} is neither true nor false` };
-}, "false");
-
-const name = (example: string) => read(parseName, example);
-const address = (example: string) => read(parseAddress, example);
-
-/** An address that other nodes or clients connect to. Its port must not be 0. */
-const dialled = (example: string) =>
-  read((input): Parsed<Address> => {
-    const parsed = parseAddress(input);
-    if (!parsed.ok || parsed.value.port > 0) return parsed;
-    return { ok: false, problem: `${show(input)} names no port; others must be able to dial it, as in ${example}` };
-  }, example);
-
-const filePath = (example: string) =>
-  read((input): Parsed<string> => {
-    if (typeof input === "string" && !input.includes("\0")) return { ok: true, value: input };
-    return { ok: false, problem: `${show(input)} is not a path; write text such as ${example}` };
-  }, example);
 
 const mapError = (issue: { readonly input?: unknown; readonly code?: string }) =>
   issue.code === "invalid_type" ? `${show(issue.input)} must be a map (key: value)` : undefined;
@@ -145,7 +76,6 @@ const collectionShape = mapOf({
 const storageShape = mapOf({
   size: sizeFrom(MIN_SIZE_BYTES, "size: 4GiB").optional(),
   preallocate: yesOrNo.optional(),
-  ordered: yesOrNo.optional(),
   durability: oneOf(["flush", "device", "none"]).optional(),
   cache: sizeFrom(0, "cache: 256MiB").optional(),
   memory: read(parseMemory, "memory: 16GiB").optional(),
@@ -255,7 +185,6 @@ const shape = mapOf({
   }).optional(),
   parameters: mapOf(byParameter(parameter)).optional(),
   logLevel: oneOf(["info", "silent", "error", "warn", "debug"]).optional(),
-  directCalls: yesOrNo.optional(),
   fastPath: yesOrNo.optional(),
   warmUp: yesOrNo.optional(),
   awaitRestore: yesOrNo.optional(),

@@ -148,8 +148,6 @@ export interface ServerConfig {
     readonly replacesDisks?: boolean;
     /** Allocates files completely at the start, instead of in steps. */
     readonly preallocate?: boolean;
-    /** Has no effect. */
-    readonly ordered?: boolean;
     readonly durability: Durability;
     readonly cacheBytes: number;
     /** Only if no size was given: the keys count against `cacheBytes`, but leave this much to the values. */
@@ -195,8 +193,6 @@ export interface ServerConfig {
   };
   /** The values with which the parameters of CONFIG SET begin. */
   readonly parameters?: Partial<ServerParameters>;
-  /** Has no effect. Programs that set it stay valid. */
-  readonly directCalls?: boolean;
   /** False turns off the fast path for uncontended reads and writes. Default: true. */
   readonly fastPath?: boolean;
   /** In a busy cluster, the server sends itself requests until V8 has compiled its code. Default: true only in `plogdb server`. */

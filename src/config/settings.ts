@@ -70,7 +70,6 @@ export const SETTINGS: readonly Setting[] = [
   setting("limits.maxCallKeys", "--max-call-keys <count>", "keys of one script or transaction at most"),
   setting("limits.maxCallSize", "--max-call-size <size>", "what one script or transaction reads, or writes, at most"),
   setting("limits.scriptMs", "--script-ms <ms>", "time of a script, and as much again for each 10,000 keys"),
-  setting("directCalls", "--direct-calls <true|false>", "has no effect; files and commands that name it stay valid"),
   setting("fastPath", "--fast-path <true|false>", "false: every request takes the general path"),
   setting("warmUp", "--warm-up <true|false>", "false: no warm-up after a restart, or for a failover"),
   setting("awaitRestore", "--await-restore <true|false>", "true: a new cluster keeps clients out until its restore"),

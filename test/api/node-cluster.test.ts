@@ -28,8 +28,8 @@ async function next(watch: Watch): Promise<string> {
 }
 
 describe("keys", () => {
-  it.each([false, true])("lists exactly the live keys of any prefix (ordered: %s)", async (ordered) => {
-    const { first: node } = await openCluster(1, { storage: { ...STORAGE, ordered } });
+  it("lists exactly the live keys of any prefix", async () => {
+    const { first: node } = await openCluster(1);
     const model = new Set(await fill(node, "k", 1200));
     const name = fc.string({ unit: fc.constantFrom(...Array.from("a*?[]\\\0\xff")), maxLength: 3 });
     const step = fc.asyncProperty(name, fc.nat(3), name, async (key, action, prefix) => {
@@ -173,7 +173,7 @@ it("names a bad argument", async () => {
 });
 
 it("lists, watches and backs up several groups, also without one node", SLOW, async () => {
-  const { first, last, all } = await openCluster(6, { storage: { ...STORAGE, ordered: true } });
+  const { first, last, all } = await openCluster(6);
   await expect.poll(() => sorted(first.keys()), PATIENT).toEqual([]);
   const watch = first.watch({ prefix: "a" });
   await watch.ready;
