@@ -9,7 +9,9 @@ import { Command, InvalidArgumentError } from "commander";
  * @param {string} about one sentence for --help
  */
 export function npmScript(script, about) {
-  const call = script.startsWith("bench:") ? `npm run bench -- ${script.slice("bench:".length)}` : `npm run ${script} --`;
+  const call = script.startsWith("bench:")
+    ? `npm run bench -- ${script.slice("bench:".length)}`
+    : `npm run ${script} --`;
   return new Command(call)
     .description(about)
     .usage("[options]")

@@ -2,7 +2,7 @@
 // Method: two trunks on wires whose bytes the test carries.
 import { describe, expect, it, vi } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { FRAME_GOODBYE, FRAME_OVERHEAD } from "../../src/net/framing.js";
+import { FRAME_OVERHEAD } from "../../src/net/framing.js";
 import type { Wire, WireSink } from "../../src/net/sockets.js";
 import { Trunk } from "../../src/net/trunk.js";
 import { Trunks } from "../../src/net/trunks.js";

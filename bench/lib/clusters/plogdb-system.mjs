@@ -14,12 +14,7 @@ export async function startPlogdb(
     nodes,
     workers,
     storage,
-    extra: [
-      "logLevel: warn",
-      extra,
-      hosts === undefined ? "" : "protectedMode: false",
-      `groups: ${groups}`,
-    ].join("\n"),
+    extra: ["logLevel: warn", extra, hosts === undefined ? "" : "protectedMode: false", `groups: ${groups}`].join("\n"),
     hosts,
     nodeFlags,
     tls,

@@ -24,7 +24,7 @@ export interface UserRules {
   selectors: Selector[];
   /** The order of commands at its connections (C5), if it is not that of the server. */
   order?: "connection" | "key" | undefined;
-  /** With "key", the order is "declared". Version 0.5.0 ignores this field, but would refuse all users for an unknown order. */
+  /** With "key", the order is "declared". */
   trustsDeclaredKeys?: boolean | undefined;
 }
 

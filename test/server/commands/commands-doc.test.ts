@@ -96,8 +96,8 @@ function isUnlisted(spec: CommandSpec): boolean {
   return !PROMISED.some(([, names]) => names.toLowerCase().split(" ").includes(name));
 }
 
-function row({ name, since, summary }: CommandSpec): string {
-  return `| ${shown(name)} | ${summary}${since.startsWith("0.") && since !== "0.1.0" ? ` Since ${since}.` : ""} |`;
+function row({ name, summary }: CommandSpec): string {
+  return `| ${shown(name)} | ${summary} |`;
 }
 
 /** The rows of each generated table, by the heading above it. */
