@@ -116,8 +116,11 @@ export function decodeCommit(bytes: Uint8Array): Commit | null {
  */
 export type Refusal = "older" | "changed" | "unfit";
 
-/** "not-held" is final: the replica will never hold the commit. "lost": the commit is from before the loss of its disk. */
-export type Testimony = "held" | "not-held" | "lost";
+/**
+ * "not-held" is final: the replica will never hold the commit. "lost": the commit is from before the loss of its disk.
+ * "at-work": the coordinator is still finding the verdict. It testifies on its own hold separately.
+ */
+export type Testimony = "held" | "not-held" | "lost" | "at-work";
 
 export type JointMessage =
   | { readonly type: "hold"; readonly commit: Commit }
@@ -149,7 +152,7 @@ const MESSAGES = messages<JointMessage>({
   vote: record({ id: idFormat, vote: choice(["held", "older", "changed", "unfit"]) }),
   verdict: record({ id: idFormat, isCommitted: flag }),
   inquiry: record({ id: idFormat, loss: varint }),
-  testimony: record({ id: idFormat, testimony: choice(["held", "not-held", "lost"]) }),
+  testimony: record({ id: idFormat, testimony: choice(["held", "not-held", "lost", "at-work"]) }),
   settled: record({ reports: list(list(record<Serial>({ incarnation: varint, sequence: varint }))), asks: flag }),
 });
 

@@ -43,7 +43,11 @@ const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
   vote: fc.record({ type: typed("vote"), id, vote: fc.constantFrom("held", "older", "changed", "unfit") }),
   verdict: fc.record({ type: typed("verdict"), id, isCommitted: fc.boolean() }),
   inquiry: fc.record({ type: typed("inquiry"), id, loss: wide }),
-  testimony: fc.record({ type: typed("testimony"), id, testimony: fc.constantFrom("held", "not-held", "lost") }),
+  testimony: fc.record({
+    type: typed("testimony"),
+    id,
+    testimony: fc.constantFrom("held", "not-held", "lost", "at-work"),
+  }),
   settled: fc.record({
     type: typed("settled"),
     reports: byReplica(byReplica(fc.record({ incarnation: wide, sequence: wide }))),

@@ -7,6 +7,8 @@ export type NodeErrorCode =
   | "damaged"
   /** This node alone had the keys of a group, and its disk is lost. */
   | "only-copy"
+  /** One commit has got both verdicts (J3). */
+  | "contradiction"
   /** The store failed or could not be opened. */
   | "io"
   /** The port could not be opened. */

@@ -2,6 +2,7 @@
  * The keys that joint commits hold (J2). It also keeps their new entries until those are durable, because the store shows
  * a record only then. So nobody has to wait for that flush (J5).
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
 import type { KeyEntry } from "../../codec/entry-page.js";
@@ -125,7 +126,7 @@ export class HeldKeys {
 }
 
 function without(grip: Grip | null, commit: Commit): Grip | null {
-  if (grip === null) return null;
+  assert(grip !== null, "a commit releases only keys that it holds");
   if (grip.commit === commit) return grip.next;
   grip.next = without(grip.next, commit);
   return grip;

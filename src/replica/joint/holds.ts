@@ -1,13 +1,12 @@
 /** The life of a commit's keys at one replica: they are held, get their new entries after the verdict, and are released (J2, J5). */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { heldState } from "../../codec/key-records.js";
 import type { Commit } from "../../codec/joint.js";
 import { headOf } from "../../codec/record.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Entry } from "../../paxos/entry.js";
 import { takeStored } from "../../paxos/learner.js";
 import { emptyPLog, type PLog } from "../../paxos/plog.js";
-import { hasVote } from "../../paxos/quorum.js";
 import { loadKey, newestRecord } from "../../storage/loaded-key.js";
 import { ELSEWHERE } from "../gate/slot-states.js";
 import type { HeldKey, HeldKeys } from "./held-keys.js";
@@ -169,7 +168,8 @@ export class Holds {
       const entry = commit.parts[at]?.entry ?? null;
       if (entry !== null) this.#keys.onSaved(keys[at] as HeldKey, entry);
     }
-    this.#open.delete(hold);
+    const wasOpen = this.#open.delete(hold);
+    assert(wasOpen, "a hold ends once");
     if (this.#open.size === 0) this.#open = new Set(); // see TransientMap
     hold.onEnded();
   }
@@ -195,13 +195,6 @@ export class Holds {
     return [...this.#open].flatMap(({ commit }) =>
       commit.parts.flatMap(({ key, entry }) => (entry === null ? [] : key)),
     );
-  }
-
-  /** True if a hold has not ended for which the peer may have voted before this loss (J7). */
-  predates(peer: ReplicaId, loss: number): boolean {
-    for (const { commit } of this.#open)
-      if (hasVote(commit.members, peer) && (commit.losses[peer] ?? 0) < loss) return true;
-    return false;
   }
 
   /** The replica stops, or has lost all state. */

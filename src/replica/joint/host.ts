@@ -67,4 +67,6 @@ export interface JointHost {
   boundLoss(replica: ReplicaId): number;
   afterTurn(run: () => void): void;
   onAlarm(key: Key, text: string): void;
+  /** The replicas no longer agree, so the node has to stop. */
+  onContradiction(text: string): void;
 }

@@ -1,7 +1,8 @@
 /**
  * Commits several keys of a group in one round (docs/internals/joint-commits.md). This file takes the messages and the
- * timeouts, and moves each commit from the queue to its hold and to its verdict. The other files of this folder decide.
+ * timeouts, and moves each commit from the queue through its stages (stage.ts). The other files of this folder decide.
  */
+import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
 import {
@@ -26,7 +27,8 @@ import { commitOf, Ledger, type Remembered, type StoredLedger } from "./ledger.j
 import { LoneCommits } from "./lone-commits.js";
 import { type Inquiry, Recovery } from "./recovery.js";
 import { ExpectedCommits } from "./expected-commits.js";
-import { registerOf, Verdicts } from "./verdicts.js";
+import { enterStage, takeVerdict } from "./stage.js";
+import { contradictionOf, registerOf, Verdicts } from "./verdicts.js";
 
 /** Commits are settled at this interval, or when they fill this share of the ledger. While they only wait for a peer, it is asked less often. */
 const SETTLE = { ticks: 200, share: 1 / 8, idleTicks: 1000 } as const;
@@ -45,7 +47,7 @@ interface Queued {
   behind: Grip | null;
 }
 
-/** A commit whose keys are held here. */
+/** A commit whose keys are held here: it is in the stage "held" or "decided". */
 interface Pending {
   readonly remembered: Remembered;
   readonly hold: Hold;
@@ -141,7 +143,20 @@ export class JointCommits {
     if (this.#inbox.length === 0) return;
     const inbox = this.#inbox;
     this.#inbox = [];
-    for (const { from, message } of inbox) this.#onMessage(from, message);
+    for (const { from, message } of inbox) {
+      if (message.type === "verdict" && this.#stopsAt(from, message.id, message.isCommitted)) return;
+      this.#onMessage(from, message);
+    }
+    this.ledger.saveClosed();
+  }
+
+  /** Stops the node if the commit has the other verdict here. One of them is wrong, and nobody can tell which (J3). */
+  #stopsAt(from: ReplicaId, id: CommitId, isCommitted: boolean): boolean {
+    const remembered = this.ledger.get(id);
+    if (remembered?.isCommitted !== !isCommitted) return false;
+    const source = from === this.#host.context.self ? "its register" : `replica ${from}`;
+    this.#host.onContradiction(contradictionOf(commitOf(remembered), source, isCommitted));
+    return true;
   }
 
   #onMessage(from: ReplicaId, message: JointMessage): void {
@@ -157,6 +172,7 @@ export class JointCommits {
         else this.#onVerdict(from, message.id, message.isCommitted);
         return;
       case "inquiry":
+        if (this.#isCoordinating(message.id)) this.#recovery.sayAtWork(from, message.id);
         this.#recovery.onInquiry(from, message.id, message.loss);
         break;
       case "testimony":
@@ -174,8 +190,13 @@ export class JointCommits {
     return remembered === undefined ? undefined : this.#pending.get(remembered);
   }
 
+  #isCoordinating(id: CommitId): boolean {
+    const pending = this.#pendingOf(id);
+    return pending !== undefined && pending.round !== null && pending.remembered.stage === "held";
+  }
+
   #onHold(from: ReplicaId, commit: Commit): void {
-    if (commit.id.coordinator !== from) return;
+    if (commit.id.coordinator !== from || !hasVote(commit.members, this.#host.context.self)) return;
     this.ledger.see(commit.id);
     this.#planSettling();
     if (this.#queue.length >= MAX_QUEUED) this.#refuse(commit, "unfit");
@@ -193,7 +214,7 @@ export class JointCommits {
     const remembered = this.ledger.get(id);
     const pending = remembered === undefined ? undefined : this.#pending.get(remembered);
     if (remembered?.isCommitted === true && vote !== "held") this.#sendEntries(commitOf(remembered), 1 << from);
-    if (pending === undefined || pending.round === null || remembered?.isCommitted !== null) return;
+    if (pending === undefined || pending.round === null || pending.remembered.stage !== "held") return;
     this.#coordinator.onVote(pending.round, from, vote);
     this.#count(pending, pending.round);
   }
@@ -214,16 +235,27 @@ export class JointCommits {
 
   #onTestimony(from: ReplicaId, id: CommitId, testimony: Testimony): void {
     const pending = this.#pendingOf(id);
-    if (pending === undefined || pending.remembered.isCommitted !== null) return;
+    if (pending === undefined || pending.remembered.stage !== "held") return;
     const { commit } = pending.hold;
-    const finding = this.#recovery.onTestimony(pending.inquiry, from, testimony);
-    if (finding !== null) this.#verdictsOf(commit).propose(commit, finding === "commit");
+    if (testimony === "at-work") {
+      this.#recovery.onAtWork(pending.inquiry, id.coordinator);
+      return;
+    }
+    const finding = this.#recovery.onTestimony(pending.inquiry, from, this.#recovery.credit(commit, from, testimony));
+    pending.inquiry.finding = finding;
+    this.#proposeFinding(pending);
+  }
+
+  #proposeFinding({ hold: { commit }, inquiry: { finding, proposeTick } }: Pending): void {
+    if (finding === null) return;
+    if (this.#host.context.tick >= proposeTick) this.#verdictsOf(commit).propose(commit, finding === "commit");
+    else this.#dueTick = Math.min(this.#dueTick, proposeTick);
   }
 
   #onVerdict(from: ReplicaId, id: CommitId, isCommitted: boolean): void {
     const pending = this.#pendingOf(id);
     if (pending !== undefined) {
-      if (pending.remembered.isCommitted === null) this.#decide(pending, isCommitted, from === this.#host.context.self);
+      if (pending.remembered.stage === "held") this.#decide(pending, isCommitted, from === this.#host.context.self);
       return;
     }
     const at = this.#queue.findIndex(({ item }) => "id" in item && isSame(item.id, id));
@@ -235,7 +267,7 @@ export class JointCommits {
   #decide(pending: Pending, isCommitted: boolean, isFirst: boolean): void {
     const { remembered, round, inquiry, hold } = pending;
     const { id, members } = hold.commit;
-    remembered.isCommitted = isCommitted;
+    takeVerdict(remembered, isCommitted);
     if (!isCommitted) this.#expected.onLost(hold.commit);
     for (const peer of isFirst ? this.#host.context.peerOrder : [])
       if (hasVote(members, peer)) this.#host.send(peer, { type: "verdict", id, isCommitted });
@@ -268,6 +300,7 @@ export class JointCommits {
   }
 
   #end({ remembered, hold }: Pending, isCommitted: boolean): void {
+    enterStage(remembered, "released");
     this.#pending.delete(remembered);
     for (const verdicts of this.#verdicts.values()) verdicts.withdraw(hold.commit);
     if (isCommitted) this.holds.commit(hold);
@@ -340,7 +373,8 @@ export class JointCommits {
   }
 
   #addPending(remembered: Remembered, commit: Commit, views: readonly KeyView[] | null, round: Round | null): void {
-    const hold = this.holds.begin(commit, views, () => (remembered.hasEnded = true));
+    assert(remembered.stage === "held", "only an undecided commit takes keys");
+    const hold = this.holds.begin(commit, views, () => enterStage(remembered, "ended"));
     const inquiry = this.#recovery.newInquiry(commit);
     this.#pending.set(remembered, { remembered, hold, inquiry, round });
     this.#dueTick = Math.min(this.#dueTick, inquiry.nextTick);
@@ -351,12 +385,13 @@ export class JointCommits {
     this.#dueTick = Infinity;
     for (const pending of [...this.#pending.values()]) {
       const { remembered, hold, inquiry, round } = pending;
-      if (remembered.isCommitted !== null) {
+      if (remembered.stage === "decided") {
         this.#apply(pending);
         continue;
       }
       if (tick >= inquiry.nextTick) this.#recovery.ask(hold.commit, inquiry);
       this.#dueTick = Math.min(this.#dueTick, inquiry.nextTick);
+      this.#proposeFinding(pending);
       if (round === null) continue;
       const { deadlineTick } = round.proposal.request;
       if (tick >= deadlineTick) this.#coordinator.giveUp(round);

@@ -2,6 +2,7 @@
  * What a replica remembers of joint commits, and when it forgets them (J6). Each commit that it has held has a record. Two
  * marks for each coordinator stand for all others: up to `closed` it begins no hold, and up to `settled` none is left.
  */
+import { assert } from "../../base/assert.js";
 import { type Key, nodeKey } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
 import { type Commit, type CommitId, decodeCommit, isAfter, NO_SERIAL, type Serial } from "../../codec/joint.js";
@@ -10,6 +11,7 @@ import { hasVote } from "../../paxos/quorum.js";
 import type { Store } from "../../storage/store.js";
 import { LocalRecords, Saves } from "../common/local-records.js";
 import type { JointHost } from "./host.js";
+import { enterStage, hasEnded, type Staged } from "./stage.js";
 
 /** A replica remembers at most this many commits. Their records have fixed names, so that a start finds them. */
 export const SLOTS = 4096;
@@ -29,18 +31,16 @@ const MARK_FIELDS = [
 
 type Stored<Fields extends readonly string[]> = Record<Fields[number], number>;
 
-export interface Remembered {
+export interface Remembered extends Staged {
   readonly id: CommitId;
   readonly members: number;
   readonly slot: number;
   /** The commit. Null if it was settled before the start. */
   readonly bytes: Uint8Array | null;
+  /** The loss numbers that it names. Empty if it was settled before the start. */
+  readonly losses: readonly number[];
   /** The batch with its record. */
   token: number;
-  /** Null while the verdict is unknown here. */
-  isCommitted: boolean | null;
-  /** Its keys are free, and its entries are durable. */
-  hasEnded: boolean;
 }
 
 interface Marks {
@@ -48,6 +48,8 @@ interface Marks {
   seen: Serial;
   closed: Serial;
   settled: Serial;
+  /** `closed` has risen since their newest record. */
+  isUnsaved: boolean;
   /** The batch with their newest record. */
   token: number;
 }
@@ -117,7 +119,7 @@ function later(a: Serial, b: Serial): Serial {
 }
 
 function newMarks(): Marks {
-  return { seen: NO_SERIAL, closed: NO_SERIAL, settled: NO_SERIAL, token: 0 };
+  return { seen: NO_SERIAL, closed: NO_SERIAL, settled: NO_SERIAL, isUnsaved: false, token: 0 };
 }
 
 export class Ledger {
@@ -136,6 +138,8 @@ export class Ledger {
   #unused = 0;
   /** Slots whose record is no longer needed. A new one replaces it, or the next call of `advance` deletes it. */
   readonly #outdated: number[] = [];
+  /** The calls of `close` in this turn. */
+  #closing: { readonly coordinator: ReplicaId; readonly done: () => void }[] = [];
   readonly #mostBytes: number;
   #bytes = 0;
 
@@ -151,7 +155,7 @@ export class Ledger {
     for (const [coordinator, fields] of stored.marksOf) {
       if (fields.lossAll !== lossAll) continue;
       const closed = { incarnation: fields.closedIncarnation, sequence: fields.closedSequence };
-      this.#marks[coordinator] = { seen: closed, closed, settled: settledIn(fields), token: 0 };
+      this.#marks[coordinator] = { ...newMarks(), seen: closed, closed, settled: settledIn(fields) };
     }
     this.#reports[self] = this.#marks.map(({ settled }) => settled);
     for (const [slot, key] of SLOT_KEYS.entries()) {
@@ -162,7 +166,7 @@ export class Ledger {
       if (found?.fields.lossAll !== lossAll || isDamaged(stored)) this.#outdated.push(slot);
       else {
         const { coordinator, incarnation, sequence, members } = found.fields;
-        this.#remember({ coordinator, incarnation, sequence }, members, slot, found.commit?.bytes ?? null);
+        this.#remember({ coordinator, incarnation, sequence }, members, slot, found.commit);
       }
     }
   }
@@ -178,6 +182,7 @@ export class Ledger {
     this.#commits.clear();
     this.#bytes = 0;
     this.#saves.clear();
+    this.#closing = [];
     this.#reset();
   }
 
@@ -226,14 +231,21 @@ export class Ledger {
 
   /** Adds the record of the commit to a batch. */
   add(commit: Commit): Remembered {
+    assert(this.mayAdd(commit.id), "a closed commit is not held");
+    assert(this.get(commit.id) === undefined, "a commit is held once");
     const slot = this.#outdated.pop() ?? this.#empty.pop() ?? this.#unused++;
-    const remembered = this.#remember(commit.id, commit.members, slot, commit.bytes);
+    assert(slot < SLOTS, "a commit has a slot that a start reads");
+    const remembered = this.#remember(commit.id, commit.members, slot, commit);
     this.#save(remembered);
     return remembered;
   }
 
-  #remember(id: CommitId, members: number, slot: number, bytes: Uint8Array | null): Remembered {
-    const remembered = { id, members, slot, bytes, token: 0, isCommitted: null, hasEnded: bytes === null };
+  /** `commit`: null if it was settled before the start. */
+  #remember(id: CommitId, members: number, slot: number, commit: Commit | null): Remembered {
+    const bytes = commit?.bytes ?? null;
+    const losses = commit?.losses ?? [];
+    const stage = commit === null ? "settled" : "held";
+    const remembered: Remembered = { id, members, slot, bytes, losses, token: 0, stage, isCommitted: null };
     this.#commits.set(nameOf(id), remembered);
     this.#bytes += bytes?.length ?? 0;
     this.see(id);
@@ -254,15 +266,24 @@ export class Ledger {
     else records.submitIfLarge();
   }
 
-  /** From now on the replica begins no hold of this commit. Calls `then` when that is durable. */
-  close(id: CommitId, then: () => void): void {
+  /** From now on the replica begins no hold of this commit. Calls `done` when `saveClosed` has made that durable. */
+  close(id: CommitId, done: () => void): void {
     const marks = this.#marksOf(id.coordinator);
     this.see(id);
     if (isAfter(id, marks.closed)) {
       marks.closed = id;
-      this.#saveMarks(id.coordinator, true);
+      marks.isUnsaved = true;
     }
-    this.whenDurable(marks.token, then);
+    this.#closing.push({ coordinator: id.coordinator, done });
+  }
+
+  /** One record of marks serves all inquiries of a turn. Thousands of them in one batch would not fit into a run (D6). */
+  saveClosed(): void {
+    for (const { coordinator, done } of this.#closing.splice(0)) {
+      const marks = this.#marksOf(coordinator);
+      if (marks.isUnsaved) this.#saveMarks(coordinator, true);
+      this.whenDurable(marks.token, done);
+    }
   }
 
   #saveMarks(coordinator: ReplicaId, isAwaited: boolean): void {
@@ -274,6 +295,7 @@ export class Ledger {
       ...{ closedIncarnation: closed.incarnation, closedSequence: closed.sequence },
       ...{ settledIncarnation: settled.incarnation, settledSequence: settled.sequence },
     });
+    marks.isUnsaved = false;
     marks.token = batches.nextToken;
     records.onOwnRecord(0, isAwaited);
   }
@@ -322,10 +344,34 @@ export class Ledger {
     }
     this.whenDurable(this.#host.batches.nextToken, () => {
       const { self, peerOrder } = this.#host.context;
+      this.#onSettled(saved);
       this.#takeReport(self, saved);
       this.#forgetFinished();
       for (const peer of peerOrder) this.report(peer, false);
     });
+  }
+
+  /** `marks`: by coordinator, what has become durable. */
+  #onSettled(marks: readonly Serial[]): void {
+    for (const remembered of this.#commits.values()) {
+      const isCovered = !isAfter(remembered.id, marks[remembered.id.coordinator] ?? NO_SERIAL);
+      if (isCovered && remembered.stage !== "settled") enterStage(remembered, "settled");
+    }
+  }
+
+  /** True if the peer may have voted for a commit before this loss, and the replica can still come to ask about it (J7). */
+  predates(peer: ReplicaId, loss: number): boolean {
+    if (loss === 0) return false;
+    for (const remembered of this.#commits.values()) {
+      const isEarlier = hasVote(remembered.members, peer) && (remembered.losses[peer] ?? 0) < loss;
+      if (isEarlier && this.mayBeHeld(remembered)) return true;
+    }
+    return false;
+  }
+
+  /** Now, or after a restart. */
+  mayBeHeld({ stage }: Staged): boolean {
+    return stage !== "settled";
   }
 
   /** Returns `limit` if it has entered the open batch. */
@@ -345,7 +391,7 @@ export class Ledger {
       const before = { incarnation: id.incarnation, sequence: id.sequence - 1 };
       if (isAfter(limits[id.coordinator] ?? NO_SERIAL, before)) limits[id.coordinator] = before;
     };
-    for (const { id, hasEnded } of this.#commits.values()) if (!hasEnded) stopAt(id);
+    for (const remembered of this.#commits.values()) if (!hasEnded(remembered)) stopAt(remembered.id);
     for (const id of waiting) stopAt(id);
     return limits;
   }
@@ -373,8 +419,10 @@ export class Ledger {
   }
 
   #forgetFinished(): void {
-    for (const { id, members, slot, bytes } of [...this.#commits.values()]) {
+    for (const remembered of [...this.#commits.values()]) {
+      const { id, members, slot, bytes } = remembered;
       if (isAfter(id, this.finishedThrough(id.coordinator, members))) continue;
+      enterStage(remembered, "finished");
       this.#commits.delete(nameOf(id));
       this.#bytes -= bytes?.length ?? 0;
       this.#outdated.push(slot);

@@ -1,20 +1,32 @@
 /** What a holder does when the verdict does not come: it asks all replicas whether they have held the commit (J4, J7). */
+import { PROTOCOL_18 } from "../../base/levels.js";
 import type { Commit, CommitId, Testimony } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
-import { addVote, countVotes, majorityOf } from "../../paxos/quorum.js";
+import { isAside } from "../../paxos/context.js";
+import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import type { JointHost } from "./host.js";
 import type { Ledger } from "./ledger.js";
 
 /** A holder leaves a commit to its coordinator for so many retry timeouts, plus the time that its size needs at this pace. */
 const GRACE = { retryTimeouts: 4, keysPerTick: 4, bytesPerTick: 16 << 10 } as const;
 const LONGEST_PAUSE_TICKS = 1000;
+/** A coordinator that answers, but finds no verdict in this time, may lack a majority that the holder has. */
+const PATIENCE_TICKS = 3000;
+
+/** What a replica says about its own hold. */
+type Evidence = Exclude<Testimony, "at-work">;
 
 export interface Inquiry {
   nextTick: number;
+  /** When the replicas were first asked. */
+  askedTick: number;
+  /** What the answers allow. This replica proposes it from `proposeTick` on. */
+  finding: Finding;
+  proposeTick: number;
   /** How often the replicas were asked. */
   count: number;
   /** The replicas that have given each testimony, as sets (quorum.ts). */
-  readonly witnesses: Record<Testimony, number>;
+  readonly witnesses: Record<Evidence, number>;
 }
 
 export type Finding = "commit" | "abort" | null;
@@ -32,13 +44,25 @@ export class Recovery {
     const { tick, retryTimeoutTicks } = this.#host.context;
     const workTicks = Math.floor(parts.length / GRACE.keysPerTick + bytes.length / GRACE.bytesPerTick);
     const nextTick = tick + GRACE.retryTimeouts * retryTimeoutTicks + workTicks;
-    return { nextTick, count: 0, witnesses: { held: 0, "not-held": 0, lost: 0 } };
+    return {
+      nextTick,
+      askedTick: 0,
+      finding: null,
+      proposeTick: 0,
+      count: 0,
+      witnesses: { held: 0, "not-held": 0, lost: 0 },
+    };
   }
 
   ask({ id, losses }: Commit, inquiry: Inquiry): void {
     const { context, counters } = this.#host;
-    if (inquiry.count++ === 0) counters.jointRecoveries++;
+    if (inquiry.count++ === 0) {
+      counters.jointRecoveries++;
+      inquiry.askedTick = context.tick;
+    }
     inquiry.nextTick = context.tick + Math.min(context.retryTimeoutTicks * 2 ** inquiry.count, LONGEST_PAUSE_TICKS);
+    const mayAnswer = id.coordinator !== context.self && this.#host.isReady(id.coordinator);
+    inquiry.proposeTick = mayAnswer ? context.tick + context.lateTicks : 0;
     for (const [replica, loss] of losses.entries()) this.#host.send(replica, { type: "inquiry", id, loss });
   }
 
@@ -54,11 +78,31 @@ export class Recovery {
     else ledger.close(id, () => testify("not-held"));
   }
 
+  /**
+   * Under slow disks, all holders come to ask although the coordinator is at work, and their ballots would keep displacing
+   * its own. So it says that at once, without waiting for its disk (J4).
+   */
+  sayAtWork(to: ReplicaId, id: CommitId): void {
+    const { self, level } = this.#host.context;
+    if (to !== self && level >= PROTOCOL_18) this.#host.send(to, { type: "testimony", id, testimony: "at-work" });
+  }
+
+  /** The holder proposes nothing until its next inquiry, unless it has waited too long. */
+  onAtWork(inquiry: Inquiry, coordinator: ReplicaId): void {
+    if (isAside(this.#host.context, coordinator)) return;
+    inquiry.proposeTick = Math.min(inquiry.nextTick, inquiry.askedTick + PATIENCE_TICKS);
+  }
+
   mayHaveForgotten(loss: number): boolean {
     return loss < this.#host.context.lossAll;
   }
 
-  onTestimony({ witnesses }: Inquiry, from: ReplicaId, testimony: Testimony): Finding {
+  /** Only members get a commit. So another replica has never held it, even if it cannot tell (J7). */
+  credit({ members }: Commit, from: ReplicaId, testimony: Evidence): Evidence {
+    return hasVote(members, from) ? testimony : "not-held";
+  }
+
+  onTestimony({ witnesses }: Inquiry, from: ReplicaId, testimony: Evidence): Finding {
     const { replicas } = this.#host.context;
     const majority = majorityOf(replicas);
     witnesses[testimony] = addVote(witnesses[testimony], from);

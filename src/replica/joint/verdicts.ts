@@ -17,6 +17,9 @@ import type { Ledger } from "./ledger.js";
  */
 const PROPOSALS_WITHOUT_SPACE = 8;
 
+/** A message names at most so many keys of a commit. */
+const NAMED_KEYS = 5;
+
 interface State {
   /** 0 if the key was never written. */
   readonly version: number;
@@ -43,6 +46,18 @@ export function verdictRegisters(replicas: number): Key[] {
         hasVote(members, one) ? registerKey(one, members, replicas) : [],
       ).flat(),
     );
+}
+
+/** The message of a node that stops because `source` gives the other verdict than the one that it has acted on. */
+export function contradictionOf(commit: Commit | null, source: string, isCommitted: boolean): string {
+  const keys = commit?.parts.slice(0, NAMED_KEYS).map(({ key }) => JSON.stringify(key.slice(1))) ?? [];
+  const here = isCommitted ? "aborted" : "committed";
+  const there = isCommitted ? "committed" : "aborted";
+  return (
+    `a write of several keys, among them ${keys.join(", ")}, was ${here} at this node, but ${source} says that it was ` +
+    `${there}. The replicas may differ in these keys. Keep the volumes and logs of all nodes, and report this fault. ` +
+    "Then start the node again, and run plogdb verify"
+  );
 }
 
 export class Verdicts {

@@ -96,6 +96,8 @@ export interface TurnHost extends BatchDelayHost {
   /** An answer of this replica to itself. Returns true if it belonged to an inspection. */
   onOwnReply(message: StateReplyMessage): boolean;
   onAlarm(key: Key, text: string): void;
+  /** See JointHost. */
+  readonly onContradiction: (text: string) => void;
   /** Records of a key are damaged (P30). */
   onDamaged(): void;
   /** A batch was not made durable, so the records of its instances cannot be trusted. */

@@ -29,6 +29,7 @@ const FROM_NODE: Readonly<Record<NodeErrorCode, OpenErrorCode>> = {
   foreign: "FOREIGN",
   damaged: "DAMAGED",
   "only-copy": "DAMAGED",
+  contradiction: "DAMAGED",
   io: "IO",
   listen: "CONFIG",
 };

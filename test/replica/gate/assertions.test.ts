@@ -9,7 +9,6 @@ import { HashRanges } from "../../../src/replica/gate/ranges.js";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
 import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
 import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
-import type { SpaceGauge } from "../../../src/replica/loop/space-gauge.js";
 import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
 import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
 
@@ -37,7 +36,7 @@ it("a hash range deletes nothing before its freeze is durable", () => {
 function writerOn(ranges: HashRanges): () => void {
   const parts = { store: STORE, held: new HeldMessages(), ranges, onRecorded: ignore, sizes: USUAL_SIZES };
   const slots = { isOn: false, isOpen: () => true };
-  const writer = new RecordWriter({ ...parts, slots, gauge: {} as SpaceGauge }); // no batch is submitted
+  const writer = new RecordWriter({ ...parts, slots, gauge: { report: ignore } });
   return () => writer.writeChosen(KEY, 7, absentEntry(5), emptyPLog(GENESIS));
 }
 

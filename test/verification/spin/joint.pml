@@ -206,7 +206,7 @@ hidden int i, j, spare, count, inFirst, inSecond;
 #ifdef JOINT_LOST_DISK_TESTIFIES
 #define canTell(c, r) true
 #else
-#define canTell(c, r) !((c) == 0 && is(ofKeys(r), LOST))
+#define canTell(c, r) !((c) == 0 && (ofKeys(r) & (LOST | NO_MEMBER)) == LOST)
 #endif
 #ifdef JOINT_HOLDS_BEHIND_FENCE
 #define namesKnownLosses(c, r) true

@@ -1,13 +1,15 @@
 // Goal: joint commits keep their promises on a bad day: bounded memory, no fall back, short waits, and progress for all.
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
-import { describe, expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { clusterKey, nodeKey } from "../../../../src/base/key.js";
 import { Random } from "../../../../src/base/random.js";
+import type { CommitId } from "../../../../src/codec/joint.js";
 import { isSmallOfCluster } from "../../../../src/paxos/learner.js";
 import { SLOTS } from "../../../../src/replica/joint/ledger.js";
 import { ExpectedCommits } from "../../../../src/replica/joint/expected-commits.js";
 import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
 import { Responder } from "../../../../src/replica/repair/responder.js";
+import type { Host } from "../../../../src/sim/nodes.js";
 import { visitLoaded } from "../../../../src/storage/loaded-key.js";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
 import type { RespValue } from "../../../support/reply.js";
@@ -376,5 +378,64 @@ describe.each([1, 3])("INFO at one of %i nodes", (nodes) => {
       expect(textOf(stream.replies)).toContain(`db0:keys=${keys},`);
       expect(scene.node("n1").stats().jointCommits).toBe(commands.length);
     }, nodes);
+  });
+});
+
+describe("recovery", () => {
+  const firstId = (scene: JointScene): CommitId => {
+    const message = scene.letters.find(({ name }) => name.endsWith("hold"))?.message;
+    if (message?.type !== "hold") throw new Error("no commit has begun");
+    return message.commit.id;
+  };
+
+  it("stops a node that gets the other verdict, but not one that gets the same again (J3)", () => {
+    const errors: string[] = [];
+    const onFatal = ({ id }: Host, { message }: Error): void => void errors.push(`${id}: ${message}`);
+    const play = (scene: JointScene): void => {
+      scene.answerOf(scene.commit("n1"));
+      scene.arrival(/n1>n2 verdict/);
+      scene.hand({ from: "n1", to: "n3", message: { type: "verdict", id: firstId(scene), isCommitted: true } });
+      scene.hand({ from: "n3", to: "n2", message: { type: "verdict", id: firstId(scene), isCommitted: false } });
+      scene.until("n2 has stopped", () => scene.host("n2").process === null);
+    };
+    inScene(play, 3, { watch: { onFatal } });
+    expect(errors).toEqual([
+      expect.stringMatching(/^n2: .* "a", "b", was committed at this node, but replica 2 says that it was aborted/),
+    ]);
+  });
+
+  it("stores the marks once for all inquiries of a turn (D6)", () => {
+    inScene((scene) => {
+      const store = scene.host("n2").process?.store;
+      if (!store) throw new Error("n2 has no store");
+      const put = vi.spyOn(store, "put");
+      for (let sequence = 1; sequence <= 3000; sequence++) {
+        const id = { coordinator: 0, incarnation: 1, sequence };
+        scene.hand({ from: "n3", to: "n2", message: { type: "inquiry", id, loss: 0 } });
+      }
+      scene.until("all are answered", () => scene.letters.length >= 3000);
+      expect(new Set(scene.letters.map(({ name }) => name))).toEqual(new Set(["n2>n3 testimony not-held"]));
+      expect(put.mock.calls.map(([key]) => key)).toEqual([nodeKey("joint-marks-0")]);
+    });
+  });
+
+  it.each([
+    ["leaves the verdict to a coordinator that is at work", "vote|>n1 testimony", 1000, false],
+    ["takes over from a coordinator that finds no verdict for long", "vote|>n1 testimony", 5000, true],
+    ["takes over from a silent coordinator at once", ">n1|n1>n. testimony", 100, true],
+  ])("%s (J4)", (_, stopped, ms, hasProposed) => {
+    inScene((scene) => {
+      const proposals: boolean[] = [];
+      const watchProposals = around(Verdicts, "propose", (propose, [commit, isCommitted]) => {
+        proposals.push(isCommitted);
+        propose(commit, isCommitted);
+      });
+      onTestFinished(watchProposals());
+      // The coordinator's own inquiries find nothing either.
+      scene.stops = new RegExp(`${stopped}|n1>n. inquiry`);
+      scene.commit("n1");
+      scene.run(ms);
+      expect(proposals.includes(true)).toBe(hasProposed);
+    });
   });
 });

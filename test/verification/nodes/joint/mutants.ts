@@ -1,4 +1,4 @@
-/** Each mutant breaks one rule of docs/internals/joint-commits.md in the real code. A scene catches each of them. */
+/** Each mutant breaks one rule of docs/internals/joint-commits.md in the real code. A scene catches all but the last. */
 import type { Commit } from "../../../../src/codec/joint.js";
 import { absentEntry } from "../../../../src/paxos/entry.js";
 import { emptyPLog } from "../../../../src/paxos/plog.js";
@@ -13,6 +13,7 @@ import { JointCommits } from "../../../../src/replica/joint/joint-commits.js";
 import { KeyViews } from "../../../../src/replica/joint/key-views.js";
 import { Ledger } from "../../../../src/replica/joint/ledger.js";
 import { type Finding, Recovery } from "../../../../src/replica/joint/recovery.js";
+import { hasEnded, type Stage } from "../../../../src/replica/joint/stage.js";
 import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
 import type { KeyPart } from "../../../../src/replica/loop/instance-table.js";
 import { Pauses } from "../../../../src/replica/loop/pauses.js";
@@ -95,12 +96,16 @@ const awaitsNoHolds = around(Holds, "whenEnded", (_real, [done]) => done());
 const listsNoHeldKeys = around(Holds, "changedKeys", () => []);
 
 const takesHoldsForEnded = around(Ledger, "settledNow", (settledNow, given, ledger) => {
-  const open = [...ledger.all()].filter(({ hasEnded }) => !hasEnded);
-  for (const remembered of open) remembered.hasEnded = true;
+  const open = [...ledger.all()].filter((one) => !hasEnded(one)).map((one) => ({ one, stage: one.stage }));
+  for (const { one } of open) one.stage = "ended";
   const limits = settledNow(...given);
-  for (const remembered of open) remembered.hasEnded = false;
+  for (const { one, stage } of open) one.stage = stage;
   return limits;
 });
+
+function pollAwaitsOnly(...stages: Stage[]): Apply {
+  return around(Ledger, "mayBeHeld", (_real, [{ stage }]) => stages.includes(stage));
+}
 
 const isAlwaysFit: Apply = () => {
   const real = Object.getOwnPropertyDescriptor(Admission.prototype, "isFit") ?? {};
@@ -204,7 +209,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["recovery-aborts", "J4", scenes.unanimous, recoveryMistakes("commit", "abort")],
   ["recovery-commits", "J4", scenes.overtaken(B, BOTH, "lost"), recoveryMistakes("abort", "commit")],
   ["holds-after-inquiry", "J4", scenes.holdAfterInquiry, around(Ledger, "close", (_real, [, then]) => then())],
-  ["testifies-before-flush", "J4", scenes.stalledWitness, during(Ledger, "close", awaitsNoDisk)],
+  ["testifies-before-flush", "J4", scenes.stalledWitness, during(Ledger, "saveClosed", awaitsNoDisk)],
   [
     "releases-by-time",
     "J5",
@@ -241,13 +246,10 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     ),
   ],
   ["holds-behind-fence", "J7", scenes.holdBehindFence, around(Admission, "namesKnownLosses", () => true)],
-  ["poll-passes-hold", "J7", scenes.pollBesideHold, around(Holds, "predates", () => false)],
-  [
-    "poll-passes-unflushed",
-    "J7",
-    scenes.pollBeforeFlush,
-    around(Holds, "predates", (predates, given, holds) => holds.bytes > 0 && predates(...given)),
-  ],
+  ["poll-passes-hold", "J7", scenes.pollBesideHold, pollAwaitsOnly()],
+  ["poll-passes-unflushed", "J7", scenes.pollBeforeFlush, pollAwaitsOnly("held", "decided")],
+  ["poll-passes-unsettled", "J7", scenes.heldAgainAfterPoll, pollAwaitsOnly("held", "decided", "released")],
+  ["non-member-cannot-tell", "J7", scenes.witnessWasNoMember, around(Recovery, "credit", (_real, [, , said]) => said)],
   [
     "lone-batch-divided",
     "J9",
@@ -260,9 +262,8 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["lone-keys-not-held", "J9", scenes.loneWrite, stopsNothing],
 ];
 
-export const JOINT_MUTANTS: readonly NodesMutant[] = ROWS.map(([name, rule, scenario, apply]) => ({
-  name: `joint-${name}`,
-  rule,
-  scenario,
-  apply,
-}));
+export const JOINT_MUTANTS: readonly NodesMutant[] = [
+  ...ROWS.map(([name, rule, scenario, apply]) => ({ name: `joint-${name}`, rule, scenario, apply })),
+  // Aimed crashes have to find this one without a scene.
+  { name: "joint-undoes-deletion", rule: "F19", apply: writesWhileFrozen },
+];

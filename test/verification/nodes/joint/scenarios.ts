@@ -423,6 +423,42 @@ export const pollBeforeFlush = scenario("ok,waited,new", (scene) => {
   return [outcome, isWhole ? "voted" : "waited", scene.get("n3", A)].join();
 });
 
+/** n2 has ended a commit that an earlier, undecided one keeps unsettled. It would hold it again, and only n1 could testify. */
+export const heldAgainAfterPoll = scenario("new", (scene) => {
+  scene.kill(scene.host("n3"));
+  scene.run(AMPLE_MS);
+  scene.stops = /n2 verdict|inquiry/;
+  scene.answerOf(scene.commit("n1", [writes(C), writes(D)]));
+  scene.restart("n3");
+  scene.run(SETTLED_MS);
+  scene.stops = /inquiry/;
+  scene.answerOf(scene.commit("n1"));
+  scene.run(AMPLE_MS);
+  scene.loseDisk("n3");
+  if (!scene.runUntil(() => scene.whyNeeded() === null, 1500)) scene.stops = null;
+  scene.untilWhole();
+  scene.kill(scene.host("n1"));
+  scene.restart("n2");
+  scene.stops = null;
+  scene.run(SETTLED_MS);
+  return scene.get("n2", A);
+});
+
+/** n3 was away without a disk when n2 began to hold. It is restored, and then the coordinator dies. */
+export const witnessWasNoMember = scenario("absent,ok", (scene) => {
+  scene.wipe(scene.host("n3"));
+  scene.run(AMPLE_MS);
+  scene.stops = /vote|inquiry/;
+  scene.commit("n1");
+  scene.arrival(/n2>n1 vote held/);
+  scene.restart("n3");
+  scene.untilWhole();
+  scene.kill(scene.host("n1"));
+  scene.stops = null;
+  scene.run(2000);
+  return [scene.get("n2", A), scene.set("n3", B, "later")].join();
+});
+
 export const holdBehindFence = scenario("n2>n1 vote unfit", (scene) => {
   loseHolder(scene);
   scene.deliver(/n2 hold/);

@@ -97,12 +97,18 @@ export class JointScene extends NodesScene {
     return false;
   }
 
+  /** That of the node's present process, for which it waits. */
+  loopOf(id: string): TurnLoop {
+    const find = (): TurnLoop | undefined => [...this.#loops].find((turns) => this.#nodeOf(turns) === id);
+    if (find() === undefined) this.until(`${id} serves`, () => find() !== undefined);
+    return find() as TurnLoop; // `until` throws otherwise
+  }
+
   /** The replica gets the message, also if it has restarted since. */
   hand({ from, to, message }: Omit<Letter, "name">): void {
-    const loop = (): TurnLoop | undefined => [...this.#loops].find((turns) => this.#nodeOf(turns) === to);
-    this.until(`${to} serves`, () => loop() !== undefined);
+    const loop = this.loopOf(to);
     this.#isDelivering = true;
-    this.enter(this.host(to), () => loop()?.enqueueJoint(Number(from.slice(1)) - 1, message));
+    this.enter(this.host(to), () => loop.enqueueJoint(Number(from.slice(1)) - 1, message));
     this.#isDelivering = false;
   }
 
