@@ -5,6 +5,7 @@
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../codec/anti-entropy.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
+import { ABSENT_HASH } from "../../paxos/plog.js";
 
 export interface OwnState extends KeyState {
   /** This replica's votes for the key do not count at any position (P30). */
@@ -85,7 +86,9 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
     return standing.acceptsLoss ? { kind: "restore", votesFrom: position + 1, from, position } : { kind: "refused" };
   }
   const ownPosition = own?.chosenPosition ?? 0;
-  if (position > ownPosition) {
+  // A peer with only a promise or a vote for an absent key names the horizon. No record has that entry (F1).
+  const isAbsentEverywhere = own === null && newest?.state?.chosenHash === ABSENT_HASH;
+  if (position > ownPosition && !isAbsentEverywhere) {
     // Only the commit notice is missing here. The next operation on the key brings it (P13).
     const isAcceptedHere = own !== null && own.top === position && own.acceptedHash === newest?.state?.chosenHash;
     return isAcceptedHere ? NONE : { kind: "fetch", from, position };

@@ -4,6 +4,7 @@
  */
 import { expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.js";
+import { ABSENT_HASH } from "../../../src/paxos/plog.js";
 import {
   type Action,
   compare,
@@ -40,6 +41,13 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
   ["does nothing when all hold the same", held(4, 9), peers(held(4, 9), held(4, 9)), whole, { kind: "none" }],
   ["does nothing about entries that peers lack", held(4, 9), peers(held(3, 8), null), whole, { kind: "none" }],
   ["fetches a newer entry", held(3, 8), peers(held(3, 8), held(4, 9)), whole, { kind: "fetch", from: 2, position: 4 }],
+  [
+    "fetches nothing for an absent key at which a peer has only promised (F1)",
+    null,
+    peers(held(4, ABSENT_HASH, { top: 5 }), null),
+    whole,
+    { kind: "none" },
+  ],
   ["fetches a missing key", null, peers(held(4, 9), null), whole, { kind: "fetch", from: 1, position: 4 }],
   [
     // Anti-entropy must not record this notice itself: an instance of the key may have been opened on the old record,
