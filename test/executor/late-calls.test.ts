@@ -2,6 +2,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { userKey } from "../../src/base/key.js";
 import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.js";
+import { Loads } from "../../src/executor/loads.js";
 import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
 import { NO_MEMORY } from "../../src/paxos/space/waits.js";
 import { Replica } from "../../src/replica/replica.js";
@@ -35,6 +36,16 @@ it.each([
   });
   expect(ended).toMatchObject([{ status: "not-applied", code: "BUSY" }, "old"]);
   expect(JSON.stringify(ended)).toContain(cause);
+});
+
+it.each([
+  ["BUSY", true],
+  ["NOQUORUM", false],
+])("a call that is overdue before its commit gets %s, if writes have waited for space: %s", (code, hasAwaitedSpace) => {
+  const ended = append(hasAwaitedSpace, () => {
+    vi.spyOn(Loads.prototype, "loadPast").mockImplementation(() => undefined);
+  });
+  expect(ended).toMatchObject([{ status: "not-applied", code }, "old"]);
 });
 
 it("a call that loses because the full store of another node takes no claim names the lack of space (T16)", () => {
