@@ -4,10 +4,13 @@
  * each deletion must then be applied or refused, expired keys must be readable, and consumers must get jobs. At last
  * every node takes writes and has all keys, without an operator.
  */
+import { clientBytes, type Key } from "../../../src/base/key.js";
 import { runTask, type Task, waitFor, waitForAll } from "../../../src/base/task.js";
 import type { Host } from "../../../src/sim/nodes.js";
 import { ProcessSwitch } from "../../../src/sim/process-switch.js";
 import { VirtualClock } from "../../../src/sim/virtual-time.js";
+import { SHORT_KEY_BYTES } from "../../../src/storage/memory-limit.js";
+import { keyInNamespace } from "../../../src/storage/namespace.js";
 import type { RespValue } from "../../support/reply.js";
 import { oneOf } from "../draw.js";
 import { SimulatedServer, type Words } from "./connections/server.js";
@@ -39,6 +42,7 @@ const QUEUES: readonly Queue[] = [
 const JOB_BYTES = 9000;
 /** Strings fill a node quickly, until only so much is left for the queue. */
 const LEFT = { diskBytes: 5 << 20, memoryBytes: 500 << 10 };
+const HORIZON_RECORD = /^(nrange|chorizon)-/;
 const JOBS_BESIDE_DEAD = 6;
 const TTL_MS = 3000;
 /** Their names are more than a full node still takes from its peers. */
@@ -66,6 +70,9 @@ export class BacklogWorkload implements Workload {
   readonly #servers = new Map<Host, SimulatedServer>();
   /** Acknowledged or under way, and not taken yet. */
   readonly #jobs = new Set<string>();
+  readonly #ballast = new Set<string>();
+  /** The names of the ballast that were deleted for each node. */
+  readonly #freedBytes = new Map<Host, number>();
   #numbers = 0;
   /** The full node then finds no majority for a deletion that it cannot store itself. */
   #deletesBesideDead = false;
@@ -110,7 +117,12 @@ export class BacklogWorkload implements Workload {
     yield* waitForAll<unknown>(workers.map((task) => (done) => runTask(this.#clock, task, done)));
     yield* this.#consume();
     this.#waitsFor = "a node stays full, or lacks keys";
-    for (const host of hosts) while (lacksKeys(host) || !(yield* this.#produce(host))) yield* this.#pause(100);
+    for (const host of hosts) {
+      while (lacksKeys(host) || !(yield* this.#produce(host))) {
+        yield* this.#makeUpForHorizons();
+        yield* this.#pause(100);
+      }
+    }
     this.#waitsFor = null;
   }
 
@@ -147,8 +159,29 @@ export class BacklogWorkload implements Workload {
       );
     };
     const [nameBytes, value] = this.#fillsMemory ? [16_000, "v"] : [0, "v".repeat(32_000)];
-    while (cluster.hosts.every(hasSpace))
-      yield* this.#ask([["SET", `${this.#numbers++}:`.padEnd(nameBytes, "k"), value]]);
+    while (cluster.hosts.every(hasSpace)) {
+      const name = `${this.#numbers++}:`.padEnd(nameBytes, "k");
+      this.#ballast.add(name);
+      yield* this.#ask([["SET", name, value]]);
+    }
+  }
+
+  /**
+   * Each hash range that has been collected keeps two records for good. Together they can take more than the little memory
+   * that the ballast has left. Then a node is rightly full, so it gets exactly that memory back.
+   */
+  *#makeUpForHorizons(): Task<void> {
+    for (const host of this.#fillsMemory ? this.#world.cluster.hosts.filter(isFullHost) : []) {
+      const names: Key[] = [];
+      host.process?.store?.forEachKey((key) => names.push(keyInNamespace(key)));
+      const lastingBytes = SHORT_KEY_BYTES * names.filter((name) => HORIZON_RECORD.test(name)).length;
+      const ballast = names.map(clientBytes).find((name) => this.#ballast.has(name));
+      const freedBytes = this.#freedBytes.get(host) ?? 0;
+      if (ballast === undefined || freedBytes >= lastingBytes || isError(yield* this.#ask([["DEL", ballast]])))
+        continue;
+      this.#ballast.delete(ballast);
+      this.#freedBytes.set(host, freedBytes + ballast.length);
+    }
   }
 
   *#produce(host?: Host): Task<boolean> {
