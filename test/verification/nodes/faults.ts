@@ -1,5 +1,5 @@
 /**
- * Injects faults into simulated nodes: at random times, and just after a step of a move, where they matter most. Each
+ * Injects faults into simulated nodes: at random times, just after a step of a move, and where aimed-crashes.ts aims. Each
  * fault ends after a while. A disk is lost only while all members vote for every key, as the protocol assumes (P31).
  */
 import type { Random } from "../../../src/base/random.js";
@@ -7,6 +7,7 @@ import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import { oneOf, shuffled } from "../draw.js";
 import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.js";
 import type { WallClocks } from "../group/wall-clocks.js";
+import { AimedCrashes } from "./aimed-crashes.js";
 import { DISK_FAULTS, DiskFaults } from "./disk-faults.js";
 import type { NodesPlan, World } from "./profile.js";
 
@@ -40,6 +41,8 @@ const STEP_WORTH_MS = 100;
 const AFTER_STEP_US = 4000;
 const SLOW_DISK_AFTER_US = 1_000_000;
 const VICTIM_SHARE = 0.7;
+/** The share of the seeds with kills in which some are aimed, and how long an aim can last at least. */
+const AIMED = { share: 0.75, mostUs: 400_000 } as const;
 const MISS_CHANCE = 0.4;
 /** After about a second, a move ends without the process. */
 const MISS_US = [300_000, 1_200_000, 2_000_000];
@@ -65,8 +68,10 @@ export class Faults {
   #isOn = false;
   /** A disk loses state, which only the peers can detect (P29). No other fault begins, and `end` must wait. */
   isBusy = false;
+  /** Null: no crash is aimed. */
+  readonly aimed: AimedCrashes | null;
 
-  constructor({ cluster, plan, clocks, report }: World, random: Random, meanFlushUs: number) {
+  constructor({ cluster, plan, clocks, report, count }: World, random: Random, meanFlushUs: number) {
     this.#meanFlushUs = meanFlushUs;
     this.#cluster = cluster;
     this.#plan = plan;
@@ -74,6 +79,10 @@ export class Faults {
     this.#clocks = clocks;
     const arena = { random, report, meanwhile: this.#within.bind(this), alone: this.#beAlone.bind(this) };
     this.#disks = DISK_FAULTS.some((kind) => plan.faults.includes(kind)) ? new DiskFaults(cluster, plan, arena) : null;
+    const mayKill = (): boolean => this.#isOn && !this.isBusy;
+    const kill = (host: Host): void => (mayKill() ? this.#kill(host) : this.#reboot(host));
+    const isAimed = plan.faults.includes("kill") && random.chance(AIMED.share);
+    this.aimed = isAimed ? new AimedCrashes({ cluster, random, count, mayKill, kill }) : null;
   }
 
   explainsAlarm(host: Host, text: string): boolean {
@@ -113,6 +122,7 @@ export class Faults {
   begin(): void {
     this.#isOn = true;
     this.#strikeAgain();
+    if (this.aimed !== null) this.#aimAgain(this.aimed);
     if ((this.#plan.slowDiskMs ?? 0) > 0) this.#within(SLOW_DISK_AFTER_US, () => this.#slowDown());
   }
 
@@ -120,6 +130,13 @@ export class Faults {
     this.#within(this.#plan.faultEveryMs * 2000, () => {
       this.#strike();
       this.#strikeAgain();
+    });
+  }
+
+  #aimAgain(aimed: AimedCrashes): void {
+    this.#within(Math.max(AIMED.mostUs, this.#plan.faultEveryMs * 1000), () => {
+      aimed.aim();
+      this.#aimAgain(aimed);
     });
   }
 
@@ -222,13 +239,18 @@ export class Faults {
     );
   }
 
+  #reboot(host: Host): void {
+    if (host.process === null) return;
+    this.#cluster.kill(host);
+    this.#cluster.start(host);
+  }
+
   /** Kills each new process within `lifeUs`. */
   #restart(host: Host, times: number, lifeUs: number): void {
     const cluster = this.#cluster;
     if (host.process === null || this.isBusy) return;
     cluster.hits.hit(host.process.opened === null ? "crash-in-recovery" : "restart-storm");
-    cluster.kill(host);
-    cluster.start(host);
+    this.#reboot(host);
     if (times > 1) this.#within(lifeUs, () => this.#restart(host, times - 1, lifeUs));
   }
 

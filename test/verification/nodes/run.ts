@@ -1,10 +1,11 @@
 /**
  * Runs one seed of a profile. Clients work while the operator changes the cluster and faults occur. Then the faults end:
- * all changes must complete, all operations end, and all members vote and serve. At last the workload judges its answers.
+ * all changes must complete, all operations end, and all members vote, serve and agree. At last the workload judges its answers.
  */
 import { SLOTS } from "../../../src/base/hash-slot.js";
 import { Random } from "../../../src/base/random.js";
 import { type ClusterMap, mapText } from "../../../src/map/index.js";
+import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
 import type { FaultKind } from "../../../src/sim/fault-kinds.js";
 import { memoryMedium } from "../../../src/sim/memory-medium.js";
 import { VirtualTime } from "../../../src/sim/virtual-time.js";
@@ -14,6 +15,7 @@ import { engineMedium } from "../swarm/engine-medium.js";
 import type { EngineName } from "../swarm/plan.js";
 import { RENDERER } from "../swarm/render.js";
 import type { SeedResult } from "../swarm/run.js";
+import type { Target } from "./aimed-crashes.js";
 import { Clients } from "./clients.js";
 import { type Host, type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
 import { compareFastSteps } from "../fast/compare.js";
@@ -22,7 +24,8 @@ import { MovePauses } from "./move-pauses.js";
 import { OlderRelease } from "./older.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
-import { checkedMedium } from "./replicas/checked-medium.js";
+import { findDisagreement } from "./replicas/agreement.js";
+import { type CheckedMedium, checkedMedium } from "./replicas/checked-medium.js";
 
 export interface NodesRunOptions extends Partial<NodesPlan> {
   readonly engine?: EngineName;
@@ -36,6 +39,8 @@ const FAULTY_MS_PER_CHANGE = 10_000;
 const CALM_MS_PER_CHANGE = 90_000;
 /** Clients continue after the faults until this many operations have succeeded. */
 const LEAST_SUCCESSES = 20;
+/** A look at all stores is dear. */
+const AGREEMENT_STEP_MS = 250;
 const MOST_VIOLATIONS = 12;
 const STACK_LINES = 10;
 const CLOCK_STREAM = 0x636c6f63;
@@ -43,7 +48,7 @@ const PLAN_STREAM = 0x6e6f6465;
 
 export function runNodes(profile: Profile, seed: number, options: NodesRunOptions = {}): SeedResult {
   const run = new Run(profile, seed, options);
-  const removals = (profile.probes?.(run) ?? []).map((apply) => apply());
+  const removals = [...(profile.probes?.(run) ?? []), ...run.probes].map((apply) => apply());
   try {
     return run.run();
   } finally {
@@ -105,6 +110,7 @@ class Run implements World {
   readonly #violations: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #maps = new Map<number, string>();
+  readonly #medium: CheckedMedium;
   readonly #faults: Faults;
   readonly #operator: Operator;
   readonly #workload: Workload;
@@ -119,13 +125,14 @@ class Run implements World {
     const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);
     this.clocks = clocks;
     this.older = options.older === undefined ? undefined : new OlderRelease(options.older, new Random(seed));
+    this.#medium = checkedMedium(hardware.medium ?? memoryMedium(), this);
     this.cluster = new SimulatedNodes({
       ...hardware,
       ...timing,
       ...(options.withLog === true ? { renderer: RENDERER } : {}),
       ...this.plan,
       tuning: { ...(this.plan.isCoarse ? { slotsPerMove: SLOTS / 2 } : {}), ...this.plan.tuning },
-      medium: checkedMedium(hardware.medium ?? memoryMedium(), this),
+      medium: this.#medium,
       seed,
       older: this.older,
       watch: this.#watch(),
@@ -147,6 +154,12 @@ class Run implements World {
   readonly wipe = (nodeId: string): void => this.#faults.wipe(this.cluster.host(nodeId));
   readonly mayHaveLost = (host: Host): boolean => this.#faults.mayHaveLost(host);
   readonly onCopied = (host: Host): void => this.#faults.onCopied(host);
+  readonly diesBehind = (host: Host, targets: readonly Target[]): boolean =>
+    this.#faults.aimed?.onTargets(host, targets) === true;
+
+  get probes(): readonly (() => () => void)[] {
+    return this.#faults.aimed?.probes() ?? [];
+  }
 
   readonly count = (name: string, times = 1): void => {
     this.#counts[name] = (this.#counts[name] ?? 0) + times;
@@ -239,7 +252,20 @@ class Run implements World {
     this.#await(() => cluster.whyNeeded());
     if (workload.finish !== undefined) this.#finish(workload.finish.bind(workload));
     this.#await(() => workload.waitsFor?.() ?? null);
+    this.#awaitAgreement();
     if (this.#violations.length === 0) workload.check();
+  }
+
+  /** What a replica has missed without noticing, it finds in its next regular comparison. */
+  #awaitAgreement(): void {
+    const { cluster, plan } = this;
+    const find = (): string | null => findDisagreement(cluster, (host) => this.#medium.slotsOf(host));
+    const { verifySeconds } = { ...DEFAULT_REPAIR, ...plan.tuning.repair };
+    const startUs = this.nowUs();
+    const isOver = (): boolean => this.#violations.length > 0 || find() === null;
+    if (!cluster.runUntil(isOver, plan.patienceMs + 2000 * verifySeconds, AGREEMENT_STEP_MS))
+      this.report("agreement", `${find()}`);
+    this.count("ms until agreement", Math.round((this.nowUs() - startUs) / 1000));
   }
 
   #openChange(): string | null {

@@ -32,6 +32,7 @@ export function interruptedCopy(sizes: Partial<Sizes>) {
     random: new Random(1),
     mayHaveLost: () => false,
     onCopied: () => undefined,
+    diesBehind: () => false,
   };
   const scene: NodesScene = new NodesScene(1, {
     medium: checkedMedium(memoryMedium(), world),

@@ -8,9 +8,11 @@ import { DEFAULT_REPAIR } from "../../../../src/replica/common/options.js";
 import { Participant } from "../../../../src/replica/collection/participant.js";
 import { oneOf } from "../../draw.js";
 import { around } from "../../swarm/mutants/replaced.js";
+import { AIMED_COUNTS } from "../aimed-crashes.js";
 import { SMALL_STORES } from "../connections/ballast.js";
 import { NODE_FAULTS } from "../faults.js";
 import type { NodesPlan, Profile, World } from "../profile.js";
+import { ShortLives } from "../short-lives.js";
 import { checkSlotIndexes } from "./index-check.js";
 import { EVERYTHING_MUTANTS } from "./mutants.js";
 import { starveWork } from "./starvation.js";
@@ -88,12 +90,13 @@ function probes(world: World): (() => () => void)[] {
 export const EVERYTHING: Profile = {
   name: "everything",
   plan,
-  workload: (world) => new EverythingWorkload(world),
+  workload: (world) => new ShortLives(world, new EverythingWorkload(world)),
   probes,
   mustOccur: [
     ...["FLUSHDB", "ASYNC", "FLUSHALL", "MULTI", "backup", "collected key", "DISKFULL"],
     ...["burst of writes", "burst of deletions", "burst of expiring", "imported key", "indexed key"],
     ...["grow", "replace", "shrink", "paused moves", "slow-disk", "kill", "restart-storm"],
+    ...["short life", ...AIMED_COUNTS],
   ],
   mutants: EVERYTHING_MUTANTS,
 };

@@ -1,29 +1,16 @@
 /** The profile "joint" of `npm run sim`: the clients of "transactions", on groups that commit in one round. */
 import type { Random } from "../../../../src/base/random.js";
 import { oneOf } from "../../draw.js";
+import { AIMED_COUNTS } from "../aimed-crashes.js";
 import { ALL_FAULTS, NODE_FAULTS } from "../faults.js";
-import { HEALTHY, type NodesPlan, type Profile, type World } from "../profile.js";
+import { HEALTHY, type NodesPlan, type Profile } from "../profile.js";
+import { ShortLives } from "../short-lives.js";
 import { drawCommits } from "../transactions/tuning.js";
 import { TransactionWorkload } from "../transactions/workload.js";
 import { JOINT_MUTANTS } from "./mutants.js";
 import { checkVerdicts, disturbMessages, JOINT_COUNTS } from "./probes.js";
 
-class JointWorkload extends TransactionWorkload {
-  readonly #world: World;
-
-  constructor(world: World) {
-    super(world, ["read", "read", "write", "write", "overwrite", "overwrite", "delete"]);
-    this.#world = world;
-  }
-
-  /** In the end, no replica remembers a commit (J6). */
-  override waitsFor(): string | null {
-    const { members } = this.#world.cluster;
-    const remembering = members.filter(({ process }) => (process?.opened?.node.stats().jointRemembered ?? 0) > 0);
-    const [first] = remembering;
-    return first === undefined ? super.waitsFor() : `${first.id} still remembers a commit`;
-  }
-}
+const ACTIONS = ["read", "read", "write", "write", "overwrite", "overwrite", "delete"] as const;
 
 function plan(random: Random): Partial<NodesPlan> {
   const { commits } = drawCommits(random);
@@ -49,8 +36,17 @@ function plan(random: Random): Partial<NodesPlan> {
 export const JOINT: Profile = {
   name: "joint",
   plan,
-  workload: (world) => new JointWorkload(world),
+  workload: (world) => new ShortLives(world, new TransactionWorkload(world, ACTIONS)),
   probes: (world) => [...checkVerdicts(world), disturbMessages(world)],
-  mustOccur: [...JOINT_COUNTS, "several keys changed", "hot calls", "callsRecalled", "forgotten keys read", "grow"],
+  mustOccur: [
+    ...JOINT_COUNTS,
+    ...AIMED_COUNTS,
+    "short life",
+    "several keys changed",
+    "hot calls",
+    "callsRecalled",
+    "forgotten keys read",
+    "grow",
+  ],
   mutants: JOINT_MUTANTS,
 };

@@ -3,6 +3,7 @@ import type { Medium, SimulatedDisk, SimulatedStore } from "../../../../src/sim/
 import type { Host } from "../../../../src/sim/nodes.js";
 import type { StoreSink } from "../../../../src/storage/store.js";
 import { replaced } from "../../swarm/mutants/replaced.js";
+import { type Target, targetOf } from "../aimed-crashes.js";
 import type { World } from "../profile.js";
 import { DiskCheck } from "./disk-check.js";
 import { HeldSlots } from "./held-slots.js";
@@ -13,10 +14,17 @@ export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report"
   mayHaveLost(host: Host): boolean;
   /** A batch of a move's copy has become durable there. */
   onCopied(host: Host): void;
+  /** These records have become durable there. Returns true if the process dies before it learns of that. */
+  diesBehind(host: Host, targets: readonly Target[]): boolean;
+}
+
+export interface CheckedMedium extends Medium {
+  /** The machine must have opened its present disk. */
+  slotsOf(host: Host): HeldSlots;
 }
 
 /** `world.cluster` is read only after the first stores have opened. */
-export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
+export function checkedMedium(medium: Medium, world: CheckedWorld): CheckedMedium {
   const checks = new WeakMap<SimulatedDisk, DiskCheck>();
   const live = new LiveKeys();
   const newCheck = (nodeId: string): DiskCheck =>
@@ -30,15 +38,20 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
       mayHaveLost: () => world.mayHaveLost(world.cluster.host(nodeId)),
     });
   return {
+    slotsOf: ({ id, disk }) => (checks.get(disk) ?? newCheck(id)).slots,
     newDisk: (options) => medium.newDisk(options),
     openStore: (disk, host, sink) => {
       const check = checks.get(disk) ?? newCheck(host.nodeId);
       checks.set(disk, check);
-      const store = medium.openStore(
-        disk,
-        host,
-        sinkBehind(sink, (token, status) => load !== undefined && check.onDurable({ load }, token, status)),
-      );
+      let isDying = false;
+      const onDurable: StoreSink["onDurable"] = (token, status) => {
+        const changes = status === "ok" ? check.changesIn(token) : [];
+        if (load !== undefined) check.onDurable({ load }, token, status);
+        const targets = changes.map(([key, record]) => targetOf(key, record));
+        isDying ||= world.diesBehind(world.cluster.host(host.nodeId), targets);
+        if (!isDying) sink.onDurable(token, status);
+      };
+      const store = medium.openStore(disk, host, sinkWith(sink, onDurable));
       // A profile may later give the loads of the node a cost in time. Those of the check have none.
       const load: SimulatedStore["load"] | undefined = store?.load.bind(store);
       if (store !== null) watch(store, check);
@@ -47,12 +60,9 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
   };
 }
 
-function sinkBehind(sink: StoreSink, onDurable: StoreSink["onDurable"]): StoreSink {
+function sinkWith(sink: StoreSink, onDurable: StoreSink["onDurable"]): StoreSink {
   return {
-    onDurable: (token, status) => {
-      onDurable(token, status);
-      sink.onDurable(token, status);
-    },
+    onDurable,
     onRead: sink.onRead.bind(sink),
     onFailed: sink.onFailed.bind(sink),
     onDamaged: sink.onDamaged.bind(sink),

@@ -3,6 +3,7 @@
  * against the record before it, and against what the store then shows. After a restart, it judges what was recovered.
  *
  * A promise, a vote or a chosen entry may vanish only below a horizon, with a slot that has left, or in a reported loss.
+ * A key whose record has vanished must continue above it (F19).
  */
 import { databaseOf, isDataKey, type Key, nodeKey } from "../../../../src/base/key.js";
 import { isAfter } from "../../../../src/codec/joint.js";
@@ -58,6 +59,8 @@ export class DiskCheck {
   readonly #parts: DiskCheckParts;
   /** The highest record of each key, after all durable changes. */
   readonly #durable = new Map<Key, Recorded>();
+  /** The last record of each key that a collection or a flush has removed. */
+  readonly #removed = new Map<Key, Recorded>();
   /** The changes of each key that are not known to be durable, in their order. */
   readonly #pending = new Map<Key, Change[]>();
   /** The keys of each batch. */
@@ -68,9 +71,22 @@ export class DiskCheck {
     this.#parts = parts;
   }
 
+  get slots(): HeldSlots {
+    return this.#parts.slots;
+  }
+
+  /** The last change of each key in the batch. A deletion has no record. */
+  changesIn(token: number): (readonly [Key, Recorded | undefined])[] {
+    return (this.#batches.get(token) ?? []).flatMap((key) => {
+      const change = this.#pending.get(key)?.findLast((one) => one.token === token);
+      return change === undefined ? [] : [[key, change.kind === "put" ? change.record : undefined] as const];
+    });
+  }
+
   onOpened(store: Pick<Store, "load" | "forEachKey">): void {
     const known = [...this.#durable.keys()];
     if (known.length > 0 && !this.#parts.mayHaveLost()) this.#compare(store, known, "after a restart");
+    visitLoaded(store, known, (key, { slots }) => slots === 0 && this.#noteRemoval(key));
     for (const key of known) this.#set(key, undefined);
     this.#pending.clear();
     this.#batches.clear();
@@ -88,7 +104,8 @@ export class DiskCheck {
     if (name.startsWith(DATABASE_NOTE)) live.onFlush(Number(name.slice(DATABASE_NOTE.length)), fieldOf(record, 0));
     const violation = record.head === null ? slots.onNotePut(key, value) : null;
     if (violation !== null) report(violation);
-    this.#tell(key, record);
+    // The only replica of a group chooses an entry by making it durable (J9).
+    if (isMortal(record) || slots.voterOf(key)?.members.length !== 1) this.#tell(key, record);
   }
 
   onHeaderUpdate(key: Key, position: number, header: Uint8Array): void {
@@ -149,6 +166,8 @@ export class DiskCheck {
         this.#report(key, `writes ${describeRecord(record)} over ${describeRecord(held)}`);
       if (held !== undefined && JOINT_COMMIT.test(keyInNamespace(key)) && !this.#mayVanish(store, key, held, undefined))
         this.#report(key, "replaces a commit that it has not settled");
+      if (held === undefined) this.#checkReturn(key, record);
+      this.#tell(key, record);
       this.#set(key, record);
       const slots = importOf(key, record);
       if (slots !== null) this.#checkImport(store, namespaceOf(key), slots);
@@ -156,8 +175,23 @@ export class DiskCheck {
     else if (held !== undefined) {
       const successor = next?.kind === "put" && next.token === change.token ? next.record : undefined;
       if (!this.#mayVanish(store, key, held, successor)) this.#report(key, `deletes ${describeRecord(held)}`);
+      if (successor === undefined) this.#noteRemoval(key);
       this.#set(key, undefined);
     }
+  }
+
+  #noteRemoval(key: Key): void {
+    const held = this.#durable.get(key);
+    const counts = held?.head?.hasEntry === true && !isVoid(held) && this.#parts.slots.voterOf(key) !== undefined;
+    if (counts) this.#removed.set(key, held);
+  }
+
+  #checkReturn(key: Key, record: Recorded): void {
+    const { slots, mayHaveLost } = this.#parts;
+    const removed = this.#removed.get(key);
+    if (removed === undefined || record.position >= removed.position || isVoid(removed, record)) return;
+    if (record.head?.learner === true || slots.voterOf(key) === undefined || mayHaveLost()) return;
+    this.#report(key, `writes ${describeRecord(record)} after it has removed ${describeRecord(removed)}`);
   }
 
   #set(key: Key, record: Recorded | undefined): void {

@@ -4,6 +4,7 @@
  */
 import { oneOf } from "../../draw.js";
 import { HEALTHY, type Profile } from "../profile.js";
+import { ShortLives } from "../short-lives.js";
 import { COMMIT_KINDS } from "./disturbance.js";
 import { HOST_MUTANTS } from "./host-mutants.js";
 import { TRANSACTION_MUTANTS } from "./mutants.js";
@@ -28,7 +29,7 @@ export const TRANSACTIONS: Profile = {
       { nodes: 3, changes: ["replace"], thinkMs: 30 },
     ] as const),
   }),
-  workload: (world) => new TransactionWorkload(world),
+  workload: (world) => new ShortLives(world, new TransactionWorkload(world)),
   mustOccur: [
     "several keys changed",
     "unknown",
