@@ -6,7 +6,7 @@ import fc from "fast-check";
 import { beforeAll, expect, it, vi } from "vitest";
 import { answerShape, type AskGroup, type ShortAnswer } from "../../src/backup/cluster/calls.js";
 import { Corrections } from "../../src/backup/cluster/corrections.js";
-import { ReportsLost } from "../../src/backup/cluster/intent-reports.js";
+import { ReportsLost } from "../../src/backup/cluster/change-reports.js";
 import { KeyCopies } from "../../src/backup/cluster/key-copies.js";
 import { MemberLink, NotNow } from "../../src/backup/cluster/members.js";
 import { Spool } from "../../src/backup/spool.js";
@@ -16,7 +16,7 @@ import { type Key, userKey } from "../../src/base/key.js";
 import { Random } from "../../src/base/random.js";
 import { writeKeyValue } from "../../src/codec/key-value.js";
 import { SystemClock } from "../../src/node/system-clock.js";
-import { IntentNotes } from "../../src/services/backup/intent-notes.js";
+import { ChangeNotes } from "../../src/services/backup/change-notes.js";
 import { itemOf } from "../../src/services/backup/items.js";
 import { decodePage, PageNames, Tree, treeLimits } from "../../src/values/structures/tree.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -112,7 +112,7 @@ async function backUpInModel(seed: number, mutant?: (typeof MUTANTS)[number]): P
       return () => listeners.delete(listener);
     };
     const pinned = { watch, list: () => new Set(mutant === "only-new-intents" ? [] : keys) };
-    return { keys, listeners, source: { isComplete: true, pinned }, notes: new IntentNotes(new SystemClock()) };
+    return { keys, listeners, source: { isComplete: true, pinned }, notes: new ChangeNotes(new SystemClock()) };
   });
   const stamps = new Map<Key, number>();
   const pairs = ["a", "b", "c"].map((name) => [userKey(`${name}1`), userKey(`${name}2`)] as const);
@@ -139,7 +139,7 @@ async function backUpInModel(seed: number, mutant?: (typeof MUTANTS)[number]): P
     new MemberLink(async (request) => {
       const member = members[Number(id)] as (typeof members)[number];
       await wait();
-      if (random.chance(0.05)) member.notes = new IntentNotes(new SystemClock()); // a restart
+      if (random.chance(0.05)) member.notes = new ChangeNotes(new SystemClock()); // a restart
       const out = new ByteWriter();
       for (const key of request.call === "read" ? request.keys : []) {
         writeKeyValue(out, itemOf(key, 0, stamps.get(key) ?? 0, null));

@@ -14,7 +14,7 @@ import { type BucketRange, StepSize } from "./bucket-ranges.js";
 import type { AskGroup } from "./calls.js";
 import { Corrections, TooManyFlushed } from "./corrections.js";
 import { GroupReader, type GroupRead, type ItemSink } from "./group-reader.js";
-import { ReportsLost } from "./intent-reports.js";
+import { ReportsLost } from "./change-reports.js";
 import { KeyCopies } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members, NotNow, unexpected } from "./members.js";
 import { Rate } from "./rate.js";

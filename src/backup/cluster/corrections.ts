@@ -11,7 +11,7 @@ import type { KeyValue } from "../../codec/key-value.js";
 import { Spool, type Spooled } from "../spool.js";
 import { type AskGroup, PAUSE_MS } from "./calls.js";
 import type { BackupWriter } from "../writer.js";
-import { IntentReports } from "./intent-reports.js";
+import { ChangeReports } from "./change-reports.js";
 import { KeyCopies, readKeys } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 import { Outpaced } from "./retry-limit.js";
@@ -28,7 +28,7 @@ const KEYS_PER_TASK = 512;
 
 interface Group {
   readonly nodes: MemberGroup;
-  readonly reports: IntentReports;
+  readonly reports: ChangeReports;
   readonly ask: AskGroup;
   readonly copies: KeyCopies;
 }
@@ -57,7 +57,7 @@ export class Corrections {
     this.#spool = new Spool(directory);
     this.#groups = groups.map((group) => {
       const ask = askerOf(nodes, group, "corrections");
-      return { nodes: group, reports: new IntentReports(nodes, group), ask, copies: new KeyCopies(ask, this.#spool) };
+      return { nodes: group, reports: new ChangeReports(nodes, group), ask, copies: new KeyCopies(ask, this.#spool) };
     });
   }
 
@@ -145,7 +145,7 @@ export class Corrections {
     this.#spool.close();
   }
 
-  async #eachGroup(run: (reports: IntentReports) => Promise<void>): Promise<void> {
+  async #eachGroup(run: (reports: ChangeReports) => Promise<void>): Promise<void> {
     await Promise.all(this.#groups.map(({ reports }) => run(reports)));
   }
 

@@ -27,7 +27,7 @@ interface Session {
   notedBytes: number;
 }
 
-export class IntentNotes {
+export class ChangeNotes {
   readonly #sessions = new Map<string, Session>();
   readonly #clock: Clock;
 

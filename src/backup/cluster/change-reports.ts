@@ -21,7 +21,7 @@ export class ReportsLost extends Error {
   override readonly name = "ReportsLost";
 }
 
-/** Times are values of `IntentReports.#clock`. */
+/** Times are values of `ChangeReports.#clock`. */
 interface Session {
   readonly id: string;
   readonly since: number;
@@ -39,7 +39,7 @@ interface Member {
   polling: Promise<void> | null;
 }
 
-export class IntentReports {
+export class ChangeReports {
   readonly #nodes: Members;
   readonly #group: number;
   readonly #members: readonly Member[];
