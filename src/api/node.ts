@@ -682,8 +682,7 @@ export class PlogNode {
 
   /**
    * Writes all keys of the cluster into a new or empty directory, for `restore`. Clients continue meanwhile. The
-   * backup contains every write that was acknowledged before the call. It is no snapshot: it may contain any of the
-   * later ones, but of a transaction all or nothing.
+   * backup is the state of the cluster at one moment of the call.
    * It needs a majority of each group. Moves of keys wait for it; it rejects with BUSY if they cannot be held.
    *
    * @example

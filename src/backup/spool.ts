@@ -1,16 +1,22 @@
-/** Bytes that are needed again soon. The first megabytes stay in memory, and the rest goes to a file without a name. */
+/** Bytes that are needed again soon. The latest megabytes stay in memory, and the rest goes to a file without a name. */
 import { randomUUID } from "node:crypto";
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { ByteWriter } from "../base/cursor.js";
 
 const MEMORY_BYTES = 4 << 20;
 
-export type Spooled = Uint8Array | { readonly at: number; readonly length: number };
+/** The bytes of one `put`, or a part of them. */
+export interface Spooled {
+  readonly at: number;
+  readonly length: number;
+}
 
 export class Spool {
   readonly #directory: string;
+  /** What follows the content of the file. */
+  readonly #tail = new ByteWriter();
   #file: number | null = null;
-  #memoryBytes = 0;
   #fileBytes = 0;
 
   constructor(directory: string) {
@@ -19,21 +25,25 @@ export class Spool {
 
   /** Keeps a copy. */
   put(bytes: Uint8Array): Spooled {
-    const { length } = bytes;
-    if (this.#memoryBytes + length <= MEMORY_BYTES) {
-      this.#memoryBytes += length;
-      return new Uint8Array(bytes);
+    const at = this.#fileBytes + this.#tail.length;
+    if (this.#tail.length + bytes.length <= MEMORY_BYTES) this.#tail.bytes(bytes);
+    else {
+      appendFileSync(this.#open(), this.#tail.view());
+      appendFileSync(this.#open(), bytes);
+      this.#tail.reset();
+      this.#fileBytes = at + bytes.length;
     }
-    appendFileSync(this.#open(), bytes);
-    this.#fileBytes += length;
-    return { at: this.#fileBytes - length, length };
+    return { at, length: bytes.length };
   }
 
-  get(spooled: Spooled): Uint8Array {
-    if (spooled instanceof Uint8Array) return spooled;
-    const bytes = new Uint8Array(spooled.length);
-    if (readSync(this.#open(), bytes, 0, bytes.length, spooled.at) === bytes.length) return bytes;
-    throw new Error(`a temporary file in ${this.#directory} was cut off`);
+  /** Returns a copy. */
+  get({ at, length }: Spooled): Buffer {
+    const bytes = Buffer.allocUnsafe(length);
+    const inTail = at - this.#fileBytes;
+    if (inTail >= 0) bytes.set(this.#tail.view().subarray(inTail, inTail + length));
+    else if (readSync(this.#open(), bytes, 0, length, at) !== length)
+      throw new Error(`a temporary file in ${this.#directory} was cut off`);
+    return bytes;
   }
 
   close(): void {

@@ -11,7 +11,7 @@ import { needsSeeks } from "../storage/bulk.js";
 import { DiskOrder } from "../storage/disk-order.js";
 import { newestRecord, resultAt } from "../storage/loaded-key.js";
 import type { LoadedKey, Store } from "../storage/store.js";
-import type { PinnedKeys } from "./loop/pinned-keys.js";
+import type { ChangingKeys } from "./loop/changing-keys.js";
 import type { OpenSlots } from "./gate/open-slots.js";
 import type { HashRanges } from "./gate/ranges.js";
 import { rangeOfBucket } from "./gate/survey.js";
@@ -71,7 +71,7 @@ interface Parts {
   readonly context: Context;
   readonly ranges: HashRanges;
   readonly slots: OpenSlots;
-  readonly pinned: PinnedKeys;
+  readonly changing: ChangingKeys;
 }
 
 export class GroupKeys {
@@ -87,8 +87,8 @@ export class GroupKeys {
   }
 
   /** The same object as long as the replica runs. */
-  get pinned(): Pick<PinnedKeys, "list" | "watch"> {
-    return this.#parts.pinned;
+  get changing(): Pick<ChangingKeys, "prepare" | "list" | "watch"> {
+    return this.#parts.changing;
   }
 
   /** True if the replica has lost no vote, so that every write that it acknowledged is in its index (P31). */

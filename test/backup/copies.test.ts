@@ -111,8 +111,8 @@ async function backUpInModel(seed: number, mutant?: (typeof MUTANTS)[number]): P
       if (mutant !== "only-present-intents") listeners.add(listener);
       return () => listeners.delete(listener);
     };
-    const pinned = { watch, list: () => new Set(mutant === "only-new-intents" ? [] : keys) };
-    return { keys, listeners, source: { isComplete: true, pinned }, notes: new ChangeNotes(new SystemClock()) };
+    const changing = { prepare: () => true, watch, list: () => new Set(mutant === "only-new-intents" ? [] : keys) };
+    return { keys, listeners, source: { isComplete: true, changing }, notes: new ChangeNotes(new SystemClock()) };
   });
   const stamps = new Map<Key, number>();
   const pairs = ["a", "b", "c"].map((name) => [userKey(`${name}1`), userKey(`${name}2`)] as const);

@@ -71,7 +71,7 @@ it("a group restores a lost disk while a transaction on its keys waits for a gro
   const [own, other] = [keyAt("n1", "t"), keyAt("n4", "t")];
   // The first key is the primary one, so the outcome lies in the second group.
   scene.node("n4").commits.commit([writes(other), writes(own)], 0, Infinity, () => undefined);
-  scene.until("n1 has an intent", () => scene.node("n1").groupKeys(0)?.pinned.list().has(own) === true);
+  scene.until("n1 has an intent", () => scene.node("n1").groupKeys(0)?.changing.list().has(own) === true);
   for (const id of ["n4", "n5"]) scene.kill(scene.host(id));
   scene.wipe(scene.host("n3"));
   scene.start(scene.host("n3"));

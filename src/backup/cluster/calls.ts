@@ -10,7 +10,7 @@ import { savedUsersShape } from "../saved-users.js";
 
 /** Most keys or pages of one request. */
 export const MOST_NAMES = 256;
-/** The longest time for which a backup delays transactions (C28). */
+/** The longest time for which a backup holds writes (C28). */
 export const PAUSE_MS = 1000;
 /** The longest time for which one request keeps slots from moving (M15). */
 export const HOLD_MS = 10_000;
@@ -65,8 +65,9 @@ export const requestShape = z.union([
     z.object({ call: z.literal("read"), keys: namesOf(isUserKey) }),
     // The answer has the first of these pages, each with its length. A freed page is empty.
     z.object({ call: z.literal("pages"), keys: namesOf(isPageKey) }),
-    // Round 0 begins a session. Each further round has the keys with intents since the round before, from `from` on.
+    // Round 0 begins a session. Each further round has the keys that may have changed since the round before, from `from` on.
     z.object({ call: z.literal("intents"), group: z.int(), session, round: whole, from: whole }),
+    // The writes of all nodes wait for so long; 0 ends that.
     z.object({ call: z.literal("pause"), ms: whole.max(PAUSE_MS) }),
     z.object({ call: z.literal("end"), session }),
     // A whole backup has ended, which began so long ago. A release before 0.7.0 does not know this call.
@@ -111,6 +112,8 @@ export const answerShape = z.object({
   count: z.int().default(0),
   damaged: z.int().default(0),
   keys: z.array(keyOf(isUserKey)).default([]),
+  /** With round 0 of "intents". plogdb 0.9.0 notes only the keys of transactions. */
+  notesAllWrites: z.boolean().optional(),
   libraries: z.array(z.string()).optional(),
   users: savedUsersShape.optional(),
   /** With "hold": a range of slots has not come to rest yet. */

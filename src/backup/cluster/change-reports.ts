@@ -1,20 +1,21 @@
 /**
- * Collects the keys of one group that transactions change during a backup (C28).
+ * Collects the keys of one group that may change during a backup (C28).
  *
- * When a transaction commits, each of its keys is pinned at a majority: the primary key by the accepted record, the others
- * by their intents (T3). A member with a session reports every key that was pinned there at any time since its last report.
+ * When a key changes, a majority has voted for its new entry, holds it in a joint commit (J2), or has an intent for it (T3). A
+ * member with a session reports every key that was in such a state there at any time since its last report.
  * So a moment is *covered* if it lies within the sessions of a majority: one of them reports the key afterwards. The
  * majority may change, so nodes can restart one after the other.
  */
 import { randomUUID } from "node:crypto";
-import type { Key } from "../../base/key.js";
+import { SpooledMap } from "../spooled-map.js";
 import type { BackupAnswer, BackupRequest } from "./calls.js";
 import { type MemberGroup, type Members, NotNow } from "./members.js";
 import { RetryLimit } from "./retry-limit.js";
 import { sleep } from "../../storage/real-timers.js";
 
 const RETRY_MS = 200;
-const PURPOSE = "intents";
+const PURPOSE = "changes";
+const OLDER = "runs plogdb 0.9.0, which cannot show one moment: upgrade it, or back up with that release";
 
 /** Too many members have lost their sessions at once, so the backup must begin again. */
 export class ReportsLost extends Error {
@@ -39,20 +40,31 @@ interface Member {
   polling: Promise<void> | null;
 }
 
+/** For requests that may be lost, because holds and sessions run out. */
+async function told(answers: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.race([Promise.allSettled(answers), sleep(RETRY_MS)]);
+}
+
 export class ChangeReports {
   readonly #nodes: Members;
   readonly #group: number;
   readonly #members: readonly Member[];
   readonly #majority: number;
   readonly #retries = new RetryLimit();
-  #keys = new Set<Key>();
+  readonly #directory: string;
+  #keys: SpooledMap;
   /** Counts events, to order them. */
   #clock = 0;
   /** Every moment from the end of `begin` up to this time is covered. */
   #covered = 0;
+  #latest: string | null = null;
+  #holder: string | null = null;
   #isEnded = false;
 
-  constructor(nodes: Members, { number, members }: MemberGroup) {
+  /** `directory` gets temporary files. */
+  constructor(nodes: Members, { number, members }: MemberGroup, directory: string) {
+    this.#directory = directory;
+    this.#keys = new SpooledMap(directory);
     this.#nodes = nodes;
     this.#group = number;
     this.#members = members.map((id) => ({ id, session: null, until: 0, polling: null }));
@@ -68,36 +80,34 @@ export class ChangeReports {
     this.#covered = ++this.#clock;
   }
 
-  /** Resolves when the keys of all transactions before this call are reported. Throws ReportsLost or NotServed. */
+  /** Resolves when the keys of all changes before this call are reported. Throws ReportsLost or NotServed. */
   async cover(): Promise<void> {
     const now = ++this.#clock;
     await this.#pollAll(now, () => this.#covered < now);
     if (this.#covered < now) throw new ReportsLost();
   }
 
-  /** The keys that were reported since the last call. */
-  take(): readonly Key[] {
-    const keys = [...this.#keys];
-    this.#keys = new Set();
+  /** The keys that were reported since the last call. The caller closes the set. */
+  take(): SpooledMap {
+    const keys = this.#keys;
+    this.#keys = new SpooledMap(this.#directory);
     return keys;
   }
 
-  /** Asks the members to delay new transactions. 0 ends that. */
-  pause(ms: number): Promise<void> {
-    return this.#tellAll(() => ({ call: "pause", ms }));
+  /** Asks the member that has reported last to hold the writes of all nodes. 0 ends that. */
+  async pause(ms: number): Promise<void> {
+    if (ms > 0) this.#holder = this.#latest;
+    if (this.#holder !== null) await told([this.#ask(this.#holder, { call: "pause", ms })]);
   }
 
-  end(): Promise<void> {
+  async end(): Promise<void> {
     this.#isEnded = true;
-    return this.#tellAll(({ id }) => ({ call: "end", session: id }));
-  }
-
-  /** For requests that may be lost. */
-  async #tellAll(requestOf: (session: Session) => BackupRequest): Promise<void> {
-    const told = this.#members.flatMap(({ id, session }) =>
-      session === null ? [] : this.#ask(id, requestOf(session)),
+    this.take().close();
+    await told(
+      this.#members.flatMap(({ id, session }) =>
+        session === null ? [] : this.#ask(id, { call: "end", session: session.id }),
+      ),
     );
-    await Promise.race([Promise.allSettled(told), sleep(RETRY_MS)]);
   }
 
   /** Resolves when a majority has answered up to `now`. It waits for the other members too while `needsMore`. */
@@ -140,13 +150,12 @@ export class ChangeReports {
 
   async #open(member: Member): Promise<void> {
     const [group, asked, id] = [this.#group, ++this.#clock, randomUUID()];
-    const { format } = await this.#ask(member.id, { call: "buckets", format: 1, group, first: 0, end: 1, page: null });
-    // A cluster has no transactions while one of its nodes runs an older release.
-    if (format === 1) this.#covered = Math.max(this.#covered, asked);
-    else {
-      await this.#ask(member.id, { call: "intents", group, session: id, round: 0, from: 0 });
-      member.session = { id, since: ++this.#clock, round: 0, asked: null };
+    const { notesAllWrites } = await this.#ask(member.id, { call: "intents", group, session: id, round: 0, from: 0 });
+    if (notesAllWrites !== true) {
+      await this.#ask(member.id, { call: "end", session: id });
+      throw new NotNow(OLDER);
     }
+    member.session = { id, since: ++this.#clock, round: 0, asked: null };
     member.until = asked;
   }
 
@@ -163,6 +172,7 @@ export class ChangeReports {
       from += answer.keys.length;
       count = answer.count;
     }
+    this.#latest = member.id;
     session.round++;
     session.asked = null;
     member.until = asked;

@@ -19,15 +19,16 @@ import { KeyCopies } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members, NotNow, unexpected } from "./members.js";
 import { Rate } from "./rate.js";
 import { planReading } from "./read-plan.js";
-import { NotServed } from "./retry-limit.js";
+import { NotServed, Outpaced } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
-import { sharedPartsOf } from "./shared-parts.js";
+import { type SharedParts, sharedPartsOf } from "./shared-parts.js";
 import { sleep } from "../../storage/real-timers.js";
 
 const STEP_BYTES = 8 << 20;
 const RETRY_MS = 500;
 const FLUSH_BYTES = 256 << 10;
 const MOST_COPIES = 3;
+const MOST_MOMENTS = 10;
 
 export interface BackupSource extends Members {
   readonly clusterId: string;
@@ -92,11 +93,12 @@ export class ClusterBackup {
     const { groups, clusterId, placement } = this.#nodes;
     const { workers, to } = this.#options;
     const corrections = new Corrections(this.#nodes, groups, to);
+    let shared: SharedParts = {};
     const read = async (): Promise<void> => {
       await corrections.begin();
       const plan = await planReading(this.#nodes, groups, workers);
       await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this));
-      await corrections.settle();
+      shared = await this.#settle(corrections);
     };
     this.#unreadable = 0;
     try {
@@ -104,7 +106,7 @@ export class ClusterBackup {
       await corrections.applyFlushes(this.writer);
       if (corrections.size > 0) await this.#saveCorrections(corrections);
       return await this.writer.finish({
-        ...(await sharedPartsOf(this.#nodes)),
+        ...shared,
         ...(this.#hasPagedStrings || this.writer.earlier?.manifest.hasPagedStrings ? { hasPagedStrings: true } : {}),
         kind: "cluster",
         id: randomBytes(16).toString("hex"),
@@ -120,6 +122,18 @@ export class ClusterBackup {
       corrections.close();
       await this.writer.close();
     }
+  }
+
+  /** Users and libraries belong to the moment if they are the same before and after it. */
+  async #settle(corrections: Corrections): Promise<SharedParts> {
+    let before = await sharedPartsOf(this.#nodes);
+    for (let moments = 0; moments < MOST_MOMENTS; moments++) {
+      await corrections.settle();
+      const after = await sharedPartsOf(this.#nodes);
+      if (JSON.stringify(after) === JSON.stringify(before)) return after;
+      before = after;
+    }
+    throw new Outpaced("users or functions change");
   }
 
   async #saveCorrections(corrections: Corrections): Promise<void> {

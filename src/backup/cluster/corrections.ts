@@ -1,49 +1,60 @@
 /**
- * Keeps half transactions out of a backup (C28). After the copy of all keys, it reads again those that transactions have
- * changed meanwhile, round after round. When a round finds no new stamp, the backup has exactly the transactions that
- * committed before that round began. The keys that were read again are the backup's *corrections*.
+ * Makes a backup one moment (C28). After the copy of all keys, it reads again those that may have changed meanwhile, round
+ * after round. When a round finds no new stamp, the backup has exactly the state from when that round began. The keys that
+ * were read again are the backup's *corrections*. Steady writes would never allow such a round, so they are held for the
+ * last ones. Safety does not depend on that hold.
  *
  * Each round first reads the register of flushes. In the last round, that read is the *moment* of the backup (E7): all saved
- * values are older, and no transaction has committed since they were read. So flushes cannot keep the rounds from ending.
+ * values are older, and no key has changed since it was read. So flushes cannot keep the rounds from ending.
  */
+import { assert } from "../../base/assert.js";
+import { ByteWriter } from "../../base/cursor.js";
 import { databaseKey, type Key } from "../../base/key.js";
-import type { KeyValue } from "../../codec/key-value.js";
-import { Spool, type Spooled } from "../spool.js";
-import { type AskGroup, PAUSE_MS } from "./calls.js";
+import { type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.js";
+import { clearTimeout, elapsedMs, setTimeout } from "../../storage/real-timers.js";
+import { Spool } from "../spool.js";
+import { SpooledMap } from "../spooled-map.js";
 import type { BackupWriter } from "../writer.js";
+import { type AskGroup, MOST_NAMES, PAUSE_MS } from "./calls.js";
 import { ChangeReports } from "./change-reports.js";
 import { KeyCopies, readKeys } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 import { Outpaced } from "./retry-limit.js";
 import { shareWork } from "./share-work.js";
 import { flushesOf } from "./shared-parts.js";
-import { clearTimeout, elapsedMs, setTimeout } from "../../storage/real-timers.js";
 
 const POLL_MS = 500;
 const MOST_PAUSES = 30;
-/** Transactions are paused when a round has more than this share of the changes of the round before. */
+/** Writes are held when a round has more than this share of the changes of the round before. */
 const SHRINKING = 0.7;
 const WORKERS = 8;
-const KEYS_PER_TASK = 512;
+/** The pages of so many structures are read together by each worker. */
+const STRUCTURES_AT_ONCE = 4;
+/** A backup that begins again is quicker than one that saves more flushed keys as absent. */
+const MOST_FLUSHED = 1_000_000;
+const ABSENT = { kind: "absent", expiryMs: 0, value: new Uint8Array(0) } as const;
 
 interface Group {
   readonly nodes: MemberGroup;
   readonly reports: ChangeReports;
   readonly ask: AskGroup;
   readonly copies: KeyCopies;
+  /** The items that were read again, with their stamps as versions. */
+  readonly items: SpooledMap;
 }
-
-type Correction = Omit<KeyValue, "value"> & { readonly value: Spooled; readonly group: Group };
-
-/** Corrections are held in memory, also by a restore. */
-const MOST_FLUSHED = 1_000_000;
 
 export class TooManyFlushed extends Error {}
 
+function itemIn(bytes: Uint8Array): KeyValue {
+  const item = readKeyValue(bytes);
+  assert(item !== null, "a spool returns what it was given");
+  return item;
+}
+
 export class Corrections {
-  readonly #spool: Spool;
+  readonly #pages: Spool;
   readonly #groups: readonly Group[];
-  readonly #keys = new Map<Key, Correction>();
+  readonly #out = new ByteWriter();
   #timer: NodeJS.Timeout | undefined;
   #pausedMs = Number.NEGATIVE_INFINITY;
   /** By database, the version up to which all values are flushed: before the first key was read, and in the latest round. */
@@ -52,21 +63,22 @@ export class Corrections {
   /** Structures that lack pages. They are saved as absent. */
   readonly damaged = new Set<Key>();
 
-  /** `directory` gets a temporary file. */
+  /** `directory` gets temporary files. */
   constructor(nodes: Members, groups: readonly MemberGroup[], directory: string) {
-    this.#spool = new Spool(directory);
+    this.#pages = new Spool(directory);
     this.#groups = groups.map((group) => {
       const ask = askerOf(nodes, group, "corrections");
-      return { nodes: group, reports: new ChangeReports(nodes, group), ask, copies: new KeyCopies(ask, this.#spool) };
+      const reports = new ChangeReports(nodes, group, directory);
+      return { nodes: group, reports, ask, copies: new KeyCopies(ask, this.#pages), items: new SpooledMap(directory) };
     });
   }
 
   get size(): number {
-    return this.#keys.size;
+    return this.#groups.reduce((sum, { items }) => sum + items.size, 0);
   }
 
   has(key: Key): boolean {
-    return this.#keys.has(key);
+    return this.#groups.some(({ items }) => items.has(key));
   }
 
   /** Call it before the first key is read. */
@@ -83,15 +95,19 @@ export class Corrections {
 
   /** Call it after the last key was read. Throws ReportsLost, Outpaced or NotServed. */
   async settle(): Promise<void> {
-    for (let [before, pauses] = [Number.POSITIVE_INFINITY, 0]; ; ) {
-      const changed = await this.#round();
-      if (changed === 0) return;
-      if (changed > before * SHRINKING && elapsedMs() > this.#pausedMs + 2 * PAUSE_MS) {
-        if (++pauses > MOST_PAUSES) throw new Outpaced("transactions change keys");
-        this.#pausedMs = elapsedMs();
-        await this.#eachGroup((reports) => reports.pause(PAUSE_MS));
+    try {
+      for (let [before, pauses] = [Number.POSITIVE_INFINITY, 0]; ; ) {
+        const changed = await this.#round();
+        if (changed === 0) return;
+        if (changed > before * SHRINKING && elapsedMs() > this.#pausedMs + 2 * PAUSE_MS) {
+          if (++pauses > MOST_PAUSES) throw new Outpaced("clients change keys");
+          this.#pausedMs = elapsedMs();
+          await this.#groups[0]?.reports.pause(PAUSE_MS);
+        }
+        before = changed;
       }
-      before = changed;
+    } finally {
+      if (elapsedMs() < this.#pausedMs + PAUSE_MS) await this.#groups[0]?.reports.pause(0);
     }
   }
 
@@ -103,77 +119,86 @@ export class Corrections {
 
   /** Makes all keys absent that flushes before the moment of the backup have removed (E7). Throws TooManyFlushed. */
   async applyFlushes(saved: Pick<BackupWriter, "visitKeys">): Promise<void> {
-    const versions = this.#flushed;
-    if (!versions.some((version, database) => version > (this.#flushedBefore[database] ?? 0))) return;
-    const [group] = this.#groups;
-    const [value, most] = [this.#spool.put(new Uint8Array(0)), this.size + MOST_FLUSHED];
-    const apply = ({ database, key, version }: Omit<KeyValue, "value">): void => {
-      if (group === undefined || version > (versions[database] ?? 0)) return;
-      this.#keys.set(databaseKey(database, key), {
-        bucket: 0,
-        database,
-        key,
-        version,
-        expiryMs: 0,
-        kind: "absent",
-        value,
-        group,
-      });
+    const [versions, [first]] = [this.#flushed, this.#groups];
+    const hasFlushes = versions.some((version, database) => version > (this.#flushedBefore[database] ?? 0));
+    if (first === undefined || !hasFlushes) return;
+    const most = this.size + MOST_FLUSHED;
+    const apply = (group: Group, { database, key, version }: KeyValue): void => {
+      if (version > (versions[database] ?? 0)) return;
+      this.#keep(group, { bucket: 0, database, key, version, ...ABSENT });
       if (this.size > most) throw new TooManyFlushed();
     };
-    for (const corrected of this.#keys.values()) apply(corrected);
+    for (const group of this.#groups) for (const bytes of group.items.values()) apply(group, itemIn(bytes));
     await saved.visitKeys((item) => {
-      if (!this.has(databaseKey(item.database, item.key))) apply(item);
+      if (!this.has(databaseKey(item.database, item.key))) apply(first, item);
     });
   }
 
-  /** Ends the reports, and any pause. */
+  /** Ends the reports. */
   async release(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    if (elapsedMs() < this.#pausedMs + PAUSE_MS) await this.#eachGroup((reports) => reports.pause(0));
     await this.#eachGroup((reports) => reports.end());
   }
 
   *items(): Generator<readonly [KeyValue, KeyCopies]> {
-    for (const { group, ...item } of this.#keys.values()) {
-      yield [{ ...item, value: this.#spool.get(item.value) }, group.copies];
-    }
+    for (const { items, copies } of this.#groups) for (const bytes of items.values()) yield [itemIn(bytes), copies];
   }
 
   close(): void {
-    this.#spool.close();
+    this.#pages.close();
+    for (const { items } of this.#groups) items.close();
   }
 
   async #eachGroup(run: (reports: ChangeReports) => Promise<void>): Promise<void> {
     await Promise.all(this.#groups.map(({ reports }) => run(reports)));
   }
 
+  #keep({ items }: Group, item: KeyValue): void {
+    this.#out.reset();
+    writeKeyValue(this.#out, item);
+    items.set(databaseKey(item.database, item.key), this.#out.view());
+  }
+
   /** Returns the number of keys with a new stamp. */
   async #round(): Promise<number> {
     await this.readFlushes();
     await this.#eachGroup((reports) => reports.cover());
-    const tasks = this.#groups.flatMap((group) => {
-      const keys = group.reports.take();
-      const length = Math.ceil(keys.length / KEYS_PER_TASK);
-      return Array.from({ length }, (_, i) => ({
-        group,
-        keys: keys.slice(i * KEYS_PER_TASK, (i + 1) * KEYS_PER_TASK),
-      }));
-    });
     let changed = 0;
-    await shareWork(tasks, WORKERS, async ({ group, keys }) => {
-      for await (const read of readKeys(group.ask, keys)) {
-        const key = databaseKey(read.database, read.key);
-        if (this.#keys.get(key)?.version === read.version) continue;
-        changed++;
-        const whole = await group.copies.complete(read);
-        if (whole === null) this.damaged.add(key);
-        else this.damaged.delete(key);
-        const item = whole ?? { ...read, kind: "absent", value: new Uint8Array(0) };
-        this.#keys.set(key, { ...item, value: this.#spool.put(item.value), group });
+    const readAgain = async (group: Group): Promise<void> => {
+      const reported = group.reports.take();
+      try {
+        await shareWork(inLots(reported.keys()), WORKERS, async (keys) => {
+          for await (const some of readKeys(group.ask, keys)) {
+            const news = some.filter((read) => this.#isNew(group, read));
+            changed += news.length;
+            await shareWork(news, STRUCTURES_AT_ONCE, (read) => this.#correct(group, read));
+          }
+        });
+      } finally {
+        reported.close();
       }
-    });
+    };
+    await shareWork(this.#groups, this.#groups.length, readAgain);
     return changed;
   }
+
+  #isNew({ items }: Group, { database, key, version }: KeyValue): boolean {
+    const known = items.get(databaseKey(database, key));
+    return known === undefined || itemIn(known).version !== version;
+  }
+
+  async #correct(group: Group, read: KeyValue): Promise<void> {
+    const key = databaseKey(read.database, read.key);
+    const whole = await group.copies.complete(read);
+    if (whole === null) this.damaged.add(key);
+    else this.damaged.delete(key);
+    this.#keep(group, whole ?? { ...read, ...ABSENT });
+  }
+}
+
+function* inLots(keys: Iterable<Key>): Generator<readonly Key[]> {
+  const lot: Key[] = [];
+  for (const key of keys) if (lot.push(key) === MOST_NAMES) yield lot.splice(0);
+  if (lot.length > 0) yield lot;
 }

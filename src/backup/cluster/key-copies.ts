@@ -13,7 +13,8 @@ import { unexpected } from "./members.js";
 import { Outpaced } from "./retry-limit.js";
 
 const MOST_ROOTS = 50;
-const FIRST_NAMES = 16;
+/** Of the first request. Pages are large, and most keys are small. */
+const FIRST_NAMES = { read: MOST_NAMES, pages: 16 } as const;
 /** Trees are read in order, so a few decoded pages are enough. */
 const CACHED_PAGES = 64;
 
@@ -23,13 +24,13 @@ interface HeldPage {
   children: readonly Key[];
 }
 
-/** Strong reads of keys of one group, in their order. The version of each item is the key's stamp. */
-export async function* readKeys(ask: AskGroup, keys: readonly Key[]): AsyncGenerator<KeyValue> {
-  for await (const [, item] of inBatches(ask, "read", keys, readKeyValues)) yield item;
+/** Strong reads of keys of one group, in their order, answer by answer. The version of each item is the key's stamp. */
+export async function* readKeys(ask: AskGroup, keys: readonly Key[]): AsyncGenerator<readonly KeyValue[]> {
+  for await (const found of inBatches(ask, "read", keys, readKeyValues)) yield found.map(([, item]) => item);
 }
 
 export async function readKey(ask: AskGroup, key: Key): Promise<KeyValue> {
-  for await (const item of readKeys(ask, [key])) return item;
+  for await (const [item] of readKeys(ask, [key])) if (item !== undefined) return item;
   throw unexpected();
 }
 
@@ -39,15 +40,15 @@ async function* inBatches<T>(
   call: "read" | "pages",
   all: readonly Key[],
   parse: (bytes: Uint8Array) => readonly T[] | null,
-): AsyncGenerator<readonly [Key, T]> {
-  for (let [at, count] = [0, FIRST_NAMES]; at < all.length; ) {
+): AsyncGenerator<readonly (readonly [Key, T])[]> {
+  for (let at = 0, count: number = FIRST_NAMES[call]; at < all.length; ) {
     const found = parse((await ask({ call, keys: all.slice(at, at + count) })).bytes);
     if (found === null || found.length === 0) throw unexpected();
-    for (const one of found) {
+    yield found.map((one) => {
       const key = all[at++];
       if (key === undefined) throw unexpected();
-      yield [key, one];
-    }
+      return [key, one];
+    });
     count = Math.min(MOST_NAMES, 2 * found.length);
   }
 }
@@ -108,9 +109,11 @@ export class KeyCopies {
     let isWhole = true;
     for (let level = garbageOf(root).map(({ name }) => name); level.length > 0; ) {
       const lacking = level.filter((name) => !this.#pages.has(name));
-      for await (const [name, bytes] of inBatches(this.#ask, "pages", lacking, blobsOf)) {
-        if (bytes.length === 0) isWhole = false;
-        else this.#pages.set(name, { bytes: this.#spool.put(bytes), children: childrenOf(bytes) });
+      for await (const found of inBatches(this.#ask, "pages", lacking, blobsOf)) {
+        for (const [name, bytes] of found) {
+          if (bytes.length === 0) isWhole = false;
+          else this.#pages.set(name, { bytes: this.#spool.put(bytes), children: childrenOf(bytes) });
+        }
       }
       const held = level.flatMap((name) => this.#pages.get(name) ?? []);
       visited.push(held);

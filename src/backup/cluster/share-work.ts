@@ -5,19 +5,17 @@
  * error is thrown after their end.
  */
 export async function shareWork<Item>(
-  items: readonly Item[],
+  items: Iterable<Item>,
   workers: number,
   run: (item: Item, worker: number, hasFailed: () => boolean) => Promise<void>,
 ): Promise<void> {
-  const left = items.values();
+  const left = items[Symbol.iterator]();
   const failures: unknown[] = [];
   const hasFailed = (): boolean => failures.length > 0;
   const running = Array.from({ length: workers }, async (_, worker) => {
     try {
-      for (const item of left) {
-        await run(item, worker, hasFailed);
-        if (hasFailed()) return;
-      }
+      for (let next = left.next(); next.done !== true && !hasFailed(); next = left.next())
+        await run(next.value, worker, hasFailed);
     } catch (error) {
       failures.push(error);
     }

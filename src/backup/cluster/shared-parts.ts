@@ -3,7 +3,7 @@ import { FORMAT, type Manifest } from "../manifest.js";
 import type { AskGroup } from "./calls.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 
-type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
+export type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
 
 type Cluster = Members & { readonly groups: readonly MemberGroup[] };
 
@@ -15,15 +15,11 @@ export async function flushesOf(group: MemberGroup, ask: AskGroup): Promise<read
   return (await ask({ ...digestOf(group), withFlushes: true })).flushes;
 }
 
-/** The question is one for a digest, which every release answers. Throws NotServed. */
+/** Throws NotServed. */
 export async function sharedPartsOf(nodes: Cluster): Promise<SharedParts> {
   const [group] = nodes.groups;
   if (group === undefined) return {};
-  const ask = (first: number) =>
-    askerOf(nodes, group, "libraries", first)({ ...digestOf(group), withLibraries: true, withUsers: true });
-  let answer = await ask(0);
-  // During an upgrade, only some members can send the users.
-  for (let first = 1; answer.users === undefined && first < group.members.length; first++) answer = await ask(first);
+  const answer = await askerOf(nodes, group, "libraries")({ ...digestOf(group), withLibraries: true, withUsers: true });
   const { libraries = [], users, needsLogin } = answer;
   return {
     ...(libraries.length > 0 ? { libraries } : {}),

@@ -12,7 +12,7 @@ const MOST_PAUSE_MS = 20;
 /** After this time, a node ends the transactions that their coordinators have not ended. */
 const HELP_MS = 30;
 /** A hold lasts for so many times the coordinator's patience, because the order to freeze follows it. */
-const HOLD_FACTOR = 1.5;
+export const HOLD_FACTOR = 1.5;
 
 interface Member {
   readonly isServing: boolean;

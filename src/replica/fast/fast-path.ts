@@ -31,8 +31,8 @@ export interface FastHost extends FastOutput {
   readonly counters: Counters;
   readonly slots: OpenSlots;
   readonly ranges: HashRanges;
-  /** Backups watch the keys of transactions (C28). */
-  readonly pinned: { report(key: Key, flight: Flight): void };
+  /** Backups watch the keys that change (C28). */
+  readonly changing: { report(key: Key, before: Flight["chosen"], after: Flight): void };
   /** True if the key has an instance, is being loaded for one, or is held (J2). */
   isTaken(key: Key): boolean;
   /** Takes over the instance with the flight's timeout and its records that are not durable. */
@@ -107,10 +107,9 @@ export class FastPath {
   }
 
   #step(flight: Flight, row: Row): boolean {
-    const { pinned } = this.host;
-    pinned.report(flight.key, flight);
+    const { chosen } = flight;
     const isFast = this.steps.step(flight, row);
-    pinned.report(flight.key, flight);
+    this.host.changing.report(flight.key, chosen, flight);
     return isFast;
   }
 

@@ -1,4 +1,4 @@
-/** The keys whose chosen or accepted entry has an intent or a transaction record, and those that joint commits change, for backups (C28). */
+/** The keys whose chosen or accepted entry has an intent or a transaction record, and those that joint commits change. */
 import type { Key } from "../../base/key.js";
 import { isPinned, PINNED_SECOND } from "../../codec/record.js";
 import type { PLog } from "../../paxos/plog.js";
@@ -14,7 +14,6 @@ export class PinnedKeys {
   readonly #instances: InstanceTable;
   readonly #store: Store;
   readonly #jointKeys: () => Iterable<Key>;
-  readonly #listeners = new Set<(key: Key) => void>();
 
   constructor(instances: InstanceTable, store: Store, jointKeys: () => Iterable<Key>) {
     this.#instances = instances;
@@ -32,29 +31,6 @@ export class PinnedKeys {
       });
     }
     return keys;
-  }
-
-  /**
-   * Calls the listener in each step of a pinned key, before any vote leaves. It also gets the primary keys of the intents: a
-   * transaction that changes only its primary key, such as a COPY, need not pin it (T3). Returns what ends that.
-   */
-  watch(listener: (key: Key) => void): () => void {
-    this.#listeners.add(listener);
-    return () => this.#listeners.delete(listener);
-  }
-
-  /** A joint commit that changes the key is held. It leaves no intent that a step would report. */
-  reportHeld(key: Key): void {
-    for (const listener of this.#listeners) listener(key);
-  }
-
-  /** Call it before and after each step. */
-  report(key: Key, entries: Entries): void {
-    if (this.#listeners.size === 0 || !hasPin(entries)) return;
-    for (const listener of this.#listeners) {
-      listener(key);
-      for (const { transaction } of entries.chosen.transactions.intents) listener(transaction.primary);
-    }
   }
 }
 

@@ -45,6 +45,7 @@ import type { ClientTable } from "./client-table.js";
 import type { EventLoopStall } from "./event-loop-stall.js";
 import { HeldMessages } from "./held-messages.js";
 import { type OpenInstance, InstanceTable, isForCurrentInstance } from "./instance-table.js";
+import { ChangingKeys } from "./changing-keys.js";
 import { PinnedKeys } from "./pinned-keys.js";
 import { removeMessagesFrom, Loader } from "./loader.js";
 import { type ChosenKey, type Copied, CopiedKeys } from "./copied-keys.js";
@@ -161,6 +162,7 @@ export class TurnLoop {
   /** Any node has deleted this page. */
   onPageRemoved: (name: Key) => void = () => undefined;
   readonly pinned: PinnedKeys;
+  readonly changing: ChangingKeys;
   /** Callbacks for the end of the next turn: answers that must not come during the call of the client. */
   #atTurnEnd: (() => void)[] = [];
 
@@ -204,6 +206,7 @@ export class TurnLoop {
     });
     const { holds } = (this.joint = this.#newJointCommits());
     this.pinned = new PinnedKeys(instances, host.store, () => holds.changedKeys());
+    this.changing = new ChangingKeys(instances, host, this.pinned);
     this.pauses = new Pauses({
       instances,
       loader,
@@ -230,7 +233,7 @@ export class TurnLoop {
         const open = this.#instances.peek(key);
         return open === undefined ? this.#loader.has(key) || this.#copiedKeys.has(key) : this.#outlines.has(open);
       },
-      onHeld: (key) => this.pinned.reportHeld(key),
+      onHeld: (key) => this.changing.reportHeld(key),
       onChange: this.#reportChange.bind(this),
       onReleased: (released) => {
         for (const key of released) if (this.#instances.peek(key) !== undefined) this.enqueue(key, TICK);
@@ -263,7 +266,7 @@ export class TurnLoop {
       counters,
       ranges,
       slots,
-      pinned: this.pinned,
+      changing: this.changing,
       frameFor: (to, needsAnswer) => sessions.frameFor(to, needsAnswer, this.#watermark),
       notify: (to, notice) => {
         if (this.#instances.size >= BUSY_KEYS) sessions.notify(to, notice, this.#watermark);
@@ -683,11 +686,10 @@ export class TurnLoop {
     const effects = this.#effects;
     effects.clear();
     const { chosen } = open.instance.plog;
-    this.pinned.report(open.instance.key, open.instance.plog);
     const { round } = open.instance;
     step(context, open.instance, input, effects);
     if (open.instance.round !== round) context.space.onProposed(proposedBytesOf(open.instance));
-    this.pinned.report(open.instance.key, open.instance.plog);
+    this.changing.report(open.instance.key, chosen, open.instance.plog);
     if (input.type === "read" || input.type === "write" || open.instance.undecidedChecks > 1) open.settling = null;
     if (open.instance.plog.chosen.version !== chosen.version && open.instance.plog.chosen.hash !== open.settling?.hash)
       this.#reportChange(open.instance.key, chosen, open.instance.plog.chosen);

@@ -1,11 +1,12 @@
 /**
- * Notes for each running backup the keys that take part in transactions at this node (C28). A session exists only in
+ * Notes for each running backup the keys that may change at this node (C28). A session exists only in
  * memory. If it is dropped, the backup relies on the other members, or begins again.
  */
 import type { RequestOf, ShortAnswer } from "../../backup/cluster/calls.js";
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import type { GroupKeys } from "../../replica/group-keys.js";
+import { sleep } from "../common/timers.js";
 
 const MOST_SESSIONS = 256;
 /** A session is dropped after this time without a request, or if its noted names take this much memory. */
@@ -13,8 +14,10 @@ const IDLE_MS = 120_000;
 const MOST_NOTED_BYTES = 64 << 20;
 const BYTES_PER_NOTE = 64;
 const ANSWER_BYTES = 256 << 10;
+/** The caller must not take the first search after a start for silence. */
+const MOST_SEARCH_MS = 1000;
 
-type Source = Pick<GroupKeys, "isComplete" | "pinned">;
+type Source = Pick<GroupKeys, "isComplete" | "changing">;
 
 interface Session {
   readonly source: Source;
@@ -35,17 +38,26 @@ export class ChangeNotes {
     this.#clock = clock;
   }
 
+  /** Comes before `report`. False: call it again later. */
+  async prepare({ changing }: Source): Promise<boolean> {
+    for (const untilTick = this.#clock.tick() + MOST_SEARCH_MS; !changing.prepare(); ) {
+      if (this.#clock.tick() >= untilTick) return false;
+      await sleep(this.#clock, 1);
+    }
+    return true;
+  }
+
   report(source: Source, { session: id, round, from }: RequestOf<"intents">): ShortAnswer {
     if (round === 0 || !source.isComplete) this.end(id);
     if (!source.isComplete) return { problem: "LOADING this node restores lost data" };
     if (round === 0) return this.#begin(id, source);
     const session = this.#sessions.get(id);
-    if (session?.source.pinned !== source.pinned) return { status: "lost" };
+    if (session?.source.changing !== source.changing) return { status: "lost" };
     session.timer.cancel();
     session.timer = this.#clock.after(IDLE_MS, () => this.end(id));
     if (round === session.round + 1) {
       session.reported = [...session.noted].filter(isUserKey);
-      session.noted = source.pinned.list();
+      session.noted = source.changing.list();
       session.notedBytes = 0;
       session.round = round;
     }
@@ -65,16 +77,16 @@ export class ChangeNotes {
 
   #begin(id: string, source: Source): ShortAnswer {
     if (this.#sessions.size === MOST_SESSIONS) return { problem: "BUSY too many backups are under way" };
-    const unwatch = source.pinned.watch((key) => {
-      if (session.noted.has(key)) return;
+    const unwatch = source.changing.watch((key) => {
+      if (!isUserKey(key) || session.noted.has(key)) return;
       session.noted.add(key);
       session.notedBytes += BYTES_PER_NOTE + key.length;
       if (session.notedBytes > MOST_NOTED_BYTES) this.end(id);
     });
     const timer = this.#clock.after(IDLE_MS, () => this.end(id));
-    const noted = source.pinned.list();
+    const noted = source.changing.list();
     const session: Session = { source, unwatch, timer, round: 0, reported: [], noted, notedBytes: 0 };
     this.#sessions.set(id, session);
-    return {};
+    return { notesAllWrites: true };
   }
 }

@@ -34,7 +34,7 @@ export class DiskPages {
   /** Pages count from 0. Null: the session is lost. */
   page(held: GroupKeys, first: number, { session: id, buckets }: Order, number: number): Promise<DiskPage> | null {
     const session = this.#take(id) ?? (number === 0 && buckets !== "" ? begin(held, first, buckets) : null);
-    if (session?.replica !== held.pinned) return null;
+    if (session?.replica !== held.changing) return null;
     if (number === session.number + 1) {
       void session.pages.shift();
       session.number++;
@@ -60,5 +60,5 @@ export class DiskPages {
 
 function begin(held: GroupKeys, first: number, buckets: string): Session {
   const next = held.inDiskOrder(first, first + buckets.length, (bucket) => buckets[bucket - first] === "1");
-  return { replica: held.pinned, next, pages: [], number: 0, timer: null };
+  return { replica: held.changing, next, pages: [], number: 0, timer: null };
 }

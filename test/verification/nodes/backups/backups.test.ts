@@ -39,3 +39,15 @@ it.each([
   const found = judgeBackup({ startUs: 10, endUs: 40, databases }, [historyOf([OLD, BOTH], at(30)), historyOf([BOTH])]);
   expect(found).toEqual(violation === null ? null : expect.stringMatching(violation));
 });
+
+it.each([
+  ["neither write", "", "", null],
+  ["the first write", "1 ", "", null],
+  ["the second write without the first", "", "2 ", /lacks write 1/],
+])("judges a backup beside two single writes, with %s", (_, a, b, violation) => {
+  const writes = ["a", "b"].map((key, index): Append => ({ ...at(20 + 10 * index), number: index + 1, keys: [key] }));
+  const item = (text: string) => ({ value: Buffer.from(text) }) as Partial<KeyValue> as KeyValue;
+  const databases = [new Map(Object.entries({ a: item(a), b: item(b) }))];
+  const found = judgeBackup({ startUs: 10, endUs: 40, databases }, [historyOf(writes)]);
+  expect(found).toEqual(violation === null ? null : expect.stringMatching(violation));
+});

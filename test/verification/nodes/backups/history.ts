@@ -1,7 +1,7 @@
 /**
  * Judges a backup by the appends and flushes of its databases (flushes/history.ts). There must be one moment during the backup
- * such that it has all transactions and flushes before that moment, and nothing from after it. A write of a single key is
- * due only if it had ended before the backup began.
+ * such that it has all writes and flushes before that moment, and nothing from after it. Then it is a prefix of a serial order
+ * of all writes. A write lies before the moment if its client had the reply by then, or if a read had returned it.
  */
 import { type Append, type History, lastChanceOf } from "../flushes/history.js";
 import type { TakenBackup } from "./backups.js";
@@ -25,13 +25,12 @@ export function judgeBackup(backup: TakenBackup, histories: readonly History[]):
     if (typeof saved === "string") return `${name} ${saved} in database ${database}`;
     all.push(saved);
   }
-  const isTransaction = ({ number, keys }: Append): boolean =>
-    keys.length > 1 || histories.filter(({ appends }) => appends.has(number)).length > 1;
+  const seenUs = firstSightings(histories);
   const present = new Set(all.flatMap((saved) => saved.present));
   const problemAt = (momentUs: number): string | null => {
     const isDue = (write: Append): boolean =>
-      isTransaction(write) ? write.endUs < momentUs || present.has(write) : write.endUs < startUs;
-    return all.map((saved) => judgeMoment(saved, startUs, momentUs, isDue)).find((one) => one !== null) ?? null;
+      Math.min(write.endUs, seenUs.get(write.number) ?? Infinity) < momentUs || present.has(write);
+    return all.map((saved) => judgeMoment(saved, momentUs, isDue)).find((one) => one !== null) ?? null;
   };
   // Only the start of a change can make a later moment fit where an earlier one does not.
   const earliestUs = Math.max(startUs, ...[...present].map((write) => write.startUs));
@@ -40,6 +39,14 @@ export function judgeBackup(backup: TakenBackup, histories: readonly History[]):
   const problems = moments.map(problemAt);
   if (problems.includes(null)) return null;
   return `${name} is no moment: ${[...new Set(problems)].map((one) => `at ${moments[problems.indexOf(one)]} us, ${one}`).join("; ")}`;
+}
+
+/** By the number of a write, when the first read that has returned it ended. */
+function firstSightings(histories: readonly History[]): ReadonlyMap<number, number> {
+  const seenUs = new Map<number, number>();
+  for (const { values, endUs } of histories.flatMap(({ reads }) => reads))
+    for (const number of [...values.values()].flat()) seenUs.set(number, Math.min(endUs, seenUs.get(number) ?? endUs));
+  return seenUs;
 }
 
 function savedOf({ databases }: TakenBackup, database: number, history: History): Saved | string {
@@ -62,19 +69,16 @@ function savedOf({ databases }: TakenBackup, database: number, history: History)
 
 function judgeMoment(
   { database, history, present, lacking }: Saved,
-  startUs: number,
   momentUs: number,
   isDue: (write: Append) => boolean,
 ): string | null {
   const flushes = history.flushes.filter((flush) => !flush.isRefused && flush.startUs <= momentUs);
-  // A flush in a call that finds one key is a write of a single key. If the backup has missed it, later flushes find nothing.
-  const mayKeepKey = flushes.some((flush) => flush.isCall === true && lastChanceOf(flush) >= startUs);
   const survivorOf = (flushUs: number): Append | undefined => present.find(({ endUs }) => endUs < flushUs);
   for (const flush of flushes) {
-    const survivor = flush.endUs < (mayKeepKey ? startUs : momentUs) ? survivorOf(flush.startUs) : undefined;
+    const survivor = flush.endUs < momentUs ? survivorOf(flush.startUs) : undefined;
     if (survivor !== undefined) return `database ${database} has write ${survivor.number} from before a flush`;
   }
-  const applied = flushes.filter((flush) => mayKeepKey || survivorOf(flush.startUs) === undefined);
+  const applied = flushes.filter((flush) => survivorOf(flush.startUs) === undefined);
   const flushedUs = Math.max(...applied.map(lastChanceOf));
   const lost = lacking.find((write) => isDue(write) && write.startUs > flushedUs);
   return lost === undefined ? null : `database ${database} lacks write ${lost.number}`;

@@ -1,5 +1,7 @@
 /** The profile "backups" of `npm run sim`: the workload of "flushes" with backups, and mutants of C28 and E7. */
 import type * as Module from "../../../../src/backup/cluster/corrections.js";
+import { ChangingKeys } from "../../../../src/replica/loop/changing-keys.js";
+import { hasPin } from "../../../../src/replica/loop/pinned-keys.js";
 import { oneOf } from "../../draw.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import { FlushWorkload } from "../flushes/workload.js";
@@ -33,6 +35,15 @@ export const BACKUP_MUTANTS: readonly NodesMutant[] = [
     rule: "C28",
     plan: BUSY,
     apply: () => around(corrections(), "settle", (_settle, _all, self) => self.readFlushes())(),
+  },
+  {
+    name: "backup-ignores-single-writes",
+    rule: "C28",
+    plan: { ...BUSY, thinkMs: 60, faultyMs: 8000 },
+    apply: () =>
+      around(ChangingKeys, "report", (report, [key, before, after]) => {
+        if (hasPin(after)) report(key, before, after);
+      })(),
   },
 ];
 

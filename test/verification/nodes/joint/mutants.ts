@@ -17,7 +17,7 @@ import { hasEnded, type Stage } from "../../../../src/replica/joint/stage.js";
 import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
 import type { KeyPart } from "../../../../src/replica/loop/instance-table.js";
 import { Pauses } from "../../../../src/replica/loop/pauses.js";
-import { PinnedKeys } from "../../../../src/replica/loop/pinned-keys.js";
+import { ChangingKeys } from "../../../../src/replica/loop/changing-keys.js";
 import { RecordWriter } from "../../../../src/replica/loop/record-writer.js";
 import { all, around } from "../../swarm/mutants/replaced.js";
 import { writesWhileFrozen } from "../../swarm/mutants/unasserted.js";
@@ -188,7 +188,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["list-passes", "J2", scenes.commandBesideHold("a", "KEYS", "a"), awaitsNoHolds],
   ["count-passes", "J2", scenes.commandBesideHold("2", "DBSIZE"), awaitsNoHolds],
   ["digests-pass", "J2", scenes.digests, awaitsNoHolds],
-  ["notes-miss-new-hold", "J2", scenes.notes, around(PinnedKeys, "reportHeld", () => undefined)],
+  ["notes-miss-new-hold", "J2", scenes.notes, around(ChangingKeys, "reportHeld", () => undefined)],
   ["notes-miss-present-hold", "J2", scenes.notes, listsNoHeldKeys],
   ["majority-needs-no-register", "J3", scenes.plainRead, needsNoRegister(majorityOf)],
   ["all-but-one-need-no-register", "J3", scenes.twoDeaths, needsNoRegister((replicas) => replicas - 1)],

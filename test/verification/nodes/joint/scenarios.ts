@@ -197,11 +197,11 @@ export const digests = scenario("waited, 1", (scene) => {
 
 /** The notes of one backup begin before the hold, and those of another one during it. */
 export const notes = scenario("a b,a b", (scene) => {
-  const pinned = scene.node("n2").groupKeys(0)?.pinned;
+  const changing = scene.node("n2").groupKeys(0)?.changing;
   const watched = new Set<Key>();
-  pinned?.watch((key) => watched.add(key));
+  changing?.watch((key) => watched.add(key));
   holdUndecided(scene);
-  return [watched, pinned?.list() ?? []].map((keys) => [...keys].map((key) => key.slice(1)).join(" ")).join();
+  return [watched, changing?.list() ?? []].map((keys) => [...keys].map((key) => key.slice(1)).join(" ")).join();
 });
 
 // Deciding.

@@ -1,0 +1,94 @@
+// Goal: a backup is one moment also for writes of single keys, and ends beside steady ones (C28). Method: real servers, and
+// simulated nodes for a vote that outlives a restart. The profile "backups" of the simulator has the faults.
+import { join } from "node:path";
+import fc from "fast-check";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { ChangeNotes } from "../../../src/services/backup/change-notes.js";
+import { SpooledMap } from "../../../src/backup/spooled-map.js";
+import { userKey } from "../../../src/base/key.js";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { A, inScene } from "../../verification/nodes/joint/scene.js";
+import { backup, restore } from "../commands.js";
+import { TestCluster } from "../nodes.js";
+
+const WORKERS = [0, 1, 2, 3, 4, 5];
+
+it("has each record that is handed on, while other keys are read and expire", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(3);
+  const others = Array.from({ length: 3000 }, (_, at) => [`other:${at}`, "x".repeat(200)] as const);
+  await cluster.fill(0, [...others, ...WORKERS.map((worker) => [`record:${worker}:0`, "v"] as const)]);
+  let isOver = false;
+  const working = WORKERS.map(async (worker) => {
+    const client = cluster.connect(worker % 3);
+    for (let step = 1; !isOver; step++) {
+      await client.must("SET", `record:${worker}:${step}`, "v");
+      await client.must("DEL", `record:${worker}:${step - 1}`);
+      await client.must("SET", `session:${worker}:${step}`, "v", "PX", String(1 + (step % 300)));
+      await client.must("GET", `other:${(step * 7) % 3000}`);
+    }
+  });
+  const [full, later] = [join(temporaryDirectory(), "full"), join(temporaryDirectory(), "later")];
+  await backup(cluster, full)
+    .then(() => backup(cluster, later, full))
+    .finally(() => (isOver = true));
+  await Promise.all(working);
+  for (const directory of [full, later]) {
+    const target = await TestCluster.start(1);
+    expect(await restore(target, directory, { prefix: "record:" })).toMatchObject({ code: 0 });
+    for (const worker of WORKERS) {
+      const names = (await target.connect(0).must("KEYS", `record:${worker}:*`)) as string[];
+      const steps = names.map((name) => Number(name.split(":")[2])).sort((a, b) => a - b);
+      expect([[0], [0, 1]]).toContainEqual(steps.map((step) => step - (steps[0] ?? 0)));
+    }
+  }
+});
+
+it("lists a key whose vote is from before a restart, until it is decided", () => {
+  inScene((scene) => {
+    const listed = (): boolean => {
+      const { changing } = scene.node("n1").groupKeys(0) ?? expect.fail("n1 serves");
+      while (!changing.prepare());
+      return changing.list().has(A);
+    };
+    scene.write("n1", A);
+    scene.until("n1 has voted", () => listed());
+    // The votes of its peers are on their way, and n1 never gets them.
+    scene.until("its vote is durable", () => scene.hasRecord("n1", A) && scene.node("n1").stats().undecided > 0);
+    scene.kill(scene.host("n1"));
+    scene.start(scene.host("n1"));
+    scene.until("n1 serves", () => (scene.host("n1").process?.opened?.node.groupKeys(0) ?? null) !== null);
+    expect(listed()).toBe(true);
+    scene.answerOf(scene.read("n1", A));
+    scene.until("n1 knows the outcome", () => !listed());
+    return "";
+  });
+});
+
+it("is refused if the nodes note only transactions", { tags: "slow" }, async () => {
+  const cluster = await TestCluster.start(1);
+  const spy = vi.spyOn(ChangeNotes.prototype, "report").mockReturnValue({});
+  onTestFinished(() => spy.mockRestore());
+  await expect(backup(cluster, join(temporaryDirectory(), "backup"))).rejects.toThrow(/runs plogdb 0.9.0/);
+});
+
+it("keeps its corrections like a Map, also beyond its memory", () => {
+  const directory = temporaryDirectory();
+  const writes = fc.array(fc.tuple(fc.nat(600), fc.oneof(fc.nat(50), fc.nat(30_000))), {
+    maxLength: 1500,
+    size: "max",
+  });
+  const property = fc.property(writes, (all) => {
+    const [spooled, model] = [new SpooledMap(directory), new Map<string, Buffer>()];
+    for (const [at, [number, length]] of all.entries()) {
+      const [key, value] = [userKey(`\xff${number}`), Buffer.alloc(length, at)];
+      expect(spooled.has(key)).toBe(model.has(key));
+      spooled.set(key, value);
+      model.set(key, value);
+    }
+    const keys = [...spooled.keys()];
+    expect([spooled.size, keys.toSorted()]).toEqual([model.size, [...model.keys()].sort()]);
+    expect(keys.filter((key) => model.get(key)?.equals(spooled.get(key) ?? Buffer.of(0)) !== true)).toEqual([]);
+    spooled.close();
+  });
+  fc.assert(property, { numRuns: 8 });
+});
