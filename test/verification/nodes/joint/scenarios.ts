@@ -188,11 +188,12 @@ export const move = scenario(
   { slotsPerMove: SLOTS / 2 },
 );
 
-/** The reply begins with 1 if the member has all keys. */
-export const digests = scenario("waited, 1", (scene) => {
+export const digests = scenario("waited, complete", (scene) => {
   scene.serve();
   leaveToHolder(scene);
-  return scene.afterWait(scene.command("n2", "REPLICA", "DIGESTS", "0", "0", "1")).replace(/1,.*/s, "1");
+  const request = JSON.stringify({ call: "buckets", format: 2, group: 0, first: 0, end: 1, page: null });
+  const answer = scene.afterWait(scene.command("n2", "REPLICA", "BACKUP", `${request}\n`));
+  return answer.replace(/\{.*"isComplete":true.*/s, "complete");
 });
 
 /** The notes of one backup begin before the hold, and those of another one during it. */
