@@ -94,6 +94,14 @@ PlainStream ReadPlainStream(const JobFields& from, const PlainPattern& pattern) 
   return stream;
 }
 
+// An absent list is empty.
+std::vector<int> ReadErrors(const JobFields& from) {
+  std::vector<int> errors;
+  if (!from.Flag()) return errors;
+  for (const JobFields& error : from.Items()) errors.push_back(static_cast<int>(error.Whole(1, INT_MAX)));
+  return errors;
+}
+
 PlainJob ReadPlainJob(const JobFields& from) {
   constexpr uint64_t kMaxThreads = 1024;
   PlainJob job;
@@ -111,7 +119,7 @@ PlainJob ReadPlainJob(const JobFields& from) {
   job.noise_bytes = from["noiseBytes"].Whole(0, 512);
   for (const JobFields& byte : from["filler"].Items()) job.filler.push_back(static_cast<uint8_t>(byte.Whole(0, 255)));
   job.refills = from["refills"].Flag();
-  job.continues = {from["continuesReads"].Flag(), from["continuesWrites"].Flag()};
+  job.ignored_errors = {ReadErrors(from["ignoredReadErrors"]), ReadErrors(from["ignoredWriteErrors"])};
   job.seed = from["seed"].Whole();
   from.Require(job.pattern.skew != 1);
   from.Require(job.streams.size() * (job.queue == PlainQueue::kBlocking ? job.depth : 1) <= kMaxThreads);

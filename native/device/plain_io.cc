@@ -291,7 +291,7 @@ class PlainIo::Caller {
 
   void Record(const PlainStep& step, double begun_ns, int error, Sample sample = {}) {
     const bool continues =
-        (error == EIO || error == EILSEQ) && step.kind != PlainStep::kFlush && job_.continues[step.kind];
+        step.kind != PlainStep::kFlush && std::ranges::count(job_.ignored_errors[step.kind], error) > 0;
     if (error != 0 && !continues) io_.stop_ = io_.failed_ = true;
     sample.kind = static_cast<double>(step.kind);
     sample.end_ns = io_.NowNs();

@@ -30,8 +30,8 @@ struct PlainJob {
   // Every 512 bytes of a block begin with so many random ones. The others repeat the filler.
   uint64_t noise_bytes = 0;
   std::vector<uint8_t> filler;
-  bool refills = false;                // all random bytes are new for each write, and not only a word in 4 KiB
-  std::array<bool, 2> continues = {};  // after a read or write that has failed with EIO or EILSEQ
+  bool refills = false;  // all random bytes are new for each write, and not only a word in 4 KiB
+  std::array<std::vector<int>, 2> ignored_errors;  // of reads and of writes; the job continues after them
   uint64_t seed = 0;
 };
 

@@ -66,8 +66,9 @@ export interface PlainIoOptions {
   readonly noiseBytes: number;
   readonly filler: readonly number[];
   readonly refills: boolean;
-  readonly continuesReads: boolean;
-  readonly continuesWrites: boolean;
+  /** The job continues after a failure with one of these numbers. Null: after none. */
+  readonly ignoredReadErrors: readonly number[] | null;
+  readonly ignoredWriteErrors: readonly number[] | null;
   readonly seed: number;
 }
 

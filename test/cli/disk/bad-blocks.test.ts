@@ -21,8 +21,10 @@ beforeEach(() => {
 const lineOf = (job: string): string => `name=a filename=${file} size=256k verify_state_save=0 ${job}`;
 
 /** The call with the number `when` fails, counted in each thread. */
-function failing(call: string, when: string, job: string) {
-  const strace = `-f -qq -o /dev/null -P ${file} -e trace=${call} -e inject=${call}:error=EIO:when=${when}`.split(" ");
+function failing(call: string, when: string, job: string, error = "EIO") {
+  const strace = `-f -qq -o /dev/null -P ${file} -e trace=${call} -e inject=${call}:error=${error}:when=${when}`.split(
+    " ",
+  );
   const words = `destroy output-format=json ${lineOf(job)}`.split(" ").map((word) => `--${word}`);
   writeFileSync(file, randomBytes(256 << 10));
   const { status, stdout, stderr } = spawnSync(
@@ -61,6 +63,16 @@ it.runIf(HAS_STRACE)("a verifying job continues after failed writes on request (
     blocks: [9, 39],
     job: { total_err: 2, write: { total_ios: 62 }, read: { total_ios: 64 } },
   });
+});
+
+it.runIf(HAS_STRACE).each([
+  ["ENODATA", "continue_on_error=read", [9, 39]],
+  ["ETIMEDOUT", "continue_on_error=read", [9]],
+  ["ETIMEDOUT", "ignore_error=EIO:ETIMEDOUT", [9, 39]],
+  ["ETIMEDOUT", "ignore_error=110,ENOSPC", [9, 39]],
+  ["EIO", "ignore_error=,EIO", [9]],
+])("a scan that meets %s with %s names the blocks %j (needs strace)", (error, option, blocks) => {
+  expect(failing("pread64", "10+30", `rw=read ${option}`, error)).toMatchObject({ status: 4, blocks });
 });
 
 it("a check names each damaged block", async () => {

@@ -2,6 +2,7 @@
 import { nearest } from "../../../config/units.js";
 import { parsePattern } from "../verify/pattern.js";
 import { type Options, parseZipf } from "./jobs.js";
+import { parseErrorLists } from "./ignored-errors.js";
 
 const FLAG = /^[01]$/;
 const COUNT = /^\d{1,9}$/;
@@ -141,6 +142,7 @@ const VALUES = new Map<string, Form>(
     fadvise_hint: /^(0|1|random|sequential)$/,
     rate_process: /^(linear|poisson)$/,
     continue_on_error: /^(0|1|none|read|write|io|verify|all)$/,
+    ignore_error: { test: (value: string) => parseErrorLists(value) !== null },
     startdelay: TIME,
     exitall: FLAG,
     end_fsync: FLAG,

@@ -3,6 +3,7 @@ import { constants } from "node:fs";
 import type { PlainIoOptions, PlainPattern } from "../../../storage/native/disk-tools.js";
 import { parsePattern } from "../verify/pattern.js";
 import { bytesOf, type Direction, directionsOf, rateOf, secondsOf, sizesOf, valueFor } from "./fio-options.js";
+import { ignoredErrors } from "./ignored-errors.js";
 import { type Options, OVERTIME, type PlainJob, regionsOf } from "./jobs.js";
 
 /** Of posix_fadvise. */
@@ -118,7 +119,7 @@ export function plainOptionsOf(job: PlainJob, depth: number): Omit<PlainIoOption
     runNs: Number.isFinite(seconds) ? (seconds + rampSeconds) * overtime * 1e9 : 0,
     openFlags: openFlagsOf(job),
     advice: ADVICE[options.fadvise_hint ?? ""] ?? ADVICE[job.order === "sequential" ? job.order : "random"] ?? -1,
-    continuesReads: /^(read|io|all|1)$/.test(options.continue_on_error ?? ""),
-    continuesWrites: /^(write|io|all|1)$/.test(options.continue_on_error ?? ""),
+    ignoredReadErrors: ignoredErrors(options, "read"),
+    ignoredWriteErrors: ignoredErrors(options, "write"),
   };
 }

@@ -171,5 +171,5 @@ export function timeOf(date: Date): string {
 }
 
 export function continuesOnError({ options }: FioResult): boolean {
-  return !/^(0|none)$/.test(options.continue_on_error ?? "0");
+  return !/^(0|none)$/.test(options.continue_on_error ?? "0") || /\w/.test(options.ignore_error ?? "");
 }

@@ -2,6 +2,7 @@
 import { closeSync, constants, fstatSync, openSync } from "node:fs";
 import { constants as system } from "node:os";
 import { failureOf } from "../measure/failures.js";
+import { ignoredErrors } from "../measure/ignored-errors.js";
 import type { PlainJob } from "../measure/jobs.js";
 import type { Operation } from "../measure/results.js";
 import { hasCode } from "../target.js";
@@ -41,14 +42,14 @@ export class JobIo {
   /** By their flags. */
   readonly #fds = new Map<number, number>();
   readonly #job: PlainJob;
-  readonly #continuesWrites: boolean;
+  readonly #ignoredWriteErrors: readonly number[];
 
   constructor(path: string, job: PlainJob, content: Content, sequence: Sequence, onCall: OnCall) {
     this.#path = path;
     this.#job = job;
     this.#sequence = sequence;
     this.#onCall = onCall;
-    this.#continuesWrites = /^(write|io|all|1)$/.test(job.options?.continue_on_error ?? "");
+    this.#ignoredWriteErrors = ignoredErrors(job.options ?? {}, "write") ?? [];
     this.#depth = job.callers / job.shares.length;
     this.#callers = new Callers(content, Math.max(...sequence.geometry.sizes), this.#depth);
   }
@@ -110,8 +111,7 @@ export class JobIo {
     const onEnd = (ended: Ended): void => {
       const { error } = ended;
       this.#onCall("write", block, ended);
-      const continues = this.#continuesWrites && (error === EIO || error === EILSEQ);
-      if (error !== 0 && !continues) throw failureOf("write", this.#path, block, error);
+      if (error !== 0 && !this.#ignoredWriteErrors.includes(error)) throw failureOf("write", this.#path, block, error);
       onDone();
     };
     this.#callers.add({ kind: "write", fd: this.#writer(), block, version, onEnd });
