@@ -42,6 +42,10 @@ function hasLevelDb(directory: string): boolean {
   return readText(join(directory, "CURRENT"))?.startsWith("MANIFEST-") === true;
 }
 
+function nameOf(key: Uint8Array): string {
+  return Buffer.from(key).toString("latin1");
+}
+
 /** A Level database in the directory `location`. It opens by itself. */
 export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Buffer | Uint8Array, K, V> {
   readonly location: string;
@@ -51,6 +55,8 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   /** Calls that take several steps. Closing waits for them. */
   readonly #running = new Set<Promise<unknown>>();
   #batches = 0;
+  /** For each running `clear`, the stored keys that were written since it began, with one character per byte. */
+  readonly #spared = new Set<Set<string>>();
 
   /**
    * Opens the database in the directory `location`, or creates it.
@@ -176,6 +182,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
    */
   #write(operation: Operation): Promise<void> {
     if (this.#batches > 0) return this._batch([operation]);
+    this.#spare(operation);
     const [key, { pendingBytes }] = [storedKey(operation.key), this.store];
     const writing = operation.type === "put" ? this.store.put(key, operation.value) : this.store.delete(key);
     if (this.store.pendingBytes > pendingBytes) return writing;
@@ -195,6 +202,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
 
   /** @internal */
   _batch(operations: readonly Operation[]): Promise<void> {
+    for (const operation of operations) this.#spare(operation);
     const committing = this.store.transaction((tx) => {
       for (const operation of operations) {
         if (operation.type === "put") tx.put(storedKey(operation.key), operation.value);
@@ -205,20 +213,33 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     return committing.finally(() => this.#batches--);
   }
 
-  /** @internal */
-  _clear(options: LevelRange): Promise<void> {
-    return this.#track(this.#clear(withOwnBytes(options)));
+  #spare({ type, key }: Operation): void {
+    if (type === "put") for (const spared of this.#spared) spared.add(nameOf(storedKey(key)));
   }
 
-  /** A snapshot of the whole range would have to keep every deleted value. So each step lists its keys in a new one. */
-  async #clear(options: LevelRange): Promise<void> {
+  /** @internal */
+  _clear(options: LevelRange): Promise<void> {
+    const spared = new Set<string>();
+    this.#spared.add(spared);
+    return this.#track(this.#clear(withOwnBytes(options), spared).finally(() => this.#spared.delete(spared)));
+  }
+
+  /**
+   * A snapshot of the whole range would have to keep every deleted value. So each step lists its keys in a new one. With
+   * a limit, one step lists all, because later writes must not change which keys are the first.
+   */
+  async #clear(options: LevelRange, spared: ReadonlySet<string>): Promise<void> {
     let range = rangeOf(options);
-    for (let left = range.limit ?? Number.POSITIVE_INFINITY; left > 0; left -= CLEARED_AT_ONCE) {
-      const step = { ...range, limit: Math.min(left, CLEARED_AT_ONCE), values: false };
+    const hasLimit = Number.isFinite(range.limit);
+    for (;;) {
+      const step = { ...range, ...(hasLimit ? {} : { limit: CLEARED_AT_ONCE }), values: false };
       const entries = await this.#withSnapshot(options, (snapshot) => snapshot.range(step).toArray());
-      await this.store.drain();
-      await Promise.all(entries.map(({ key }) => this.store.delete(key)));
-      if (entries.length < CLEARED_AT_ONCE) return;
+      for (let at = 0; at < entries.length; at += CLEARED_AT_ONCE) {
+        await this.store.drain();
+        const old = entries.slice(at, at + CLEARED_AT_ONCE).filter(({ key }) => !spared.has(nameOf(key)));
+        await Promise.all(old.map(({ key }) => this.store.delete(key)));
+      }
+      if (hasLimit || entries.length < CLEARED_AT_ONCE) return;
       range = { ...range, [options.reverse ? "lt" : "gt"]: entries.at(-1)?.key };
     }
   }

@@ -35,6 +35,21 @@ it("shares its keys with the store, is locked while open, and clears more than s
   ]);
 });
 
+it.each([-1, 1200])("clear with the limit %i spares what is written after it began", async (limit) => {
+  const db = new PlogLevel(temporaryDirectory(), { size: "64MiB" });
+  onTestFinished(() => db.close());
+  const keys = Array.from({ length: 1500 }, (_, i) => String(1000 + i));
+  await db.batch(keys.map((key) => ({ type: "put", key, value: "old" })));
+  await Promise.all([
+    db.clear({ limit }),
+    db.put("1001", "new"),
+    db.put("2100 new", "new"),
+    db.batch([{ type: "put", key: "2150", value: "new" }]),
+    db.del("2160"),
+  ]);
+  expect(await db.keys().all()).toEqual(["1001", "2100 new", "2150", ...(limit < 0 ? [] : keys.slice(limit))]);
+});
+
 it("keeps the order of writes to a key, also above maxPending and after a batch", async () => {
   const db = new PlogLevel(temporaryDirectory(), { maxPending: "1MiB" });
   onTestFinished(() => db.close());
