@@ -37,6 +37,11 @@ enum class Mutant : uint8_t {
   kGuardIgnored,            // D38: a stale reach is trusted
   kDamagedReachIgnored,     // D38: the remaining copies of the superblock are trusted
   kLateDeletionPerformed,   // D41
+  kOutageTakenForDamage,    // D44
+  kRunNotRewritten,         // D44: after an outage, only the flush is repeated
+  kEndMarkIgnored,          // D45
+  kEndMarkedEarly,          // D45: it names a run that is not durable yet
+  kLossAdmitted,            // D46
 };
 
 #ifdef PLOGDB_MUTANTS

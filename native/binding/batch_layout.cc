@@ -88,6 +88,7 @@ constexpr Constant kConstants[] = {
     {"statusLocked", AsDouble(StatusCode::kLocked)},
     {"statusForeign", AsDouble(StatusCode::kForeign)},
     {"statusIoError", AsDouble(StatusCode::kIoError)},
+    {"statusLostWrites", AsDouble(StatusCode::kLostWrites)},
     {"durabilityFlush", AsDouble(Durability::kFlush)},
     {"durabilityDevice", AsDouble(Durability::kDevice)},
     {"durabilityNone", AsDouble(Durability::kNone)},

@@ -99,6 +99,10 @@ bool ReadOptions(Napi::Env env, Napi::Value from, StoreOptions* out) {
   const Napi::Object object = from.As<Napi::Object>();
   if (!ReadVolumes(object, out)) return false;
   if (!ReadInteger(object, "durability", static_cast<uint64_t>(Durability::kNone), &out->durability)) return false;
+  bool refuses_loss = false;
+  bool accepts_loss = false;
+  if (!ReadFlag(object, "refusesLoss", &refuses_loss) || !ReadFlag(object, "acceptsLoss", &accepts_loss)) return false;
+  out->on_loss = accepts_loss ? OnLoss::kAccept : refuses_loss ? OnLoss::kRefuse : OnLoss::kReport;
   if (!ReadInteger(object, "cacheBytes", kMaxSafeInteger, &out->cache_bytes)) return false;
   if (!ReadInteger(object, "leastCacheBytes", kMaxSafeInteger, &out->least_cache_bytes)) return false;
   if (!ReadInteger(object, "maxValueBytes", 1 << 30, &out->max_value_bytes)) return false;
@@ -159,6 +163,7 @@ Napi::Object OpenResult(Napi::Env env, const Status& status, const OpenReport& r
     lost.Set(i, item);
   }
   object.Set("lostPlaces", lost);
+  object.Set("timesCopied", static_cast<double>(report.times_copied));
   object.Set("recoveryUs", static_cast<double>(report.recovery_us));
   return object;
 }

@@ -10,12 +10,16 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <cstring>
+#include <thread>
 #include <utility>
 
 #include "base/align.h"
 #include "base/assert.h"
 #include "device/content.h"
+#include "device/file_origin.h"
+#include "device/patient_device.h"
 #include "device/written_space.h"
 #include "format/format.h"
 #include "format/superblock.h"
@@ -25,22 +29,36 @@ namespace {
 
 // With Durability::kDevice, a larger preallocated file is filled with zeros in steps, as if it grew (D25).
 constexpr uint64_t kFilledAtOnceBytes = uint64_t{4} << 30;
+// A child process holds a block device between its fork and its exec, although the store has closed it.
+constexpr int kBusyTries = 20;
+constexpr std::chrono::milliseconds kBusyPause{10};
 
 class FileDescriptor {
  public:
   explicit FileDescriptor(int fd) : fd_(fd) {}
-  FileDescriptor(FileDescriptor&& other) noexcept : fd_(std::exchange(other.fd_, -1)) {}
+  FileDescriptor(FileDescriptor&& other) noexcept { *this = std::move(other); }
   FileDescriptor& operator=(FileDescriptor&& other) noexcept {
     std::swap(fd_, other.fd_);
+    std::swap(has_lock_, other.has_lock_);
     return *this;
   }
+  // Closing alone would leave the lock to a child process that is between its fork and its exec.
   ~FileDescriptor() {
+    struct flock unlock {};
+    unlock.l_type = F_UNLCK;
+    if (has_lock_) fcntl(fd_, F_OFD_SETLK, &unlock);
     if (fd_ >= 0) close(fd_);
   }
   int get() const { return fd_; }
+  Status Lock(const std::string& path) {
+    Status status = LockFile(fd_, path);
+    has_lock_ = status.ok();
+    return status;
+  }
 
  private:
-  int fd_;
+  int fd_ = -1;
+  bool has_lock_ = false;
 };
 
 // Allocates the whole file. Checks the free space first: ext4 allocates all that is left before it reports an error,
@@ -92,7 +110,7 @@ class DirectDevice : public BlockDevice {
     while (!out.empty()) {
       const ssize_t got = pread(fd_.get(), out.data(), out.size(), static_cast<off_t>(offset));
       if (got < 0 && errno == EINTR) continue;
-      if (got < 0) return SystemError("cannot read " + path_, errno);
+      if (got < 0) return Failure("cannot read " + path_);
       if (got == 0) return Status(StatusCode::kIoError, "cannot read " + path_ + ": it has become shorter");
       out = out.subspan(static_cast<size_t>(got));
       offset += static_cast<uint64_t>(got);
@@ -112,7 +130,7 @@ class DirectDevice : public BlockDevice {
                                "space too; free some and start again)",
                            error);
       }
-      if (put < 0) return SystemError("cannot write " + path_, errno);
+      if (put < 0) return Failure("cannot write " + path_);
       if (put == 0) return Status(StatusCode::kIoError, "cannot write " + path_ + ": the system accepted no data");
       data = data.subspan(static_cast<size_t>(put));
       offset += static_cast<uint64_t>(put);
@@ -122,7 +140,13 @@ class DirectDevice : public BlockDevice {
 
   Status Flush() override {
     if (fdatasync(fd_.get()) == 0) return Status::Ok();
-    return SystemError("cannot flush " + path_, errno);
+    return Failure("cannot flush " + path_);
+  }
+
+  uint64_t file_id() const override { return is_file_ ? FileIdOf(fd_.get()) : 0; }
+  uint64_t stamp() const override { return is_file_ ? StampOf(fd_.get()) : 0; }
+  void Stamp(uint64_t number) override {
+    if (is_file_) StampFile(fd_.get(), number);
   }
 
   Status PrepareForUnflushedWrites() override {
@@ -180,6 +204,13 @@ class DirectDevice : public BlockDevice {
   bool wants_zero_fill() const override { return is_file_ && !is_written_ && !writes_zeros_; }
 
  private:
+  // The reads that follow a failure must show whether the disk is there, so the page cache may not answer them (D44).
+  Status Failure(const std::string& what) {
+    const Status status = SystemError(what, errno);
+    if (mode_ == IoMode::kBuffered) posix_fadvise(fd_.get(), 0, 0, POSIX_FADV_DONTNEED);
+    return status;
+  }
+
   bool fills_in_steps() const { return is_written_ && !grows_ && bytes_ > kFilledAtOnceBytes; }
   Status FillReserved() { return PrepareReservedSpace(fd_.get(), path_, fills_in_steps() ? kBlockBytes : bytes_); }
 
@@ -212,16 +243,24 @@ Status SyncDirectoryOf(const std::string& path) {
   return Status::Ok();
 }
 
-// Refuses all but an empty device and a volume (D9). `bytes` is the configured size, and `size` the real one.
-Status RefuseOtherData(const Content& content, int fd, const std::string& path, uint64_t size, uint64_t bytes) {
-  if (content.kind == Content::kEmpty || content.kind == Content::kVolume) return Status::Ok();
-  if (content.kind == Content::kUnknown) {
-    DirectDevice device(FileDescriptor(fcntl(fd, F_DUPFD_CLOEXEC, 0)), path, size, IoMode::kDirect, false, false);
+// `bytes` is the configured size, and `size` the real one.
+Status IdentifyFile(int fd, const std::string& path, uint64_t size, uint64_t bytes, VolumeIdentity* identity) {
+  FileDescriptor own(fcntl(fd, F_DUPFD_CLOEXEC, 0));
+  PatientDevice device(std::make_unique<DirectDevice>(std::move(own), path, size, IoMode::kDirect, false, false), {});
+  return ReadVolumeIdentity(&device, path, bytes, identity);
+}
+
+// Refuses all but an empty device and a volume (D9).
+Status RefuseOtherData(int fd, const std::string& path, uint64_t size, uint64_t bytes, Content* content) {
+  *content = InspectContent(fd, size);
+  if (content->kind == Content::kUnknown) {
     VolumeIdentity identity;
-    Status status = ReadVolumeIdentity(&device, path, bytes, &identity);
+    Status status = IdentifyFile(fd, path, size, bytes, &identity);
     if (!status.ok() || identity.content == VolumeContent::kFormatted) return status;
+    *content = InspectContent(fd, size);  // the first look may have met an outage, which is over now (D44)
   }
-  return NotAVolume(path, content.description);
+  if (content->kind == Content::kEmpty || content->kind == Content::kVolume) return Status::Ok();
+  return NotAVolume(path, content->description);
 }
 
 // O_EXCL on a block device excludes every other user in the system, under any name: mounted file systems, swap, RAID
@@ -272,7 +311,7 @@ Status OpenForReading(const std::string& path, std::unique_ptr<BlockDevice>* out
   IoMode mode = IoMode::kDirect;
   FileDescriptor fd = OpenFile(path, O_RDONLY, &mode);
   if (fd.get() < 0) return SystemError("cannot open " + path, errno);
-  Status status = LockFile(fd.get(), path);
+  Status status = fd.Lock(path);
   if (!status.ok()) return status;
   struct stat facts {};
   const off_t size = lseek(fd.get(), 0, SEEK_END);
@@ -293,13 +332,12 @@ Status InspectVolume(ListedVolume* volume) {
   const off_t end = lseek(fd.get(), 0, SEEK_END);
   if (end < 0 || fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);
   const auto size = static_cast<uint64_t>(end);
-  const Content content = InspectContent(fd.get(), size);
-  Status status = RefuseOtherData(content, fd.get(), path, size, volume->wanted_bytes);
+  Content content;
+  Status status = RefuseOtherData(fd.get(), path, size, volume->wanted_bytes, &content);
   const bool is_new = S_ISREG(facts.st_mode) && size < volume->wanted_bytes && content.kind == Content::kEmpty;
   if (!status.ok() || is_new) return status;
   volume->device_bytes = size;
-  DirectDevice device(std::move(fd), path, size, IoMode::kDirect, false, false);
-  return ReadVolumeIdentity(&device, path, volume->wanted_bytes, &volume->identity);
+  return IdentifyFile(fd.get(), path, size, volume->wanted_bytes, &volume->identity);
 }
 
 Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::unique_ptr<BlockDevice>* out,
@@ -307,6 +345,10 @@ Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::u
   *created = false;
   IoMode mode = IoMode::kDirect;
   FileDescriptor fd = OpenFile(path, O_RDWR, &mode);
+  for (int tries = 1; fd.get() < 0 && errno == EBUSY && tries < kBusyTries; ++tries) {
+    std::this_thread::sleep_for(kBusyPause);
+    fd = OpenFile(path, O_RDWR, &mode);
+  }
   if (fd.get() < 0 && errno == EBUSY) {
     return Status(StatusCode::kLocked, path + " is in use by the system or another running store");
   }
@@ -317,14 +359,14 @@ Status DirectDeviceFactory::Open(const std::string& path, uint64_t bytes, std::u
   if (!is_file && !S_ISBLK(facts.st_mode)) {
     return Status(StatusCode::kInvalidArgument, path + " is neither a file nor a block device");
   }
-  Status status = LockFile(fd.get(), path);
+  Status status = fd.Lock(path);
   if (!status.ok()) return status;
   // Inspect the file again: another process may have created the file before the lock was acquired.
   if (fstat(fd.get(), &facts) != 0) return SystemError("cannot inspect " + path, errno);
   uint64_t size = static_cast<uint64_t>(facts.st_size);
   if (!is_file && ioctl(fd.get(), BLKGETSIZE64, &size) != 0) return SystemError("cannot size " + path, errno);
-  const Content content = InspectContent(fd.get(), size);
-  status = RefuseOtherData(content, fd.get(), path, size, bytes);
+  Content content;
+  status = RefuseOtherData(fd.get(), path, size, bytes, &content);
   if (!status.ok()) return status;
   if (is_file && size < bytes && content.kind == Content::kEmpty) {  // new, or a crash interrupted its creation
     status = Create(fd.get(), path, bytes, preallocate_);

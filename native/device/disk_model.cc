@@ -14,6 +14,9 @@ constexpr uint64_t kNsPerUs = 1000;
 constexpr uint64_t kNsPerSecond = 1'000'000'000;
 // The disk reads ahead for at most this many rotations.
 constexpr uint64_t kReadAheadRotations = 2;
+// Linux divides a large write into commands of at most this size (max_sectors_kb). The disk writes the first one while
+// the others arrive, and they arrive faster than it writes.
+constexpr uint64_t kCommandBytes = 1280 << 10;
 
 }  // namespace
 
@@ -164,7 +167,9 @@ void DiskModel::ServeQueue(std::span<const DiskCommand> commands) {
 }
 
 void DiskModel::EnterCache(const DiskCommand& command) {
-  now_ns_ += options_.command_us * kNsPerUs + command.bytes * kNsPerSecond / options_.interface_bytes_per_second;
+  const auto arrival_ns = [this](uint64_t bytes) { return bytes * kNsPerSecond / options_.interface_bytes_per_second; };
+  const uint64_t first_bytes = std::min(command.bytes, kCommandBytes);
+  now_ns_ += options_.command_us * kNsPerUs + arrival_ns(first_bytes);
   WriteBackUntil(now_ns_);
   while (!cache_.empty() && cached_bytes_ + command.bytes > options_.cache_bytes) {
     WriteBackNearest();
@@ -185,6 +190,7 @@ void DiskModel::EnterCache(const DiskCommand& command) {
   }
   cached_bytes_ += added.bytes;
   cache_.insert(at, added);
+  now_ns_ += arrival_ns(command.bytes - first_bytes);
 }
 
 void DiskModel::WriteBackNearest() {

@@ -69,13 +69,13 @@ size_t TrackedDevice::ReadUntilBad(uint64_t offset, std::span<uint8_t> out, cons
   // Bad blocks come in stretches. So a block behind a bad one is read alone, and one failure is enough.
   if (claim.follows_bad) {
     if (TryRead(offset, out.first(kBlockBytes))) done = kBlockBytes;
-    if (done == 0 && Condemn(claim.blocks.from, &claim)) return 0;
+    if (done == 0 && (is_gone() || Condemn(claim.blocks.from, &claim))) return 0;
   }
   if (done == bytes || TryRead(offset + done, out.subspan(done, bytes - done))) return bytes;
   while (done < bytes && (searches == nullptr || searches->load(std::memory_order_relaxed))) {
     if (TryRead(offset + done, out.subspan(done, kBlockBytes))) {
       done += kBlockBytes;
-    } else if (Condemn((offset + done) / kBlockBytes, &claim)) {
+    } else if (is_gone() || Condemn((offset + done) / kBlockBytes, &claim)) {
       break;
     }
   }
@@ -86,6 +86,7 @@ Status TrackedDevice::Read(uint64_t offset, std::span<uint8_t> out) {
   const auto known = FirstBad(BlocksOf(offset, out.size()));
   const uint64_t end = known ? known->from * kBlockBytes : offset + ReadUntilBad(offset, out, nullptr);
   if (end == offset + out.size()) return Status::Ok();
+  if (is_gone()) return presence();
   return Status(StatusCode::kIoError, "the block at offset " + std::to_string(end) + " is unreadable");
 }
 
@@ -96,6 +97,10 @@ PartialRead TrackedDevice::ReadAround(uint64_t offset, std::span<uint8_t> out) {
   while (done < out.size()) {
     done += ReadUntilBad(offset + done, out.subspan(done), &searches_);
     if (done == out.size()) break;
+    if (is_gone()) {
+      std::ranges::fill(out.subspan(done), kBadBlockFill);
+      return {out.size(), 0};
+    }
     const BlockSpan rest = BlocksOf(offset + done, out.size() - done);
     const auto bad = FirstBad(rest);
     if (!bad || bad->from != rest.from) {  // it was written meanwhile, or the search was given up

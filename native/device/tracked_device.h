@@ -33,16 +33,17 @@ class TrackedDevice : public WrappedDevice {
   TrackedDevice(std::unique_ptr<BlockDevice> below, const Clock& clock, std::function<void()> on_found)
       : WrappedDevice(std::move(below)), clock_(clock), on_found_(std::move(on_found)) {}
 
-  // Fails if and only if the range has a bad block. A temporary error is retried.
+  // Fails if and only if the range has a bad block, or the disk is gone. A temporary error is retried.
   Status Read(uint64_t offset, std::span<uint8_t> out) override;
   Status Write(uint64_t offset, std::span<const uint8_t> data) override;
 
   // Reads all but the bad blocks, which get kBadBlockFill. It ends behind a new bad block that has taken long, so one
-  // call takes at most two slow tries.
+  // call takes at most two slow tries. If the disk is gone, all blocks get that fill, but none counts as bad (D44).
   PartialRead ReadAround(uint64_t offset, std::span<uint8_t> out);
   // From now on, ReadAround also ends at a failure, without a second try. It may then deliver nothing.
   void StopSearching() { searches_.store(false, std::memory_order_relaxed); }
 
+  bool is_gone() const { return !presence().ok(); }
   bool has_bad_blocks() const { return has_bad_blocks_.load(std::memory_order_relaxed); }
   std::optional<BlockSpan> FirstBad(BlockSpan within) const;
   // Returns the blocks that have failed since the last call.

@@ -148,6 +148,18 @@ size_t TrimmedHeaderBytes(std::span<const uint8_t, kCallerHeaderBytes> header);
 
 inline constexpr uint32_t kWholeVolume = 0;  // as a reach
 
+// A loss of unknown keys with which the store may open (D46).
+struct AcceptedLoss {
+  uint32_t places = 0;         // a checksum of the lost places; 0 = none
+  uint32_t without_place = 0;  // number of the other losses
+
+  bool operator==(const AcceptedLoss&) const = default;
+};
+
+// For each volume of the store, a run that was durable (D45).
+using EndMarks = std::array<RunReference, 16>;
+
+// It fits into one sector, so a torn write leaves the old content or the new one.
 struct Superblock {
   uint64_t magic;
   uint32_t crc;  // CRC32C of bytes 12 to 4095
@@ -163,10 +175,15 @@ struct Superblock {
   uint32_t node_id_bytes;
   uint32_t extents_before;  // number of extents before the latest growth; 0 = the volume never grew
   std::array<char, 64> node_id;
-  uint32_t reach;  // see reach.h
-  uint32_t reserved;
+  uint32_t reach;         // see reach.h
+  uint32_t times_copied;  // D47
+  uint64_t file_id;       // of the file that had the volume at the last opening; 0 = unknown
+  AcceptedLoss accepted;  // in volume 0
+  EndMarks ends;
 };
-static_assert(sizeof(Superblock) == 144 && offsetof(Superblock, crc) == 8);
+static_assert(offsetof(Superblock, times_copied) == 140 && offsetof(Superblock, file_id) == 144);
+static_assert(offsetof(Superblock, accepted) == 152 && offsetof(Superblock, ends) == 160);
+static_assert(sizeof(Superblock) == 416 && offsetof(Superblock, crc) == 8);
 static_assert(offsetof(Superblock, version) == 12 && offsetof(Superblock, copy) == 14);
 static_assert(offsetof(Superblock, store_id) == 16 && offsetof(Superblock, volume_bytes) == 32);
 static_assert(offsetof(Superblock, extent_bytes) == 40 && offsetof(Superblock, block_bytes) == 48);

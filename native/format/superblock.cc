@@ -31,12 +31,21 @@ struct Copies {
   std::array<bool, kSuperCopies> in_place{};
 };
 
+// The reach and all behind it change while the volume is in use.
 bool Agree(Superblock a, Superblock b) {
   a.copy = b.copy = 0;
   a.crc = b.crc = 0;
   a.variant = b.variant = 0;
-  a.reach = b.reach = 0;
-  return std::memcmp(&a, &b, sizeof(a)) == 0;
+  return std::memcmp(&a, &b, offsetof(Superblock, reach)) == 0;
+}
+
+void TakeNewerNotes(const Superblock& copy, Superblock* super) {
+  for (size_t i = 0; i < copy.ends.size(); ++i) {
+    if (copy.ends[i].first_id > super->ends[i].first_id) super->ends[i] = copy.ends[i];
+  }
+  if (copy.times_copied < super->times_copied || copy.file_id == 0) return;
+  super->times_copied = copy.times_copied;
+  super->file_id = copy.file_id;
 }
 
 // An unreadable copy counts as damaged.
@@ -141,6 +150,7 @@ Copies TryGeometry(BlockDevice* device, const Geometry& geometry, VolumeIdentity
   out->super = *super;
   for (size_t i = 0; i < kSuperCopies; ++i) {
     out->intact[i] = copies.in_place[i] && Agree(*copies.copy[i], *super);
+    if (out->intact[i]) TakeNewerNotes(*copies.copy[i], &out->super);
   }
   out->super.reach = HighestReach(copies, *out);
   for (size_t i = 0; i < kSuperCopies; ++i) {
@@ -208,6 +218,13 @@ uint64_t PlaceOfCopy(const Geometry& geometry, size_t copy) {
   return uint64_t{extent} * geometry.extent_bytes;
 }
 
+// Damage among the runs is least likely to reach the last copy.
+std::vector<uint64_t> WitnessesOf(const Geometry& geometry) {
+  std::vector<uint64_t> places;
+  for (size_t i = kSuperCopies; i-- > 0;) places.push_back(PlaceOfCopy(geometry, i));
+  return places;
+}
+
 std::vector<uint64_t> PlacesOfCopies(const Geometry& geometry, uint64_t device_bytes) {
   std::vector<uint64_t> places;
   for (size_t i = 0; i < kSuperCopies; ++i) places.push_back(PlaceOfCopy(geometry, i));
@@ -218,6 +235,7 @@ std::vector<uint64_t> PlacesOfCopies(const Geometry& geometry, uint64_t device_b
 
 Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t configured_bytes,
                           VolumeIdentity* out) {
+  if (device->bytes() < kBlockBytes) return NotAVolume(path, "data");
   // The first copy gives the size of the volume. Without it, the sizes in the options and of the device are tried.
   const auto first = ReadCopyAt(device, 0);
   const auto extra =
@@ -234,15 +252,19 @@ Status ReadVolumeIdentity(BlockDevice* device, const std::string& path, uint64_t
     const Copies copies = TryGeometry(device, geometry, out);
     for (const auto& copy : copies.copy) any_copy |= copy.has_value();
     out->has_data = LooksUsed(device, geometry, *out);
-    if (out->content == VolumeContent::kFormatted) return Status::Ok();
+    if (out->content == VolumeContent::kFormatted) return device->presence();
     // Formatting never overwrites other data in block 0, except the torn copy of an interrupted creation.
     uint64_t magic = 0;
     if (device->Read(0, block.first(kBlockBytes)).ok()) std::memcpy(&magic, block.data(), sizeof(magic));
     const bool interrupted = first || copies.copy[1] || copies.zero[0] || magic == kSuperMagic;
     if (interrupted && copies.zero[2] && copies.zero[3] && !out->has_data) return Status::Ok();
   }
-  const bool readable = device->Read(0, block.first(kBlockBytes)).ok();
-  const uint16_t format = readable ? FormatOfSuperblock(block.first(kBlockBytes)) : kFormatVersion;
+  if (Status read = device->Read(0, block.first(kBlockBytes)); !read.ok()) {
+    if (Status presence = device->presence(); !presence.ok()) return presence;
+    return Status(StatusCode::kIoError, path + ": its superblock cannot be read (" + read.message() +
+                                            "); nothing was changed. Check the disk and its connection");
+  }
+  const uint16_t format = FormatOfSuperblock(block.first(kBlockBytes));
   if (format != kFormatVersion) {
     return Status(StatusCode::kForeign, path + " has format " + std::to_string(format) +
                                             ", and this version reads format " + std::to_string(kFormatVersion) +
@@ -262,24 +284,42 @@ Status NotAVolume(const std::string& path, const std::string& content) {
 }
 
 Status WriteSuperblock(BlockDevice* device, const Superblock& super) {
-  for (uint16_t i = 0; i < kSuperCopies; ++i) {
-    Status status = WriteCopy(device, super, i);
-    if (status.ok() && i % 2 == 1) status = device->Flush();
-    if (!status.ok()) return status;
-  }
-  return Status::Ok();
+  return device->Repeatable([&] {
+    for (uint16_t i = 0; i < kSuperCopies; ++i) {
+      Status status = WriteCopy(device, super, i);
+      if (status.ok() && i % 2 == 1) status = device->Flush();
+      if (!status.ok()) return status;
+    }
+    return Status::Ok();
+  });
 }
 
+// A power loss can destroy the blocks that are being written. The other two copies then identify the volume.
 Status RewriteSuperblock(BlockDevice* device, const Superblock& super) {
   Status written;
-  for (uint16_t i = 0; i < kSuperCopies; ++i) {
-    Status status = WriteCopy(device, super, i);
-    if (i == 0 || status.ok()) written = status;
-    // A power loss can destroy the blocks that are being written. The other two copies then identify the volume.
-    status = i % 2 == 1 && !MutantOn(Mutant::kReachNotFlushed) ? device->Flush() : Status::Ok();
-    if (!status.ok()) return status;
+  for (uint16_t pair = 0; pair < kSuperCopies; pair += 2) {
+    const Status flushed = device->Repeatable([&] {
+      for (const uint16_t i : {pair, static_cast<uint16_t>(pair + 1)}) {
+        const Status status = WriteCopy(device, super, i);
+        if (i == 0 || status.ok()) written = status;
+      }
+      return MutantOn(Mutant::kReachNotFlushed) ? Status::Ok() : device->Flush();
+    });
+    if (!flushed.ok()) return flushed;
   }
   return written;
+}
+
+// Copy 0 lies before all runs, so it outlives a file that has lost its end.
+Status WriteEndMarks(BlockDevice* device, const Superblock& super, size_t copies) {
+  constexpr uint16_t kOrder[kSuperCopies] = {0, 3, 1, 2};
+  Status status;
+  size_t written = 0;
+  for (size_t i = 0; i < kSuperCopies && written < copies; ++i) {
+    status = WriteCopy(device, super, kOrder[i]);
+    if (status.ok()) ++written;
+  }
+  return written > 0 ? Status::Ok() : status;
 }
 
 Status RepairSuperblock(BlockDevice* device, const VolumeIdentity& identity) {
@@ -290,11 +330,13 @@ Status RepairSuperblock(BlockDevice* device, const VolumeIdentity& identity) {
   // that leaves only one of the new copies would make a store without data unusable.
   const Status status = device->Flush();
   if (!status.ok()) return status;
-  bool changed = false;
-  for (uint16_t i = 0; i < kSuperCopies; ++i) {
-    if (!identity.intact[i]) changed |= WriteCopy(device, identity.super, i).ok();
-  }
-  return changed ? device->Flush() : Status::Ok();
+  return device->Repeatable([&] {
+    bool changed = false;
+    for (uint16_t i = 0; i < kSuperCopies; ++i) {
+      if (!identity.intact[i]) changed |= WriteCopy(device, identity.super, i).ok();
+    }
+    return changed ? device->Flush() : Status::Ok();
+  });
 }
 
 Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super) {
@@ -334,14 +376,16 @@ Status GrowVolume(BlockDevice* device, uint64_t bytes, Superblock* super) {
 Status EraseEarlierCopies(BlockDevice* device, const Superblock& super) {
   if (super.extents_before == 0) return Status::Ok();
   const Geometry earlier{super.extents_before * super.extent_bytes, super.extent_bytes};
-  for (size_t i = 1; i < kSuperCopies; ++i) {
-    for (const uint64_t place : {PlaceOfCopy(earlier, i), earlier.super_offset(i)}) {
-      if (IsPlaceOf(super, place, device->bytes())) continue;
-      Status status = EraseCopy(device, place, super);
-      if (!status.ok()) return status;
+  return device->Repeatable([&] {
+    for (size_t i = 1; i < kSuperCopies; ++i) {
+      for (const uint64_t place : {PlaceOfCopy(earlier, i), earlier.super_offset(i)}) {
+        if (IsPlaceOf(super, place, device->bytes())) continue;
+        Status status = EraseCopy(device, place, super);
+        if (!status.ok()) return status;
+      }
     }
-  }
-  return device->Flush();
+    return device->Flush();
+  });
 }
 
 }  // namespace plogdb

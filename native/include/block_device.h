@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -37,8 +38,19 @@ class BlockDevice {
   // success, completed writes are safe in all ranges that Allocate has prepared.
   virtual Status PrepareForUnflushedWrites() { return Status::Ok(); }
 
-  // Makes all completed writes durable. Never called again after a failure (D8).
+  // Makes all completed writes durable. After a failure, they may be lost even if a later flush succeeds (D8).
   virtual Status Flush() = 0;
+
+  // Runs `steps`, and runs them again if an outage of the disk has made them fail (D44). So they must write all that
+  // their flushes are to make durable.
+  virtual Status Repeatable(const std::function<Status()>& steps) { return steps(); }
+  // An error once the disk has been away for too long. From then on, all reads, writes and flushes fail. Thread-safe.
+  virtual Status presence() const { return Status::Ok(); }
+
+  // For noticing copies of a file: see device/file_origin.h. 0 = none.
+  virtual uint64_t file_id() const { return 0; }
+  virtual uint64_t stamp() const { return 0; }
+  virtual void Stamp(uint64_t /*number*/) {}
 
   // True for a file whose space is allocated in steps (D25). Then Allocate comes before the first write to a range.
   virtual bool grows() const { return false; }

@@ -21,12 +21,14 @@ enum class StatusCode : uint8_t {
   kLocked = 8,           // the volume is open elsewhere (D9)
   kForeign = 9,          // the volume belongs to another store or node, or to another place in this store (D9)
   kIoError = 10,
+  kLostWrites = 11,  // an opening has found a loss of unknown keys that nobody has accepted (D46)
 };
 
 inline const char* StatusCodeName(StatusCode code) {
-  static constexpr const char* kNames[] = {"ok",        "disk-full",        "failed", "corrupt", "too-large", "closed",
-                                           "not-found", "invalid-argument", "locked", "foreign", "io-error"};
-  static_assert(std::size(kNames) == static_cast<size_t>(StatusCode::kIoError) + 1);
+  static constexpr const char* kNames[] = {"ok",        "disk-full", "failed",    "corrupt",
+                                           "too-large", "closed",    "not-found", "invalid-argument",
+                                           "locked",    "foreign",   "io-error",  "lost-writes"};
+  static_assert(std::size(kNames) == static_cast<size_t>(StatusCode::kLostWrites) + 1);
   return kNames[static_cast<size_t>(code)];
 }
 

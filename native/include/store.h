@@ -76,6 +76,13 @@ enum class Durability : uint8_t {
   kNone = 2,    // no flush, for tests
 };
 
+// What an opening does about a loss of unknown keys (D46).
+enum class OnLoss : uint8_t {
+  kReport = 0,  // it opens, and the caller judges the report, as a replica does
+  kRefuse = 1,  // it fails with kLostWrites, unless an earlier opening has accepted this loss
+  kAccept = 2,
+};
+
 struct VolumeOptions {
   std::string path;    // a file (created when absent) or a block device
   uint64_t bytes = 0;  // upper bound of its size, rounded down to whole extents
@@ -97,6 +104,7 @@ struct ScrubOptions {
 struct StoreOptions {
   std::vector<VolumeOptions> volumes;  // 1 to kMaxVolumes; the same ones at every opening, in any order
   Durability durability = Durability::kFlush;
+  OnLoss on_loss = OnLoss::kReport;
   uint64_t cache_bytes = uint64_t{64} << 20;
   uint64_t least_cache_bytes = UINT64_MAX;        // if it is lower, the index counts against cache_bytes (D15)
   uint32_t max_value_bytes = uint32_t{16} << 20;  // a quarter of an extent is a second limit
@@ -159,6 +167,7 @@ struct OpenReport {
   uint64_t dropped_runs = 0;        // unfinished writes (D17)
   uint64_t summarized_extents = 0;  // read from their summary instead of a scan
   bool had_stale_reach = false;     // extents beyond the stated reach were in use, so all were read (D38)
+  uint64_t times_copied = 0;        // rises whenever the opening of a replica's store finds a volume to be a copy (D47)
 };
 
 enum class OpKind : uint8_t { kPut = 0, kUpdateHeader = 1, kDrop = 2, kDropThrough = 3 };
@@ -360,7 +369,7 @@ class Store {
   virtual Status SubmitBatch(std::span<const BatchOp> ops, uint64_t token) = 0;
 
   // Reads the values of records. For each, a completion of kind kRead or kBulkRead with its tag follows, with status
-  // kOk, kNotFound, kCorrupt or kClosed.
+  // kOk, kNotFound, kCorrupt or kClosed; or kFailed if the disk is gone (D44).
   virtual Status ReadAll(std::span<const ReadOp> reads, ReadClass read_class) = 0;
   Status Read(std::span<const uint8_t> key, uint64_t position, uint64_t tag) {
     const ReadOp read{key, position, tag};

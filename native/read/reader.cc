@@ -172,6 +172,7 @@ void Reader::Serve(ReadSpan span, ReadClass read_class, AlignedBuffer* buffer) {
     StatusCode status = StatusCode::kOk;
     if (end > ready || !TakeRecord(request, buffer->first(ready).subspan(offset), &value))
       status = ReadMoving(&request, is_common ? &alone : buffer, &value);
+    if (status == StatusCode::kCorrupt && volume.parts.device->is_gone()) status = StatusCode::kFailed;
     if (status != StatusCode::kOk) {
       ReportDamage(request);
     } else if (read_class == ReadClass::kUrgent) {
@@ -230,8 +231,9 @@ StatusCode Reader::ReadMoving(ReadRequest* request, AlignedBuffer* buffer, Value
   return StatusCode::kOk;
 }
 
-// Reports each damaged record once (D19).
+// Reports each damaged record once (D19). A disk that is gone says nothing about its records (D44).
 void Reader::ReportDamage(const ReadRequest& request) {
+  if (volumes_[request.volume].parts.device->is_gone()) return;
   const auto key = AsBytes(request.key);
   if (!index_->Judge(key, request.hash, request.plan.lsn, request.plan.place, false).live) return;
   if (!index_->MarkCorrupt(key, request.hash, request.position, request.plan.lsn)) return;

@@ -10,6 +10,7 @@
 
 #include "base/assert.h"
 #include "base/in_parallel.h"
+#include "base/mutant.h"
 #include "format/reach.h"
 
 namespace plogdb {
@@ -154,6 +155,22 @@ std::vector<Recovery::ExtentTask> Recovery::ReadAll() {
   return tasks;
 }
 
+void Recovery::NoteDurable(uint32_t volume, const RunReference& run) {
+  if (run.first_id <= facts_[volume].newest_known.run.first_id) return;
+  facts_[volume].newest_known = {volume, run, kNoExtent, false, 0, {}};
+}
+
+// An end mark counts like a reference in a run. So it matters only if it is newer than all that was found (D45).
+void Recovery::NoteEndMarks() {
+  if (MutantOn(Mutant::kEndMarkIgnored)) return;
+  for (const VolumeParts& holder : volumes_) {
+    for (uint32_t volume = 0; volume < volumes_.size(); ++volume) {
+      const RunReference& mark = holder.super->ends[volume];
+      if (mark.first_id <= kMaxBlockId) NoteDurable(volume, mark);
+    }
+  }
+}
+
 void Recovery::NoteUsed(uint32_t volume, uint32_t extents) {
   facts_[volume].used_extents = std::max(facts_[volume].used_extents, extents);
 }
@@ -189,17 +206,13 @@ void Recovery::Take(uint32_t volume, uint32_t extent, ExtentFinding finding) {
     uint64_t* at = &facts_[volume].extents[next.extent].dead_before;
     *at = std::max(*at, next.id);
   }
-  const auto note = [this](uint32_t of, const RunReference& reference) {
-    if (reference.first_id <= facts_[of].newest_known.run.first_id) return;
-    facts_[of].newest_known = {of, reference, kNoExtent, false, 0, {}};
-  };
-  note(volume, history.newest.reference);
+  NoteDurable(volume, history.newest.reference);
   if (facts.proven) {
-    note(volume, *facts.proven);
+    NoteDurable(volume, *facts.proven);
     NoteReferenced({volume, *facts.proven, kNoExtent, false, 0, {}});
   }
   for (uint32_t other = 0; other < history.newest_runs.size(); ++other) {
-    if (other != volume) note(other, history.newest_runs[other]);
+    if (other != volume) NoteDurable(other, history.newest_runs[other]);
   }
   if (!facts.before) return;
   ReferencedRun before = *facts.before;
@@ -504,6 +517,7 @@ uint64_t Recovery::ReportedWatermark() const {
 
 void Recovery::Run(RecoveryResult* result) {
   const std::vector<ExtentTask> tasks = ReadAll();
+  NoteEndMarks();
   for (const VolumeFacts& volume : facts_) NoteReferenced(volume.newest_known);
   ReadOn();
   for (uint32_t volume = 0; volume < facts_.size(); ++volume) FindRunsBefore(volume);

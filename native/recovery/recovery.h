@@ -93,6 +93,8 @@ class Recovery {
   uint32_t NewestExtent(uint32_t volume) const;
   bool MayBeOpened(uint32_t volume, uint32_t extent, uint32_t newest) const;
   std::vector<uint32_t> WantedWhole(uint32_t volume) const;
+  void NoteDurable(uint32_t volume, const RunReference& run);
+  void NoteEndMarks();
   void NoteUsed(uint32_t volume, uint32_t extents);
   void NoteReferenced(ReferencedRun referenced);
   static void LoseGeneration(uint32_t first_block, uint64_t most, ExtentFacts* facts);

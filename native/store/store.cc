@@ -328,6 +328,9 @@ void StoreImpl::Close() {
     volume->writer->Finish();
     volume->writer->RejectAll(StatusCode::kClosed);
   }
+  for (const auto& volume : volumes_) {
+    if (volume->writer != nullptr) volume->writer->MarkFinalEnd();
+  }
   {
     const std::lock_guard<std::mutex> lock(submit_mutex_);
     while (!stalled_.empty()) EndStalled(StatusCode::kClosed);

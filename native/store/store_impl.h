@@ -121,7 +121,10 @@ class StoreImpl : public Store, private WriterObserver {
   Status Format();
   Status CheckOptions() const;
   Status Recover(OpenReport* report);
-  Status SettleReach(const RecoveryResult& recovered, OpenReport* report);
+  Status CheckReach(const RecoveryResult& recovered, OpenReport* report) const;
+  Status SettleReach(const RecoveryResult& recovered);
+  Status RefuseLoss(const RecoveryResult& recovered) const;
+  Status NoteTrust(const RecoveryResult& recovered, OpenReport* report);
   void Report(const RecoveryResult& recovered, OpenReport* report) const;
 
   StatusCode SplitBatch(std::span<const BatchOp> ops, Split* split) const;

@@ -8,6 +8,7 @@
 #include "base/align.h"
 #include "base/mutant.h"
 #include "base/seeded_random.h"
+#include "device/patient_device.h"
 #include "format/reach.h"
 #include "format/volume_list.h"
 #include "store/store_impl.h"
@@ -43,20 +44,22 @@ bool IsWholeRun(std::span<const uint8_t> bytes, const VolumeParts& volume, const
   return true;
 }
 
-// Writes the newest run once more. If its flush had failed, the device may still return the run's bytes and report
-// success for later flushes, yet lose the run. Only a new write makes a later flush reliable
+// Writes the newest run once more, and flushes the volume. If its flush had failed, the device may still return the
+// run's bytes and report success for later flushes, yet lose the run. Only a new write makes a later flush reliable
 // (docs/internals/decisions/0006). Earlier runs were durable already.
 Status Rewrite(const VolumeParts& volume, const RunReference& reference) {
   const uint64_t offset = uint64_t{reference.block} * kBlockBytes;
   const uint64_t bytes = uint64_t{reference.blocks} * kBlockBytes;
-  if (reference.first_id == 0 || offset + bytes > volume.device->bytes()) return Status::Ok();
-  AlignedBuffer run(bytes);
+  if (reference.first_id == 0 || offset + bytes > volume.device->bytes()) return FlushRun(volume.device, 0, {});
+  AlignedBuffer buffer(bytes);
+  const auto run = buffer.first(bytes);
   for (int attempt = 0; attempt < kReadAttempts; ++attempt) {
-    if (!volume.device->Read(offset, run.first(bytes)).ok()) continue;
     // The result of a wrong read must not overwrite the run.
-    if (IsWholeRun(run.first(bytes), volume, reference)) return volume.device->Write(offset, run.first(bytes));
+    if (!volume.device->Read(offset, run).ok() || !IsWholeRun(run, volume, reference)) continue;
+    const Status status = volume.device->Write(offset, run);
+    return status.ok() ? FlushRun(volume.device, offset, run) : status;
   }
-  return Status::Ok();  // damaged: recovery has reported it
+  return FlushRun(volume.device, 0, {});  // damaged: recovery has reported it
 }
 
 }  // namespace
@@ -83,6 +86,7 @@ StoreImpl::StoreImpl(const StoreOptions& options)
   if (options.guards_votes) index_.GuardVotes();
   shared_.durability = options.durability;
   shared_.echoes = options.echoes;
+  shared_.stamps = options.is_replica();
   shared_.index = &index_;
   shared_.completions = &completions_;
   if (options.now_us != nullptr) shared_.clock.now_us = options.now_us;
@@ -116,11 +120,17 @@ Status StoreImpl::OpenDevices() {
     std::unique_ptr<BlockDevice> device;
     Status status = factory->Open(wanted.path, bytes, &device, &created);
     if (!status.ok()) return status;
-    volume->device = std::make_unique<TrackedDevice>(std::move(device), shared_.clock, [this] { OnBadBlockFound(); });
+    const Patience patience{shared_.clock, !options_.stepped, [this](const std::string& why) { OnWriteFailed(why); }};
+    auto patient = std::make_unique<PatientDevice>(std::move(device), patience);
+    PatientDevice* const witnessed = patient.get();
+    volume->device = std::make_unique<TrackedDevice>(std::move(patient), shared_.clock, [this] { OnBadBlockFound(); });
     if (options_.durability == Durability::kDevice) status = volume->device->PrepareForUnflushedWrites();
     if (!status.ok()) return status;
     status = ReadVolumeIdentity(volume->device.get(), wanted.path, bytes, &volume->identity);
     if (!status.ok()) return status;
+    const bool is_blank = volume->identity.content == VolumeContent::kBlank;
+    const Geometry geometry = is_blank ? MakeGeometry(bytes) : GeometryOf(volume->identity.super);
+    if (geometry.volume_bytes <= witnessed->bytes()) witnessed->SetWitnesses(WitnessesOf(geometry));
     volumes_.push_back(std::move(volume));
   }
   return Status::Ok();
@@ -148,6 +158,7 @@ Status StoreImpl::Format() {
     super.volume_bytes = bytes;
     super.extent_bytes = geometry.extent_bytes;
     super.reach = ReachFor(geometry, UsedExtents(0));
+    super.file_id = options_.is_replica() ? volume.device->file_id() : 0;
     volume.identity.super = super;
     Status status = WriteSuperblock(volume.device.get(), super);
     if (!status.ok()) return status;
@@ -188,8 +199,8 @@ Status StoreImpl::Identify(OpenReport* report) {
   return Status::Ok();
 }
 
-// Compares the reach of each volume with what recovery has found, and states one where there was none (D38).
-Status StoreImpl::SettleReach(const RecoveryResult& recovered, OpenReport* report) {
+// Compares the reach of each volume with what recovery has found (D38).
+Status StoreImpl::CheckReach(const RecoveryResult& recovered, OpenReport* report) const {
   for (size_t i = 0; i < volumes_.size(); ++i) {
     const Volume& volume = *volumes_[i];
     if (Reaches(volume.identity.super, recovered.used_extents[i]) || !volume.had_reach) continue;
@@ -197,10 +208,15 @@ Status StoreImpl::SettleReach(const RecoveryResult& recovered, OpenReport* repor
     report->had_stale_reach = true;
     return Status(StatusCode::kCorrupt, volume.options.path + " has data beyond the reach that its superblock states");
   }
+  return Status::Ok();
+}
+
+// States a reach where there was none (D38).
+Status StoreImpl::SettleReach(const RecoveryResult& recovered) {
   for (size_t i = 0; i < volumes_.size(); ++i) {
     Volume& volume = *volumes_[i];
     // A later write of the copies must need no space (D25).
-    const bool unshares = volume.had_reach && volume.device->shares_blocks();
+    const bool unshares = volume.device->shares_blocks();
     for (size_t copy = 0; copy < kSuperCopies && unshares; ++copy) {
       (void)volume.device->Allocate(PlaceOfCopy(volume.geometry, copy), kBlockBytes);
     }
@@ -226,7 +242,14 @@ Status StoreImpl::Recover(OpenReport* report) {
   // More threads than cores, because some wait for the disk.
   const uint32_t threads = options_.stepped ? 1 : std::min(4u, 2 * std::max(1u, std::thread::hardware_concurrency()));
   Recovery(parts, &index_, {.threads = threads}).Run(&recovered);
-  if (Status status = SettleReach(recovered, report); !status.ok()) return status;
+  Status settled;
+  // If a disk is gone, what recovery has found means nothing (D44).
+  for (size_t i = 0; i < parts.size() && settled.ok(); ++i) settled = parts[i].device->presence();
+  if (settled.ok()) settled = CheckReach(recovered, report);
+  if (settled.ok()) settled = RefuseLoss(recovered);
+  if (settled.ok()) settled = SettleReach(recovered);
+  if (settled.ok()) settled = NoteTrust(recovered, report);
+  if (!settled.ok()) return settled;
   sequencer_ =
       std::make_unique<Sequencer>(recovered.next_id, recovered.next_lsn, recovered.watermark, recovered.newest_runs);
   shared_.sequencer = sequencer_.get();
@@ -234,8 +257,7 @@ Status StoreImpl::Recover(OpenReport* report) {
   // before the first opening run, because that run, the first one after recovery, states what is durable on each of
   // them.
   for (const VolumeParts& volume : parts) {
-    Status status = Rewrite(volume, recovered.newest_runs[volume.number]);
-    if (status.ok()) status = volume.device->Flush();
+    const Status status = Rewrite(volume, recovered.newest_runs[volume.number]);
     if (!status.ok()) return status;
   }
   std::vector<VolumeWriter*> writers;

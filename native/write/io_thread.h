@@ -4,14 +4,27 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <thread>
 #include <utility>
 
+#include "base/mutant.h"
 #include "base/wake_event.h"
 #include "include/block_device.h"
 
 namespace plogdb {
+
+// Flushes the run that was just written. An outage may have lost it, so the repetition writes it again (D44).
+inline Status FlushRun(BlockDevice* device, uint64_t offset, std::span<const uint8_t> run) {
+  bool is_written = true;
+  const auto steps = [&] {
+    const bool writes = !std::exchange(is_written, false) && !run.empty() && !MutantOn(Mutant::kRunNotRewritten);
+    const Status status = writes ? device->Write(offset, run) : Status::Ok();
+    return status.ok() ? device->Flush() : status;
+  };
+  return device->Repeatable(std::cref(steps));
+}
 
 // One thread makes all calls.
 class IoThread {
@@ -51,7 +64,7 @@ class IoThread {
       if (stop_) return;
       if (!busy()) continue;
       result_ = device_->Write(offset_, data_);
-      if (result_.ok() && flush_) result_ = device_->Flush();
+      if (result_.ok() && flush_) result_ = FlushRun(device_, offset_, data_);
       busy_.store(false, std::memory_order_release);
       busy_.notify_one();
       done_->Signal();

@@ -55,6 +55,13 @@ class Sequencer {
     newest_runs_[volume] = reference;
   }
 
+  EndMarks NewestRuns() const {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    EndMarks marks{};
+    std::ranges::copy(newest_runs_, marks.begin());
+    return marks;
+  }
+
   // The result is never higher than the watermark that recovery would find now. Peers remember this value, and a lower
   // one after a restart counts as a loss.
   uint64_t Watermark() const {

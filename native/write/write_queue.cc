@@ -26,6 +26,7 @@ constexpr uint32_t kMaxRunsWithoutCopies = 16;
 constexpr uint64_t kMaxBytesForSchedule = 64 << 10;
 // Bytes of small units, or of copies, that may be added to a run that is otherwise full.
 constexpr uint64_t kExtraBytes = 256 << 10;
+constexpr uint64_t kShortRunsUs = 1'000'000;  // after a small unit
 
 // Returns how many bytes of copies may join a run of callers who do not wait for space. These are up to four times the
 // callers' bytes, because a nearly full store needs that much copying to free the space that callers use.
@@ -120,14 +121,22 @@ bool WriteQueue::TakeFrom(std::deque<BatchUnit>* queue, uint64_t before, uint64_
   return true;
 }
 
+// After each flush, a rotating disk has missed the next sector and waits for a rotation. That is a quarter of the time
+// of an ordinary run. Longer runs lose less, but would delay small units.
+uint64_t WriteQueue::MostLargeBytes(const RunRequest& request) {
+  if (!small_.empty()) short_runs_until_us_ = request.now_us + kShortRunsUs;
+  return request.flush_us > kSeekingFlushUs && request.now_us >= short_runs_until_us_ ? kLongRunBytes : kMaxRunBytes;
+}
+
 // Large and small units alternate, so a small one waits for at most one more run with large ones (D14). A large unit
 // must not overtake an older small one, because both may write the same key. Younger small units do not share a key
 // with it and may join its run.
 bool WriteQueue::TakeCallers(const RunRequest& request, RunSize* size, std::vector<BatchUnit>* units) {
+  const uint64_t large_bytes = MostLargeBytes(request);
   bool taken = false;
   if (large_next_ || small_.empty()) {
     const uint64_t oldest_small = small_.empty() ? UINT64_MAX : small_.front().number;
-    const bool fits = TakeFrom(&large_, oldest_small, kMaxRunBytes, request, size, units);
+    const bool fits = TakeFrom(&large_, oldest_small, large_bytes, request, size, units);
     for (const BatchUnit& unit : *units) {
       for (const UnitOp& op : unit.ops) {
         const auto found = large_keys_.find(op.hash);

@@ -17,6 +17,7 @@
 namespace plogdb {
 
 inline constexpr uint64_t kMaxRunBytes = uint64_t{4} << 20;     // a single unit may be larger
+inline constexpr uint64_t kLongRunBytes = uint64_t{16} << 20;   // of large units, while no small ones come (D14)
 inline constexpr uint64_t kMaxCopiedBytes = uint64_t{1} << 20;  // of merge's copies in a run
 inline constexpr uint64_t kCopyPollUs = 1'000;                  // how often the writer polls for delayed copies
 inline constexpr uint64_t kSeekingFlushUs = 2'000;              // a disk that needs longer for a run counts as rotating
@@ -83,6 +84,7 @@ class WriteQueue {
   bool SharesKeyWithLarge(const BatchUnit& unit) const;
   static bool TakeFrom(std::deque<BatchUnit>* queue, uint64_t before, uint64_t max_bytes, const RunRequest& request,
                        RunSize* size, std::vector<BatchUnit>* units);
+  uint64_t MostLargeBytes(const RunRequest& request);
   bool TakeCallers(const RunRequest& request, RunSize* size, std::vector<BatchUnit>* units);
   bool TakeCopies(const RunRequest& request, uint64_t callers_bytes, RunSize* size, std::vector<BatchUnit>* units);
   bool MustDelayCopies(const RunRequest& request) const;
@@ -97,6 +99,7 @@ class WriteQueue {
   bool large_next_ = true;            // runs with large units alternate with runs of small ones
   uint32_t runs_without_copies_ = 0;  // while copies waited
   uint64_t last_caller_us_ = 0;
+  uint64_t short_runs_until_us_ = 0;
   bool closed_ = false;
 
   // Release on subtraction: a thread that sees the lower number also sees what the copies changed.

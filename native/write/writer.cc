@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "format/reach.h"
+#include "format/superblock.h"
 
 namespace plogdb {
 namespace {
@@ -62,6 +63,10 @@ bool VolumeWriter::Step(uint64_t* due_us) {
     if (!ComposeAhead(g_ahead_bytes)) FinishRun();
     return true;
   }
+  if (IsEndMarkDue()) {
+    MarkEnd(1);
+    return true;
+  }
   if (std::exchange(has_ahead_, false)) {
     std::swap(run_, ahead_);
     StartRun();
@@ -97,6 +102,32 @@ bool VolumeWriter::Step(uint64_t* due_us) {
   }
   (void)Succeeded(OpenNextExtent());
   return true;
+}
+
+void VolumeWriter::WantEndMark() {
+  const uint64_t delay_us = stats_.flush_us > kSeekingFlushUs ? kSeekingEndMarkUs : kEndMarkUs;
+  if (end_mark_us_ == UINT64_MAX) end_mark_us_ = Now() + delay_us;
+}
+
+void VolumeWriter::MarkEnd(size_t copies) {
+  end_mark_us_ = UINT64_MAX;
+  volume_.super->ends = shared_->sequencer->NewestRuns();
+  RunReference& own = volume_.super->ends[volume_.number];
+  if (MutantOn(Mutant::kEndMarkedEarly)) own = {own.first_id + own.blocks, own.end(), 1, 1};
+  (void)Succeeded(volume_.device->Repeatable([&] {
+    const Status status = WriteEndMarks(volume_.device, *volume_.super, copies);
+    return status.ok() && shared_->durability == Durability::kFlush ? volume_.device->Flush() : status;
+  }));
+}
+
+void VolumeWriter::StampFile() {
+  if (shared_->stamps) volume_.device->Stamp(shared_->sequencer->NewestRuns()[volume_.number].first_id);
+}
+
+void VolumeWriter::MarkFinalEnd() {
+  if (phase_ != Phase::kIdle) return;
+  MarkEnd(2);
+  StampFile();
 }
 
 // A bad block in the open extent has that extent sealed, so that merge can empty it. Once an extent with a bad block is
@@ -263,11 +294,11 @@ void VolumeWriter::WriteOnIoThread(Run* run) {
   phase_ = Phase::kOnIoThread;
 }
 
-// Keeps the disk busy: the run that was composed ahead starts before the previous one is applied. Summaries and
-// zero-filling must go first, because they need the disk between two runs.
+// Keeps the disk busy: the run that was composed ahead starts before the previous one is applied. Summaries, end marks
+// and zero-filling must go first, because they need the disk between two runs.
 bool VolumeWriter::StartAhead() {
   const bool possible = phase_ == Phase::kOnIoThread && has_ahead_ && ahead_->records > 0;
-  if (!possible || summaries_.waiting() || preparer_.ZeroFillWanted(Position())) return false;
+  if (!possible || IsEndMarkDue() || summaries_.waiting() || preparer_.ZeroFillWanted(Position())) return false;
   has_ahead_ = false;
   std::swap(run_, ahead_);
   WriteOnIoThread(run_);
@@ -301,7 +332,7 @@ void VolumeWriter::FinishRun() {
   if (phase_ == Phase::kOnIoThread) {
     status = io_thread_->TakeResult();
   } else if (shared_->durability == Durability::kFlush) {
-    status = volume_.device->Flush();
+    status = FlushRun(volume_.device, run->offset, run->bytes);
     if (!status.ok() && MutantOn(Mutant::kFlushRetried)) status = volume_.device->Flush();
   }
   if (!Succeeded(status)) return;
@@ -323,6 +354,7 @@ void VolumeWriter::FinishRun() {
     run->free_blocks_after = 0;
   }
   CountRun(*run, now);
+  if (run->records > 0) WantEndMark();
   const bool freed = run->Apply(shared_->index, volume_, &summaries_);
   // Units of a run that was composed ahead are still reserved, so their blocks are not subtracted here.
   volume_.extents->SetFreeBlocks(run->free_blocks_after - std::min(run->free_blocks_after, summaries_.blocks()),
@@ -405,6 +437,9 @@ Status VolumeWriter::AllocateForOpening() {
 }
 
 Status VolumeWriter::WriteOpeningRun() {
+  // After a crash, the last runs are not marked yet.
+  const uint32_t number = volume_.number;
+  if (volume_.super->ends[number].first_id < shared_->sequencer->NewestRuns()[number].first_id) WantEndMark();
   const Status allocated = AllocateForOpening();
   if (!allocated.ok()) return allocated;
   if (at_.extent == kNoExtent && at_.next_extent != kNoExtent) {
@@ -419,7 +454,9 @@ Status VolumeWriter::WriteOpeningRun() {
   if (phase_ == Phase::kIdle) WriteCheckpoint();
   if (phase_ == Phase::kWritten) FinishRun();
   if (at_.keep_first_extent && at_.extent != kNoExtent) volume_.extents->Keep(at_.extent);
+  if (Status presence = volume_.device->presence(); !presence.ok()) return presence;
   if (phase_ == Phase::kFailed) return Status(StatusCode::kIoError, "the first write to the volume failed");
+  StampFile();
   return Status::Ok();
 }
 
@@ -448,7 +485,7 @@ bool VolumeWriter::Idle(uint64_t* due_us) {
   }
   const bool worked =
       AllocateAhead() || (phase_ == Phase::kIdle && WriteSummary()) || (phase_ == Phase::kIdle && ZeroFill(true));
-  *due_us = std::min({*due_us, preparer_.due_us(), patcher_.due_us()});
+  *due_us = std::min({*due_us, preparer_.due_us(), patcher_.due_us(), end_mark_us_});
   return worked;
 }
 

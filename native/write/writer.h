@@ -35,6 +35,9 @@
 namespace plogdb {
 
 inline constexpr uint64_t kIdleCheckpointUs = 50'000;  // after the last run with records (D17)
+// From a run with records to the end mark that covers it (D45). A mark costs a rotating disk two long seeks.
+inline constexpr uint64_t kEndMarkUs = 1'000'000;
+inline constexpr uint64_t kSeekingEndMarkUs = 5'000'000;
 // If the writer writes a run without the I/O thread, it composes the next run before the flush only if at least this
 // many bytes from callers are waiting. Only crash tests use a lower value.
 inline uint64_t g_ahead_bytes = kMaxRunBytes;
@@ -91,6 +94,7 @@ class WriterObserver {
 struct WriterShared {
   Durability durability = Durability::kFlush;
   bool echoes = false;  // D27
+  bool stamps = false;  // D47
   Clock clock;
   KeyIndex* index = nullptr;
   Sequencer* sequencer = nullptr;
@@ -149,6 +153,8 @@ class VolumeWriter {
 
   // Writes everything that is queued, and a checkpoint.
   void Finish();
+  // When all writers have finished: marks the last run of every volume (D45).
+  void MarkFinalEnd();
 
  private:
   enum class Phase : uint8_t { kIdle, kWritten, kOnIoThread, kFailed };
@@ -178,6 +184,11 @@ class VolumeWriter {
   void EndUnits(Run* run, StatusCode status);
   void EndUnits(std::vector<BatchUnit>* units, StatusCode status);
   bool Succeeded(const Status& status);
+
+  void WantEndMark();
+  bool IsEndMarkDue() const { return end_mark_us_ != UINT64_MAX && Now() >= end_mark_us_; }
+  void MarkEnd(size_t copies);
+  void StampFile();
 
   bool TendBadBlocks();
   bool SealEarly();
@@ -223,6 +234,7 @@ class VolumeWriter {
   bool keeps_next_ = false;           // the next extent was chosen that way
   bool checkpoint_wanted_ = false;
   uint64_t last_run_us_ = 0;
+  uint64_t end_mark_us_ = UINT64_MAX;  // when the next end mark is due
 };
 
 }  // namespace plogdb

@@ -16,6 +16,7 @@ const NATIVE_NAMES: OptionNames<NativeStoreOptions> = {
   merge: { bytesPerSecond: true, operationsPerSecond: true, paused: true, hours: true },
   scrub: { bytesPerSecond: true },
   digestOffset: true,
+  acceptLoss: true,
 };
 
 /**

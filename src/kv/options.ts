@@ -114,6 +114,11 @@ export interface StoreOptions {
    * checksum.
    */
   readonly digestOffset?: number;
+  /**
+   * Opens a store that may have lost writes of unknown keys, instead of failing with "corrupt". Any key can then have an
+   * older value or none. The store remembers the acceptance, so give it only once: later losses are refused again.
+   */
+  readonly acceptLoss?: boolean;
   readonly onDamaged?: (record: DamagedRecord) => void;
   /** Called once, when the disk has failed. */
   readonly onFailed?: (error: StoreError) => void;
@@ -139,6 +144,7 @@ export const STORE_NAMES: OptionNames<StoreOptions> = {
   maxTransaction: true,
   readerThreads: true,
   digestOffset: true,
+  acceptLoss: true,
   onDamaged: true,
   onFailed: true,
 };
@@ -202,7 +208,7 @@ export function transactionBounds(options: StoreOptions): Omit<Bounds, "maxValue
   };
 }
 
-export function isOn(options: StoreOptions, name: "ordered" | "preload"): boolean {
+export function isOn(options: StoreOptions, name: "ordered" | "preload" | "acceptLoss"): boolean {
   const { [name]: value = false } = options;
   return typeof value === "boolean" ? value : refuse(name, "must be true or false");
 }
@@ -237,6 +243,7 @@ export function nativeOptions(options: StoreOptions & Pick<NativeStoreOptions, t
     [MEDIUM]: options[MEDIUM],
     sizeBytes: take("size", parseSize(options.size)),
     nodeId: nameOf(options.name ?? "kv"),
+    acceptLoss: isOn(options, "acceptLoss"),
     merge: mergeOptions(options.merge ?? {}),
     scrub: scrubOptions(options.scrub ?? {}),
     ...(durability === undefined ? {} : { durability }),

@@ -12,6 +12,8 @@ export type StoreOpenCode =
   | "foreign"
   /** No copy of the superblock is usable (D1). */
   | "corrupt-superblock"
+  /** Writes of unknown keys may be lost, and nobody has accepted that (D46). */
+  | "corrupt"
   /** The file system has no space for a volume of this size. */
   | "no-space"
   /** The size is too small for a volume. */
@@ -30,7 +32,7 @@ export type StoreOpenCode =
 export type StoreErrorCode =
   /** There is no space, and nothing obsolete to remove. Nothing was written; deletions still work. */
   | "disk-full"
-  /** The disk failed, or a volume is gone. The store rejects all writes until it is opened again; reads continue. */
+  /** The disk failed, or a volume is gone. The store rejects all writes until it is opened again. */
   | "failed"
   /** The record is damaged on the disk. It is never reported as absent, nor as an older value. */
   | "corrupt"
@@ -73,11 +75,14 @@ export class StoreOpenError extends StoreError {
   }
 }
 
+export const LOSS_REMEDY =
+  "restore a backup into a new store; or open this one once with `acceptLoss: true`, to continue with what is left";
+
 const TEXTS: Readonly<Record<Exclude<StoreStatus, "ok">, string>> = {
   "disk-full":
     "the store is full and no space can be reclaimed. Nothing of the batch was written; delete keys or open a larger store",
   failed:
-    "the disk failed a write. It is unknown whether this one is durable. Reads and backup() still work; to write, open the store again",
+    "the disk has failed. It is unknown whether an unfinished write is durable. Reads and backup() work as far as the disk answers; open the store again",
   corrupt: "the record is damaged on the disk; write the key again, or delete it",
   "too-large": "the batch exceeds its limit; nothing of it was written",
   closed: "the store is closed",

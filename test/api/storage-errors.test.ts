@@ -4,6 +4,7 @@
  */
 import { openSync, readFileSync, writeSync, closeSync } from "node:fs";
 import { join } from "node:path";
+import { Worker } from "node:worker_threads";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
 import { type KvStore, openStore, StoreError, StoreOpenError, type StoreOptions } from "../../src/kv/storage.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -20,6 +21,16 @@ async function start(options: Partial<StoreOptions> = {}): Promise<KvStore> {
   onTestFinished(() => store.close());
   return store;
 }
+
+it("a closed store is not locked by the children that a worker starts", { tags: "slow" }, async () => {
+  const worker = new Worker('for (;;) require("node:child_process").spawnSync("true")', { eval: true });
+  onTestFinished(async () => {
+    await worker.terminate();
+  });
+  const codes = new Set<string>();
+  for (let i = 0; i < 100; i++) codes.add(await codeOf(start({ durability: "none" }).then((store) => store.close())));
+  expect([...codes]).toEqual(["ok"]);
+});
 
 describe("a full store", () => {
   it("rejects values, accepts deletions in the same turn, and accepts values again when there is space", async () => {

@@ -155,8 +155,11 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
         else execFileSync("cp", ["-a", "--reflink=always", join(place, "store"), join(place, "copy")]);
         store = await open(place, options);
         await store.put("started", value);
+        // The snapshot has left an empty chunk for metadata, whose space btrfs would return at some later moment.
+        if (type === "btrfs") execFileSync("btrfs", ["balance", "start", "-musage=0", place]);
         spawnSync("dd", ["if=/dev/zero", `of=${place}/other`, "bs=64k", "conv=fsync"]);
         await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
+        expect(written, "the file system is full, and not the store").toBeLessThan(100);
         await store.close();
         store = await open(place, options);
         for (let i = 0; i < written; i++) expect(value.equals((await store.get(`key-${i}`)) ?? Buffer.of())).toBe(true);

@@ -1,5 +1,5 @@
 // Failing disks: the nth read, write, flush or allocation fails, once or permanently, for every n that occurs (D8,
-// D16). The suite runs two scenarios, and `--all` forty.
+// D16, D44). The suite runs two scenarios, and `--all` forty.
 #include <cinttypes>
 #include <cstdio>
 #include <string>
@@ -48,7 +48,7 @@ void FailAll(FaultKind kind, bool lasting) {
   for (uint64_t number = 0; number < scenarios; ++number) {
     failed += FailEvery(MakeScenario(number, settings().seed), kind, lasting);
   }
-  if (kind == FaultKind::kWrite || kind == FaultKind::kFlush) {
+  if (kind == FaultKind::kWrite || kind == FaultKind::kFlush || kind == FaultKind::kOutage) {
     const ShortReach short_reach;
     failed += FailEvery(SpreadingScenario(), kind, lasting);
   }
@@ -79,6 +79,12 @@ CASE("failure: no batch succeeds behind a failed one, even if another volume has
 CASE("failure: a single failed read has no effect") { FailAll(FaultKind::kRead, false); }
 CASE("failure: permanent read errors are reported, and the store is complete after they end (D16)") {
   FailAll(FaultKind::kRead, true);
+}
+CASE("failure: a short outage at any call costs only time, and a power loss after it loses nothing (D44)") {
+  FailAll(FaultKind::kOutage, false);
+}
+CASE("failure: after a long outage the store fails, reports no damage, and the next opening has all keys (D44)") {
+  FailAll(FaultKind::kOutage, true);
 }
 CASE("failure: a failed allocation of a volume is an error, and the next opening creates it (D9)") {
   FailAll(FaultKind::kAllocation, false);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "read/arm.h"
+#include "sim/large_disk.h"
 #include "test/fixture.h"
 #include "test/harness.h"
 
@@ -165,6 +166,34 @@ CASE("most small reads at distant places decide whether a disk rotates (D30)") {
   CHECK(arm.rotates());
   read(16, 1000, kBlockBytes, 100);
   CHECK(!arm.rotates());
+}
+
+// Keeps 32 values of 1 MiB under way until 96 are durable. Returns the most that one run had.
+uint64_t MostLargeValuesInRun(bool has_small) {
+  LargeDisk disk({});
+  UncachedFixture fixture(1, uint64_t{2} << 30);
+  fixture.options.device_factory = &disk;
+  fixture.clock = &disk.model();
+  CHECK(fixture.Open().ok());
+  const std::string value(1 << 20, 'v');
+  uint64_t most = 0;
+  for (uint64_t sent = 0, done = 0; done < 96;) {
+    for (; sent < done + 32; ++sent)
+      fixture.Submit({{OpKind::kPut, "key" + std::to_string(sent % 32), 0, 0, 1, value}});
+    if (has_small) fixture.Submit({{OpKind::kPut, "small", 0, 0, 1, "v"}});
+    const uint64_t before = fixture.Stats().bytes_written;
+    fixture.store->Step(nullptr);
+    const uint64_t values = (fixture.Stats().bytes_written - before) >> 20;
+    most = std::max(most, values);
+    done += values;
+  }
+  fixture.Close();
+  return most;
+}
+
+CASE("large values share long runs on a rotating disk, unless small batches would wait for them (D14)") {
+  CHECK(MostLargeValuesInRun(false) == 15);
+  CHECK(MostLargeValuesInRun(true) == 3);
 }
 
 CASE("a cache without a given size leaves its memory to the keys, down to its least size (D15)") {

@@ -1,10 +1,12 @@
 // Builds stores with a history, and checks them after damage.
 #include "test/search/corruption.h"
 
+#include <cstring>
 #include <memory>
 #include <vector>
 
 #include "base/assert.h"
+#include "format/summary.h"
 #include "test/search/store_probe.h"
 
 namespace plogdb::test {
@@ -57,8 +59,17 @@ std::string Judge(const Subject& subject, const Disks& disks, LossCounts* verdic
   ++verdict->stores;
   for (int opening = 0; opening < 2; ++opening) {
     if (opening == 1) fixture->options.cache_bytes = 1 << 20;
-    const Status status = fixture->Open();
+    fixture->options.on_loss = OnLoss::kRefuse;
+    Status status = fixture->Open();
+    const bool is_refused = opening == 0 && status.code() == StatusCode::kLostWrites;
+    if (is_refused) {
+      fixture->options.on_loss = OnLoss::kAccept;
+      status = fixture->Open();
+    }
     if (!status.ok()) return "cannot open: " + status.message();
+    if (opening == 0 && is_refused != (fixture->report.unknown_losses > 0)) {
+      return is_refused ? "a refusal without a loss" : "it opens with a loss that nobody has accepted";
+    }
     std::string why = StoreProbe::Check(*fixture->store);
     if (!why.empty()) return why;
     if (opening == 1) fixture->LoadCache();
@@ -83,6 +94,22 @@ Disks Misdirected(const Subject& subject, uint64_t from, uint64_t to) {
   Disks disks = CopyOf(subject.whole);
   disks[0]->WriteSectors(to * kBlockBytes, subject.whole[0]->ReadSectors(from * kBlockBytes));
   return disks;
+}
+
+Disks WithoutEnd(const Disks& disks, size_t volume, uint64_t block) {
+  Disks copies = CopyOf(disks);
+  SimDisk& disk = *copies[volume];
+  const auto id_of = [&disk](uint64_t number) {
+    BlockHeader header;
+    std::memcpy(&header, disk.ReadSectors(number * kBlockBytes).data(), sizeof(header));
+    return header.magic == kBlockMagic || header.magic == kSummaryMagic ? header.block_id : 0;
+  };
+  const uint64_t first_id = id_of(block);
+  const std::vector<uint8_t> zeros(kBlockBytes);
+  for (uint64_t number = 0; first_id != 0 && number < disk.bytes() / kBlockBytes; ++number) {
+    if (id_of(number) >= first_id) disk.WriteSectors(number * kBlockBytes, zeros);
+  }
+  return copies;
 }
 
 std::string JudgeOldVolume(const Subject& subject) {

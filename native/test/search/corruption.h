@@ -34,13 +34,15 @@ struct LossCounts {
   uint64_t right = 0;    // stores without any loss
 };
 
-// Opens the store twice. Every key must be correct or reported as corrupt, or the store must report a loss of unknown
-// keys. Returns the violation, or nothing.
+// Opens the store twice. Every key must be correct or reported as corrupt, or the store must refuse to open until a
+// loss of unknown keys was accepted once (D46). Returns the violation, or nothing.
 std::string Judge(const Subject& subject, const Disks& disks, LossCounts* verdict);
 
 // Copies of the closed store: with one byte flipped, or with block `from` also written to `to`.
 Disks Flipped(const Subject& subject, uint64_t byte);
 Disks Misdirected(const Subject& subject, uint64_t from, uint64_t to);
+// Copies of disks on which a volume has lost all blocks that were written since `block`, that one included (D45).
+Disks WithoutEnd(const Disks& disks, size_t volume, uint64_t block);
 
 // Checks that the watermark reveals a volume restored from an old copy (D18). Returns the violation, or nothing.
 std::string JudgeOldVolume(const Subject& subject);

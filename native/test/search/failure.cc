@@ -35,17 +35,22 @@ class FailureScenario {
   }
 
  private:
+  bool is_outage() const { return fault_->kind == FaultKind::kOutage; }
+  // It may cost nothing but time (D44).
+  bool is_short_outage() const { return is_outage() && !fault_->lasting; }
+
   bool OpenAndCheck() {
     const uint64_t before = fault_->hits;
     const Status status = fixture_->Open();
     oracle_.ForgetHeaderUpdates();
     // A read error can appear as damage. Unknown losses are not checked until the fault has ended.
     damage_reported_ |= status.ok() && (fixture_->report.corrupt_keys > 0 || fixture_->report.unknown_losses > 0);
-    const bool fault = fault_->hits > before;
+    if (damage_reported_ && is_outage()) why_ = "an outage is taken for damage";
+    const bool fault = fault_->hits > before && !is_short_outage();
     if (!status.ok() && !fault) why_ = "cannot open without a fault: " + status.message();
     const StatusCode code = status.code();
-    const bool proper =
-        status.ok() || code == StatusCode::kIoError || code == StatusCode::kDiskFull || code == StatusCode::kCorrupt;
+    const bool proper = status.ok() || code == StatusCode::kIoError ||
+                        (!is_outage() && (code == StatusCode::kDiskFull || code == StatusCode::kCorrupt));
     if (!proper) why_ = std::string("opening ends with ") + StatusCodeName(code);
     return status.ok() && why_.empty();
   }
@@ -77,6 +82,7 @@ class FailureScenario {
         std::string value;
         const StatusCode status = fixture_->ReadValue(key, loaded.slot[i].position, &value);
         if (status == StatusCode::kCorrupt && fault_->kind == FaultKind::kRead) continue;
+        if (status == StatusCode::kFailed && is_outage() && fault_->lasting) continue;
         if (status != StatusCode::kOk) why_ = "a read ends with " + std::string(StatusCodeName(status));
       }
     }
@@ -104,10 +110,14 @@ class FailureScenario {
     submitted_.clear();
     const StoreState state = fixture_->Stats().state;
     if (failed && state == StoreState::kOpen) why_ = "the store has not failed, although batches have";
+    if (state != StoreState::kOpen && is_short_outage()) why_ = "a short outage has made the store fail";
     failed_ |= failed;
     std::string why;
     const Progress known{acknowledged_, acknowledged_, nullptr};
     const bool same = MatchAll(script_, oracle_, fixture_.get(), known, false, &why) != SIZE_MAX;
+    const StoreStats stats = fixture_->Stats();
+    if (is_outage() && stats.bad_blocks + stats.corrupt_keys > 0) why_ = "an outage is taken for damage";
+    if (is_outage() && fault_->lasting) failed_ |= stats.state == StoreState::kFailed;
     if (!same && !failed_ && !damage_reported_ && fault_->kind != FaultKind::kRead) why_ = "while open: " + why;
   }
 

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "device/wrapped_device.h"
+#include "format/format.h"
 
 namespace plogdb::test {
 namespace {
@@ -14,8 +15,11 @@ class FaultyDevice : public WrappedDevice {
       : WrappedDevice(std::move(below)), disk_(std::move(disk)), fault_(fault) {}
 
   Status Read(uint64_t offset, std::span<uint8_t> out) override {
-    if (!fault_->Hits(FaultKind::kRead)) return WrappedDevice::Read(offset, out);
-    if (fault_->clock_us != nullptr) *fault_->clock_us += DiskModelOptions{}.failed_read_us;
+    // Lasting read errors spare the heads of extents. Otherwise they would be an outage (D44).
+    const bool is_medium = fault_->kind == FaultKind::kRead;
+    const bool is_spared = is_medium && fault_->lasting && offset % MinExtentBytes() == 0;
+    if (is_spared || !fault_->Hits(FaultKind::kRead)) return WrappedDevice::Read(offset, out);
+    if (is_medium && fault_->clock_us != nullptr) *fault_->clock_us += DiskModelOptions{}.failed_read_us;
     return Status(StatusCode::kIoError, "injected read failure");
   }
   Status Write(uint64_t offset, std::span<const uint8_t> data) override {

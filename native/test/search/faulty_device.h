@@ -1,5 +1,5 @@
-// Injects a fault into the nth read, write, flush or opening of a volume, once or permanently. It wraps simulated disks
-// and counts the calls of all of them.
+// Injects a fault into the nth read, write, flush or opening of a volume, once or permanently. An outage begins at the
+// nth call of any kind. It wraps simulated disks and counts the calls of all of them.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@
 
 namespace plogdb::test {
 
-enum class FaultKind : uint8_t { kRead, kWrite, kFlush, kAllocation };
+enum class FaultKind : uint8_t { kRead, kWrite, kFlush, kAllocation, kOutage };
 
 struct Fault {
   FaultKind kind = FaultKind::kRead;
@@ -21,9 +21,11 @@ struct Fault {
   uint64_t* clock_us = nullptr;  // a failed read moves it, as on the model of a disk
 
   bool Hits(FaultKind call) {
-    if (call != kind || nth == 0) return false;
+    const bool is_outage = kind == FaultKind::kOutage && call != FaultKind::kAllocation;
+    if ((call != kind && !is_outage) || nth == 0) return false;
     ++calls;
-    const bool hit = lasting ? calls >= nth : calls == nth;
+    const uint64_t length = is_outage ? 2 + nth * 7 % 40 : 1;
+    const bool hit = calls >= nth && (lasting || calls < nth + length);
     if (hit) ++hits;
     return hit;
   }

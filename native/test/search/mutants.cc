@@ -63,6 +63,13 @@ bool CaughtByFailures(uint64_t number, uint64_t seed) {
   return !RunScenario(MakeScenario(1, seed), &fault, seed + number).empty();
 }
 
+bool CaughtByLostEnds(uint64_t number, uint64_t seed) {
+  const ExtentSize small(kSmallExtent);
+  const Subject subject = MakeSubject(1, seed);
+  LossCounts verdict;
+  return !Judge(subject, WithoutEnd(subject.whole, 0, 5 + number * 7), &verdict).empty();
+}
+
 bool CaughtByOldVolumes(uint64_t number, uint64_t seed) {
   const ExtentSize small(kSmallExtent);
   return !JudgeOldVolume(MakeSubject(1, seed + number)).empty();
@@ -121,6 +128,11 @@ constexpr MutantCheck kChecks[] = {
     {Mutant::kAddressNotChecked, "address_not_checked", CaughtByStrays, 20},
     {Mutant::kFlushRetried, "flush_retried", CaughtByFailures<FaultKind::kFlush, false>, 60},
     {Mutant::kCorruptReadAsAbsent, "corrupt_read_as_absent", CaughtByFailures<FaultKind::kRead, true>, 200},
+    {Mutant::kOutageTakenForDamage, "outage_taken_for_damage", CaughtByFailures<FaultKind::kOutage, false>, 20},
+    {Mutant::kRunNotRewritten, "run_not_rewritten", CaughtByFailures<FaultKind::kOutage, false>, 200},
+    {Mutant::kEndMarkIgnored, "end_mark_ignored", CaughtByLostEnds, 4},
+    {Mutant::kEndMarkedEarly, "end_marked_early", CaughtByCrashes, 40},
+    {Mutant::kLossAdmitted, "loss_admitted", CaughtByLostEnds, 4},
     {Mutant::kWatermarkStuck, "watermark_stuck", CaughtByOldVolumes, 4},
     {Mutant::kWrittenBeyondReach, "written_beyond_reach", CaughtWithShortReach, 10},
     {Mutant::kReachNotFlushed, "reach_not_flushed", CaughtWithShortReach, 40},

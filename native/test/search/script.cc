@@ -149,7 +149,7 @@ std::vector<PutSpec> RandomBatch(Author* author, const Script& script) {
 void Pause(Author* author) {
   SimRandom& random = author->random();
   author->Do(ActionKind::kStep, random.Below(4));
-  if (random.Chance(15)) author->Do(ActionKind::kAdvance, 100'000);
+  if (random.Chance(15)) author->Do(ActionKind::kAdvance, 600'000);  // two of them make an end mark due
   if (random.Chance(3)) author->Do(ActionKind::kReopen, 0);
 }
 

@@ -37,6 +37,7 @@ const FROM_NODE: Readonly<Record<NodeErrorCode, OpenErrorCode>> = {
 const FROM_STORE: Readonly<Record<StoreOpenCode, OpenErrorCode>> = {
   locked: "LOCKED",
   foreign: "FOREIGN",
+  corrupt: "DAMAGED",
   "corrupt-superblock": "DAMAGED",
   "bad-size": "CONFIG",
   "bad-path": "CONFIG",

@@ -4,7 +4,7 @@
  */
 import type { AddonFacts, AddonFailure, AddonOptions } from "./addon.js";
 import { LAYOUT } from "./layout.js";
-import { type StoreOpenCode, StoreOpenError } from "../errors.js";
+import { LOSS_REMEDY, type StoreOpenCode, StoreOpenError } from "../errors.js";
 import type { StoreFacts } from "../store.js";
 
 export const DURABILITY: Readonly<Record<StoreFacts["durability"], number>> = {
@@ -29,7 +29,9 @@ function codeAndRemedy(status: number): readonly [StoreOpenCode, string] {
     case LAYOUT.statusForeign:
       return ["foreign", "use the directory that belongs to this store, or an empty one"];
     case LAYOUT.statusCorrupt:
-      return ["corrupt-superblock", "restore the volume from a copy, or start with an empty directory"];
+      return ["corrupt-superblock", "keep the volume until its data are restored from a backup or from other nodes"];
+    case LAYOUT.statusLostWrites:
+      return ["corrupt", LOSS_REMEDY];
     case LAYOUT.statusDiskFull:
       return ["no-space", "free some space or configure a smaller store"];
     case LAYOUT.statusInvalidArgument:
@@ -64,5 +66,6 @@ export function toFacts(answer: AddonFacts, options: AddonOptions): StoreFacts {
     lostPlaces: answer.lostPlaces,
     corruptKeys: answer.corruptKeys,
     droppedRuns: answer.droppedRuns,
+    timesCopied: answer.timesCopied,
   };
 }

@@ -31,6 +31,9 @@ export interface AddonOptions {
   /** Offset of the caller's record hash in the header, for digests. Below 0: the header has no such hash. */
   readonly digestOffset: number;
   readonly guardsVotes?: boolean;
+  /** Without both, a loss of unknown keys is only reported (D46). */
+  readonly refusesLoss?: boolean;
+  readonly acceptsLoss?: boolean;
 }
 
 export interface AddonFacts {
@@ -54,6 +57,7 @@ export interface AddonFacts {
   }[];
   readonly corruptKeys: number;
   readonly droppedRuns: number;
+  readonly timesCopied: number;
   readonly recoveryUs: number;
 }
 

@@ -138,6 +138,7 @@ export const LAYOUT = {
   statusLocked: 8,
   statusForeign: 9,
   statusIoError: 10,
+  statusLostWrites: 11,
   durabilityFlush: 0,
   durabilityDevice: 1,
   durabilityNone: 2,

@@ -28,7 +28,10 @@ import { existingAbove, realPlaceOf } from "../places/mounts.js";
 import { checkNewPlace, contentOf, mistakeAt } from "../places/place.js";
 import { setImmediate } from "../real-timers.js";
 
-/** The headers are those of a replica, and no put may take a vote back (D40). Programs cannot set this. */
+/**
+ * The headers are those of a replica, and no put may take a vote back (D40). The replica also judges losses itself
+ * (D46). Programs cannot set this.
+ */
 export const GUARDS_VOTES = Symbol("guards votes");
 /** Takes the place of the process warning. */
 export const ON_BAD_BLOCK = Symbol("on bad block");
@@ -71,6 +74,8 @@ export interface NativeStoreOptions {
    * checksums (D20).
    */
   readonly digestOffset?: number;
+  /** Opens a store with a loss of unknown keys, instead of failing with "corrupt". It is remembered (D46). */
+  readonly acceptLoss?: boolean;
   /** @internal */
   readonly [GUARDS_VOTES]?: boolean;
   /** @internal */
@@ -174,6 +179,8 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
     scrub: options.scrub ?? NO_SCRUB,
     digestOffset: options.digestOffset ?? -1,
     guardsVotes: options[GUARDS_VOTES] ?? false,
+    refusesLoss: options[GUARDS_VOTES] !== true,
+    acceptsLoss: options.acceptLoss === true,
   };
 }
 

@@ -93,7 +93,7 @@ async function surveyOf(store: KvStore): Promise<{ survey: Survey; held: Map<str
 export async function inspectRecords({ dir, size }: Place): Promise<FullSurvey | string> {
   const path = isBlockDevice(dir) ? dir : join(dir, VOLUME_FILE);
   if (!existsSync(path)) return `the store was empty: there is no ${path}`;
-  const options = { ...STORE, path, size, merge: { paused: true }, [MEDIUM]: "copy-on-write" };
+  const options = { ...STORE, path, size, merge: { paused: true }, acceptLoss: true, [MEDIUM]: "copy-on-write" };
   let store: KvStore;
   try {
     store = await openStore(options);
@@ -112,7 +112,7 @@ export async function inspectRecords({ dir, size }: Place): Promise<FullSurvey |
 }
 
 export async function openRecordWriter({ dir, size, durability, keys }: WriterOptions): Promise<Writer> {
-  const store = await openStore({ ...STORE, path: dir, size, durability });
+  const store = await openStore({ ...STORE, path: dir, size, durability, acceptLoss: true }); // the survey counts losses
   return {
     found: (await surveyOf(store)).survey,
     keys,
