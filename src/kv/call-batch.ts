@@ -41,6 +41,10 @@ interface Batch {
   readonly settle: (error: StoreError | null) => void;
   /** The keys that the batch writes. Filled only if its class is OVERTAKEN or FOLLOWING. */
   readonly keys: Key[];
+  /** The keys that callers have written together with others. */
+  readonly isolated: Key[];
+  /** So many of them are counted in the map of isolated keys. */
+  indexed: number;
 }
 
 interface Read {
@@ -62,6 +66,11 @@ export class CallBatch {
   readonly #reads = new Map<number, Read>();
   /** Number of unfinished writes per key, in batches of the classes OVERTAKEN and FOLLOWING. */
   readonly #overtaken = new Map<Key, number>();
+  /** Number of unfinished isolated writes per key. It is filled only when somebody reads, so writers do not pay for it. */
+  readonly #isolated = new Map<Key, number>();
+  /** The unfinished batches with isolated keys, and those of them that have keys outside that map. */
+  #isolating = 0;
+  readonly #unindexed = new Set<Batch>();
   readonly #draining: (() => void)[] = [];
   /** The promises of writes that wait at the gate. */
   readonly #held = new Set<Promise<void>>();
@@ -123,6 +132,7 @@ export class CallBatch {
       this.#pendingBytes -= bytes;
       this.#held.delete(done);
       follow(batch);
+      this.#resolveDrained();
     };
     return { done, release };
   }
@@ -184,7 +194,30 @@ export class CallBatch {
     const batch = this.#current;
     if (batch === null || batch.spaceClass < OVERTAKEN) return;
     batch.keys.push(key);
-    this.#overtaken.set(key, (this.#overtaken.get(key) ?? 0) + 1);
+    countUp(this.#overtaken, key);
+  }
+
+  /** The engine changes the keys of a batch one after the other. Until the current batch ends, readers avoid this one. */
+  isolate(key: Key): void {
+    const batch = this.#current;
+    assert(batch !== null, "a write is admitted before it is isolated");
+    if (batch.isolated.length === 0) this.#isolating++;
+    if (batch.isolated.length === batch.indexed) this.#unindexed.add(batch);
+    batch.isolated.push(key);
+  }
+
+  get hasIsolated(): boolean {
+    return this.#isolating > 0;
+  }
+
+  isIsolated(key: Key): boolean {
+    if (this.#isolating === 0) return false;
+    for (const batch of this.#unindexed) {
+      for (const one of batch.isolated.slice(batch.indexed)) countUp(this.#isolated, one);
+      batch.indexed = batch.isolated.length;
+      this.#unindexed.delete(batch);
+    }
+    return this.#isolated.has(key);
   }
 
   /** Calls `run` if the current batch becomes durable. Unlike `then`, this neither handles nor repeats a rejection. */
@@ -192,10 +225,12 @@ export class CallBatch {
     if (this.#current !== null) (this.#current.onSuccess ??= []).push(run);
   }
 
-  #forget(key: Key): void {
-    const writes = this.#overtaken.get(key) ?? 0;
-    if (writes > 1) this.#overtaken.set(key, writes - 1);
-    else this.#overtaken.delete(key);
+  #forget(batch: Batch): void {
+    for (const key of batch.keys) countDown(this.#overtaken, key);
+    if (batch.isolated.length === 0) return;
+    this.#isolating--;
+    this.#unindexed.delete(batch);
+    for (const key of batch.isolated.slice(0, batch.indexed)) countDown(this.#isolated, key);
   }
 
   /**
@@ -301,7 +336,7 @@ export class CallBatch {
     assert(batch !== undefined, "every result belongs to a submitted batch");
     this.#batches.splice(at, 1);
     this.#pendingBytes -= batch.bytes;
-    for (const key of batch.keys) this.#forget(key);
+    this.#forget(batch);
     if (status === "ok") for (const run of batch.onSuccess ?? []) run();
     batch.settle(status === "ok" ? null : statusError(status, this.#failure));
     if (status !== "ok") this.#full = true; // if the store is not really full, this only splits batches
@@ -335,6 +370,16 @@ export class CallBatch {
   }
 }
 
+function countUp(counts: Map<Key, number>, key: Key): void {
+  counts.set(key, (counts.get(key) ?? 0) + 1);
+}
+
+function countDown(counts: Map<Key, number>, key: Key): void {
+  const count = counts.get(key) ?? 0;
+  if (count > 1) counts.set(key, count - 1);
+  else counts.delete(key);
+}
+
 function larger(a: SpaceClass, b: SpaceClass): SpaceClass {
   return a > b ? a : b;
 }
@@ -347,5 +392,5 @@ function newBatch(spaceClass: SpaceClass): Batch {
       else reject(error);
     };
   });
-  return { token: 0, bytes: 0, spaceClass, promise, settle, keys: [] };
+  return { token: 0, bytes: 0, spaceClass, promise, settle, keys: [], isolated: [], indexed: 0 };
 }

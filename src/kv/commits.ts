@@ -13,6 +13,8 @@ export interface Commit {
 interface Group {
   readonly commits: Commit[];
   bytes: number;
+  /** Of the gate, when the group began. */
+  readonly epoch: number;
   /** Resolves with the commits that had no conflict. */
   readonly done: Promise<ReadonlySet<Commit>>;
 }
@@ -28,10 +30,12 @@ export class Commits {
 
   /** Resolves with true when the writes are durable, and with false after a conflict. */
   async add(commit: Commit): Promise<boolean> {
-    const { bounds, store } = this.#present.writer;
+    const { bounds, store, gate } = this.#present.writer;
     const bytes = costOf(commit.writes);
     // In a full store, deletions must not fail together with the values of other transactions.
     if ((this.#open?.bytes ?? 0) + bytes > bounds.maxBatchBytes || store.isOutOfSpace()) this.#open = null;
+    // A commit must follow the writes that were called before it.
+    if (this.#open?.epoch !== gate.epoch) this.#open = null;
     const group = (this.#open ??= this.#newGroup());
     group.commits.push(commit);
     group.bytes += bytes;
@@ -45,12 +49,12 @@ export class Commits {
 
   #newGroup(): Group {
     const commits: Commit[] = [];
-    const done = this.#present.writer.gate.exclusive(() => {
-      // A later commit must follow the writes that were called before it.
+    const { gate } = this.#present.writer;
+    const done = gate.exclusive(() => {
       if (this.#open?.commits === commits) this.#open = null;
       return this.#commit(commits);
     });
-    return { commits, bytes: 0, done };
+    return { commits, bytes: 0, epoch: gate.epoch, done };
   }
 
   async #commit(commits: readonly Commit[]): Promise<ReadonlySet<Commit>> {
@@ -68,21 +72,21 @@ export class Commits {
         writes.push(timedNow(write));
       }
     }
-    if (writes.length > 0) await this.#write(writes);
+    if (writes.length > 0) await writeIsolated(present, writes);
     return valid;
   }
+}
 
-  async #write(writes: readonly Write[]): Promise<void> {
-    const present = this.#present;
-    let isTorn = false;
-    const writing = writeAtomically(present.writer, writes, () => (isTorn = true));
-    const end = (error?: unknown): void => {
-      if (isTorn) throw error; // reads that could see a part fail, until the next opening has completed the commit
-      present.committing = null;
-    };
-    const done = writing.then(end, end);
-    present.committing = { keys: new Set(writes.map(({ key }) => key)), done };
-    await done;
-    await writing;
-  }
+/** Reads see all of the writes or none. The caller has the gate, and no write is under way. */
+export async function writeIsolated(present: PresentView, writes: readonly Write[]): Promise<void> {
+  let isTorn = false;
+  const writing = writeAtomically(present.writer, writes, () => (isTorn = true));
+  const end = (error?: unknown): void => {
+    if (isTorn) throw error; // reads that could see a part fail, until the next opening has completed the commit
+    present.committing = null;
+  };
+  const done = writing.then(end, end);
+  present.committing = { keys: new Set(writes.map(({ key }) => key)), done };
+  await done;
+  await writing;
 }

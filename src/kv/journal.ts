@@ -5,20 +5,22 @@
  */
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import { type Key, rawKey } from "../base/key.js";
-import { StoreError } from "../storage/errors.js";
+import { LOSS_REMEDY, StoreError, StoreOpenError } from "../storage/errors.js";
 import { HEADER_BYTES, type Store } from "../storage/store.js";
-import { readRecord, stateOf } from "./reads.js";
+import { loadKey, readRecord, stateOf } from "./reads.js";
 import { deletionOf, headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf, type Write } from "./values.js";
 import { costOf, type Writer } from "./writer.js";
 
-const [DELETION, PUT] = [0, 1];
+/** A record has a position. The second kind keeps the record below it. */
+const [DELETION, PUT, RECORD, UPPER_RECORD] = [0, 1, 2, 3];
 
 export function encodeJournal(writes: readonly Write[]): Uint8Array {
   const out = new ByteWriter();
-  for (const { key, header, value } of writes) {
-    out.u8(value === null ? DELETION : PUT);
+  for (const { key, position, floor, header, value } of writes) {
+    out.u8(value === null ? DELETION : position === 0 ? PUT : floor === position ? RECORD : UPPER_RECORD);
     out.latin1(key);
     if (value === null) continue;
+    if (position > 0) out.varint(position);
     out.blob(header.subarray(0, header.findLastIndex((byte) => byte !== 0) + 1));
     out.blob(value);
   }
@@ -31,16 +33,45 @@ export function decodeJournal(bytes: Uint8Array): Write[] | null {
   const writes: Write[] = [];
   while (reader.remaining > 0) {
     const [kind, key] = [reader.u8(), rawKey(reader.latin1())];
-    const [header, value] = kind === PUT ? [reader.blob(), reader.blob()] : [];
-    if (reader.failed || kind > PUT || key.length === 0 || (header?.length ?? 0) > HEADER_BYTES) return null;
-    writes.push(value === undefined ? deletionOf(key) : putOf(key, value, headerOf(header)));
+    const position = kind >= RECORD ? reader.varint() : 0;
+    const [header, value] = kind === DELETION ? [] : [reader.blob(), reader.blob()];
+    if (reader.failed || kind > UPPER_RECORD || key.length === 0 || (header?.length ?? 0) > HEADER_BYTES) return null;
+    if (kind >= RECORD && position === 0) return null;
+    const floor = kind === UPPER_RECORD ? position - 1 : position;
+    writes.push(value === undefined ? deletionOf(key) : { ...putOf(key, value, headerOf(header)), position, floor });
   }
   return writes;
 }
 
-function spansVolumes(store: Store, writes: readonly Write[]): boolean {
+export function spansVolumes(store: Store, writes: readonly Write[]): boolean {
+  if (store.facts.volumes.length === 1) return false;
   const volumes = BigInt(store.facts.volumes.length);
-  return volumes > 1n && new Set(writes.map(({ key }) => (store.placeOfKey(key) >> 40n) % volumes)).size > 1;
+  return new Set(writes.map(({ key }) => (store.placeOfKey(key) >> 40n) % volumes)).size > 1;
+}
+
+function byKey(writes: readonly Write[]): Map<Key, Write[]> {
+  const lists = new Map<Key, Write[]>();
+  for (const write of writes) {
+    const list = lists.get(write.key);
+    if (list === undefined) lists.set(write.key, [write]);
+    else list.push(write);
+  }
+  return lists;
+}
+
+function hasPositions(writes: readonly Write[]): boolean {
+  return writes.some(({ position }) => position > 0);
+}
+
+/**
+ * The journal has only what changes a key, so that an opening can tell whether that was applied. Without positions,
+ * the last write decides.
+ */
+function changesOf(store: Store, key: Key, writes: readonly Write[]): readonly Write[] {
+  const state = stateOf(store, key);
+  if (writes.at(-1)?.value === null) return state === null ? [] : writes.slice(-1);
+  const isPlain = !hasPositions(writes) && state !== "corrupt" && (state?.position ?? 0) === 0;
+  return isPlain ? writes.slice(-1) : writes;
 }
 
 /**
@@ -51,9 +82,7 @@ export async function writeAtomically(writer: Writer, writes: readonly Write[], 
   const { store } = writer;
   const isLarge = writes.length > 1 && costOf(writes) > writer.bounds.maxBatchBytes;
   if (!isLarge && !spansVolumes(store, writes)) return writer.apply(writes);
-  // The journal has only what changes a key, so that an opening can tell for each entry whether it was applied.
-  const lastWrites = [...new Map(writes.map((write) => [write.key, write])).values()];
-  const changes = lastWrites.filter(({ key, value }) => value !== null || stateOf(store, key) !== null);
+  const changes = [...byKey(writes)].flatMap(([key, own]) => changesOf(store, key, own));
   await storeJournal(writer, encodeJournal(changes));
   try {
     await writer.apply(writes);
@@ -120,23 +149,33 @@ async function deleteJournal(writer: Writer): Promise<void> {
   });
 }
 
-/** Completes a commit that a crash has interrupted. One that has not changed any key is dropped. */
-export async function replayJournal(writer: Writer): Promise<void> {
+/** The engine applies all writes of a key together. `lsn` is that of the journal. */
+function progressOf(store: Store, key: Key, writes: readonly Write[], lsn: number): "applied" | "missing" | "unknown" {
+  if (stateOf(store, key) === "corrupt") return "unknown";
+  const { slots, slot } = loadKey(store, key);
+  if (slots === 0) return writes.at(-1)?.value === null ? "applied" : "missing";
+  if (!slot.slice(0, slots).some((record) => record.lsn > lsn)) return "missing";
+  // Merge gives a record a new LSN when it makes its header durable. Repeating the writes does no harm.
+  return hasPositions(writes) || slot[0].position > 0 ? "unknown" : "applied";
+}
+
+/**
+ * Completes a commit that a crash has interrupted. One that has not changed any key is dropped. A damaged journal may
+ * hide half a commit, so it is given up only with `acceptsLoss`.
+ */
+export async function replayJournal(writer: Writer, acceptsLoss: boolean): Promise<void> {
   const { store } = writer;
   const journal = await readJournal(writer);
   if (journal === null) return deleteParts(writer);
   const writes = journal === undefined ? null : decodeJournal(journal.value);
-  if (journal === undefined || writes === null) {
-    const text = "the journal of transactions is damaged: if a crash has interrupted one, it may be applied in part";
-    process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_JOURNAL" });
-  } else {
-    const states = writes.map(({ key, value }) => {
-      const state = stateOf(store, key);
-      if (state === "corrupt") return "unknown";
-      return (state === null ? value === null : state.lsn > journal.lsn) ? "applied" : "missing";
-    });
-    const missing = writes.filter((_write, at) => states[at] !== "applied");
-    if (missing.length > 0 && states.some((state) => state !== "missing")) await writer.apply(missing);
+  if (journal !== undefined && writes !== null) {
+    const keys = [...byKey(writes)].map(([key, own]) => ({ own, progress: progressOf(store, key, own, journal.lsn) }));
+    const missing = keys.flatMap(({ own, progress }) => (progress === "applied" ? [] : own));
+    if (missing.length > 0 && keys.some(({ progress }) => progress !== "missing")) await writer.apply(missing);
+  } else if (!acceptsLoss) {
+    const paths = store.facts.volumes.map(({ path }) => path).join(", ");
+    const lost = "its journal is damaged, so its last batch or transaction may be there only in part";
+    throw new StoreOpenError("corrupt", paths, `cannot open the store at ${paths}: ${lost} (${LOSS_REMEDY})`);
   }
   return deleteParts(writer);
 }

@@ -60,6 +60,7 @@ import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type Val
 import { loadKey, readRecord } from "./reads.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction, Transactions } from "./transaction.js";
+import { Batches } from "./batches.js";
 import { CallBatch } from "./call-batch.js";
 import {
   type BatchOperation,
@@ -147,6 +148,7 @@ export class KvStore {
   readonly #store: Store;
   readonly #turn: CallBatch;
   readonly #writer: Writer;
+  readonly #batches: Batches;
   readonly #present: PresentView;
   readonly #transactions: Transactions;
   #merge: MergeOptions;
@@ -157,6 +159,7 @@ export class KvStore {
   constructor(present: PresentView, controls: { merge: MergeOptions; scrub: ScrubOptions }) {
     const { store, turn, bounds } = present.writer;
     this.#writer = present.writer;
+    this.#batches = new Batches(present);
     this.#present = present;
     this.#transactions = new Transactions(present);
     this.facts = store.facts;
@@ -171,8 +174,8 @@ export class KvStore {
   // ---- Reading
 
   /**
-   * The value, if it is in memory. Null: the key is absent. Undefined: the value is only on disk, or a transaction is
-   * committing it; use `get`. Shows only durable writes. Throws StoreError "corrupt" and "closed".
+   * The value, if it is in memory. Null: the key is absent. Undefined: the value is only on disk, or a batch or
+   * transaction is writing it; use `get`. Shows only durable writes. Throws StoreError "corrupt" and "closed".
    *
    * @example
    * ```js
@@ -245,7 +248,7 @@ export class KvStore {
    */
   put(key: Bytes, value: Bytes, options?: ExpiryOptions): Promise<void> {
     const write = putOf(keyOf(key), valueOf(value), headerWithExpiry(expiryOption("put", options)), options?.ttlMs);
-    return this.#writer.write([write]);
+    return this.#batches.write([write]);
   }
 
   /**
@@ -257,15 +260,14 @@ export class KvStore {
    * ```
    */
   delete(key: Bytes): Promise<void> {
-    return this.#writer.write([deletionOf(keyOf(key))]);
+    return this.#batches.write([deletionOf(keyOf(key))]);
   }
 
   /**
-   * Several writes that become durable together. After a crash, either all operations on one volume are there or none.
-   * With one volume, this covers the whole batch. Operations on one key take effect in their order.
+   * Several writes that become durable together. After a crash, all of them are there or none, also with several
+   * volumes. `get` and `peek` never show a part of them. Operations on one key take effect in their order.
    *
-   * While the batch becomes durable, a reader can see a part of it. With several volumes, the batch can fail on one
-   * volume and succeed on the others. Rejects like `put`, and with "too-large" above `maxBatchBytes`.
+   * Rejects like `put`, and with "too-large" above `maxBatchBytes`.
    *
    * @example
    * ```js
@@ -279,7 +281,7 @@ export class KvStore {
     for (const operation of operations) {
       if (!hasUsualNames(operation)) refuseUnknownOptions("batch", operation, OPERATION_NAMES);
     }
-    return this.#writer.write(operations.map(check), this.maxBatchBytes);
+    return this.#batches.write(operations.map(check), this.maxBatchBytes);
   }
 
   // ---- Snapshots and transactions
@@ -453,7 +455,7 @@ export class KvStore {
    */
   putRecord(key: Bytes, record: RecordWrite): Promise<void> {
     refuseUnknownOptions("putRecord", record, RECORD_NAMES);
-    return this.#writer.write([check({ type: "record", key, record })]);
+    return this.#batches.write([check({ type: "record", key, record })]);
   }
 
   /**
@@ -828,7 +830,7 @@ function boundsOf(facts: StoreFacts, maxValueBytes: number, given: ReturnType<ty
 const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
 
 /**
- * Opens a store, or creates it. Rejects with a StoreError and leaves nothing open: "locked", "foreign",
+ * Opens a store, or creates it. Rejects with a StoreError and leaves nothing open: "locked", "foreign", "corrupt",
  * "corrupt-superblock", "no-space", "bad-size", "bad-path", "bad-options", "no-access", "io" or "no-addon". An open
  * store keeps the process alive only while an answer is outstanding.
  *
@@ -874,7 +876,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
   const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));
   const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
   try {
-    await present.writer.gate.exclusive(() => replayJournal(present.writer));
+    await present.writer.gate.exclusive(() => replayJournal(present.writer, native.acceptLoss === true));
     if (preload) store.bulk.loadCache();
     if (ordered) await present.order();
     return opened;

@@ -29,6 +29,7 @@ export class PresentView implements View {
   committing: { readonly keys: ReadonlySet<Key>; readonly done: Promise<void> } | null = null;
   #ordering: Promise<void> | null = null;
   #isOrdered = false;
+  #resting: Promise<void> | null = null;
 
   constructor(writer: Writer) {
     this.writer = writer;
@@ -49,7 +50,33 @@ export class PresentView implements View {
   }
 
   prepare(): Promise<unknown> | null {
-    return this.order() ?? this.committing?.done ?? null;
+    const { turn } = this.writer;
+    const waiting = this.order() ?? this.committing?.done ?? null;
+    return turn.hasIsolated && !turn.closed ? this.#restAfter(waiting) : waiting;
+  }
+
+  async #restAfter(waiting: Promise<void> | null): Promise<void> {
+    await this.writer.turn.keepOpen(async () => {
+      await waiting;
+      await this.#rest();
+    });
+    await this.committing?.done;
+  }
+
+  /**
+   * Resolves when no write is under way, and lets none begin in that turn. Waiting for one batch would not do, because
+   * the next one may have the same keys.
+   */
+  #rest(): Promise<void> {
+    const { gate, turn } = this.writer;
+    return (this.#resting ??= new Promise((resolve) => {
+      void gate.exclusive(async () => {
+        await turn.settled();
+        this.#resting = null;
+        resolve();
+        await nextTurn();
+      });
+    }));
   }
 
   page(span: KeySpan, limit: number, withValues: boolean, nowMs?: number): Page {
@@ -66,9 +93,9 @@ export class PresentView implements View {
 
   /** As KvStore.peek. */
   peek(key: Key): Uint8Array | null | undefined {
-    const { store, mayExpire } = this.writer;
+    const { store, turn, mayExpire } = this.writer;
     if (key.length > MAX_KEY_BYTES) return null;
-    if (this.committing?.keys.has(key) === true) return undefined;
+    if (this.committing?.keys.has(key) === true || turn.isIsolated(key)) return undefined;
     const found = mayExpire ? stateOf(store, key) : store.newest(key);
     if (found === "corrupt") throw statusError("corrupt");
     if (found === "on-disk") return undefined;
@@ -78,6 +105,7 @@ export class PresentView implements View {
 
   get(key: Key): Promise<Uint8Array | null> {
     return this.writer.turn.keepOpen(async () => {
+      if (this.writer.turn.isIsolated(key)) await this.#rest();
       if (this.committing?.keys.has(key) === true) await this.committing.done;
       return this.read(key, Date.now());
     });

@@ -5,12 +5,16 @@
  */
 import type { CallBatch } from "./call-batch.js";
 
+/** If it returns a promise, nothing else passes until that has resolved. */
+type Passage = () => Promise<void> | undefined;
+
 export class WriteGate {
   readonly #turn: CallBatch;
   readonly #moments: (() => void)[] = [];
-  readonly #writes: (() => void)[] = [];
+  readonly #writes: Passage[] = [];
   readonly #sections: (() => Promise<void>)[] = [];
   #isShut = false;
+  #epoch = 0;
 
   constructor(turn: CallBatch) {
     this.#turn = turn;
@@ -20,9 +24,20 @@ export class WriteGate {
     return this.#isShut;
   }
 
-  /** While the gate is shut: calls `write` when it may pass, in the order of these calls. */
-  hold(write: () => void): void {
+  /** Rises when a section that is waiting may no longer follow all writes that are called from now on. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  /** Shuts the gate, and calls `write` when it may pass, in the order of these calls. */
+  hold(write: Passage): void {
     this.#writes.push(write);
+    this.#shut();
+  }
+
+  /** True if `write` is waiting for the next round, and no write is behind it. */
+  isLastHeld(write: Passage): boolean {
+    return this.#writes.at(-1) === write;
   }
 
   /** Calls `run`, possibly at once, when no write is under way, and before any later write passes. */
@@ -53,8 +68,14 @@ export class WriteGate {
     while (this.#moments.length + this.#writes.length + this.#sections.length > 0) {
       await this.#turn.settled();
       for (const run of this.#moments.splice(0)) run();
-      for (const write of this.#writes.splice(0)) write();
-      await this.#sections.shift()?.();
+      const section = this.#sections.shift();
+      for (const write of this.#writes.splice(0)) {
+        const passing = write();
+        if (passing === undefined) continue;
+        this.#epoch++;
+        await passing;
+      }
+      await section?.();
     }
     this.#isShut = false;
   }

@@ -69,20 +69,33 @@ export class Writer {
     return new StoreError("too-large", `a value has at most ${maxValueBytes} bytes, not ${value.length}`);
   }
 
-  /** Checks writes of a caller, and passes them to the engine together as soon as the gate allows. */
-  write(writes: readonly Write[], maxBytes = Number.POSITIVE_INFINITY): Promise<void> {
-    const bytes = costOf(writes);
+  /** Why a caller's writes, which cost `bytes`, cannot be taken; or null. */
+  refusal(writes: readonly Write[], bytes: number, maxBytes = Number.POSITIVE_INFINITY): StoreError | null {
     let refused: StoreError | null = null;
     for (const write of writes) refused ??= this.tooLarge(write);
     if (bytes > maxBytes)
       refused ??= new StoreError("too-large", `a batch has at most ${maxBytes} bytes, not ${bytes}`);
-    refused ??= this.turn.refusal(bytes);
+    return refused ?? this.turn.refusal(bytes);
+  }
+
+  /** Checks writes of a caller to one volume, and passes them to the engine together as soon as the gate allows. */
+  write(writes: readonly Write[], maxBytes?: number): Promise<void> {
+    const bytes = costOf(writes);
+    const refused = this.refusal(writes, bytes, maxBytes);
     if (refused !== null) return Promise.reject(refused);
     if (writes.length === 0) return Promise.resolve();
-    if (!this.gate.isShut) return this.apply(writes);
+    if (!this.gate.isShut) return this.#applyTogether(writes);
     const copies = writes.map(copyOf);
     const { done, release } = this.turn.hold(bytes);
-    this.gate.hold(() => release(this.apply(copies.map(timedNow))));
+    this.gate.hold(() => {
+      release(this.#applyTogether(copies.map(timedNow)));
+    });
+    return done;
+  }
+
+  #applyTogether(writes: readonly Write[]): Promise<void> {
+    const done = this.apply(writes);
+    if (writes.length > 1) for (const { key } of writes) this.turn.isolate(key);
     return done;
   }
 

@@ -1,12 +1,14 @@
-// Goal: after a power failure at any call of a disk, a transaction is there completely or not at all, and an acknowledged
-// one is there. This also holds if the opening that completes it loses power too. Method: the native engine on simulated
+// Goal: after a power failure at any call of a disk, a transaction or batch is there completely or not at all, and an
+// acknowledged one is there. This also holds if the opening that completes it loses power too. Method: the native engine on simulated
 // disks, which lose, tear and reorder what was not flushed.
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { Batches } from "../../src/kv/batches.js";
 import { replayJournal } from "../../src/kv/journal.js";
 import { KvStore } from "../../src/kv/storage.js";
 import { CallBatch } from "../../src/kv/call-batch.js";
 import { PresentView } from "../../src/kv/views.js";
 import { Writer } from "../../src/kv/writer.js";
+import { headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf } from "../../src/kv/values.js";
 import { StoreOpenError } from "../../src/storage/errors.js";
 import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
 import { EngineDisk } from "../verification/swarm/engine-disk.js";
@@ -86,10 +88,10 @@ it.each([
       await runProcess(disk, seed, async (store, writer) => {
         if (!allowed.includes(await contentOf(store, repeats))) torn++;
         disk.armPowerCut({ in: 1 + (seed % 5), when, seed });
-        await replayJournal(writer);
+        await replayJournal(writer, false);
       });
       await runProcess(disk, seed, async (store, writer) => {
-        await replayJournal(writer);
+        await replayJournal(writer, false);
         expect(allowed, `seed ${seed}`).toContain(await contentOf(store, repeats));
         expect(store.stats().keys).toBe(keysOf(0).length);
       });
@@ -100,6 +102,72 @@ it.each([
     );
   },
 );
+
+/** Each kind of operation, with keys on both volumes. The round is in every value and position. */
+function batchOf(store: KvStore, round: number): Promise<void> {
+  const value = String(round);
+  return store.batch(
+    keysOf(0).flatMap((key) => [
+      { type: "put", key: `plain ${key}`, value },
+      { type: "delete", key: `${round - 1} ${key}` },
+      { type: "put", key: `${round} ${key}`, value },
+      { type: "record", key: `log ${key}`, record: { position: round + 1, value } },
+      { type: "record", key: `log ${key}`, record: { position: round + 2, floor: round + 1, value } },
+    ]),
+  );
+}
+
+/** Cuts the power at every call of two batches, and of the next opening. Resolves with the first mixed content, or null. */
+async function findTornBatch(hasJournal: boolean): Promise<string | null> {
+  let torn: string | null = null;
+  for (let seed = 0, complete = 0; complete < 3 && torn === null; seed++) {
+    const disk = new EngineDisk({ seed: seed + 1, volumes: 2 });
+    const when = (["before", "within", "after"] as const)[seed % 3] ?? "before";
+    let acknowledged = 0;
+    await runProcess(disk, seed, async (store, writer) => {
+      if (!hasJournal) vi.spyOn(Batches.prototype, "write").mockImplementation((writes) => writer.write(writes));
+      await batchOf(store, 0);
+      disk.armPowerCut({ in: 1 + Math.floor(seed / 3), when, seed });
+      for (; acknowledged < 2; acknowledged++) await batchOf(store, acknowledged + 1);
+      complete++;
+    });
+    await runProcess(disk, seed, async (_store, writer) => {
+      disk.armPowerCut({ in: 1 + (seed % 5), when, seed });
+      await replayJournal(writer, false);
+    });
+    await runProcess(disk, seed, async (store, writer) => {
+      await replayJournal(writer, false);
+      const values = (await store.range().toArray()).map(({ value }) => Buffer.from(value).toString());
+      const positions = keysOf(0).map((key) => store.records(`log ${key}`).map(({ position }) => position));
+      const found = `${values.join("")} ${positions.join(" ")}`;
+      const whole = (round: number): string => `${String(round).repeat(18)}${` ${round + 1},${round + 2}`.repeat(6)}`;
+      if (found !== whole(acknowledged) && found !== whole(acknowledged + 1)) torn = `seed ${seed}: ${found}`;
+    });
+    disk.discard();
+  }
+  return torn;
+}
+
+it("batches on two volumes are atomic at every power failure, records included", async () => {
+  expect(await findTornBatch(true)).toBeNull();
+});
+
+it("power failures catch batches that bypass the journal", async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  expect(await findTornBatch(false)).not.toBeNull();
+});
+
+it("gives a damaged journal up only if the loss is accepted", async () => {
+  const disk = new EngineDisk({ seed: 1, volumes: 2 });
+  await runProcess(disk, 1, async (store, writer) => {
+    await writer.apply([putOf(JOURNAL_KEY, Uint8Array.of(1, 200), headerOf(Uint8Array.of(JOURNAL_CLASS)))]);
+    const message = expect.stringMatching(/only in part.*acceptLoss/);
+    await expect(replayJournal(writer, false)).rejects.toMatchObject({ code: "corrupt", message });
+    await replayJournal(writer, true);
+    expect(store.stats().keys).toBe(0);
+  });
+  disk.discard();
+});
 
 it("shows no part of a transaction after one of two volumes has failed", async () => {
   let unreadable = 0;

@@ -1,0 +1,111 @@
+// Goal: readers see all of a batch or nothing, and batches keep their place among other writes, on any number of volumes.
+// Method: real stores with readers in every turn of the event loop. transaction-crashes.test.ts covers power failures.
+import { join } from "node:path";
+import fc from "fast-check";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { CallBatch } from "../../../src/kv/call-batch.js";
+import { type BatchOperation, type KvStore, openStore } from "../../../src/kv/storage.js";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { text } from "../outcomes.js";
+
+const KEYS = Array.from({ length: 400 }, (_, i) => `row:${String(i).padStart(3, "0")}`);
+const ENDS = [KEYS[0] ?? "", KEYS.at(-1) ?? ""];
+
+async function storeOn(volumes: number): Promise<KvStore> {
+  const home = temporaryDirectory();
+  const path = Array.from({ length: volumes }, (_, number) => join(home, String(number)));
+  const store = await openStore({ path, size: volumes * (32 << 20), durability: "none" });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+function putAll(store: KvStore, value: string, keys = KEYS): Promise<void> {
+  return store.batch(keys.map((key) => ({ type: "put", key, value })));
+}
+
+/** Resolves with the first view of several batches, or null. Each turn reads while batches are under way. */
+async function findMixedView(store: KvStore, rounds: number): Promise<string | null> {
+  await putAll(store, "0");
+  const views: Promise<(Uint8Array | null | undefined)[]>[] = [];
+  const writes: Promise<void>[] = [];
+  for (let round = 1; round <= rounds; round++) {
+    writes.push(putAll(store, String(round)));
+    await new Promise(setImmediate);
+    // The engine applies the batch during this loop.
+    const peeked: (Uint8Array | null | undefined)[] = [];
+    for (let i = 0; i < 3000; i++) peeked.push(store.peek(ENDS[i % 2] ?? ""));
+    views.push(Promise.resolve(peeked), Promise.all(ENDS.map((key) => store.get(key))));
+    const page = store.range({ limit: KEYS.length }).toArray();
+    views.push(page.then((entries) => entries.map(({ value }) => value)));
+    if (round % 4 === 0) await Promise.all(writes);
+  }
+  await Promise.all(writes);
+  const sets = (await Promise.all(views)).map((view) => new Set(view.flatMap((one) => (one ? [text(one)] : []))));
+  return [...(sets.find(({ size }) => size > 1) ?? [])].join() || null;
+}
+
+describe.each([1, 3])("batches on %i volumes", (volumes) => {
+  it("are seen whole by peek, get and a page of a range", async () => {
+    expect(await findMixedView(await storeOn(volumes), 24)).toBeNull();
+  });
+
+  it("take effect in the order of the calls, among puts, deletions and snapshots", async () => {
+    const store = await storeOn(volumes);
+    const key = fc.constantFrom(...KEYS.slice(0, 6));
+    const call = fc.record({ keys: fc.array(key, { maxLength: 4 }), deletes: fc.boolean(), waits: fc.boolean() });
+    const model = new Map<string, string | null>();
+    let serial = 0;
+    const check = async (reader: Pick<KvStore, "get">, expected: ReadonlyMap<string, string | null>): Promise<void> => {
+      for (const [name, value] of expected) expect(text(await reader.get(name))).toBe(value);
+    };
+    const property = fc.asyncProperty(fc.array(call, { maxLength: 12 }), async (calls) => {
+      const [before, snapshot] = [new Map(model), store.snapshot()];
+      for (const { keys, deletes, waits } of calls) {
+        const value = String(serial++);
+        const operations = keys.map(
+          (key): BatchOperation => (deletes ? { type: "delete", key } : { type: "put", key, value }),
+        );
+        void (keys.length === 1 && !deletes ? store.put(keys[0] ?? "", value) : store.batch(operations));
+        for (const name of keys) model.set(name, deletes ? null : value);
+        if (waits) await new Promise(setImmediate);
+      }
+      await store.flush();
+      await check(store, model);
+      await check(snapshot, before);
+      snapshot.close();
+      expect(store.pendingBytes).toBe(0);
+    });
+    await fc.assert(property, { numRuns: 60 });
+  });
+
+  it("come before a transaction that is called after them", async () => {
+    const store = await storeOn(volumes);
+    const calls: Promise<void>[] = [];
+    for (let round = 0; round < 30; round++) {
+      const key = `last:${round}`;
+      calls.push(
+        putAll(store, "batch", [key, ...KEYS.slice(0, 8)]),
+        store.transaction((tx) => tx.put(key, "commit")),
+      );
+      await new Promise(setImmediate);
+    }
+    await Promise.all(calls);
+    const values = (await store.range({ prefix: "last:" }).toArray()).map(({ value }) => text(value));
+    expect(values).toEqual(Array(30).fill("commit"));
+  });
+});
+
+it("the readers catch a store that does not isolate batches", async () => {
+  const mutant = vi.spyOn(CallBatch.prototype, "isolate").mockReturnValue();
+  onTestFinished(() => mutant.mockRestore());
+  const store = await storeOn(1);
+  while ((await findMixedView(store, 8)) === null);
+  expect(mutant).toHaveBeenCalled();
+});
+
+it("batches and puts of one turn share a journal", async () => {
+  const store = await storeOn(2);
+  const { runs } = store.stats();
+  await Promise.all(KEYS.slice(0, 50).flatMap((key) => [putAll(store, key, KEYS.slice(0, 8)), store.put(key, "one")]));
+  expect(store.stats().runs - runs).toBeLessThan(20);
+});
