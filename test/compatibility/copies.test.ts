@@ -5,7 +5,7 @@ import { expect, it } from "vitest";
 import { LONG } from "../support/cluster.mjs";
 import { COPIES } from "../verification/nodes/copies.js";
 import { runNodes } from "../verification/nodes/run.js";
-import { hasProgram, PREVIOUS, unpackProgram } from "./programs.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
 
 const SEEDS = { least: LONG ? 10 : 1, most: 100 } as const;
 

@@ -10,7 +10,7 @@ import { type Cluster, type ClusterNode, runCommand, withCluster } from "../supp
 import { PATIENT } from "../support/patience.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
-import { hasProgram, PREVIOUS, unpackProgram } from "./programs.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
 
 const STORAGE = "{ size: 64MiB }";
 const SLOWLY = "repair: { keys: 1 }";

@@ -1,11 +1,9 @@
-// Goal: programs of earlier releases keep working, and their data open completely. The folder released/ contains
-// volumes written by each release (closed, and killed during writes), and the names that its users rely on.
-// write-volumes.mjs created them.
-import { spawnSync } from "node:child_process";
+// Goal: the data of all releases open completely, and programs of the previous one keep working. The folder released/
+// contains volumes written by each release (closed, and killed during writes), and the names that users of the previous
+// one rely on. write-volumes.mjs created them.
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync } from "node:fs";
+import { readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { Cluster } from "ioredis";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
 import { openStore } from "../../src/kv/storage.js";
@@ -14,6 +12,7 @@ import { openNode } from "../../src/index.js";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
 import { logNodeOptions, PATIENT, readCounts, readLogs, repliesTo, storageFor, unfinishedAt } from "./contents.mjs";
+import { PREVIOUS, RELEASED, releasesWith, ROOT, unpack } from "./recorded.js";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
 import { directoryOfFile } from "../support/temporary-directory.js";
@@ -36,43 +35,37 @@ interface Release {
     readonly acknowledged: readonly number[];
   }[];
   readonly logs?: object;
-  readonly surface: Surface;
+  /** Only in the previous release. */
+  readonly surface?: Surface;
 }
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const RELEASED = fileURLToPath(new URL("released/", import.meta.url));
-const releases = readdirSync(RELEASED)
-  .filter((file) => file.endsWith(".json"))
-  .map((file) => file.slice(0, -".json".length));
+const releases = releasesWith("store-closed");
 
 const work = directoryOfFile();
 afterAll(killAll); // processes of a test that timed out
-
-function unpack(archive: string): string {
-  const folder = join(work, archive);
-  mkdirSync(folder);
-  const tar = spawnSync("tar", ["-xzf", join(RELEASED, `${archive}.tar.gz`), "-C", folder], { encoding: "utf8" });
-  expect(tar.stderr).toBe("");
-  return folder;
-}
 
 function hashOf(value: Uint8Array | null): string {
   return value === null ? "absent" : createHash("sha256").update(value).digest("hex").slice(0, 16);
 }
 
-/** npm runs this script itself, and users do not. The package contains the result. */
-function isHook(kind: string, name: string): boolean {
-  return kind === "scripts" && name === "install";
-}
+/** Names of the previous release that the changelog tells users to give up. */
+const REMOVED: Readonly<Record<string, RegExp>> = {
+  exports: /NativeStore\.(mark|isFull|isShort)$/,
+  types: /Store\.(mark|isFull|isShort)$|ServerConfig\.directCalls$/,
+  flags: /--direct-calls$/,
+  commands: /^replica\|(digests|export) /,
+  scripts: /^canaries|^bench:(?!(disk|applications|engine|import|keys|library|moves|size|start)$)/,
+};
 
-/** That of this checkout. It takes a process for each command, so all releases share it. */
+/** That of this checkout. It takes a process for each command, so all kinds share it. */
 let surface: Promise<Surface> | undefined;
 
 it("the list of releases ends with this program, and all earlier ones are recorded", async () => {
   const versions = RELEASES.map(({ version }) => version);
   expect((await runCommand(["--version"], work)).stdout.trim()).toBe(versions.at(-1));
   expect(RELEASES.at(-1)?.protocol).toBeGreaterThanOrEqual(PROTOCOL_VERSION);
-  expect(releases).toEqual(expect.arrayContaining(versions.slice(0, -1)));
+  expect(releases.slice(0, 9)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9].map((minor) => `0.${minor}.0`));
+  expect(releases).toContain(PREVIOUS);
 });
 
 describe.each(releases)("data and programs of %s", (name) => {
@@ -98,7 +91,6 @@ describe.each(releases)("data and programs of %s", (name) => {
       expect(await store.get("after")).not.toBeNull();
     } finally {
       await store.close();
-      rmSync(folder, { recursive: true });
     }
   });
 
@@ -182,11 +174,11 @@ describe.each(releases)("data and programs of %s", (name) => {
     });
   }
 
-  it.each(Object.keys(release.surface))("all names of its %s exist", { tags: "slow" }, async (kind) => {
+  it.each(Object.keys(release.surface ?? {}))("all names of its %s exist", { tags: "slow" }, async (kind) => {
     const present = new Set((await (surface ??= surfaceOf(ROOT, COMMAND)))[kind]);
     // A command of arity N may have gained optional arguments, which makes its arity -N.
     const exists = (one: string): boolean => present.has(one) || present.has(one.replace(/ (?=\d+$)/, " -"));
-    const missing = release.surface[kind]?.filter((one) => !exists(one) && !isHook(kind, one));
+    const missing = release.surface?.[kind]?.filter((one) => !exists(one) && REMOVED[kind]?.test(one) !== true);
     expect(missing).toEqual([]);
   });
 });

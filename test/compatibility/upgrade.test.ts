@@ -15,7 +15,7 @@ import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
 import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
 import { repliesTo, sharedReads, writeShared } from "./contents.mjs";
-import { hasProgram, PREVIOUS, unpackProgram } from "./programs.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
 import { PATIENT } from "../support/patience.mjs";
 
 type Step = readonly [node: number, to: "new" | "old"];

@@ -10,8 +10,10 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { freePort } from "../support/processes.mjs";
+import { writeAged } from "./aged.mjs";
 import { writeLogs, writeStructures } from "./contents.mjs";
 import { surfaceOf } from "./surface.mjs";
+import { writeUnfinished } from "./unfinished.mjs";
 import { endWithUs } from "../support/reaper.mjs";
 
 const [name, only] = process.argv.slice(2);
@@ -160,6 +162,8 @@ async function writeVolumes() {
     const keep = (folder) => pack(folder, `${name}-structures-${workers}.tar.gz`);
     structures.push(await writeStructures(join(root, "dist/cli/main.js"), workers, keep));
   }
+  await writeUnfinished(join(root, "dist/cli/main.js"), (folder) => pack(folder, `${name}-unfinished.tar.gz`));
+  await writeAged(join(root, "dist/cli/main.js"), (folder) => pack(folder, `${name}-aged.tar.gz`));
   const { openNode } = await import(pathToFileURL(join(root, "dist/index.js")).href);
   const logs = await writeLogs(openNode, join(work, "logs"));
   pack("logs", `${name}-logs.tar.gz`);
