@@ -34,8 +34,8 @@ export interface Context {
   turn: number;
   /** Wall clock in ms. It decides when keys expire, and nothing else (P25). */
   wallMs: number;
-  /** Lists may have left out the values that have expired by this time (L10). 0 = none. */
-  passedMs: number;
+  /** The time may be later by this much, because clocks differ or are not known yet. */
+  doubtMs: number;
   /** False while the replica waits for its bootstrap, and for a learner of all keys (P29, P30). */
   mayVote: boolean;
   /** Number of this replica's last loss of state. Its peers have to bind this number (P31). */

@@ -7,7 +7,7 @@ import { isBallot, type ReplicaId } from "./ballot.js";
 import { type Context, isAside, isSuspected, isSuspectedOrAvoided } from "./context.js";
 import type { Effects } from "./effects.js";
 import type { Entry } from "./entry.js";
-import { proposeTombstone } from "./expiry.js";
+import { isExpiryInDoubt, mustAwaitTime, proposeTombstone } from "./expiry.js";
 import { buildFold } from "./fold.js";
 import {
   forward,
@@ -167,7 +167,7 @@ function startUnblocked(context: Context, instance: KeyInstance, effects: Effect
   if (!mayVote(context, instance)) forwardToVoter(context, instance, effects);
   else if (mustRecover) startTwoPhases(context, instance, effects);
   else if (mustAwaitSpace(context, instance)) awaitSpace(context, instance, effects);
-  else startWrite(context, instance, effects);
+  else if (!mustAwaitTime(context, instance)) startWrite(context, instance, effects);
 }
 
 /** Takes the first path of the table in section 3 of protocol.md that applies. */
@@ -238,7 +238,7 @@ function forwardDeletions(context: Context, instance: KeyInstance, effects: Effe
   const to = peers.find((one) => !isAside(context, one)) ?? peers[0];
   if (to === undefined) return;
   forward(context, instance, to, effects);
-  // If this replica's vote is needed, no peer can decide the tombstone of an expired value, which then outlives its time (P25).
+  // If this replica's vote is needed, no peer can decide the tombstone of an expired value (P25).
   if (!context.space.isNeeded) forwardTombstone(context, instance, to, effects);
 }
 
@@ -320,6 +320,10 @@ function nextWake(context: Context, instance: KeyInstance, latest: number): numb
   if (instance.expiredReads.length > 0 && context.space.isNeeded) {
     const { tick, retryTimeoutTicks } = context;
     wake = Math.min(wake, instance.expiredUntilTick > tick ? instance.expiredUntilTick : tick + retryTimeoutTicks);
+  }
+  if (instance.expiredReads.length + instance.operations.length > 0 && isExpiryInDoubt(context, instance.plog.chosen)) {
+    const leftMs = instance.plog.chosen.expiryMs - context.wallMs;
+    wake = Math.min(wake, context.tick + Math.min(leftMs, context.retryTimeoutTicks));
   }
   if (instance.restore?.sequence === 0) wake = Math.min(wake, instance.restore.untilTick);
   if (wake === NEVER) return 0;

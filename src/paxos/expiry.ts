@@ -8,12 +8,17 @@ import type { Effects } from "./effects.js";
 import { type Entry, isExpired, requestsOf } from "./entry.js";
 import { type KeyInstance, newPending, type PendingRead } from "./key-instance.js";
 import { hasSpaceToPromise, persistChosen, persistPosition } from "./learner.js";
-import { NO_EXPIRY, type WriteOutcome } from "../values/operation.js";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
 import { addOperation, refusal } from "./outcome.js";
-import { isOutline } from "./outline.js";
+import { isBlind, isOutline } from "./outline.js";
 
 const NOTHING_DUE: WriteOutcome = { status: "failed", reason: "not-due", version: 0, result: null };
 const LATER = refusal("BUSY", "other writes to the key are under way, or the store is low on space");
+const NOT_REMOVED: ReadOutcome = {
+  status: "refused",
+  code: "NOQUORUM",
+  message: "the key has expired, but no majority has space to store that; start the missing nodes, or delete keys",
+};
 
 /**
  * Answers the operation "expire-due" if there is no tombstone to propose now, else returns null. The node also issues
@@ -57,15 +62,30 @@ export function awaitTombstone(context: Context, instance: KeyInstance, reads: r
   }
 }
 
+/** True also while the clocks leave it in doubt. Then nothing may depend on the value, and it must not be deleted either. */
+export function mayHaveExpired({ wallMs, doubtMs }: Context, entry: Entry): boolean {
+  return isExpired(entry, wallMs + doubtMs);
+}
+
+export function isExpiryInDoubt(context: Context, entry: Entry): boolean {
+  return context.doubtMs > 0 && mayHaveExpired(context, entry) && !isExpired(entry, context.wallMs);
+}
+
+/** True if a waiting operation depends on a value whose expiry is in doubt. */
+export function mustAwaitTime(context: Context, { plog, operations }: KeyInstance): boolean {
+  return isExpiryInDoubt(context, plog.chosen) && !operations.every(({ operation }) => isBlind(operation));
+}
+
 /**
- * True if the tombstone needs a replica without space, and was not begun in time. Reads then get the value, as they
- * would from a replica whose clock is behind. Nobody has seen the key absent, because that takes a chosen entry (P25),
- * or a promise that its time has passed (L10).
+ * Null while the reads of an expired value may wait for its tombstone. They fail if it needs a replica without space, and
+ * was not begun in time. They cannot report the key as absent: a replica whose clock is behind could still renew it.
  */
-export function outlivesExpiry(context: Context, instance: KeyInstance): boolean {
-  if (isExpired(instance.plog.chosen, context.passedMs)) return false;
-  if (context.tick < instance.expiredUntilTick || isBallot(instance.plog.accepted)) return false;
-  return context.space.needsLackingPeer || (context.space.isNeeded && !hasSpaceToPromise(context, instance));
+export function refusalOfExpired(context: Context, instance: KeyInstance): ReadOutcome | null {
+  const { space, tick, wallMs } = context;
+  const { chosen, accepted } = instance.plog;
+  if (!isExpired(chosen, wallMs) || tick < instance.expiredUntilTick || isBallot(accepted)) return null;
+  const lacksSpace = space.isNeeded && !space.awaitsMerge && !hasSpaceToPromise(context, instance);
+  return space.needsLackingPeer || lacksSpace ? NOT_REMOVED : null;
 }
 
 /**

@@ -269,7 +269,7 @@ export interface KeyInstance {
   /** Reads and failed conditions that wait for the next query. */
   nextReads: PendingRead[];
   nextConfirms: PendingOperation[];
-  /** Reads that found an expired value and wait for its tombstone (P25). */
+  /** Reads that found a value which may have expired. They wait until that is certain, and then for its tombstone (P25). */
   expiredReads: PendingRead[];
   /** From this tick on, they do not wait for a tombstone that no majority can store. 0 = no read has found the value. */
   expiredUntilTick: number;

@@ -37,6 +37,7 @@ import {
 } from "./round.js";
 import { isOutline, mustRead } from "./outline.js";
 import { noteLargeResult } from "./large-results.js";
+import { mustAwaitTime } from "./expiry.js";
 
 /** From now on these requests may have been proposed at `position` (P14). */
 function noteProposed(folded: readonly Folded[], position: number): void {
@@ -187,7 +188,8 @@ function startAccept(context: Context, instance: KeyInstance, round: Round, effe
     // Propose nothing for a client whose deadline has passed (P12).
     if (context.tick >= instance.nextDeadlineTick) endOverdue(context, instance, effects);
     const { chosen } = instance.plog;
-    const fold = isOutline(chosen) && instance.testedPosition !== chosen.position ? null : buildFold(context, instance);
+    const isUntested = isOutline(chosen) && instance.testedPosition !== chosen.position;
+    const fold = isUntested || mustAwaitTime(context, instance) ? null : buildFold(context, instance);
     if ((fold?.entry ?? null) === null && mustRead(chosen, effects)) return;
     entry = fold?.entry ?? buildNoop(context, instance);
     if (fold !== null && fold.entry !== null) {

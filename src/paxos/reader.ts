@@ -8,8 +8,8 @@ import { mayVote } from "./acceptor.js";
 import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
 import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
 import type { Effects } from "./effects.js";
-import { type Entry, isExpired } from "./entry.js";
-import { awaitTombstone, outlivesExpiry } from "./expiry.js";
+import type { Entry } from "./entry.js";
+import { awaitTombstone, isExpiryInDoubt, mayHaveExpired, refusalOfExpired } from "./expiry.js";
 import {
   durablyAccepted,
   type KeyInstance,
@@ -126,7 +126,7 @@ export function addRead(context: Context, instance: KeyInstance, read: PendingRe
  * live key (F14), and an expired value needs its tombstone (P25).
  */
 export function answerFromPast(context: Context, instance: KeyInstance, client: number, effects: Effects): boolean {
-  if (instance.quarantined || !mayVote(context, instance) || isExpired(instance.plog.chosen, context.wallMs))
+  if (instance.quarantined || !mayVote(context, instance) || mayHaveExpired(context, instance.plog.chosen))
     return false;
   if (lacksValue(instance.plog.chosen)) return false;
   effects.readReplies.push({ client, outcome: readOutcome(instance.plog.chosen) });
@@ -421,7 +421,7 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
     pending.confirming = false;
     pending.confirmedAt = instance.plog.chosen.position;
   }
-  if (isExpired(instance.plog.chosen, context.wallMs)) {
+  if (mayHaveExpired(context, instance.plog.chosen)) {
     awaitTombstone(context, instance, round.readers);
     return;
   }
@@ -433,9 +433,10 @@ function completeRead(context: Context, instance: KeyInstance, effects: Effects)
 /** Answers the reads that found an expired value, once a newer entry is chosen or none can be (P25). */
 function answerExpired(context: Context, instance: KeyInstance, effects: Effects): void {
   if (instance.expiredReads.length === 0) return;
-  if (isExpired(instance.plog.chosen, context.wallMs) && !outlivesExpiry(context, instance)) return;
-  if (mustRead(instance.plog.chosen, effects)) return;
-  const outcome = readOutcome(instance.plog.chosen);
+  const { chosen } = instance.plog;
+  const refusal = refusalOfExpired(context, instance);
+  if (refusal === null && (mayHaveExpired(context, chosen) || mustRead(chosen, effects))) return;
+  const outcome = refusal ?? readOutcome(chosen);
   for (const reader of instance.expiredReads) effects.readReplies.push({ client: reader.client, outcome });
   instance.expiredReads = [];
 }
@@ -460,14 +461,21 @@ export const READ_NOT_ANSWERED: ReadOutcome = {
   message: "no majority of the key's replicas answered in time; repeat the read",
 };
 
+const TIME_IN_DOUBT: ReadOutcome = {
+  status: "refused",
+  code: "NOQUORUM",
+  message: "the key may have expired: the clocks of the reachable nodes differ; set them, or start the missing nodes",
+};
+
 export function endOverdueReads(context: Context, instance: KeyInstance, effects: Effects): void {
   let next = Number.MAX_SAFE_INTEGER;
+  const outcome = isExpiryInDoubt(context, instance.plog.chosen) ? TIME_IN_DOUBT : READ_NOT_ANSWERED;
   const waits = (reader: PendingRead): boolean => {
     if (context.tick < reader.deadlineTick) {
       next = Math.min(next, reader.deadlineTick);
       return true;
     }
-    effects.readReplies.push({ client: reader.client, outcome: READ_NOT_ANSWERED });
+    effects.readReplies.push({ client: reader.client, outcome });
     return false;
   };
   instance.nextReads = instance.nextReads.filter(waits);

@@ -328,7 +328,7 @@ function newContext(
     stallTicks: 0,
     turn: 0,
     wallMs,
-    passedMs: 0,
+    doubtMs: 0,
     mayVote: false,
     loss: 0,
     lossAll: 0,

@@ -104,28 +104,29 @@ describe("a replica", () => {
     },
   );
 
-  it.each([0, 2])("reads an expired value while no majority can store its tombstone (P25, at replica %i)", (reader) => {
-    const scenario = new Scenario();
-    const [roomy, full] = [scenario.replica(0).context, scenario.replica(2).context];
-    setSpace(full, FULL);
-    scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
-    scenario.run();
-    needLackingPeer(roomy, "full");
-    setSpace(full, { ...FULL, need: "needs-this" });
-    roomy.suspected[1] = full.suspected[1] = true;
-    const read = (): string | undefined => {
-      const client = scenario.invokeFor(reader, RECOVER_TICKS * 2, null);
-      scenario.advance(RECOVER_TICKS, [1]);
-      return scenario.answers.get(client);
-    };
-    scenario.advance(10, [1]);
-    expect([read(), read()]).toEqual(['"a" at 1', '"a" at 1']);
-    roomy.passedMs = full.passedMs = WALL_MS + 5; // now a list may have left the key out (L10)
-    expect(read()).toBeUndefined();
-    setSpace(full, { need: "needs-this" }); // the peer still counts as one that may lack keys
-    scenario.advance(RECOVER_TICKS * 3, [1]);
-    expect(read()).toMatch(/^absent/);
-  });
+  it.each([0, 2])(
+    "refuses the read of an expired value while no majority can store its tombstone (P25, at replica %i)",
+    (reader) => {
+      const scenario = new Scenario();
+      const [roomy, full] = [scenario.replica(0).context, scenario.replica(2).context];
+      setSpace(full, FULL);
+      scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
+      scenario.run();
+      needLackingPeer(roomy, "full");
+      setSpace(full, { ...FULL, need: "needs-this" });
+      roomy.suspected[1] = full.suspected[1] = true;
+      const read = (): string | undefined => {
+        const client = scenario.invokeFor(reader, RECOVER_TICKS * 2, null);
+        scenario.advance(RECOVER_TICKS, [1]);
+        return scenario.answers.get(client);
+      };
+      scenario.advance(10, [1]);
+      expect([read(), read()]).toEqual([expect.stringContaining("NOQUORUM"), expect.stringContaining("NOQUORUM")]);
+      setSpace(full, { need: "needs-this" }); // the peer still counts as one that may lack keys
+      scenario.advance(RECOVER_TICKS * 3, [1]);
+      expect(read()).toMatch(/^absent/);
+    },
+  );
 
   it.each([
     ["disk", "DISKFULL"],

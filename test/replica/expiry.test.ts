@@ -257,7 +257,7 @@ describe.each(ENGINES)("values whose records do not name their deadlines, on the
 
 it.each([
   ["stays expired after a promise that its time has passed", true, null],
-  ["lives on without that promise", false, "v"],
+  ["is unreadable without that promise", false, "refused: NOQUORUM"],
 ])("after a restart beside a wrong clock, a value %s (L10)", (_, isPromised, value) => {
   onTestFinished(replaced(Expiry.prototype, "beat", () => () => undefined));
   const [cluster, key] = [started(1), userKey("lease")];
@@ -272,7 +272,7 @@ it.each([
   cluster.jumpWall(1, -3_600_000);
   cluster.run(1000);
   expect(textOf(read(cluster, 0, key))).toBe(value);
-  cluster.enterNode(0, (node) =>
-    expect(node.groupNames(0)?.source.records?.context).toHaveProperty("passedMs", isPromised ? passedMs : 0),
-  );
+  const append = { kind: "append", value: Uint8Array.of(1), maxBytes: 9 } as const;
+  expect(write(cluster, 0, key, append)).toMatchObject(isPromised ? { result: 1 } : { status: "not-applied" });
+  expect(write(cluster, 0, key, { kind: "delete" }).status).toBe("ok");
 });

@@ -12,7 +12,7 @@ import type { TurnLoop } from "../loop/turn.js";
 const KEY = nodeKey("passed-time");
 
 export interface PassedTimeHost {
-  readonly context: Pick<Context, "passedMs" | "space" | "storeWorks">;
+  readonly context: Pick<Context, "space" | "storeWorks">;
   readonly store: Store;
   readonly time: ClusterTime;
   readonly turns: Pick<TurnLoop, "putApart" | "endedThrough">;
@@ -30,7 +30,7 @@ export class PassedTime {
     this.#records.load([KEY], (_key, record) => (this.#durableMs = record?.ms ?? 0));
     // The promise is lost, as with a lost disk. Its record would keep the node from counting as whole.
     if (this.#records.damaged.has(KEY)) this.#records.drop(KEY);
-    this.#hold(this.#durableMs);
+    host.time.holdFrom(this.#durableMs);
   }
 
   /** The promise is durable, and so is each vote from before it. 0: there is none. */
@@ -48,13 +48,8 @@ export class PassedTime {
     const { context, time, turns } = this.#host;
     if (wantedMs <= this.ms || this.#saving !== null || time.earliestMs() < wantedMs) return true;
     if (context.space.lacksDisk) return false;
-    this.#hold(wantedMs);
+    time.holdFrom(wantedMs);
     this.#saving = { ms: wantedMs, token: turns.putApart(() => this.#records.put(KEY, { ms: wantedMs })) };
     return true;
-  }
-
-  #hold(passedMs: number): void {
-    this.#host.time.holdFrom(passedMs);
-    this.#host.context.passedMs = passedMs;
   }
 }

@@ -28,7 +28,7 @@ export function newEntriesOf(context: Context, request: JointRequest, views: rea
   for (let at = 0; at < views.length; at++) {
     const [branch, view] = [request.branches[at] as JointBranch, views[at] as KeyView];
     const base = view.plog?.chosen;
-    if (base === undefined || !isPlain(base, branch, context.wallMs)) return null;
+    if (base === undefined || !isPlain(base, branch, context.wallMs + context.doubtMs)) return null;
     const entry = isBaseOf(branch, base) ? entryAbove(context, request, branch, base, view.restedPosition) : "lost";
     if (entry === "lost") {
       made.lost.push(branch.key);

@@ -598,7 +598,7 @@ export class TurnLoop {
     const { context, clock, time, stall } = this.#host;
     context.tick = clock.tick();
     context.stallTicks = stall.at(context.tick);
-    context.wallMs = time.earliestMs();
+    time.tell(context);
     context.turn++;
     this.#gauge.reportIfChanged();
     this.#watermark = this.#host.store.watermark();

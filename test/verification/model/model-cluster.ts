@@ -149,7 +149,7 @@ export class ModelCluster {
       restedLsn: 0,
       doubtsMajority: false,
       mayBeBehind: false,
-      passedMs: 0,
+      doubtMs: 0,
       suspected: new Array<boolean>(replicas).fill(false),
       nextLeader: self,
       lagging: new Array<boolean>(replicas).fill(false),

@@ -391,9 +391,7 @@ export class Oracle implements Observer {
       ? value.text === text(outcome.value) && value.version === outcome.version && value.expiryMs === outcome.expiryMs
       : value.text === null;
     if (!same) this.#fail(`READ of position ${position} returned something else than the entry there`);
-    const { space, wallMs } = replica.context;
-    const mayOutlive = space.needsLackingPeer || (space.isNeeded && !space.hasEnough);
-    if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= wallMs && !mayOutlive) {
+    if (outcome.found && outcome.expiryMs > 0 && outcome.expiryMs <= replica.context.wallMs) {
       this.#fail(`P25: a read returned a value that has expired by the clock of its replica`);
     }
     facts.acked = Math.max(facts.acked, position);
