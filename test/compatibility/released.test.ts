@@ -52,6 +52,7 @@ function hashOf(value: Uint8Array | null): string {
 const REMOVED: Readonly<Record<string, RegExp>> = {
   exports: /NativeStore\.(mark|isFull|isShort)$/,
   types: /Store\.(mark|isFull|isShort)$|ServerConfig\.directCalls$/,
+  metrics: /key_by_key/,
   flags: /--direct-calls$/,
   commands: /^replica\|(digests|export) /,
   scripts: /^canaries|^bench:(?!(disk|applications|engine|import|keys|library|moves|size|start)$)/,

@@ -8,7 +8,7 @@ import { ScriptThread } from "../../src/redis/scripts/script-thread.js";
 import { ShortRuns } from "../../src/redis/scripts/short-runs.js";
 import { until } from "../support/processes.mjs";
 import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { limitAtomicKeys, startTestServer, testConfig } from "./harness.js";
+import { startTestServer, testConfig } from "./harness.js";
 import { bulk, error, errorLike, OK } from "./sessions.js";
 
 const LOST = { status: "failed", reason: "version", version: 0, result: null } as const;
@@ -310,16 +310,17 @@ describe("a call", () => {
     expect(await client.ask("DEL", "q")).toBe(1);
   });
 
-  it("goes key by key if it is an MSET or MGET beyond the limits", async () => {
-    const { client } = await startTestServer();
-    const keys = Array.from({ length: 16_385 }, (_, at) => `k${at}`);
-    client.send(["MSET", ...keys.flatMap((key) => [key, "1"])], ["INCR", "k16384"], ["EXISTS", ...keys]);
-    expect(await client.receiveMany(3)).toEqual([OK, 2, 16_385]);
+  it("is refused as a whole if it is an MSET, MGET or DEL beyond the limits", async () => {
+    const { client } = await startTestServer({ limits: { ...testConfig().limits, maxCallKeys: 1024 } });
+    const keys = Array.from({ length: 1025 }, (_, at) => `k${at}`);
+    await client.must("SET", "k0", "old");
+    client.send(["MSET", ...keys.flatMap((key) => [key, "1"])], ["MGET", ...keys], ["DEL", ...keys]);
+    expect(await client.receiveMany(3)).toEqual(new Array(3).fill(errorLike(/at most 1024 keys/)));
+    expect([await client.must("GET", "k0"), await client.must("DBSIZE")]).toEqual(["old", 1]);
   });
 
-  it("counts keys one by one whose values exceed the limit of output", async () => {
+  it("counts keys whose values exceed the limit of output", async () => {
     const { client } = await startTestServer({}, { maxOutputBytes: 100_000 });
-    limitAtomicKeys(1);
     await client.ask("SET", "a", "x".repeat(60_000));
     expect(await client.ask("EXISTS", "a", "a", "a", "b")).toBe(3);
   });

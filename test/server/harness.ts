@@ -1,7 +1,7 @@
 // A server on free ports over a service in memory, closed with its clients after each test.
 import type { ConnectionOptions } from "node:tls";
 import { pino } from "pino";
-import { onTestFinished, vi } from "vitest";
+import { onTestFinished } from "vitest";
 import { serve, type ServingNode } from "../../src/api/node/serving.js";
 import { Random } from "../../src/base/random.js";
 import type { Role, ServerConfig, UserEntry } from "../../src/config/index.js";
@@ -13,8 +13,6 @@ import { limitsFrom, type ServerLimits } from "../../src/redis/limits.js";
 import { ClusterMapService } from "../../src/node/cluster-map-service.js";
 import { type OpenNode, type RunningServer, startServer } from "../../src/server/server.js";
 import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
-import { NodeWork } from "../../src/server/connection/node-work.js";
-import { DEFAULT_ROUNDS } from "../../src/server/state/round-tuning.js";
 import { NaiveService } from "./naive-service.js";
 import { RespClient } from "../support/resp-client.mjs";
 import { PATIENT_MS } from "../support/patience.mjs";
@@ -70,12 +68,6 @@ export function openClient(port = 0, options: ConstructorParameters<typeof RespC
   const client = new RespClient(port, options);
   onTestFinished(() => client.close());
   return client;
-}
-
-/** Until the end of the test, MSET and its kind go key by key if they have more keys than this. */
-export function limitAtomicKeys(callKeys: number): void {
-  const rounds = vi.spyOn(NodeWork.prototype, "rounds", "get").mockReturnValue({ ...DEFAULT_ROUNDS, callKeys });
-  onTestFinished(() => rounds.mockRestore());
 }
 
 export interface TestServer {

@@ -1,7 +1,6 @@
 /**
- * Progress and outcome of a command on several keys. It consists of independent operations and has one reply. A bounded
- * number of the operations run at once. The pipeline starts them and adds their outcomes; the renderer reads the
- * result.
+ * The outcomes of a command that can have several keys. In a call, they are those of its steps. WATCH, and such a command
+ * on a single key, send an operation for each key instead, of which a bounded number run at once.
  */
 import type { Key } from "../../base/key.js";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
@@ -29,12 +28,10 @@ export class ManyKeys {
   readonly reads: (ReadOutcome | null)[];
   issued = 0;
   finished = 0;
-  /** Writes that took place, and the sum of their results. */
-  applied = 0;
+  /** Of the results of the writes. */
   sum = 0;
-  /** The first write that was certainly not applied, the first of unknown outcome, and the first read that failed. */
-  refused: WriteOutcome | null = null;
-  unknown: WriteOutcome | null = null;
+  /** The first write that was refused or has an unknown outcome, and the first read that failed. */
+  failedWrite: WriteOutcome | null = null;
   refusedRead: ReadOutcome | null = null;
   #pagedBytes = 0;
   readonly #keeping: Keeping;
@@ -50,7 +47,7 @@ export class ManyKeys {
 
   /** After a refusal or an unknown outcome no further operation is issued. */
   get mayIssue(): boolean {
-    const hasFailed = this.refused !== null || this.unknown !== null || this.refusedRead !== null;
+    const hasFailed = this.failedWrite !== null || this.refusedRead !== null;
     return !hasFailed && this.issued < this.keys.length && this.issued - this.finished < this.#window;
   }
 
@@ -71,20 +68,8 @@ export class ManyKeys {
 
   addWrite(outcome: WriteOutcome): void {
     this.finished++;
-    switch (outcome.status) {
-      case "ok":
-        this.applied++;
-        if (typeof outcome.result === "number") this.sum += outcome.result;
-        break;
-      case "not-applied":
-        this.refused ??= outcome;
-        break;
-      case "unknown":
-        this.unknown ??= outcome;
-        break;
-      case "failed":
-        break;
-    }
+    if (outcome.status === "not-applied" || outcome.status === "unknown") this.failedWrite ??= outcome;
+    else if (outcome.status === "ok" && typeof outcome.result === "number") this.sum += outcome.result;
   }
 
   addRead(index: number, outcome: ReadOutcome): void {

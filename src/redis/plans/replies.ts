@@ -120,17 +120,9 @@ export function renderVersion(out: ReplyWriter, outcome: WriteOutcome): void {
 }
 
 /** True: an error was written. */
-function manyFailed(out: ReplyWriter, { keys, unknown, refused, applied }: ManyKeys): boolean {
-  const first = unknown ?? refused;
-  if (first === null) return false;
-  if (unknown !== null || applied > 0) {
-    const why = "message" in first ? first.message : "";
-    const counts = `${applied} of ${keys.length}`;
-    out.error(`UNKNOWN ${counts} keys were changed, the others were not or their outcome is unknown: ${why}`);
-  } else {
-    writeRefused(out, first);
-  }
-  return true;
+function manyFailed(out: ReplyWriter, { failedWrite }: ManyKeys): boolean {
+  if (failedWrite !== null) writeRefused(out, failedWrite);
+  return failedWrite !== null;
 }
 
 /** MSET. */

@@ -16,7 +16,6 @@ import {
   failure,
   type ReadManyPlan,
   type StepPlan,
-  type WriteManyPlan,
   type WritePlan,
 } from "../../redis/plans/data-plan.js";
 import type { KeyLists, NodeReports, PLogView } from "../../replica/service.js";
@@ -41,7 +40,7 @@ export interface ServerFacts extends DataFacts {
   readonly scripts: { readonly cache: Pick<ScriptCache, "isFull" | "find"> };
   readonly users: Pick<
     Users,
-    "areKnown" | "areConfigured" | "all" | "find" | "firstRules" | "initial" | "isStored" | "mayRun"
+    "areKnown" | "doubtAbout" | "areConfigured" | "all" | "find" | "firstRules" | "initial" | "isStored" | "mayRun"
   >;
   readonly commands: ServerContext["commands"];
   readonly redisVersion: string;
@@ -160,8 +159,6 @@ export interface ProgramPlan extends Program<Part> {
   readonly isBarrier: boolean;
   /** Null: it does not block. */
   readonly timeoutMs: number | null;
-  /** The same command key by key, for the case that it is too large for a transaction. */
-  readonly series: ReadManyPlan | WriteManyPlan | null;
   /** The same transaction as one operation of the kind "steps", if it can be one. */
   readonly asSteps?: () => WritePlan | null;
   /** Called when its commands have taken effect, also if the client has gone. */

@@ -10,6 +10,7 @@ import { keysOf } from "../../redis/calls/command-runner.js";
 import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.js";
 import { NO_TEXT } from "../../redis/calls/script-call.js";
 import { purposeOfCommand } from "../../redis/calls/purposes.js";
+import { isOutOfSpace } from "../../values/operation.js";
 
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];
@@ -78,7 +79,6 @@ export function programOf(planned: Planned, host: ProgramHost): ProgramPlan {
   const keys = keysOf(plan);
   const writes = mayWrite(planned);
   const blocking = plan.kind === "call" ? plan.blocking : null;
-  const isSeries = (plan.kind === "read-many" || plan.kind === "write-many") && keys.length > 1;
   return {
     kind: "program",
     keys,
@@ -92,9 +92,18 @@ export function programOf(planned: Planned, host: ProgramHost): ProgramPlan {
     declaresKeys: declaresKeys(planned),
     isBarrier: blocking !== null,
     timeoutMs: blocking?.timeoutMs ?? null,
-    series: isSeries ? plan : null,
-    render: (out, outcome) => renderOne(out, outcome, blocking),
+    render: (out, outcome) => renderOne(out, isDeletion(plan) ? withAdvice(outcome) : outcome, blocking),
   };
+}
+
+function isDeletion(plan: KeyPlan): boolean {
+  return plan.kind === "write-many" && plan.keys.length > 1 && plan.operations[0]?.kind === "delete";
+}
+
+/** The deletion of one key needs less space than a transaction, and does not read the value. */
+function withAdvice(outcome: CallOutcome<ProgramResult>): CallOutcome<ProgramResult> {
+  if (outcome.status !== "not-applied" || !(isOutOfSpace(outcome.code) || outcome.code === "CORRUPT")) return outcome;
+  return { ...outcome, message: `${outcome.message}. No key was deleted: send a DEL for each` };
 }
 
 function renderOne(out: ReplyWriter, outcome: CallOutcome<ProgramResult>, blocking: Blocking | null): void {

@@ -13,8 +13,6 @@ export interface RoundTuning {
   readonly largeBytes: number;
   /** So many keys that are read before the first write are answered without waiting for it. */
   readonly manyReads: number;
-  /** A call holds kilobytes for each key. An MSET, MGET, DEL or EXISTS with more keys goes key by key. */
-  readonly callKeys: number;
   /** The next round waits for this part of the last one's time, and at most so long, for callers that have just got a reply. */
   readonly lingerShare: number;
   readonly lingerTicks: number;
@@ -27,7 +25,6 @@ export const DEFAULT_ROUNDS: RoundTuning = {
   bytes: 1 << 20,
   largeBytes: 128 << 10,
   manyReads: 32,
-  callKeys: 131_072,
   lingerShare: 1 / 8,
   lingerTicks: 2,
 };

@@ -25,7 +25,6 @@ export const SERVER_COUNTERS = [
   ["routeCalls", "Commands that ran in the executor alone."],
   ["routeRounds", "Rounds of several commands that ran in the executor together."],
   ["routeRequests", "Commands that a service of the node answered, such as PUBLISH and SCAN."],
-  ["keyByKey", "Commands (MSET, MGET, DEL, EXISTS) that were past a limit of transactions, and went key by key."],
   ["deniedCommands", "Requests that were refused, because their user may not run the command."],
   ["deniedKeys", "Requests that were refused, because their user may not use a key or database."],
   ["deniedChannels", "Requests that were refused, because their user may not use a channel."],

@@ -2,7 +2,7 @@
 // bound holds. Method: a service that answers in random order and reads at random moments, or holds its answers back.
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { limitAtomicKeys, startTestServer, userEntry } from "../harness.js";
+import { startTestServer, userEntry } from "../harness.js";
 import { bulk, OK } from "../sessions.js";
 import type { Reply } from "../../support/reply.js";
 import { SystemClock } from "../../../src/node/system-clock.js";
@@ -290,11 +290,12 @@ describe("outcomes", () => {
         ["SET", "a", "1"],
         ["INCR", "a"],
         ["DEL", "a"],
-        ["DEL", "a", "b"],
         ["MSET", "a", "1"],
       ]) {
         expect(await client.ask(...args)).toEqual(error);
       }
+      const advice = ["DISKFULL", "OOM", "CORRUPT"].includes(code) ? ". No key was deleted: send a DEL for each" : "";
+      expect(await client.ask("DEL", "a", "b")).toEqual({ error: error.error + advice });
       for (const args of [
         ["GET", "a"],
         ["MGET", "a", "b"],
@@ -333,20 +334,6 @@ describe("outcomes", () => {
     ]) {
       expect(await client.ask(...args)).toEqual({ error: `UNKNOWN ${message}` });
     }
-  });
-
-  it("an MSET or DEL that goes key by key and is partly applied is answered UNKNOWN", async () => {
-    const { client, service } = await startTestServer();
-    limitAtomicKeys(1);
-    await client.ask("MSET", "a", "1", "b", "1", "c", "1");
-    service.forceWrite = (key) => (key === "ub" ? { status: "not-applied", code: "NOQUORUM", message } : undefined);
-    for (const args of [
-      ["MSET", "a", "2", "b", "2"],
-      ["DEL", "c", "b"],
-    ]) {
-      expect(JSON.stringify(await client.ask(...args))).toMatch(/^\{"error":"UNKNOWN 1 of 2 keys/);
-    }
-    expect(await client.ask("MSET", "b", "2")).toEqual({ error: `NOQUORUM ${message}` });
   });
 });
 
@@ -414,15 +401,11 @@ describe("bounds", () => {
     expect(service.maxPending).toBe(1);
   });
 
-  it.each([
-    [false, 50],
-    [true, 256],
-  ])("a command on many keys has a bounded number of operations at the node (atomic: %s)", async (isAtomic, most) => {
+  it("a command on many keys has a bounded number of operations at the node", async () => {
     const { client, service } = await startTestServer({}, { maxInFlight: 50 });
-    if (!isAtomic) limitAtomicKeys(1);
     const pairs = Array.from({ length: 2000 }, (_, index) => [`k${index}`, "v"]).flat();
     expect(await client.ask("MSET", ...pairs)).toEqual(OK);
-    expect(service.maxPending).toBeLessThanOrEqual(most);
+    expect(service.maxPending).toBeLessThanOrEqual(256);
     expect(await client.ask("DBSIZE")).toBe(2000);
   });
 
