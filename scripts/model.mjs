@@ -51,6 +51,8 @@ const SCOPES = {
   "a read of two keys beside three writes and a fault": ["many", "WRITES=3"],
   "a list passes an expired value beside its renewal": ["expired", "BALLOTS=2"],
   "a backup beside two writes and a transaction": ["backup", "CHANGES=3"],
+  "KEYS beside a write and a restart": ["lists", "WRITES=1"],
+  "the list of a script beside a write and a restart": ["lists", "WRITES=1 SCRIPT=1"],
   "a call travels, and its host makes two attempts": ["hosts", "ATTEMPTS=2"],
   "two transactions, their resolvers, a write and a read": ["transactions", "CHANGES=1"],
   "a joint commit, its recovery, a write and a read": ["joint", "PLAIN=1 READ=1 FORGETS=1"],
@@ -75,6 +77,8 @@ const SCOPES = {
 
 /** @type {Searches} */
 const LARGE = {
+  "KEYS beside two writes and a restart": ["lists", "WRITES=2"],
+  "the list of a script beside two writes and a restart": ["lists", "WRITES=2 SCRIPT=1"],
   "two positions and a crash of the leader": [
     "plogdb",
     "POSITIONS=2 CRASHES=1 CRASHOF=1 WRITES=3 READER=3 PREPAREOF=2",
@@ -192,6 +196,10 @@ const MUTANTS = {
   COPY_BEFORE_NOTES: ["backup", "CHANGES=3"],
   ONE_REPORT_COUNTS: ["backup", "CHANGES=3"],
   ONE_ROUND_OF_CORRECTIONS: ["backup", "CHANGES=3"],
+  LIST_BEFORE_EARLIER_RECORDS: ["lists", "WRITES=1 SCRIPT=1"],
+  LOST_NOTES_ARE_EMPTY: ["lists", "WRITES=1 SCRIPT=1"],
+  NOTES_OF_ONE_MEMBER: ["lists", "WRITES=1 SCRIPT=1"],
+  DOUBTFUL_KEYS_READ_ONCE: ["lists", "WRITES=1 SCRIPT=1"],
   DECIDES_UNCONFIRMED: ["hosts", "ATTEMPTS=2"],
   NO_RECORD_FOR_ONE_KEY: ["hosts", "ATTEMPTS=2"],
   DROPS_UNRECEIVED: ["hosts", "ATTEMPTS=2"],

@@ -10,7 +10,7 @@ import { hasPages } from "./guesses.js";
 import { Offers } from "./hosts/guest.js";
 import type { Job } from "./job.js";
 import { runTask } from "../base/task.js";
-import type { FlushGuard } from "./lists/flush-guard.js";
+import type { ListGuard } from "./lists/list-guard.js";
 import { Latch } from "./latch.js";
 import type { Loads, PageStore } from "./loads.js";
 import { changesOf, purposeOfRun, type RunResult } from "./run.js";
@@ -33,8 +33,8 @@ export interface FinalRun {
   readonly nowMs: number;
   readonly jobs: readonly Job[];
   readonly claimed: readonly Key[];
-  /** If a call flushes a database. */
-  readonly guard: FlushGuard | undefined;
+  /** If a call lists keys, or flushes a database. */
+  readonly guard: ListGuard | undefined;
   /** After a commit, it has the new states. */
   readonly loads: Loads;
   readonly steps: Steps;
@@ -101,7 +101,8 @@ export class AttemptCommit {
     const whenOffered = (then: () => void): void =>
       written.whenOpen(offers === undefined ? then : () => offers.whenAnswered(then));
     const terms: Terms = {
-      flushes: guard !== undefined,
+      hasLists: guard !== undefined,
+      passesHolds: guard?.holdsWriters === true,
       receipt: offers,
       joint,
       purpose: purposeOfRun(run),

@@ -28,6 +28,8 @@ export class Job implements CallHandle {
   /** The keys on which it has lost, which the next attempt claims (C11). */
   contested: readonly Key[] = NO_KEYS;
   losses = 0;
+  /** A key of one of its lists has changed before the commit (L11). */
+  hasLostList = false;
   /** A batch with this job failed as a whole. */
   isAlone = false;
   stopsAtMiss = false;

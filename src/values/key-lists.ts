@@ -21,6 +21,8 @@ export interface KeyFilter {
   readonly visible?: readonly string[] | undefined;
   /** The call commits only if the database has no further key (E9). */
   readonly isForFlush?: boolean;
+  /** The members that answer note changes of matching keys under this name (L11). */
+  readonly notedFor?: string | undefined;
 }
 
 export interface KeyPage {
@@ -74,9 +76,14 @@ export class NameFilter {
     this.#filter = filter;
   }
 
+  mayMatch(key: Key): boolean {
+    for (const prefix of this.prefixes) if (key.startsWith(prefix)) return true;
+    return false;
+  }
+
   /** Throws a LimitError if that takes too long. */
   matches(key: Key): boolean {
-    if (!this.prefixes.some((prefix) => key.startsWith(prefix))) return false;
+    if (!this.mayMatch(key)) return false;
     const { pattern = "*", visible } = this.#filter;
     const [name, work] = [clientBytes(key), { steps: MAX_MATCH_STEPS }];
     const isVisible = visible?.some((one) => matchesWithin(one, name, work)) ?? true;

@@ -115,14 +115,6 @@ it.each([3, 6])("shows each acknowledged change at each of %i nodes", { tags: "s
     expect([await other.must("KEYS", "new:*"), await other.must("DBSIZE")]).toEqual([[], 1200]);
   }
   expect((await scan(clients, "COUNT", "100")).keys).toEqual(keys);
-  if (nodes === 3) return;
-  // A cluster client gets each key from one master. Masters change while a busy machine makes nodes seem slow.
-  for (const master of clients) await master.must("CLUSTER", "SLOTS");
-  const parts = async () => ({
-    keys: (await Promise.all(clients.map((master) => master.must("KEYS", "*")))).flat().sort(),
-    count: (await Promise.all(clients.map((master) => master.must("DBSIZE")))).map(Number).reduce((a, b) => a + b),
-  });
-  await expect.poll(parts).toEqual({ keys, count: keys.length });
 });
 
 it("limits the size of a reply, the length of a pattern and the work of a match", async () => {

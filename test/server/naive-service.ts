@@ -27,6 +27,7 @@ import { HEADER_BYTES } from "../../src/storage/store.js";
 import { Health } from "../../src/base/health.js";
 import { Budget } from "../../src/base/budget.js";
 import { SystemClock } from "../../src/node/system-clock.js";
+import { ListNotes } from "../../src/replica/gate/list-notes.js";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */
@@ -246,6 +247,14 @@ export class NaiveService implements KeyService {
     return counts;
   }
 
+  #onRecord: ((key: Key) => void) | null = null;
+  readonly #notes = new ListNotes({
+    context: { tick: 0, incarnation: 1 },
+    stateOf: () => "",
+    submit: () => () => true,
+    listen: (onRecord) => (this.#onRecord = onRecord),
+  });
+
   /** Its records are undecided, so that lists read each key. */
   groupNames(): GroupNames {
     const records = [{ position: 1, current: new Uint8Array(HEADER_BYTES), corrupt: false }];
@@ -256,6 +265,7 @@ export class NaiveService implements KeyService {
       names,
       slots,
       wallMs: Date.now(),
+      notes: this.#notes,
       hasAllVotes: true,
       isConfirmed: true,
     });
@@ -277,6 +287,7 @@ export class NaiveService implements KeyService {
   }
 
   #apply(key: Key, operation: AnyOperation): WriteOutcome {
+    this.#onRecord?.(key);
     const before = this.#values.get(key) ?? NEW_KEY;
     const draft = this.#draft(key);
     const expired = before.exists && !draft.live.exists;

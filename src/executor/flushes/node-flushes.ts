@@ -101,6 +101,10 @@ export class NodeFlushes {
     this.#onHolds();
   }
 
+  isHeld(databases: readonly number[]): boolean {
+    return [...this.#holds.values()].some((hold) => hold.databases.some((one) => databases.includes(one)));
+  }
+
   release(name: string): void {
     this.#holds.get(name)?.timer.cancel();
     if (this.#holds.delete(name)) this.#onHolds();

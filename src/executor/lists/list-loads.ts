@@ -25,6 +25,18 @@ export interface Lister {
   hasOthers(databases: readonly number[], known: ReadonlySet<Key>): Task<boolean | ListProblem>;
   /** Lets the writes of other clients wait. */
   hold(databases: readonly number[]): Task<WriteHold>;
+  /** The same for a short time. The result ends it. */
+  pause(databases: readonly number[]): Task<() => void>;
+  /** Null during an upgrade. */
+  watch(): ListsWatch | null;
+  unwatch(watch: ListsWatch): void;
+}
+
+/** Covers the lists whose filters have its name as `notedFor` (L11). */
+export interface ListsWatch {
+  readonly name: string;
+  /** True if the lists were right when this call began, except perhaps for these keys. */
+  isUnchanged(except: ReadonlySet<Key>): Task<boolean | ListProblem>;
 }
 
 export interface WriteHold {
@@ -58,10 +70,13 @@ export class ListLoads implements LoadedLists {
   readonly counts = new Map<string, number>();
   #bytes = 0;
 
-  *load(lister: Lister | null, missed: readonly MissedList[]): Task<ListFailure | null> {
+  *load(lister: Lister | null, missed: readonly MissedList[], notedFor?: string): Task<ListFailure | null> {
     if (lister === null) return { status: "not-applied", code: "LOADING", message: "this node lists no keys yet" };
     for (const one of missed) {
-      const problem = yield* this.#loadOne(lister, one);
+      const problem = yield* this.#loadOne(
+        lister,
+        one.filter.isForFlush === true ? one : { ...one, filter: { ...one.filter, notedFor } },
+      );
       if (problem === null) continue;
       const { code, message } = problem;
       return code === "ERR"

@@ -38,6 +38,8 @@ export class Databases {
   /** Some database is held or frozen. */
   isPaused = false;
   hasHorizons = false;
+  /** Set while a list notes changes (L11). */
+  onNoted: ((key: Key) => void) | null = null;
   readonly #records: LocalRecords<(typeof FIELDS)[number]>;
 
   constructor(store: Store) {
@@ -93,6 +95,7 @@ export class Databases {
   }
 
   onRecord(key: Key): void {
+    this.onNoted?.(key);
     const database = this.isPaused ? this.of(key) : undefined;
     if (database !== undefined) database.changes++;
   }

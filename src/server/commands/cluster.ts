@@ -22,7 +22,7 @@ import {
 import { ANY_TIME, AS_CONNECTION, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.js";
 import { type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
 import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
-import { countPlan, keysPlan } from "./scan.js";
+import { countPlan, someKeysPlan } from "./scan.js";
 import { filterOf, writeKeys } from "../../redis/commands/key-lists.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import type { Slots } from "../../replica/group-names.js";
@@ -177,7 +177,7 @@ const getKeysInSlot: Handler = (args, client, server) => {
   const most = Number(digits);
   if (most < 0) return error("ERR Invalid number of keys");
   return {
-    ...keysPlan(filter, ifHeld(slot, server), most),
+    ...someKeysPlan(filter, ifHeld(slot, server), most),
     atOnce: (out) => writeStored(out, filter, slot, most, server),
   };
 };

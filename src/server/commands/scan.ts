@@ -1,10 +1,19 @@
 /** Lists, counts and flushes of keys outside of transactions and scripts. They work in steps, beside other clients. */
-import { clientBytes } from "../../base/key.js";
+import { clientBytes, type Key } from "../../base/key.js";
 import { type Task } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
-import { listCall, listCommands, type ListRequest, writeKey, writePage } from "../../redis/commands/key-lists.js";
+import {
+  listCall,
+  listCommands,
+  type ListRequest,
+  writeKey,
+  writeKeys,
+  writePage,
+} from "../../redis/commands/key-lists.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { ALL_SLOTS, type Slots } from "../../replica/group-names.js";
+import { allKeys } from "../../services/keys/all-keys.js";
+import type { Services } from "../../services/services.js";
 import type { ClusterKeys } from "../../services/keys/cluster-keys.js";
 import type { KeyFilter, KeyPage } from "../../values/key-lists.js";
 import { type AskPlan, type Handler, type ServerFacts, type ServerState, tasked } from "../calls/plan.js";
@@ -36,27 +45,50 @@ export function countPlan(filter: KeyFilter, slots: Slots): AskPlan {
   );
 }
 
-/** Each page is encoded when it arrives, so that neither its keys nor the work add up. */
-export function keysPlan(filter: KeyFilter, slots: Slots, most = Infinity): AskPlan {
+/** Pages are encoded one at a time, so that other clients need not wait. */
+function keysPlan(filter: KeyFilter, slots: Slots): AskPlan {
   const parts: string[] = [];
-  let [count, bytes] = [0, HEAD_BYTES];
-  function* find(keys: ClusterKeys, { limits: { maxOutputBytes } }: ServerState): Task<ListProblem | null> {
-    const add = (page: KeyPage): boolean => {
-      const names = page.keys.slice(0, most - count).map((key) => `$${key.length - 1}\r\n${clientBytes(key)}\r\n`);
-      const text = names.join("");
-      parts.push(text);
-      count += names.length;
-      bytes += text.length;
-      return count < most && bytes <= maxOutputBytes;
-    };
-    const problem = yield* keys.walk(filter, 0, add, slots);
-    const message = `the reply is too large (limits.maxOutput is ${maxOutputBytes} bytes); use SCAN`;
-    return bytes > maxOutputBytes ? { code: "ERR", message } : problem;
+  let count = 0;
+  const textOf = (key: Key): string => `$${key.length - 1}\r\n${clientBytes(key)}\r\n`;
+  const sizeOf = ({ length }: Key): number => length + String(length - 1).length + "\r\n\r\n".length;
+  function* find({ limits: { maxOutputBytes } }: ServerState, node: Services): Task<ListProblem | null> {
+    const pages = yield* allKeys(node, filter, slots, { most: maxOutputBytes - HEAD_BYTES, sizeOf });
+    if (pages === "too large") return tooLarge(maxOutputBytes);
+    if ("code" in pages) return pages;
+    for (let keys = pages.shift(); keys !== undefined; keys = pages.shift()) {
+      parts.push(keys.map(textOf).join(""));
+      count += keys.length;
+      if (pages.length > 1) yield (resume) => node.clock.after(0, resume);
+    }
+    return null;
   }
-  return ask(find, (out) => {
-    out.array(count);
+  return tasked(find, (out, problem) => {
+    if (problem !== null) out.error(`${problem.code} ${problem.message}`);
+    else out.array(count);
     for (const part of parts.splice(0)) out.rawText(part);
   });
+}
+
+/** The first keys of a list, which need not be those of one moment. */
+export function someKeysPlan(filter: KeyFilter, slots: Slots, most: number): AskPlan {
+  const all: Key[] = [];
+  let bytes = HEAD_BYTES;
+  function* find(keys: ClusterKeys, { limits: { maxOutputBytes } }: ServerState): Task<ListProblem | null> {
+    const add = (page: KeyPage): boolean => {
+      for (const key of page.keys.slice(0, most - all.length)) {
+        all.push(key);
+        bytes += key.length + HEAD_BYTES;
+      }
+      return all.length < most && bytes <= maxOutputBytes;
+    };
+    const problem = yield* keys.walk(filter, 0, add, slots);
+    return bytes > maxOutputBytes ? tooLarge(maxOutputBytes) : problem;
+  }
+  return ask(find, (out) => writeKeys(out, all));
+}
+
+function tooLarge(maxOutputBytes: number): ListProblem {
+  return { code: "ERR", message: `the reply is too large (limits.maxOutput is ${maxOutputBytes} bytes); use SCAN` };
 }
 
 function flushPlan({ databases, how }: Extract<ListRequest, { kind: "flush" }>, client: ClientFacts): AskPlan {

@@ -44,6 +44,7 @@ const KINDS = [
   "stand-in",
   "flush-step",
   "name-keys",
+  "list-notes",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -53,6 +53,7 @@ export const questionShape = z.object({
     pattern: z.string().optional(),
     type: z.string().optional(),
     visible: z.array(z.string()).readonly().optional(),
+    notedFor: z.string().optional(),
   }),
   /** Null: the member counts the keys of the database. */
   page: z.object({ from: countShape.lt(RANKS), limit: z.int().positive().lte(MOST_NAMES) }).nullable(),
@@ -76,7 +77,13 @@ export interface TimePromise {
   readonly promisedMs: number;
 }
 
-export type Answer = MemberPage | MemberRange | MemberTally | DeadMarks | TimePromise | ListProblem;
+/** Where the notes are that began before the answer (L11). */
+const notesShape = z.object({ node: z.string(), group: countShape, id: z.string() });
+export type NotesPlace = z.infer<typeof notesShape>;
+
+type Noted = (MemberPage | MemberTally) & { readonly notes?: NotesPlace | undefined };
+
+export type Answer = Noted | MemberRange | DeadMarks | TimePromise | ListProblem;
 
 export const answerShape: z.ZodType<Answer> = z.union([
   z.object({
@@ -93,8 +100,9 @@ export const answerShape: z.ZodType<Answer> = z.union([
     doubtful: numbersShape,
     examined: countShape,
     next: countShape.lte(RANKS),
+    notes: notesShape.optional(),
   }),
-  z.object({ counts: numbersShape, digests: numbersShape, doubtful: z.array(keyShape) }),
+  z.object({ counts: numbersShape, digests: numbersShape, doubtful: z.array(keyShape), notes: notesShape.optional() }),
   z.object({ code: z.enum(["ERR", "LOADING", "NOQUORUM", "BUSY"]), message: z.string() }),
 ]);
 
@@ -104,12 +112,27 @@ export const UNDECIDED_COMMIT: ListProblem = {
 };
 
 /** False if `answerDurably` would not wait. */
-export function mustWait({ service }: KeysHost, { group, promiseMs }: Question): boolean {
-  return promiseMs !== undefined || service.groupNames(group)?.source.whenStored !== undefined;
+export function mustWait({ service }: KeysHost, { group, promiseMs, filter }: Question): boolean {
+  return (promiseMs ?? filter.notedFor) !== undefined || service.groupNames(group)?.source.whenStored !== undefined;
 }
 
-/** Like `answerAsMember`, but waits until the commits that the member holds are stored, and until a promise is durable. */
+/** Like `answerAsMember`, but waits until the commits that the member holds are stored, and until a promise is durable. With notes, it also waits for the records from before them. */
 export function* answerDurably(host: KeysHost, question: Question): Task<Answer> {
+  const { group, filter } = question;
+  const notes = host.service.groupNames(group)?.source.notes;
+  if (filter.notedFor === undefined || notes === undefined) return yield* answerWhenStored(host, question);
+  const noting = notes.begin(filter.notedFor, filter);
+  if (noting === null) return { code: "BUSY", message: "too many lists are under way, try again later" };
+  for (const untilTick = host.clock.tick() + host.requestMs; !noting.showsEarlierRecords(); ) {
+    if (host.clock.tick() >= untilTick) return { code: "BUSY", message: `the disk of ${host.nodeId} is too slow` };
+    yield (resume) => host.clock.after(1, resume);
+  }
+  const answer = yield* answerWhenStored(host, question);
+  const place = { node: host.nodeId, group, id: noting.id };
+  return "ranks" in answer || "counts" in answer ? { ...answer, notes: place } : answer;
+}
+
+function* answerWhenStored(host: KeysHost, question: Question): Task<Answer> {
   const { clock, service } = host;
   const whenStored = service.groupNames(question.group)?.source.whenStored;
   if (whenStored !== undefined && !(yield* waitFor(whenStored))) return UNDECIDED_COMMIT;

@@ -1,0 +1,54 @@
+/** KEYS outside of a call: all matching keys as they were at one moment (L11). */
+import { slotOfName } from "../../base/hash-slot.js";
+import type { Key } from "../../base/key.js";
+import type { Task } from "../../base/task.js";
+import type { ListProblem } from "../../executor/lists/list-loads.js";
+import { hasSlot, type Slots } from "../../replica/group-names.js";
+import type { KeyFilter } from "../../values/key-lists.js";
+import type { ClusterKeys } from "./cluster-keys.js";
+import type { Flush } from "./flush.js";
+
+const MOST_TRIES = 3;
+const CHANGING: ListProblem = {
+  code: "BUSY",
+  message: "too many matching keys have changed meanwhile; use SCAN, or a pattern with a longer fixed start",
+};
+
+export interface AllKeysParts {
+  readonly clusterKeys: ClusterKeys;
+  readonly flush: Flush;
+}
+
+/** Returns the keys in pages. "too large": `sizeOf` of them adds up to more than `most`. */
+export function* allKeys(
+  { clusterKeys, flush }: AllKeysParts,
+  filter: KeyFilter,
+  slots: Slots,
+  limit: { readonly most: number; sizeOf(key: Key): number },
+): Task<(readonly Key[])[] | ListProblem | "too large"> {
+  for (let tries = 0; tries < MOST_TRIES; tries++) {
+    const [watch, pages] = [clusterKeys.watch(), [] as (readonly Key[])[]];
+    let size = 0;
+    const add = ({ keys }: { readonly keys: readonly Key[] }): boolean => {
+      pages.push(keys);
+      for (const key of keys) size += limit.sizeOf(key);
+      return size <= limit.most;
+    };
+    let resume = (): void => undefined;
+    function* pause(): Task<void> {
+      resume = yield* flush.pause([filter.database]);
+    }
+    const problem = yield* clusterKeys.walk({ ...filter, notedFor: watch?.name }, 0, add, slots);
+    const isWhole = problem === null && size <= limit.most;
+    const found = isWhole && watch !== null ? yield* watch.corrections(filter, pause()) : problem;
+    resume();
+    if (watch !== null) clusterKeys.unwatch(watch);
+    if (size > limit.most) return "too large";
+    if (found === null && watch === null) return pages;
+    if (found === null) continue;
+    if ("code" in found) return found;
+    const present = [...found].flatMap(([key, isListed]) => (isListed && hasSlot(slots, slotOfName(key)) ? key : []));
+    return found.size === 0 ? pages : [...pages.map((keys) => keys.filter((key) => !found.has(key))), present];
+  }
+  return CHANGING;
+}
