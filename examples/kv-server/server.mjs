@@ -221,6 +221,7 @@ async function main() {
     node: name,
     nodes: nodesFrom(nodes),
     data,
+    secret: process.env.PLOGDB_SECRET,
     storage: { size },
     http: admin && `127.0.0.1:${admin}`,
   });

@@ -10,7 +10,7 @@ import type { Durability, NodeEntry } from "../config/index.js";
 import { isOptions, type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
 import { GROUPINGS, NO_PLACEMENT, placementOf } from "../map/placement.js";
 import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
-import { parseName } from "../config/units.js";
+import { isLoopback, parseName } from "../config/units.js";
 import { address, dialled, filePath, name, oneOf, read, sizeFrom } from "../config/value-shapes.js";
 import { DEFAULT_REPAIR } from "../replica/common/options.js";
 import type { NodeSettings } from "../services/replica.js";
@@ -26,6 +26,8 @@ import {
 } from "../kv/options.js";
 import { memorySizes, nodesBeside, parseMemory } from "../config/cache-size.js";
 import { doubtsAboutNodes, doubtsAboutValues } from "../config/doubts.js";
+import { parseSecrets, SECRET_ADVICE } from "../config/secret.js";
+import { type Address, formatAddress } from "../config/server-config.js";
 
 /** A node of the cluster, with more than its address. */
 export interface NodeAddress {
@@ -83,9 +85,12 @@ export interface NodeOptions {
     readonly scrub?: ScrubSettings;
   };
   /**
-   * PEM files for TLS between the nodes: certificate (O = cluster, CN = node), key, and the common authority. Default:
-   * plain TCP.
+   * Nodes prove with it that they belong to the cluster, and encrypt their connections. Give all of them the same random text
+   * of at least 16 characters. Any but a loopback address needs this or `peerTls`. Of a list, a node dials with the first
+   * secret, and accepts each.
    */
+  readonly secret?: string | readonly string[] | undefined;
+  /** PEM files for TLS between the nodes, in place of `secret`: certificate (O = cluster, CN = node), key, and the common authority. */
   readonly peerTls?: { readonly cert: string; readonly key: string; readonly ca: string };
   /** Time limit of a request in ms; default 3000. A request that is not decided by then ends with an error. */
   readonly requestMs?: number;
@@ -106,7 +111,7 @@ export interface NodeOptions {
   readonly http?: string | undefined;
   /** PEM files for TLS at `http`. With `clientCa`, each client needs a certificate. */
   readonly httpTls?: { readonly cert: string; readonly key: string; readonly clientCa?: string };
-  /** False: the network of `http` is trusted. */
+  /** False: the whole network is trusted, so no port needs protection. */
   readonly protectedMode?: boolean;
   /** Address for /livez and /readyz alone, which needs no protection. Default: none. */
   readonly probes?: string | undefined;
@@ -133,6 +138,7 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
     merge: MERGE_NAMES,
     scrub: SCRUB_NAMES,
   },
+  secret: true,
   peerTls: { cert: true, key: true, ca: true },
   requestMs: true,
   repair: { keysPerSecond: true, bytesPerSecond: true, verifySeconds: true },
@@ -187,6 +193,7 @@ const optionsShape = z.object({
       maxValue: sizeFrom(0, '"1MiB"').optional(),
     })
     .nullish(),
+  secret: read(parseSecrets, "the output of `openssl rand -hex 24`").optional(),
   peerTls: z.object({ cert: pem, key: pem, ca: pem }).optional(),
   requestMs: positive.nullish(),
   repair: z
@@ -234,11 +241,14 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   if (given.zone !== undefined && given.zone !== own.zone) {
     refuse("zone", `all first nodes must know it: give it to each as nodes: { ${own.id}: { peer, zone }, ... }`);
   }
+  const peer = given.listen ?? own.peer;
+  checkProtection(options, peer);
   return {
     clusterId: given.cluster,
     nodeId: own.id,
     data: given.data.map((path) => resolve(path)),
-    peer: given.listen ?? own.peer,
+    peer,
+    ...(given.secret === undefined ? {} : { secret: given.secret }),
     nodes,
     ...(join === undefined ? {} : { join }),
     placement,
@@ -256,6 +266,14 @@ export function settingsOf(options: NodeOptions): NodeSettings {
         ? null
         : { cert: resolve(peerTls.cert), key: resolve(peerTls.key), ca: resolve(peerTls.ca) },
   };
+}
+
+function checkProtection({ secret, peerTls, protectedMode = true }: NodeOptions, peer: Address): void {
+  if (typeof protectedMode !== "boolean") refuse("protectedMode", "is true or false");
+  if (secret !== undefined && peerTls !== undefined) refuse("secret", "peerTls does the same; remove one of the two");
+  if (!protectedMode || isLoopback(peer.host) || (secret ?? peerTls) !== undefined) return;
+  const ways = `${SECRET_ADVICE}, or set protectedMode: false where the whole network is trusted`;
+  refuse("secret", `is missing, so whoever reaches ${formatAddress(peer)} could read and change all keys; ${ways}`);
 }
 
 function storageOf({ storage, data }: Checked, nodes: number): Omit<NodeSettings["storage"], "merge" | "scrub"> {

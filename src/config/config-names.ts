@@ -31,6 +31,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   tls: true,
   httpTls: true,
   peerTls: true,
+  secret: true,
   storage: {
     sizeBytes: true,
     keepsSize: true,

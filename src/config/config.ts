@@ -242,6 +242,7 @@ function assemble(file: ConfigFile, baseDir: string, source: YamlSource): Server
     tls: tlsFiles(file.tls, baseDir),
     httpTls: tlsFiles(file.httpTls, baseDir),
     peerTls: peerTlsFiles(file, baseDir),
+    ...(file.secret === undefined ? {} : { secret: file.secret }),
     storage: storageOf(file),
     repair: {
       keysPerSecond: file.repair?.keys ?? DEFAULT_REPAIR.keysPerSecond,

@@ -12,6 +12,7 @@ import { address, countFrom, dialled, filePath, name, oneOf, read, sizeFrom, yes
 import { MOST_WORKERS } from "../base/workers.js";
 import { checkPortRanges, firstClusterPort, type PortRange } from "./workers.js";
 import { parseMemory } from "./cache-size.js";
+import { parseSecrets, SECRET_ADVICE } from "./secret.js";
 
 const MIB = 2 ** 20;
 const BLOCK_BYTES = 4096;
@@ -167,6 +168,7 @@ const shape = mapOf({
   tls: tlsShape.optional(),
   httpTls: tlsShape.optional(),
   peerTls: peerTlsShape.optional(),
+  secret: read(parseSecrets, "the output of `openssl rand -hex 24`").optional(),
   storage: storageShape.optional(),
   repair: repairShape.optional(),
   collection: collectionShape.optional(),
@@ -314,7 +316,7 @@ const GUARDS: Readonly<Record<"listen" | "peer" | "http", { holds: (file: Config
     holds: ({ users, tls }) => Object.keys(users ?? {}).length > 0 || tls?.clientCa !== undefined,
     fix: "name users, or ",
   },
-  peer: { holds: ({ peerTls }) => peerTls !== undefined, fix: "name certificates under peerTls, or " },
+  peer: { holds: ({ peerTls, secret }) => (peerTls ?? secret) !== undefined, fix: `${SECRET_ADVICE}, or ` },
   http: {
     holds: ({ httpTls }) => httpTls?.clientCa !== undefined,
     fix: "name certificates and a clientCa under httpTls, or ",
@@ -323,7 +325,12 @@ const GUARDS: Readonly<Record<"listen" | "peer" | "http", { holds: (file: Config
 
 function checkExposure(file: ConfigFile, report: Report): void {
   if (file.httpTls !== undefined && file.http === undefined) report(["httpTls"], "is for the HTTP port; add http");
+  if (file.secret !== undefined && file.peerTls !== undefined)
+    report(["secret"], "peerTls does the same; remove one of the two");
   if (file.protectedMode === false) return;
+  const hasPeers = Object.keys(file.nodes).length > 1 || file.join !== undefined || (file.workers ?? 1) > 1;
+  if (hasPeers && Object.keys(file.users ?? {}).length > 0 && isLoopback(file.peer.host) && !GUARDS.peer.holds(file))
+    report(["peer"], `any program on this machine could read all keys there, without a password; ${SECRET_ADVICE}`);
   for (const side of ["listen", "peer", "http"] as const) {
     const own = file[side];
     if (own === undefined || isLoopback(own.host) || GUARDS[side].holds(file)) continue;

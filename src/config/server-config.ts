@@ -140,6 +140,8 @@ export interface ServerConfig {
   readonly httpTls: TlsFiles | null;
   /** TLS 1.3 between nodes, each with its own certificate; null = plain TCP. */
   readonly peerTls: PeerTlsFiles | null;
+  /** TLS 1.3 between nodes without certificates. A node dials with the first secret, and accepts each; null = plain TCP. */
+  readonly secret?: readonly (string | null)[];
   readonly storage: {
     readonly sizeBytes: number;
     /** The size was not given, so an existing store keeps its own. */

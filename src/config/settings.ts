@@ -76,6 +76,9 @@ export const SETTINGS: readonly Setting[] = [
   setting("logLevel", "--log-level <level>", "silent, error, warn, info or debug"),
 ];
 
+/** It has no flag, because every user of a machine can see command lines. */
+const SECRET_VARIABLE = "PLOGDB_SECRET";
+
 export type Environment = Readonly<Record<string, string | undefined>>;
 export type FlagValues = Readonly<Record<string, unknown>>;
 
@@ -99,7 +102,7 @@ export interface Override {
  * PLOGDB_* variables for a service named plogdb.
  */
 export function overridesFrom(environment: Environment, flags: FlagValues): readonly Override[] {
-  const names = SETTINGS.map((one) => one.variable);
+  const names = [...SETTINGS.map((one) => one.variable), SECRET_VARIABLE];
   for (const name of Object.keys(environment)) {
     const meant = name.startsWith("PLOGDB_") && !names.includes(name) ? nearest(name, names) : undefined;
     if (meant !== undefined) {
@@ -107,6 +110,8 @@ export function overridesFrom(environment: Environment, flags: FlagValues): read
     }
   }
   const overrides: Override[] = [];
+  const secret = environment[SECRET_VARIABLE] ?? "";
+  if (secret !== "") overrides.push({ path: ["secret"], where: SECRET_VARIABLE, value: secret });
   for (const one of SETTINGS) {
     const given = environment[one.variable];
     if (given === undefined || given === "") continue;

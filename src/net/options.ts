@@ -1,6 +1,7 @@
 /** Options of the TCP transport: the nodes, and its limits. The default limits allow values of the largest size. */
 import type { Random } from "../base/random.js";
 import type { ReplicaId } from "../paxos/ballot.js";
+import type { SecretKey } from "./secret-tls.js";
 
 export interface PeerAddress {
   readonly replica: ReplicaId;
@@ -66,6 +67,14 @@ export interface PeerTls {
   readonly key: Buffer;
   readonly ca: Buffer;
 }
+
+/** A node dials with the first key, and accepts each. Null stands for plain TCP, while a cluster gets its first secret. */
+export interface PeerSecrets {
+  readonly keys: readonly (SecretKey | null)[];
+}
+
+/** How nodes prove who they are. Null: they do not. */
+export type PeerProof = PeerTls | PeerSecrets | null;
 
 export interface GroupOptions {
   readonly self: ReplicaId;

@@ -2,11 +2,13 @@
  * Mutual TLS between nodes. The cluster's authority certifies each node: organisation (O) is the cluster id, common
  * name (CN) the node id. Both sides compare these with the peer's Hello, so a stolen key is of use only under the name
  * of its own node. Host names are not compared, because addresses may change. Workers use the certificate of their machine.
+ * With a secret instead (secret-tls.ts), a peer proves only that it belongs to the cluster.
  */
 import { connect, createServer, type Server, type TlsOptions, TLSSocket } from "node:tls";
 import type { LookupFunction, Socket } from "node:net";
 import { ByteStream } from "./byte-stream.js";
-import type { PeerTls } from "./options.js";
+import type { PeerProof, PeerSecrets, PeerTls } from "./options.js";
+import { acceptingOptions, diallingOptions } from "./secret-tls.js";
 import type { Hello } from "./transport.js";
 import { machineOf } from "../base/workers.js";
 
@@ -18,22 +20,29 @@ export function secureContextOf({ cert, key, ca }: PeerTls): Pick<TlsOptions, "c
   return { cert, key, ca, minVersion: "TLSv1.3" };
 }
 
-export function createSecureServer(tls: PeerTls, handshakeMs: number, onSocket: (socket: Socket) => void): Server {
-  const options = {
-    ...secureContextOf(tls),
-    requestCert: true,
-    rejectUnauthorized: true,
-    handshakeTimeout: handshakeMs,
-  };
-  return createServer(options, onSocket);
+export function createSecureServer(
+  proof: PeerTls | PeerSecrets,
+  handshakeMs: number,
+  onSocket: (socket: Socket) => void,
+): Server {
+  const options =
+    "keys" in proof
+      ? acceptingOptions(proof.keys.filter((key) => key !== null))
+      : { ...secureContextOf(proof), requestCert: true, rejectUnauthorized: true };
+  return createServer({ ...options, handshakeTimeout: handshakeMs }, onSocket);
 }
 
-/** Connects to a peer. `tls` is null in a cluster without TLS. */
-export function dialPeer(tls: PeerTls | null, host: string, port: number, lookup?: LookupFunction): ByteStream {
-  if (tls === null) return ByteStream.dial(host, port, lookup);
-  return ByteStream.over(
-    connect({ ...secureContextOf(tls), host, port, lookup, checkServerIdentity: () => undefined }),
-  );
+export function dialPeer(proof: PeerProof, host: string, port: number, lookup?: LookupFunction): ByteStream {
+  const own = proof !== null && "keys" in proof ? (proof.keys[0] ?? null) : proof;
+  if (own === null) return ByteStream.dial(host, port, lookup);
+  const options =
+    "psk" in own ? diallingOptions(own) : { ...secureContextOf(own), checkServerIdentity: () => undefined };
+  return ByteStream.over(connect({ ...options, host, port, lookup }));
+}
+
+/** The first record of TLS is a handshake of version 3.x. A plain connection begins with a length, which is smaller. */
+export function beginsTls(bytes: Buffer): boolean {
+  return bytes[0] === 0x16 && bytes[1] === 3;
 }
 
 /** Returns why the peer's Hello does not fit its certificate, or null. */

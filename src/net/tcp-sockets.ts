@@ -1,41 +1,73 @@
 /** The sockets of a node towards its peers: TCP, with or without TLS. */
 import { createServer, type LookupFunction, type Server, type Socket } from "node:net";
-import type { Server as SecureServer } from "node:tls";
+import { type Server as SecureServer, TLSSocket } from "node:tls";
 import { assert } from "../base/assert.js";
 import { ByteStream } from "./byte-stream.js";
-import { DEFAULT_LIMITS, type PeerTls } from "./options.js";
-import { createSecureServer, dialPeer, judgeCertificate, secureContextOf } from "./peer-tls.js";
+import { DEFAULT_LIMITS, type PeerProof, type PeerTls } from "./options.js";
+import { beginsTls, createSecureServer, dialPeer, judgeCertificate, secureContextOf } from "./peer-tls.js";
 import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
 export class TcpSockets implements Sockets {
   /** Undefined: each attempt asks the system. */
   lookup: LookupFunction | undefined;
+  /** Why the node takes no peers for now, or null. */
+  whyClosed: () => string | null = () => null;
   readonly #address: DialledAddress;
   readonly #server: Server;
   readonly #secure: SecureServer | null;
-  #tls: PeerTls | null;
+  #proof: PeerProof;
   #acceptor: Acceptor | null = null;
   #listening: ((error: Error | null) => void) | null = null;
 
   /** `address`: where the node listens. */
-  constructor(address: DialledAddress, tls: PeerTls | null = null, handshakeMs = DEFAULT_LIMITS.handshakeMs) {
+  constructor(address: DialledAddress, proof: PeerProof = null, handshakeMs = DEFAULT_LIMITS.handshakeMs) {
     this.#address = address;
-    this.#tls = tls;
-    const onSocket = (socket: Socket): void => {
-      const stream = tls === null ? ByteStream.accept(socket) : ByteStream.over(socket);
-      this.#acceptor?.onWire(new TcpWire(stream, tls !== null));
-    };
-    this.#secure = tls === null ? null : createSecureServer(tls, handshakeMs, onSocket);
-    this.#secure?.on("tlsClientError", (error, socket) => {
+    this.#proof = proof;
+    const secure = proof && createSecureServer(proof, handshakeMs, (socket) => this.#accept(ByteStream.over(socket)));
+    const takesBoth = proof !== null && "keys" in proof && proof.keys.includes(null);
+    secure?.on("tlsClientError", (error, socket) => {
       socket.destroy();
-      this.#acceptor?.onProblem(`TLS handshake with a client failed: ${error.message}`);
+      this.#acceptor?.onProblem(`TLS handshake with a client failed: ${this.#explain(error)}`);
     });
-    this.#server = this.#secure ?? createServer({ pauseOnConnect: true }, onSocket);
+    this.#secure = secure;
+    if (secure === null)
+      this.#server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(ByteStream.accept(socket)));
+    else this.#server = takesBoth ? createServer((socket) => this.#sort(socket, handshakeMs)) : secure;
     this.#server.on("error", (error) => {
       if (this.#listening === null) this.#acceptor?.onProblem(`listening: ${error.message}`);
       else this.#reportListening(error);
     });
+  }
+
+  #accept(stream: ByteStream): void {
+    const why = this.whyClosed();
+    if (why === null) this.#acceptor?.onWire(this.#wireOf(stream));
+    else {
+      stream.socket.destroy();
+      this.#acceptor?.onProblem(why);
+    }
+  }
+
+  /** Its first bytes show whether a connection uses TLS. */
+  #sort(socket: Socket, handshakeMs: number): void {
+    socket.on("error", () => socket.destroy()).setTimeout(handshakeMs, () => socket.destroy());
+    socket.once("data", (bytes: Buffer) => {
+      socket.setTimeout(0).pause().unshift(bytes);
+      if (beginsTls(bytes)) this.#secure?.emit("connection", socket);
+      else this.#accept(ByteStream.over(socket.resume()));
+    });
+  }
+
+  #wireOf(stream: ByteStream): Wire {
+    const hasCertificates = this.#proof !== null && "cert" in this.#proof;
+    return new TcpWire(stream, hasCertificates, (error) => this.#explain(error));
+  }
+
+  /** OpenSSL reports another secret as a missing certificate, or as a bare alert. */
+  #explain({ name, message, code }: NodeJS.ErrnoException): string {
+    const isSecret = this.#proof !== null && "keys" in this.#proof && code?.startsWith("ERR_SSL_") === true;
+    return isSecret ? `the other side does not have the same secret and cluster name (${code})` : message || name;
   }
 
   /** The port number; 0 before the node listens. */
@@ -58,18 +90,18 @@ export class TcpSockets implements Sockets {
 
   /** Without TLS, each connection is a wire at once, so the acceptor's own limit is enough. */
   limit(connections: number): void {
-    if (this.#secure !== null) this.#secure.maxConnections = connections;
+    if (this.#secure !== null) this.#server.maxConnections = connections;
   }
 
   dial({ host, port }: DialledAddress): Wire {
-    return new TcpWire(dialPeer(this.#tls, host, port, this.lookup), this.#tls !== null);
+    return this.#wireOf(dialPeer(this.#proof, host, port, this.lookup));
   }
 
   /** Applies to new connections; open ones stay, also for new channels. Throws if certificate and key do not belong together. */
   renewCertificates(tls: PeerTls): void {
     assert(this.#secure !== null, "TLS cannot be enabled after the start");
     this.#secure.setSecureContext(secureContextOf(tls));
-    this.#tls = tls;
+    this.#proof = tls;
   }
 
   close(done: () => void): void {
@@ -79,17 +111,17 @@ export class TcpSockets implements Sockets {
 
 class TcpWire implements Wire {
   readonly #stream: ByteStream;
-  readonly #isSecure: boolean;
+  readonly #hasCertificates: boolean;
   #sink: WireSink | null = null;
 
-  constructor(stream: ByteStream, isSecure: boolean) {
+  constructor(stream: ByteStream, hasCertificates: boolean, explain: (error: Error) => string) {
     this.#stream = stream;
-    this.#isSecure = isSecure;
+    this.#hasCertificates = hasCertificates;
     const { socket } = stream;
     socket.setNoDelay(true);
     stream.onBytes = (piece) => this.#sink?.onBytes(piece);
-    socket.once(isSecure ? "secureConnect" : "connect", () => this.#sink?.onConnected());
-    socket.on("error", (error) => this.#sink?.onBroken(error.message === "" ? error.name : error.message));
+    socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => this.#sink?.onConnected());
+    socket.on("error", (error) => this.#sink?.onBroken(explain(error)));
     socket.on("end", () => this.#sink?.onBroken("the peer closed the connection"));
     socket.on("close", () => this.#sink?.onClosed());
   }
@@ -115,6 +147,6 @@ class TcpWire implements Wire {
   }
 
   judge(hello: Hello): string | null {
-    return this.#isSecure ? judgeCertificate(this.#stream.socket, hello) : null;
+    return this.#hasCertificates ? judgeCertificate(this.#stream.socket, hello) : null;
   }
 }

@@ -9,6 +9,8 @@ import type { RunningNode } from "../services/replica.js";
 import type { RespListener } from "./connection/listener.js";
 import type { HttpListener } from "./http/http.js";
 import type { ServerContext } from "./state/server-context.js";
+import { mayDemandLogins, OPEN_PEER_PORT } from "./state/peer-guard.js";
+import { OpenError } from "../services/common/open-error.js";
 
 interface Parts {
   readonly context: ServerContext;
@@ -32,6 +34,8 @@ export function followSettings({ context, replica, resp, http, log }: Parts): Re
   if (node !== null) watchCertificates({ config: () => inUse, renew, vitals, log, clock: node.background });
   return (next) => {
     const [before, after] = [inUse, withChangeable(inUse, next)];
+    if (after.users.length > 0 && !mayDemandLogins(context))
+      throw new OpenError("CONFIG", `users: ${OPEN_PEER_PORT}, and restart them`);
     const certificates = checkRenewal(before, after);
     context.users.replace(after.users);
     renew(after);

@@ -16,7 +16,7 @@ import { HttpListener } from "./http/http.js";
 import { limitsFrom, type ServerLimits } from "../redis/limits.js";
 import { RespListener } from "./connection/listener.js";
 import type { ConfigSource } from "../services/common/lone-node.js";
-import type { OpenError } from "../services/common/open-error.js";
+import { OpenError } from "../services/common/open-error.js";
 import type { NodeFacts, RunningNode } from "../services/replica.js";
 import { ServerContext } from "./state/server-context.js";
 import { certificatesOf } from "../services/monitoring/certificates.js";
@@ -27,9 +27,11 @@ import { isReady, settledCheck } from "../services/monitoring/readiness.js";
 import { drillTakeovers } from "./warm-up/drill.js";
 import { WarmUp } from "./warm-up/warm-up.js";
 import type { HostedNode } from "../services/hosted-node.js";
+import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/peer-guard.js";
 
 /** The parts of a replica that a server uses. */
-export type OpenNode = ServedNode & Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "close">;
+export type OpenNode = ServedNode &
+  Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "closePeerPortIf" | "close">;
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
 export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;
@@ -129,6 +131,14 @@ export async function startServer(
     await replica.close();
   };
   const close = (): Promise<void> => (closing ??= end());
+  if (context.users.initial === null && !mayDemandLogins(context)) {
+    await close();
+    throw new OpenError("CONFIG", `secret: ${OPEN_PEER_PORT}`);
+  }
+  if (isPeerPortOpen(config))
+    replica.closePeerPortIf?.(() =>
+      context.users.initial === null && mayDemandLogins(context) ? OPEN_PEER_PORT : null,
+    );
   return {
     client,
     clusterClients,

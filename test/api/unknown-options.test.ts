@@ -117,3 +117,10 @@ it.each<[unknown, string]>([
   await expect(view.set("k", value)).rejects.toThrow(`JSON cannot store ${text}`);
   expect(await view.get("k")).toEqual({ list: kept.list, at: kept.at.toJSON() });
 });
+
+it("opens no port for peers towards other machines without a secret", () => {
+  const exposed = { ...node, listen: "0.0.0.0:1" };
+  expect(() => settingsOf(exposed)).toThrow(/^secret: is missing/);
+  expect(settingsOf({ ...exposed, secret: "0123456789abcdef" }).secret).toEqual(["0123456789abcdef"]);
+  expect(settingsOf({ ...exposed, protectedMode: false }).secret).toBeUndefined();
+});

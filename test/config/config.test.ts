@@ -21,6 +21,8 @@ nodes:
 storage: { size: 4GiB, durability: flush }
 `;
 
+const SECRET = "secret: the secret of a test cluster\n";
+
 type Vars = Readonly<Record<string, string>>;
 
 function parse(text: string, vars: Vars = {}, flags: FlagValues = {}): ServerConfig {
@@ -336,7 +338,7 @@ describe("an error names file, line, key and the remedy", () => {
 
   it("opens the client port if users or client certificates are configured, and no other port", () => {
     const text = withLine("listen: 0.0.0.0:7001");
-    const users = `users: { app: { role: write, password: "${HASH}" } }\n`;
+    const users = `${SECRET}users: { app: { role: write, password: "${HASH}" } }\n`;
     const config = parse(text + users);
     expect(config.users).toMatchObject([{ name: "app", role: "write", password: { cost: 16_384 } }]);
     expect(refusal(text)[0]).toMatch(/^\/etc\S+:4:\d+: listen: .*name users/);
@@ -375,7 +377,9 @@ describe("an error names file, line, key and the remedy", () => {
         /users\.app\.password: is not the hash of a password; use the output of `plogdb hash-password`$/,
       ),
     ]);
-    expect(refusal(`${GOOD}users: { "a b": { role: read, password: "${HASH}" } }\n`)[0]).toMatch(/"a b" is not a name/);
+    expect(refusal(`${GOOD}${SECRET}users: { "a b": { role: read, password: "${HASH}" } }\n`)[0]).toMatch(
+      /"a b" is not a name/,
+    );
     expect(refusal(`${GOOD}tls: { cert: a }\n`)[0]).toMatch(/tls\.key: is missing/);
     expect(refusal(`${GOOD}tls: { cert: a, kye: b, key: c }\n`)[0]).toMatch(/did you mean key\?/);
   });
@@ -447,7 +451,7 @@ describe("invalid settings of merge and scrub", () => {
 it("refuses rules whose first word YAML takes for an anchor, and accepts an anchor that is used", async () => {
   const password = await hashPassword("secret");
   const withRules = (...all: string[]): string =>
-    `${GOOD}users:\n${all.map((rules, at) => `  u${at}:\n    role: write\n    password: "${password}"\n    rules: ${rules}\n`).join("")}`;
+    `${GOOD}users:\n${all.map((rules, at) => `  u${at}:\n    role: write\n    password: "${password}"\n    rules: ${rules}\n`).join("")}${SECRET}`;
   for (const rules of ["&shop:* ~shop:*", "&news ~shop:*", "&shop:*"])
     expect(refusal(withRules(rules)).join()).toMatch(/plogdb.yaml:16:5.*put the rules in quotes/);
   const { users } = parse(withRules("&same ~shop:*", "*same", '"&shop:* ~shop:*"'));
@@ -463,4 +467,15 @@ it.each([
   [`${GOOD}users: { app: { role: read, rule: "~a" } }`, "did you mean rules?"],
 ])("names the cause of a slip in YAML (%#)", (text, hint) => {
   expect(refusal(text).join("\n")).toContain(hint);
+});
+
+it("needs a secret or certificates for the peers of a cluster with users, and never repeats a secret", async () => {
+  const withUsers = `${GOOD}users: { app: { role: read, password: "${await hashPassword("x")}" } }\n`;
+  expect(refusal(withUsers)).toEqual([expect.stringMatching(/:5:1: peer: any program .* the same `secret`/)]);
+  expect(parse(withUsers, { PLOGDB_SECRET: "0123456789abcdef" }).secret).toEqual(["0123456789abcdef"]);
+  expect(parse(`${withUsers}secret: [none, 0123456789abcdef]`).secret).toEqual([null, "0123456789abcdef"]);
+  for (const weak of ["hunter2", "none", "[none]", "12345678901234567890", "[]"])
+    expect(refusal(`${GOOD}secret: ${weak}`)).toEqual([
+      expect.stringMatching(/secret: is a text of at least 16 [^\d]*24`$/),
+    ]);
 });

@@ -2,7 +2,7 @@
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
 import { Random } from "../../src/base/random.js";
-import type { PeerAddress, PeerTls, TcpLimits } from "../../src/net/options.js";
+import type { PeerAddress, PeerProof, TcpLimits } from "../../src/net/options.js";
 import { PeerPort } from "../../src/net/peer-port.js";
 import { TcpSockets } from "../../src/net/tcp-sockets.js";
 import { TcpTransport } from "../../src/net/tcp-transport.js";
@@ -113,7 +113,7 @@ interface StartOptions {
   readonly limits?: Partial<TcpLimits>;
   readonly port?: number;
   readonly nodes?: readonly PeerAddress[];
-  readonly tls?: PeerTls;
+  readonly tls?: PeerProof;
   /** The port of a node that is in several groups. */
   readonly on?: Running;
   /** The links of these groups use a trunk. */

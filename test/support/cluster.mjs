@@ -404,6 +404,8 @@ export function configText(
     const second = one.clusterClientPort === null ? "" : `, clusterClientPort: ${one.clusterClientPort}`;
     return `  ${one.id}: { peer: ${address}:${one.peerPort}, client: ${address}:${one.clientPort}${second}, zone: ${one.zone} }`;
   });
+  const needsSecret = !tls && /^users:/m.test(extra) && !/^secret:/m.test(extra) && (all.length > 1 || workers > 1);
+  const secret = needsSecret ? "secret: the secret of a test cluster\n" : "";
   const certificate = `cert: ./${id}.crt, key: ./${id}.key`;
   return `cluster: ${CLUSTER_ID}
 node: ${id}
@@ -414,6 +416,6 @@ http: ${host.address}:${httpPort}
 nodes:
 ${nodes.join("\n")}
 storage: ${storage}${workers === 1 ? "" : `\nworkers: ${workers}`}
-${tls ? `tls: { ${certificate} }\npeerTls: { ${certificate}, ca: ./ca.crt }\n` : ""}${extra}
+${tls ? `tls: { ${certificate} }\npeerTls: { ${certificate}, ca: ./ca.crt }\n` : ""}${secret}${extra}
 `;
 }

@@ -50,6 +50,9 @@ const SETTINGS = {
 };
 
 /** Nodes are counted from 0, and named n1, n2, ... */
+/** For a cluster whose stored users will demand a login. One with configured users gets it anyway. */
+export const WITH_SECRET = { settings: { secret: "the secret of a test cluster" } };
+
 export class TestCluster {
   readonly directory = temporaryDirectory();
   /** The configuration file of the first node, for commands. */
@@ -238,9 +241,11 @@ export class TestCluster {
         ? { nodes: Object.fromEntries(this.#founders.map((one) => [one.id, one.entry])) }
         : { nodes: { [id]: entry }, join: this.peers.filter((peer) => peer !== entry.peer).slice(0, 2) };
     const own = { cluster: "test", node: id, data: [data], listen: entry.client, peer: entry.peer, http };
+    const settings = { ...SETTINGS, ...this.#options.settings, ...this.#options.settingsOf?.(id) };
+    const protection = "users" in settings && !("peerTls" in settings) ? WITH_SECRET.settings : {};
     writeFileSync(
       join(this.directory, `${id}.yaml`),
-      JSON.stringify({ ...own, ...others, ...SETTINGS, ...this.#options.settings, ...this.#options.settingsOf?.(id) }),
+      JSON.stringify({ ...own, ...others, ...protection, ...settings }),
     );
   }
 }

@@ -2,8 +2,9 @@
 import { readFileSync } from "node:fs";
 import type { TlsOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
-import type { PeerTlsFiles, TlsFiles } from "../../config/index.js";
-import type { PeerTls } from "../../net/options.js";
+import type { PeerTlsFiles, ServerConfig, TlsFiles } from "../../config/index.js";
+import type { PeerProof, PeerTls } from "../../net/options.js";
+import { keyOfSecret } from "../../net/secret-tls.js";
 import { OpenError } from "./open-error.js";
 
 /** A client that does not complete its handshake in this time is disconnected. */
@@ -30,6 +31,18 @@ export function peerTlsOf(files: PeerTlsFiles): PeerTls {
   };
   check("peerTls", files, tls);
   return tls;
+}
+
+/** Throws an OpenError. */
+export function peerProofOf({
+  peerTls,
+  secret,
+  clusterId,
+}: Pick<ServerConfig, "peerTls" | "secret" | "clusterId">): PeerProof {
+  if (peerTls !== null) return peerTlsOf(peerTls);
+  return secret === undefined
+    ? null
+    : { keys: secret.map((one) => (one === null ? null : keyOfSecret(one, clusterId))) };
 }
 
 function check(name: string, files: { readonly cert: string; readonly key: string }, options: TlsOptions): void {
