@@ -28,6 +28,7 @@ export interface RunningServer extends Ports {
  * ```
  */
 export async function openNode(options: NodeOptions): Promise<PlogNode> {
+  // oxlint-disable-next-line prefer-rest-params -- a rest parameter would let the compiler accept them
   refuseSurplus("openNode", arguments, 1);
   const settings = settingsOf(options);
   const { http, httpTls, probes, protectedMode } = options;

@@ -40,6 +40,7 @@ const CLEARED_AT_ONCE = 512;
  * ```
  */
 export function keyvAdapter(store: KvStore): KeyvAdapter {
+  // oxlint-disable-next-line prefer-rest-params -- a rest parameter would let the compiler accept them
   refuseSurplus("keyvAdapter", arguments, 1);
   let isVersion6 = false;
   // Keyv's own prefix can be switched off, and `clear` must find exactly the keys of this namespace. Version 6 has neither

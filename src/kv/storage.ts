@@ -844,6 +844,7 @@ const DEFAULT_MAX_VALUE_BYTES = 16 << 20;
  * ```
  */
 export async function openStore(options: StoreOptions): Promise<KvStore> {
+  // oxlint-disable-next-line prefer-rest-params -- a rest parameter would let the compiler accept them
   refuseSurplus("openStore", arguments, 1);
   const native = nativeOptions(options);
   const [pendingBytes, given, ordered, preload] = [

@@ -15,6 +15,7 @@
 import { assert } from "../../base/assert.js";
 import { uint48, uint48At } from "./big-endian.js";
 import { xxh3 } from "../xxh3.js";
+import { toBytes } from "./byte-string.js";
 import type { Tree } from "./tree.js";
 
 const [ENTRIES, BY_REQUEST, REQUESTS, CHUNKS] = ["\x00", "\x01", "\x02", "\x03"];
@@ -80,7 +81,7 @@ interface Circumstances {
   random(): number;
 }
 
-const digestOf = (entry: string): string => xxh3(Buffer.from(entry, "latin1"));
+const digestOf = (entry: string): string => xxh3(toBytes(entry));
 
 export class Log {
   readonly #tree: Tree;
