@@ -8,9 +8,10 @@ import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
 import { type ReplyData, setOf, writeData } from "../../redis/plans/reply-data.js";
 import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
 import { type Arguments, TextArguments } from "../../redis/resp/stored-arguments.js";
-import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries } from "../calls/plan.js";
+import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries, tasked } from "../calls/plan.js";
 import type { AccessEntry } from "../state/access-log.js";
 import type { User } from "../state/users.js";
+import { mayDemandLogins, OPEN_PEER_PORT } from "../state/peer-guard.js";
 
 /** Applying a word takes time in proportion to the rules before it. */
 const MAX_WORDS = 4096;
@@ -28,7 +29,7 @@ function configured(name: string): ErrorPlan {
   return error(`ERR The user '${name}' belongs to the configuration file; change it there, and reload the nodes`);
 }
 
-const setUser: Handler = (args, _client, { users, commands }) => {
+const setUser: Handler = (args, _client, { users, commands, cluster }) => {
   const [name = "", ...words] = wordsFrom(args, 2);
   if (hasSpace(name)) return error("ERR Usernames can't contain spaces or null characters");
   if (words.join(" ").split(/\s/).length > MAX_WORDS) return error(`ERR ACL SETUSER takes at most ${MAX_WORDS} rules`);
@@ -36,6 +37,8 @@ const setUser: Handler = (args, _client, { users, commands }) => {
   const changed = (before = users.firstRules(name)): UserRules | string => {
     const rules = applyRules(before, words, commands);
     if (typeof rules === "string") return `ERR ${rules}`;
+    const closesPort = name === "default" && (!rules.isOn || rules.passwords !== null);
+    if (closesPort && !mayDemandLogins(cluster)) return `ERR ${OPEN_PEER_PORT}`;
     const opensPort = name === "default" && rules.passwords === null && users.areConfigured;
     return opensPort ? "ERR The 'default' user needs a password, because the configuration names users" : rules;
   };
@@ -47,9 +50,9 @@ const setUser: Handler = (args, _client, { users, commands }) => {
     stored.set(name, rules);
     return null;
   };
-  return awaiting(
-    (server) => server.users.update(change),
-    (out) => out.simple("OK"),
+  return tasked(
+    (server) => server.users.update([name], change),
+    (out, problem) => (problem === null ? out.simple("OK") : out.error(problem)),
   );
 };
 
@@ -63,9 +66,9 @@ const deleteUsers: Handler = (args, _client, { users }) => {
     count = names.filter((name) => stored.delete(name)).length;
     return null;
   };
-  return awaiting(
-    (server) => server.users.update(change),
-    (out) => out.integer(count),
+  return tasked(
+    (server) => server.users.update(names, change),
+    (out, problem) => (problem === null ? out.integer(count) : out.error(problem)),
   );
 };
 

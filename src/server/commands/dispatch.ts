@@ -21,11 +21,13 @@ import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
 import { isOpenQuestion, OF_SENTINEL_PORT } from "./sentinel.js";
 import type { RefusalReason } from "../state/command-gate.js";
 import { HELD } from "../state/restore-hold.js";
+import { UNCONFIRMED } from "../state/users.js";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;
 
 const GATE_ERRORS: Readonly<Record<RefusalReason, (context: ServerContext) => ErrorPlan>> = {
+  unconfirmed: () => failure(`NOQUORUM ${UNCONFIRMED}`),
   "users unknown": usersUnknown,
   recovering: () => LOADING,
   "no groups": () => NO_GROUPS,

@@ -11,8 +11,12 @@ import { awaiting, type Handler } from "../calls/plan.js";
 import { logAction } from "../state/client-lines.js";
 import type { RestoreHold } from "../state/restore-hold.js";
 import type { Users } from "../state/users.js";
+import { runTask } from "../../base/task.js";
+import type { Clock } from "../../base/clock.js";
+import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/peer-guard.js";
 
-interface Server {
+interface Server extends PeerFacts {
+  readonly clock: Clock;
   readonly node: RaiseHost | null;
   readonly users: Users;
   readonly restoreHold: RestoreHold;
@@ -50,6 +54,7 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
         : await raiseVersions(server.node, request.versions);
     return typeof low === "string" ? low : { ...answerTo(request, server, []), lowDatabases: low };
   }
+  if (!answerTo(request, server, []).staysOpen && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
   let different: string[] = [];
   let problem = request.step === "hold" ? await restoreHold.set(true) : null;
   if (request.step === "finish") {
@@ -57,7 +62,8 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
       different = addUsers(stored, request);
       return null;
     };
-    if (request.users.length > 0) problem = await users.update(add);
+    if (request.users.length > 0)
+      problem = await new Promise((resolve) => runTask(server.clock, users.update([], add), resolve));
     const isWhole = problem === null && (different.length === 0 || request.policy === "keep");
     if (isWhole && request.releases) problem = await restoreHold.set(false);
   }

@@ -236,7 +236,21 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#checkCache();
     const waiting = this.#plan === null || this.command === null ? [] : [{ command: this.command, args: this.#parser }];
     const login = { user, password: this.#password };
-    if (!mayStay(this, login, [...waiting, ...blockingCommands(this.#pipeline.replies)], this.#context)) this.dismiss();
+    if (mayStay(this, login, [...waiting, ...blockingCommands(this.#pipeline.replies)], this.#context)) return;
+    // Output that has waited for the news can be younger than the change (C53).
+    if (this.#isUserInDoubt()) this.destroy();
+    else this.dismiss();
+  }
+
+  onUsersDoubt(): void {
+    const waits = this.mayBlock || this.#pipeline.replies.some(({ plan, isDone }) => plan?.kind === "wait" && !isDone);
+    const listens = this.subscriptions > 0 || this.isMonitor || this.tracker !== null;
+    if ((waits || listens) && this.#isUserInDoubt()) this.destroy();
+    else this.#schedule();
+  }
+
+  #isUserInDoubt(): boolean {
+    return this.#context.users.doubtAbout(this.user) !== null;
   }
 
   /** BCAST no longer names the keys that new rules hide. */
@@ -387,7 +401,7 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const context = this.#context;
     const pipeline = this.#pipeline;
     // A message must not follow the reply of an UNSUBSCRIBE.
-    if (this.#messages.bytes > 0 && pipeline.isEmpty) this.#messages.writeTo(context.out);
+    if (this.#messages.bytes > 0 && pipeline.isEmpty && !this.#isUserInDoubt()) this.#messages.writeTo(context.out);
     const isSilent = this.replyMode === "off" || this.replyMode === "skipping";
     const plan = this.#plan ?? this.#dispatcher.plan(this, this.#parser, pipeline.isEmpty);
     const { command } = this;
@@ -485,7 +499,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     this.#isScheduled = false;
     const { state } = this;
     if (!state.isActive) return;
-    const { out } = this.#context;
+    const { out, users } = this.#context;
+    if (!state.isClientGone && users.doubtAbout(this.user) === "asking") return; // `onUsersDoubt` follows
     const maxBytes = this.#outputLimit() - this.#stream.waitingBytes;
     if (this.tracker === null && this.#messages.bytes === 0) this.#pipeline.render(out, maxBytes, nowUs);
     else this.#renderWithMessages(maxBytes, nowUs);
@@ -509,7 +524,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     const { out, counters } = this.#context;
     const pipeline = this.#pipeline;
     this.tracker?.release();
-    if (this.#messages.bytes > 0 && !(pipeline.mayCauseMessages && this.#messages.wait())) this.#messages.writeTo(out);
+    const hasMessages = this.#messages.bytes > 0 && !this.#isUserInDoubt();
+    if (hasMessages && !(pipeline.mayCauseMessages && this.#messages.wait())) this.#messages.writeTo(out);
     counters.outputBytes += out.length;
     if (pipeline.order.hasFailed && this.state.beginsCommands)
       this.#failurePause ??= new FailurePause(this.#context.clock, this, this.#context.limits.maxOutputBytes / 2);

@@ -12,7 +12,7 @@ import { assert } from "../../base/assert.js";
 import { TextArguments } from "../../redis/resp/stored-arguments.js";
 import { HELD } from "../state/restore-hold.js";
 import type { ServerContext } from "../state/server-context.js";
-import type { Login, User } from "../state/users.js";
+import { type Login, UNCONFIRMED, type User } from "../state/users.js";
 import { HttpError } from "./http-error.js";
 import type { RequestTarget } from "./request-target.js";
 import { recovering } from "./key-operations.js";
@@ -37,6 +37,10 @@ export function checkHost({ config }: Pick<ServerContext, "config">, { host }: P
   );
 }
 
+function unconfirmed(): HttpError {
+  return new HttpError(503, "NOQUORUM", UNCONFIRMED);
+}
+
 /** The user of the request's Basic credentials. Rejects with an HttpError. */
 export async function loginOf(
   { users, counters, refusedClients, restoreHold }: ServerContext,
@@ -47,12 +51,14 @@ export async function loginOf(
   const colon = credentials.indexOf(":");
   const name = credentials.slice(0, colon);
   const isKnown = colon >= 0 && (users.areKnown || Boolean(users.find(name)?.entry));
+  if (users.initial !== null && colon < 0 && !(await users.confirm("default"))) throw unconfirmed();
   // While there are no users, credentials are ignored. A proxy may pass its own on.
   if (users.initial !== null && (colon < 0 || users.all.length === 1)) return { user: users.initial };
   if (colon < 0) throw new HttpError(401, "NOAUTH", "Authentication required");
   if (!isKnown) throw recovering();
   const verdict = await users.verify(name, credentials.slice(colon + 1));
   if (verdict === "busy") throw new HttpError(503, "BUSY", "too many passwords are being checked; try again later");
+  if (verdict === "unconfirmed") throw unconfirmed();
   if (verdict !== "wrong") return verdict;
   counters.failedHandshakes++;
   refusedClients.onLogin(name, socket.remoteAddress ?? "?");
@@ -74,6 +80,7 @@ export async function accessOf(
   if (node === null) throw recovering();
   const permit: Permit = (words, database = 0) => {
     if (!users.isValid(login)) throw new HttpError(401, "WRONGPASS", "the user was removed or replaced");
+    if (users.doubtAbout(user) !== null) throw unconfirmed();
     const args = new TextArguments(words);
     const command = commands.resolve(args);
     assert(command !== null, "a route names a command that exists");

@@ -98,6 +98,8 @@ export interface Client extends ClientFacts, Subscriber {
   authenticateAs(user: User | null, password?: Login["password"]): void;
   /** Closes the connection if its user is gone, or may no longer receive what it waits for. */
   onUsersChanged(): void;
+  /** Continues if its user is confirmed. Otherwise it closes if it waits for messages or data. */
+  onUsersDoubt(): void;
   beginTransaction(): void;
   /** Drops the queued commands and the watched keys. */
   endTransaction(): void;

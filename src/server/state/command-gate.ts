@@ -7,6 +7,8 @@
  * | starting      | wait   | the node starts, for the time of one request of each connection |
  * | handover      | wait   | Sentinel clients are sent to another node                       |
  * | stopping      | wait   | the node stops, and the client might not await the reply        |
+ * | asking        | wait   | the node asks whether the stored user has changed               |
+ * | unconfirmed   | refuse | it has got no answer                                            |
  * | users unknown | refuse | the stored users might forbid the command                       |
  * | recovering    | refuse | the node reads its disk                                         |
  * | no groups     | refuse | a node that has joined lacks the cluster map                    |
@@ -28,8 +30,8 @@ const START_CHECK_MS = 10;
 /** A shared connection always has a command under way. After this time of a handover, its new ones wait nevertheless. */
 const SHARED_MS = 50;
 
-export type WaitReason = "starting" | "handover" | "stopping" | "paused";
-export type RefusalReason = "users unknown" | "recovering" | "no groups" | "restoring";
+export type WaitReason = "starting" | "handover" | "stopping" | "asking" | "paused";
+export type RefusalReason = "unconfirmed" | "users unknown" | "recovering" | "no groups" | "restoring";
 export type Verdict =
   | { readonly action: "run" }
   | { readonly action: "wait"; readonly reason: WaitReason }
@@ -75,7 +77,9 @@ export class CommandGate {
     const delay =
       this.#isStarting || this.#isStopping || this.#handoverTick > 0 ? this.#delay(client, command, isSettled) : null;
     if (delay !== null) return this.#wait(client, delay);
-    const reason = this.#refusal(client, command);
+    const doubt = command.needsUser ? this.#server.users.doubtAbout(client.user) : null;
+    if (doubt === "asking") return this.#wait(client, doubt);
+    const reason = doubt === null ? this.#refusal(client, command) : "unconfirmed";
     if (reason !== null) return { action: "refuse", reason };
     return this.#server.pause.delays(command, args, client.transaction) ? this.#wait(client, "paused") : RUN;
   }

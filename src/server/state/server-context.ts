@@ -152,6 +152,10 @@ export class ServerContext {
     this.users.onChange = () => {
       for (const client of this.clients) client.onUsersChanged();
     };
+    this.users.onDoubt = () => {
+      this.gate.wakeAll();
+      for (const client of this.clients) if (client.user?.isShared === true) client.onUsersDoubt();
+    };
     // Opening the store can lower the limit for values. The thread for scripts starts later, and reads the limits then.
     const settings: ScriptHost["settings"] = () => ({
       limits: this.limits,

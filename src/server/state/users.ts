@@ -7,11 +7,14 @@ import { timingSafeEqual } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { type SavedUsers, savedUsersShape, USERS_SETTING } from "../../backup/saved-users.js";
 import { assert } from "../../base/assert.js";
+import type { Clock } from "../../base/clock.js";
+import { runTask, type Task } from "../../base/task.js";
 import type { Role, UserEntry } from "../../config/index.js";
 import type { PasswordHash } from "../../config/password.js";
 import { Rights } from "../../redis/access/rights.js";
 import { hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
+import { type Doubt, Lease, LEASE_OVER_MS } from "../../services/common/lease.js";
 import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
 import { configuredRules } from "./configured-rules.js";
 import { PasswordChecks } from "./password-checks.js";
@@ -25,6 +28,8 @@ export interface User {
   readonly role: Role;
   /** Null: it is not in the configuration. */
   readonly entry: UserEntry | null;
+  /** Its rules are those that the cluster has stored, so another node can change them. */
+  readonly isShared: boolean;
 }
 
 export interface Login {
@@ -39,9 +44,15 @@ const BEFORE_USERS: ReadonlySet<string> = new Set([
   ...["multi", "discard", "info", "cluster|info", "replica|status", "replica|map", "replica|verify"],
 ]);
 
+export const UNCONFIRMED =
+  "this node cannot confirm the rights of the user, because no majority of the nodes that store the users answers";
+const POLL_MS = 50;
+
 export class Users {
   /** Called after users were changed or removed. */
   onChange: () => void = () => undefined;
+  /** Called when `doubtAbout` has a new answer for the stored users. */
+  onDoubt: () => void = () => undefined;
   readonly #commands: CommandTable;
   readonly #checks = new PasswordChecks();
   readonly #open: UserRules;
@@ -49,6 +60,10 @@ export class Users {
   #stored: SavedUsers = [];
   #all = new Map<string, User>();
   #setting: SharedSetting<SavedUsers> | null = null;
+  #lease: Lease | null = null;
+  #clock: Clock | null = null;
+  /** Logins that wait for the lease. */
+  readonly #waiting: (() => void)[] = [];
 
   /** Throws an OpenError, as does `replace`. */
   constructor(entries: readonly UserEntry[], commands: CommandTable) {
@@ -57,18 +72,49 @@ export class Users {
     this.replace(entries);
   }
 
-  /** Resolves when the stored users are known. */
   open(host: SettingHost): Promise<void> {
-    this.#setting = new SharedSetting(USERS_SETTING, savedUsersShape, host, (stored, isLate) => {
-      const wasOpen = this.initial !== null;
-      this.#stored = stored;
-      this.#rebuild();
-      if (!isLate || !wasOpen || this.initial !== null) return;
-      // The connections that came in without a password should not have.
-      this.#all.delete("default");
-      this.#rebuild();
-    });
-    return this.#setting.open();
+    return new Promise((resolve) => runTask(host.clock, this.load(host), resolve));
+  }
+
+  /** Ends when the stored users are known. */
+  *load(host: SettingHost): Task<void> {
+    const { clock } = host;
+    this.#clock = clock;
+    this.#lease = new Lease({ clock, read: (done) => setting.refresh(done), onChange: () => this.#onLease() });
+    const setting: SharedSetting<SavedUsers> = new SharedSetting(
+      USERS_SETTING,
+      savedUsersShape,
+      host,
+      (stored, isLate) => {
+        const wasOpen = this.initial !== null;
+        this.#stored = stored;
+        this.#rebuild();
+        this.#lease?.keep(stored.length > 0);
+        if (!isLate || !wasOpen || this.initial !== null) return;
+        // The connections that came in without a password should not have.
+        this.#all.delete("default");
+        this.#rebuild();
+      },
+    );
+    this.#setting = setting;
+    yield* setting.load();
+  }
+
+  #onLease(): void {
+    for (const resume of this.#waiting.splice(0)) resume();
+    this.onDoubt();
+  }
+
+  /** Null: this node has each change of the user that has been acknowledged (C53). */
+  doubtAbout(user: User | null): Doubt | null {
+    return user?.isShared === true ? (this.#lease?.doubt ?? null) : null;
+  }
+
+  /** Waits while `doubtAbout` is "asking". False: the rights of the user are not known. */
+  async confirm(name: string): Promise<boolean> {
+    while (this.doubtAbout(this.find(name)) === "asking")
+      await new Promise<void>((resume) => this.#waiting.push(resume));
+    return this.doubtAbout(this.find(name)) === null;
   }
 
   /** False during recovery, and on a new disk until other nodes have answered. Only the configuration counts then. */
@@ -83,6 +129,7 @@ export class Users {
 
   close(): void {
     this.#setting?.close();
+    this.#lease?.keep(false);
   }
 
   /** Replaces the users of the configuration. */
@@ -91,13 +138,27 @@ export class Users {
     this.#rebuild();
   }
 
-  /** Changes the stored users. `change` and the result are null, or an error. */
-  update(change: (users: Map<string, UserRules>) => string | null): Promise<string | null> {
-    assert(this.#setting !== null, "users change only at an open node");
-    return this.#setting.update((stored) => {
+  /** Changes the stored users of these names. `change` and the result are null, or an error. */
+  *update(names: readonly string[], change: (users: Map<string, UserRules>) => string | null): Task<string | null> {
+    const [setting, clock] = [this.#setting, this.#clock];
+    assert(setting !== null && clock !== null, "users change only at an open node");
+    const problem = yield* setting.change((stored) => {
       const users = new Map(stored);
       return change(users) ?? [...users];
     });
+    if (problem !== null) return problem;
+    const lacking = yield* this.outlastLeases(setting, clock);
+    // A node that has never stored "default" lets everybody in, and keeps no lease for that.
+    if (lacking.length === 0 || !names.includes("default") || this.areConfigured) return null;
+    return `UNKNOWN the change is stored, but ${lacking.join(", ")} may still admit clients as "default"; repeat it when all nodes answer`;
+  }
+
+  /** Waits until each node has the change, or no lease from before it. Returns the nodes that may lack it. */
+  *outlastLeases(setting: SharedSetting<SavedUsers>, clock: Clock): Task<readonly string[]> {
+    const untilUs = clock.microseconds() + 1000 * LEASE_OVER_MS;
+    while (setting.lacking().length > 0 && clock.microseconds() < untilUs)
+      yield (resume) => clock.after(POLL_MS, resume);
+    return setting.lacking();
   }
 
   /** Also true if the configuration hides the stored user. */
@@ -115,22 +176,24 @@ export class Users {
     // What was stored while the port was on loopback must not leave it open later.
     if (this.areConfigured && wanted.get("default")?.passwords === null) wanted.set("default", newRules());
     for (const [{ name }, rules] of this.#configured) wanted.set(name, rules);
-    this.#all = new Map([...wanted].map(([name, rules]) => [name, this.#userWith(name, rules)]));
+    const stored = new Set(this.#stored.map(([name]) => name));
+    this.#all = new Map([...wanted].map(([name, rules]) => [name, this.#userWith(name, rules, stored)]));
     this.onChange();
   }
 
-  #userWith(name: string, rules: UserRules): User {
+  #userWith(name: string, rules: UserRules, stored: ReadonlySet<string>): User {
     const entry = this.#configured.find(([one]) => one.name === name)?.[0] ?? null;
     const old = this.#all.get(name);
     const isShut = name === "default" && this.areConfigured && old?.rules.passwords === null;
     const stays = old !== undefined && !isShut && continues(old.entry, entry);
-    if (stays && isDeepStrictEqual(old.rules, rules)) return Object.assign(old, { entry });
+    const isShared = entry === null && stored.has(name);
+    if (stays && isDeepStrictEqual(old.rules, rules)) return Object.assign(old, { entry, isShared });
     const rights = new Rights(name, [rules.root, ...rules.selectors]);
     const all = this.#commands.withSubcommands;
     const allowed = all.filter(({ rule }) => rights.mayRun(rule));
     const role =
       allowed.length === all.length ? "admin" : allowed.some((one) => one.role === "write") ? "write" : "read";
-    const user: User = { name, rules, rights, role, entry };
+    const user: User = { name, rules, rights, role, entry, isShared };
     return stays ? Object.assign(old, user) : user;
   }
 
@@ -158,7 +221,8 @@ export class Users {
   }
 
   /** An unknown name takes as long as a wrong password. */
-  async verify(name: string, password: string): Promise<Login | "wrong" | "busy"> {
+  async verify(name: string, password: string): Promise<Login | "wrong" | "busy" | "unconfirmed"> {
+    if (this.doubtAbout(this.find(name)) !== null && !(await this.confirm(name))) return "unconfirmed";
     const user = this.find(name);
     const given = Buffer.from(hashOf(password));
     const isRight = user?.rules.passwords?.some((hash) => timingSafeEqual(Buffer.from(hash), given)) ?? true;

@@ -1,11 +1,14 @@
 // Goal: users belong to the whole cluster: a change reaches every node and its open connections, and outlasts restarts.
-import { expect, it } from "vitest";
+import { once } from "node:events";
+import { createConnection } from "node:net";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { PeerPort } from "../../../src/net/peer-port.js";
 import { slotOfName } from "../../../src/base/hash-slot.js";
 import { settingKey } from "../../../src/base/key.js";
 import { hashPassword } from "../../../src/config/index.js";
 import { readKey } from "../../../src/node/promises.js";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
+import { TestCluster, WITH_SECRET } from "../../support/test-cluster.js";
 import { startTestServer, testConfig, userEntry } from "../harness.js";
 import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
 
@@ -45,19 +48,20 @@ it("new rules hold for what connections of other nodes have begun, and refusals 
   await idle.untilEnded();
 });
 
-it("concurrent changes all count, reach a node that was down, and hold without a majority", async () => {
-  const cluster = await TestCluster.start(3);
+it("concurrent changes all count, reach a node that was down, and are never used without a majority", async () => {
+  const cluster = await TestCluster.start(3, WITH_SECRET);
   await Promise.all([0, 1, 2, 0, 1, 2].map((node, at) => connected(cluster, node, `${CREATE} ~${at}`)));
   expect(await run(await connected(cluster, 0, LOGIN), "EXISTS 0 1 2 3 4 5")).toBe(0);
   expect(await run(cluster.connect(0), "FLUSHALL", "DBSIZE")).toBe(0);
   const stored = await readKey(cluster.node(0).service, settingKey("users"));
   expect(stored.status === "ok" && Buffer.from(stored.value).toString()).toMatch(/^(?!.*secret).*"app"/);
   await cluster.stop(2);
-  await connected(cluster, 0, "ACL SETUSER default off");
+  await refuses(cluster.connect(0), "ACL SETUSER default off", /^UNKNOWN the change is stored, but n3 may still admit/);
   await cluster.stopAll();
   await cluster.open(1);
   await refuses(cluster.connect(1), "PING", /^NOAUTH/);
-  await connected(cluster, 1, LOGIN, "PING");
+  await refuses(cluster.connect(1), LOGIN, /^NOQUORUM this node cannot confirm/);
+  expect((await request(cluster, "app:secret", "GET", "/v1/cluster")).status).toBe(503);
   await cluster.stop(1);
   await cluster.open(2);
   const early = await connected(cluster, 2, "PING");
@@ -122,7 +126,7 @@ it("CLIENT KILL USER ends the connections of a user at all nodes, and counts the
 });
 
 it("a node on a new disk lets nobody in until it knows the users", { tags: "slow" }, async () => {
-  const cluster = await TestCluster.start(3);
+  const cluster = await TestCluster.start(3, WITH_SECRET);
   await connected(cluster, 0, "ACL SETUSER shop on >secret ~* +@all");
   await cluster.stopAll();
   await cluster.openEmptied(2);
@@ -167,4 +171,18 @@ it("a user with several patterns lists and counts its keys without examining oth
   } while (cursor !== "0");
   expect(found.sort()).toEqual(own.sort());
   expect(pages).toBeLessThan(20);
+});
+
+it("a cluster demands no login while its peers prove nothing, and a single node then takes no peers", async () => {
+  const cluster = await TestCluster.start(3);
+  await refuses(cluster.connect(0), "ACL SETUSER default >secret", /^ERR .* the same `secret`/);
+  const lone = await TestCluster.start(1);
+  const wire = vi.spyOn(PeerPort.prototype, "onWire");
+  onTestFinished(() => wire.mockRestore());
+  await cluster.stopAll();
+  await connected(lone, 0, "ACL SETUSER default >secret");
+  wire.mockClear();
+  const [host, port] = lone.peers[0]?.split(":") ?? [];
+  await once(createConnection(Number(port), host).resume(), "close");
+  expect(wire).not.toHaveBeenCalled();
 });
