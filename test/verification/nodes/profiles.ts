@@ -18,6 +18,7 @@ import { ROUTER_MUTANTS } from "./router-mutants.js";
 import { STRUCTURES, TASKS } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
 import { LISTS, RANGES } from "./lists/profile.js";
+import { GUARANTEES } from "./lists/guarantees.js";
 import { FLUSHES } from "./flushes/profile.js";
 import { overloadProfile } from "./overload/profile.js";
 import { sicknessProfile, VERDICTS } from "./sickness/profile.js";
@@ -96,6 +97,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   CONNECTIONS,
   LISTS,
   RANGES,
+  GUARANTEES,
   FLUSHES,
   BACKUPS,
   EVERYTHING,

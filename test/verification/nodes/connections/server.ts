@@ -28,6 +28,7 @@ import { decodeReply, encodeCommand, plainValue, ReplySplitter } from "../../../
 import { oneOf } from "../../draw.js";
 import { NodeBackups } from "../backups/node-backups.js";
 import type { World } from "../profile.js";
+import { runTask } from "../../../../src/base/task.js";
 
 export type Words = readonly string[];
 /** A long string and its name fit into one page (C40). */
@@ -166,6 +167,18 @@ export class SimulatedServer {
       if (code === OWN) this.#backups = new NodeBackups(world, process, context.node, context.admission);
       onAttached();
     });
+  }
+
+  /** From now on it has the users of the cluster, besides its own. Call it when it is attached. */
+  shareUsers(): void {
+    const { node, users } = this.#context;
+    const { clock, opened } = this.#process;
+    if (node !== null && this.#code === OWN)
+      runTask(clock, users.load({ ...node, service: this.node, notes: opened?.notes }));
+  }
+
+  knows(user: string): boolean {
+    return this.#context.users.find(user) !== null;
   }
 
   /** It takes so few operations at once that clients wait for their turn. */
