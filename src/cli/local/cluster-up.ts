@@ -88,7 +88,7 @@ async function waitForPong(child: NodeProcess, stop: StopSignal): Promise<ReadyL
   }
   if (stop.isWanted()) return ready ?? {};
   const exitStatus = await child.ended;
-  const tail = child.logTail().map((line) => `\n  ${line}`);
+  const tail = (await child.logTail).map((line) => `\n  ${line}`);
   throw new CommandError(
     exitCodeAfter(exitStatus),
     `node ${node.id} did not start (${describeExit(exitStatus)}); the end of ${node.logFile}:${tail.join("")}`,

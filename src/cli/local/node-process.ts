@@ -3,15 +3,14 @@
  * SIGKILL, and the child then stops. The child prints one ready line on stdout, and its log on stderr.
  */
 import { type ChildProcess, spawn } from "node:child_process";
-import { closeSync, existsSync, fstatSync, openSync, readFileSync, renameSync, statSync } from "node:fs";
 import type { Socket } from "node:net";
 import { fileURLToPath } from "node:url";
 import { EXIT, type ExitCode } from "../../tools/common/exit.js";
 import type { LocalNode } from "./layout.js";
+import { NodeLog } from "./node-log.js";
 import { SHARED_GROUP } from "../../config/cache-size.js";
 
 const COMMAND_FILE = fileURLToPath(new URL("../main.js", import.meta.url));
-const MAX_LOG_BYTES = 16 * 2 ** 20;
 const MAX_READY_BYTES = 64 * 1024;
 const STOP_TIMEOUT_MS = 15_000;
 const LOG_TAIL_LINES = 5;
@@ -112,31 +111,21 @@ export class ServerProcess {
 /** A node of `cluster up`, with its log in a file. */
 export class NodeProcess extends ServerProcess {
   readonly node: LocalNode;
-  /** Size of the log at the start of this process. */
-  readonly #logStart: number;
+  /** The last log lines of this process, once it has ended. */
+  readonly logTail: Promise<readonly string[]>;
 
   constructor(node: LocalNode) {
-    rotateLog(node.logFile);
-    const log = openSync(node.logFile, "a", 0o600);
-    const logStart = fstatSync(log).size;
+    const log = new NodeLog(node.logFile);
     const environment = { ...withoutSettings(process.env), [SHARED_GROUP]: "1" };
-    super(["--config", node.configFile], { log, environment, isWorker: false });
-    closeSync(log);
+    super(["--config", node.configFile], { log: log.descriptor, environment, isWorker: false });
     this.node = node;
-    this.#logStart = logStart;
+    this.logTail = this.ended.then(() => log.close().trimEnd().split("\n").slice(-LOG_TAIL_LINES).map(logText));
   }
 
   /** Returns true if the node stopped cleanly. */
   async stop(): Promise<boolean> {
     if (this.exitStatus !== null) return true; // its end was already reported
     return isCleanExit(await this.end());
-  }
-
-  /** The last log lines since the start of this process. */
-  logTail(): readonly string[] {
-    if (!existsSync(this.node.logFile)) return [];
-    const text = readFileSync(this.node.logFile).subarray(this.#logStart).toString("utf8");
-    return text.trimEnd().split("\n").slice(-LOG_TAIL_LINES).map(logText);
   }
 }
 
@@ -158,10 +147,6 @@ export function exitCodeAfter(exitStatus: ExitStatus | null): ExitCode {
 /** Removes settings of a single node from the environment, because they would apply to all nodes. */
 function withoutSettings(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(Object.entries(environment).filter(([name]) => !name.startsWith("PLOGDB_")));
-}
-
-function rotateLog(file: string): void {
-  if (existsSync(file) && statSync(file).size > MAX_LOG_BYTES) renameSync(file, `${file}.1`);
 }
 
 function parseReady(line: string): ReadyLine | null {
