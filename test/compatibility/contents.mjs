@@ -14,7 +14,7 @@ const TRANSACTION = `redis.call('RPUSH', KEYS[3], ARGV[1]) redis.call('HINCRBY',
   return redis.call('INCR', KEYS[1])`;
 
 export const storageFor = (workers) => `{ size: ${64 * workers}MiB }`;
-const elementOf = (index) => String(index).padEnd(40, ".");
+export const elementOf = (index) => String(index).padEnd(40, ".");
 const hashOf = (reply) => createHash("sha256").update(JSON.stringify(reply)).digest("hex").slice(0, 16);
 const keysOf = (writer) => ["string", "hash", "list"].map((type) => `writer:${writer}:${type}`);
 

@@ -11,7 +11,16 @@ import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
 import { openNode } from "../../src/index.js";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
-import { logNodeOptions, PATIENT, readCounts, readLogs, repliesTo, storageFor, unfinishedAt } from "./contents.mjs";
+import {
+  elementOf,
+  logNodeOptions,
+  PATIENT,
+  readCounts,
+  readLogs,
+  repliesTo,
+  storageFor,
+  unfinishedAt,
+} from "./contents.mjs";
 import { PREVIOUS, RELEASED, releasesWith, ROOT, unpack } from "./recorded.js";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
@@ -170,7 +179,7 @@ describe.each(releases)("data and programs of %s", (name) => {
       const node = await openNode(await logNodeOptions(unpack(`${name}-logs`)));
       onTestFinished(() => node.close());
       expect(await readLogs(node)).toEqual(release.logs);
-      expect(await node.logs.append("long", "again", { requestId: "request-150" })).toBe(150);
+      expect(await node.logs.append("long", elementOf(150), { requestId: "request-150" })).toBe(150);
       expect(await node.logs.append("long", "new")).toBe(201);
     });
   }
