@@ -1,5 +1,4 @@
 /** The address of a view, behind the # of the page: `#keys?database=0&prefix=user%3A&key=user%3A7`. */
-import { percentEncoded } from "./api.js";
 
 export const VIEWS = ["health", "keys", "clients", "slow"];
 
@@ -33,6 +32,16 @@ export function placeOf(hash) {
 export function addressOf({ database, filter, isPattern, key }) {
   const query = new URLSearchParams({ database: String(database), [isPattern ? "match" : "prefix"]: filter });
   return `#keys?${query}${key === null ? "" : `&key=${percentEncoded(key)}`}`;
+}
+
+/** Every byte that is no letter or digit is encoded. @param {Uint8Array} key */
+function percentEncoded(key) {
+  let text = "";
+  for (const byte of key) {
+    const character = String.fromCharCode(byte);
+    text += /[A-Za-z0-9]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0")}`;
+  }
+  return text;
 }
 
 /** Names are bytes, which URLSearchParams would change. @param {string} text */

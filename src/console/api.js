@@ -1,4 +1,5 @@
 /** Requests to the node that served the page. Addresses are relative, so that a proxy may add a prefix. */
+import { hexOf } from "./format.js";
 
 /** An answer that is an error. The message is for people. */
 export class RequestError extends Error {
@@ -75,7 +76,7 @@ export async function getSlowCommands() {
  * @returns {Promise<import("../services/monitoring/cluster-report.js").PlogReport>}
  */
 export async function getPlog(key, database) {
-  return await (await request(`v1/plog/${percentEncoded(key)}?database=${database}`)).json();
+  return await (await request(`v1/plog/?hex=${hexOf(key, "")}&database=${database}`)).json();
 }
 
 /**
@@ -87,7 +88,7 @@ export async function getPlog(key, database) {
  */
 export async function getContents(key, database, from, texts) {
   const query = `database=${database}&from=${from}${texts === "long" ? "&long" : ""}`;
-  return await (await request(`v1/contents/${percentEncoded(key)}?${query}`)).json();
+  return await (await request(`v1/contents/?hex=${hexOf(key, "")}&${query}`)).json();
 }
 
 /**
@@ -104,15 +105,4 @@ export async function getNames(match, database, cursor) {
 export function bytesOf({ value, encoding }) {
   if (encoding === "utf-8") return new TextEncoder().encode(value);
   return Uint8Array.from(atob(value), (character) => character.charCodeAt(0));
-}
-
-/** Every byte that is no letter or digit is encoded, so dots and slashes stay a part of the name.
- * @param {Uint8Array} key */
-export function percentEncoded(key) {
-  let text = "";
-  for (const byte of key) {
-    const character = String.fromCharCode(byte);
-    text += /[A-Za-z0-9]/.test(character) ? character : `%${byte.toString(16).padStart(2, "0")}`;
-  }
-  return text;
 }

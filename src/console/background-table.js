@@ -4,6 +4,9 @@ import { count, duration, latency } from "./format.js";
 /** @typedef {import("./live-table.js").Cell} Cell */
 /** @typedef {import("../base/budget.js").BudgetFigures["work"][number]} Work */
 
+/** Each wave of expiring keys brings a lower one for a moment. */
+const NOTED_URGENCY = 0.5;
+
 const KINDS = [
   { kind: "repair", title: "Repair", help: "fetching the writes that this node lacks" },
   { kind: "moves", title: "Moves", help: "moving keys to other nodes" },
@@ -88,5 +91,5 @@ function workCell(work) {
   if (work === undefined || !isUnderWay(work)) return "–";
   const unit = (work.kind === "pages" ? "page" : "key") + (work.debt === 1 ? "" : "s");
   const text = percent(work.share) + (work.debt > 0 ? `; ${count(work.debt)} ${unit} left` : "");
-  return work.urgency > 0 ? { text: `${text}, growing`, tone: "warn" } : text;
+  return work.urgency >= NOTED_URGENCY ? { text: `${text}, growing`, tone: "warn" } : text;
 }

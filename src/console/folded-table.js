@@ -1,4 +1,4 @@
-/** A table about the nodes that is folded under its heading, until it has something to report. */
+/** A table about the nodes that is folded under its heading, unless it has something to report. */
 import { element, find, setText } from "./dom.js";
 import { LiveTable } from "./live-table.js";
 
@@ -17,6 +17,7 @@ export class FoldedTable {
   #table;
   #verdict = element("span", { class: "quiet" });
   #wasNotable = false;
+  #hasOpenedItself = false;
 
   /** @param {string} section the selector of a section with a heading @param {readonly import("./live-table.js").Column[]} columns */
   constructor(section, columns) {
@@ -25,15 +26,21 @@ export class FoldedTable {
     const summary = element("summary", {}, heading, " ", this.#verdict);
     this.root = element("details", { class: "folded" }, summary, this.#table.root, this.#table.legend);
     find(section, HTMLElement).append(this.root);
+    summary.addEventListener("click", () => (this.#hasOpenedItself = false));
   }
 
-  /** Only the user folds the table again, so that it never vanishes while it is read. @param {readonly Row[]} rows */
+  /** A table that has unfolded itself folds again, but not under the pointer or the focus. @param {readonly Row[]} rows */
   update(rows) {
     this.#table.update(rows);
     const notable = notableIds(rows);
     const isNotable = notable.length > 0;
-    setText(this.#verdict, isNotable ? `see ${notable.join(", ")}` : "nothing unusual");
-    if (isNotable && !this.#wasNotable) this.root.open = true;
+    setText(
+      this.#verdict,
+      isNotable ? `see ${notable.join(", ")}` : rows.length === 0 ? "no report" : "nothing unusual",
+    );
+    if (isNotable && !this.#wasNotable && !this.root.open) this.root.open = this.#hasOpenedItself = true;
+    if (!isNotable && this.#hasOpenedItself && !this.root.matches(":hover, :focus-within"))
+      this.root.open = this.#hasOpenedItself = false;
     this.#wasNotable = isNotable;
   }
 }

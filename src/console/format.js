@@ -4,7 +4,10 @@ const UNITS = ["B", "KiB", "MiB", "GiB", "TiB"];
 /** Characters of a name that are shown. */
 const SHOWN_CHARACTERS = 120;
 /** Control characters, and those that are invisible or change the direction of the text around them. */
-const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu;
+const INVISIBLE = /[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u;
+/** These invisible ones belong to their text: joiners within emoji and scripts such as Persian, and the tags of a flag. */
+const SHAPING = /(?<=\P{ASCII})[\u200c\u200d](?=\P{ASCII})|\u{1f3f4}[\u{e0020}-\u{e007f}]{1,8}/u;
+const ESCAPED = new RegExp(`(${SHAPING.source})|${INVISIBLE.source}`, "gu");
 
 /** @param {number} value */
 export function count(value) {
@@ -54,10 +57,37 @@ export function plural(number, one, many) {
 /** A user's text on one line, without characters that hide or reorder others.
  * @param {string} text */
 export function visible(text) {
-  return text.replace(INVISIBLE, (character) => `\\u{${character.codePointAt(0)?.toString(16) ?? ""}}`);
+  return text.replace(ESCAPED, (character, shaping) => shaping ?? escaped(character));
 }
 
-/** A name of a key, cut if it is long.
+/** @param {string} character */
+function escaped(character) {
+  return `\\u{${character.codePointAt(0)?.toString(16) ?? ""}}`;
+}
+
+/** @param {Uint8Array} data @param {string} separator */
+export function hexOf(data, separator) {
+  return [...data].map((byte) => byte.toString(16).padStart(2, "0")).join(separator);
+}
+
+/** Null: the bytes are no UTF-8. @param {Uint8Array} data @param {boolean} isCut its last character may be incomplete */
+export function decoded(data, isCut) {
+  try {
+    return new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data, { stream: isCut });
+  } catch {
+    return null;
+  }
+}
+
+/** A value with its lines and tabs. Null: it is no text. @param {Uint8Array} data @param {boolean} isCut */
+export function valueText(data, isCut) {
+  const text = decoded(data, isCut);
+  // The bytes of a bitmap or of a number are often valid UTF-8. Logs have escape sequences.
+  if (text === null || /[^\P{Cc}\t\n\r\u001b]/u.test(text)) return null;
+  return indented(text, isCut).replace(/(?:[^\t\n\r]|\r(?!\n))+/g, visible);
+}
+
+/** A name, cut if it is long.
  * @param {string} name */
 export function shortName(name) {
   const characters = [...name.slice(0, 2 * SHOWN_CHARACTERS)];
@@ -65,9 +95,14 @@ export function shortName(name) {
   return `${visible(characters.slice(0, SHOWN_CHARACTERS).join(""))}… (${count(name.length)} characters)`;
 }
 
-/** @param {import("../services/monitoring/cluster-report.js").EncodedName} name */
-export function shownName({ value, encoding }) {
-  return encoding === "utf-8" ? shortName(value) : `base64 ${shortName(value)}`;
+/** The name of a key or a prefix. Only single spaces between words stay as they are. @param {Uint8Array} key */
+export function keyName(key) {
+  const name = decoded(key, false);
+  if (name === null) return `hex ${shortName(hexOf(key, ""))}`;
+  if (name === "") return "(the empty name)";
+  return shortName(name)
+    .replace(/^ +| +$| {2,}/g, (spaces) => "␣".repeat(spaces.length))
+    .replace(/[^\P{Zs} ]/gu, escaped);
 }
 
 /** The time of day, with the date unless that is today. @param {number} ms since 1970 */

@@ -1,7 +1,7 @@
 /** The value of a key: the beginning of a string, or the elements of a structure, page by page. */
 import { bytesOf, getContents, RequestError } from "./api.js";
 import { element } from "./dom.js";
-import { bytes, count, duration, indented, plural, visible } from "./format.js";
+import { bytes, count, hexOf, moment, plural, valueText } from "./format.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").ContentsReport} Contents */
 /** @typedef {Contents["rows"][number]} Row */
@@ -15,17 +15,53 @@ const TYPES = {
   log: { name: "log", one: "entry", many: "entries", columns: ["Index", "Entry"] },
 };
 
-/** @param {Uint8Array} key @param {number} database @param {HTMLElement} place */
-export async function showContents(key, database, place, from = 0) {
-  const turn = (/** @type {number} */ to) => void showContents(key, database, place, to).then(() => place.focus());
-  try {
-    place.replaceChildren(...viewOf(await getContents(key, database, from, "long"), from, turn));
-  } catch (error) {
-    if (!(error instanceof RequestError)) throw error;
-    const text =
-      error.status === 404 ? "The key does not exist: it was deleted, has expired or was never set" : error.message;
-    place.replaceChildren(element("p", { class: error.status === 404 ? "quiet" : "bad" }, `${text}.`));
+export class KeyContents {
+  /** @readonly */
+  root = element("div", { class: "contents", tabindex: "-1" });
+  #key;
+  #database;
+  #from = 0;
+  #shown = "";
+  #lastRequest = 0;
+
+  /** @param {Uint8Array} key @param {number} database */
+  constructor(key, database) {
+    this.#key = key;
+    this.#database = database;
   }
+
+  /** An unchanged value keeps its elements, and so the selection and the place of its reader. */
+  async refresh() {
+    const request = ++this.#lastRequest;
+    const answer = await getContents(this.#key, this.#database, this.#from, "long").catch((error) => {
+      if (error instanceof RequestError) return error;
+      throw error;
+    });
+    const state = answer instanceof RequestError ? answer.message : JSON.stringify([this.#from, answer]);
+    if (request !== this.#lastRequest || state === this.#shown) return;
+    this.#shown = state;
+    const parts = answer instanceof RequestError ? [failureOf(answer)] : viewOf(answer, this.#from, this.#turn);
+    this.root.replaceChildren(...parts);
+  }
+
+  /** @param {number} from */
+  #turn = (from) => {
+    this.#from = from;
+    void this.refresh().then(() => this.root.focus());
+  };
+}
+
+/** @param {RequestError} error */
+function failureOf({ status, message }) {
+  return status === 404
+    ? element("p", { class: "quiet" }, "The key does not exist: it was deleted, has expired or was never set.")
+    : element("p", { class: "bad" }, `${message}.`);
+}
+
+/** A time, because a duration would soon be wrong. @param {number | null} expiresAtMs */
+function expiryOf(expiresAtMs) {
+  if (expiresAtMs === null) return "never expires";
+  return Number.isNaN(new Date(expiresAtMs).getTime()) ? "expires in the far future" : `expires ${moment(expiresAtMs)}`;
 }
 
 /** Type, size and expiry in a few words. @param {Uint8Array} key @param {number} database */
@@ -36,7 +72,7 @@ export async function factsOf(key, database) {
       type === "string"
         ? `string, ${bytes(rows[0]?.cells[0]?.bytes ?? 0)}`
         : `${TYPES[type].name}, ${plural(size, TYPES[type].one, TYPES[type].many)}`;
-    return `${what}, ${expiresAtMs === null ? "never expires" : `expires in ${duration(Math.max(0, expiresAtMs - Date.now()))}`}`;
+    return `${what}, ${expiryOf(expiresAtMs)}`;
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
     return error.status === 404 ? "deleted or expired" : error.message;
@@ -46,22 +82,16 @@ export async function factsOf(key, database) {
 /** @param {Contents} contents @param {number} from @param {(from: number) => void} turn */
 function viewOf(contents, from, turn) {
   const { type, version, expiresAtMs, size, rows } = contents;
-  const date = new Date(expiresAtMs ?? 0);
-  const when = Number.isNaN(date.getTime()) ? "in the far future" : date.toUTCString();
   const facts = (/** @type {string} */ what) =>
-    element(
-      "p",
-      { class: "quiet" },
-      `Version ${version}, ${what}, ${expiresAtMs === null ? "never expires" : `expires ${when}`}`,
-    );
+    element("p", { class: "quiet" }, `Version ${version}, ${what}, ${expiryOf(expiresAtMs)}`);
   if (type === "string") {
     const cell = rows[0]?.cells[0];
-    if (cell === undefined) return [facts("now a string")];
+    if (cell === undefined) return [facts("now a string"), pagerOf(contents, from, turn)];
     return [facts(bytes(cell.bytes)), element("pre", { tabindex: "0" }, textOf(cell))];
   }
   const { name, one, many, columns } = TYPES[type];
   const body = rows.map((row) => (type === "stream" ? entryOf(row) : row.cells.map(textOf)));
-  const pager = size > rows.length ? [pagerOf(contents, from, turn)] : [];
+  const pager = size > rows.length || from > 0 ? [pagerOf(contents, from, turn)] : [];
   return [
     facts(`a ${name} with ${plural(size, one, many)}`),
     ...pager,
@@ -120,13 +150,8 @@ function textOf(cell) {
   const part = bytesOf(cell);
   const isCut = cell.bytes > part.length;
   const notes = isCut ? [`the first ${bytes(part.length)} of ${bytes(cell.bytes)}`] : [];
-  let text;
-  try {
-    text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(part, { stream: isCut });
-  } catch {
-    text = [...part].map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    notes.push("hexadecimal");
-  }
+  const text = valueText(part, isCut);
+  if (text === null) notes.push("hexadecimal");
   const note = notes.length === 0 ? null : element("span", { class: "quiet" }, ` (${notes.join(", ")})`);
-  return element("span", {}, element("bdi", {}, indented(text, isCut).split("\n").map(visible).join("\n")), note);
+  return element("span", {}, element("bdi", {}, text ?? hexOf(part, " ")), note);
 }

@@ -1,14 +1,25 @@
-/** The keys of the whole cluster below a prefix, with those that share their next part as one folder; or those of a pattern. */
+/**
+ * The keys of the whole cluster below a prefix, with those that share their next part as one folder; or those of a pattern.
+ * A list can cost much, so it follows no poll, and names its time.
+ */
 import { addressOf, placeOf } from "./address.js";
 import { bytesOf, getNames, RequestError } from "./api.js";
 import { element, find, setText } from "./dom.js";
-import { count, plural, shortName, shownName } from "./format.js";
+import { count, keyName, moment, plural } from "./format.js";
 import { factsOf } from "./key-contents.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").EncodedName} EncodedName */
 /** @typedef {import("./address.js").KeysPlace} Place */
 /** A key, or a folder with its first key. @typedef {{ name: EncodedName, folder: string | null, keys: number }} Entry */
-/** A cursor of null: all keys were examined. @typedef {{ place: Place, cursor: string | null, entries: Map<string, Entry>, shown: number }} Search */
+/**
+ * @typedef {object} Search
+ * @property {Place} place
+ * @property {number} atMs when it began
+ * @property {string | null} cursor null: all keys were examined
+ * @property {Map<string, Entry>} entries
+ * @property {Map<Entry, HTMLElement>} keyRows so that each key is read only once
+ * @property {number} shown
+ */
 
 const PAGE_ROWS = 50;
 /** One press asks the node at most this often, and ends earlier when it has found so many keys. */
@@ -18,6 +29,7 @@ const PART = /[^:/]*[:/]/g;
 
 export class KeyList {
   #filter = find("#key-list input[name=filter]", HTMLInputElement);
+  #isPattern = find("#key-list input[name=isPattern]", HTMLInputElement);
   #database = find("#key-list input[name=database]", HTMLInputElement);
   #path = element("nav", { class: "path", "aria-label": "Prefixes above" });
   #note = element("p", { class: "quiet", role: "status" });
@@ -31,42 +43,50 @@ export class KeyList {
     find("#key-list", HTMLElement).append(this.#path, this.#note, this.#list, this.#more);
     find("#key-list form", HTMLFormElement).addEventListener("submit", (event) => {
       event.preventDefault();
-      const filter = this.#filter.value;
-      const place = { database: Number(this.#database.value), filter, isPattern: /[*?[]/.test(filter), key: null };
-      void this.#begin(place); // also if the address stays the same
-      location.hash = addressOf(place);
+      const database = Number(this.#database.value);
+      const place = { database, filter: this.#filter.value, isPattern: this.#isPattern.checked, key: null };
+      this.forget();
+      if (location.hash === addressOf(place)) void this.show(place);
+      else location.hash = addressOf(place);
     });
-    this.#more.addEventListener("click", () => void this.#showMore());
+    this.#more.addEventListener("click", () => void this.#showRows((this.#search?.shown ?? 0) + PAGE_ROWS));
+  }
+
+  /** The next `show` lists the keys anew. */
+  forget() {
+    this.#search = null;
   }
 
   /** Keeps the list if only the chosen key has changed. @param {Place} place */
   async show(place) {
     const listed = { ...place, key: null };
     if (this.#search === null || addressOf(this.#search.place) !== addressOf(listed)) await this.#begin(listed);
-    else this.#markChosen();
+    else this.#markPlace(this.#search);
   }
 
   /** @param {Place} place */
   async #begin(place) {
     this.#filter.value = place.filter;
+    this.#isPattern.checked = place.isPattern;
     this.#database.value = String(place.database);
-    this.#search = { place, cursor: "0", entries: new Map(), shown: 0 };
+    this.#search = { place, atMs: Date.now(), cursor: "0", entries: new Map(), keyRows: new Map(), shown: 0 };
     this.#path.replaceChildren(...pathOf(place));
     this.#list.replaceChildren();
-    await this.#showMore();
+    await this.#showRows(history.state?.rows ?? PAGE_ROWS);
   }
 
-  async #showMore() {
+  /** @param {number} rows */
+  async #showRows(rows) {
     const search = this.#search;
     if (search === null) return;
     this.#more.disabled = true;
     setText(this.#note, "Searching …");
-    search.shown += PAGE_ROWS;
-    const failure = await fill(search);
+    search.shown = rows;
+    const failure = search.entries.size < rows ? await fill(search) : null;
     if (search !== this.#search) return;
     const entries = [...search.entries.values()].sort(inOrder);
     this.#list.replaceChildren(...entries.slice(0, search.shown).map((entry) => this.#item(entry, search)));
-    this.#markChosen();
+    this.#markPlace(search);
     const keys = plural(
       entries.reduce((sum, entry) => sum + entry.keys, 0),
       "key",
@@ -74,19 +94,24 @@ export class KeyList {
     );
     const part =
       entries.length > search.shown ? `; ${count(search.shown)} of ${count(entries.length)} rows are shown` : "";
-    setText(this.#note, failure ?? `${keys}${search.cursor === null ? "" : " so far"}${part}.`);
+    setText(
+      this.#note,
+      failure ?? `${keys}${search.cursor === null ? "" : " so far"}${part}. Listed at ${moment(search.atMs)}.`,
+    );
     this.#more.disabled = false;
     this.#more.hidden = search.cursor === null && part === "";
   }
 
-  #markChosen() {
+  /** The history keeps the number of rows for a reload. @param {Search} search */
+  #markPlace({ shown }) {
+    history.replaceState({ rows: shown }, "");
     const chosen = addressOf(placeOf(location.hash));
     for (const link of this.#list.querySelectorAll("a"))
       link.setAttribute("aria-current", String(link.getAttribute("href") === chosen));
   }
 
   /** @param {Entry} entry @param {Search} search */
-  #item(entry, { place, cursor }) {
+  #item(entry, { place, cursor, keyRows }) {
     const facts = element("span", { class: "quiet" });
     if (isFolder(entry)) {
       setText(facts, `${cursor === null ? "" : "at least "}${plural(entry.keys, "key", "keys")}`);
@@ -94,23 +119,33 @@ export class KeyList {
       return element(
         "li",
         {},
-        element("a", { href, class: "folder" }, element("bdi", {}, shortName(entry.folder ?? ""))),
+        element("a", { href, class: "folder" }, element("bdi", {}, prefixName(entry.folder ?? ""))),
         facts,
       );
     }
+    const known = keyRows.get(entry);
+    if (known !== undefined) return known;
     const key = bytesOf(entry.name);
+    const link = element("a", { href: addressOf({ ...place, key }) }, element("bdi", {}, keyName(key)));
+    const row = element("li", {}, link, facts);
+    keyRows.set(entry, row);
     // One after the other, so that the requests of the rest of the page do not wait.
     this.#described = this.#described.then(async () => {
-      if (facts.isConnected) setText(facts, await factsOf(key, place.database));
+      if (row.isConnected) setText(facts, await factsOf(key, place.database));
+      else keyRows.delete(entry);
     });
-    const text = element("bdi", {}, shownName(entry.name) || "(the empty name)");
-    return element("li", {}, element("a", { href: addressOf({ ...place, key }) }, text), facts);
+    return row;
   }
 }
 
 /** A folder with one key is shown as that key. @param {Entry} entry */
 function isFolder({ keys }) {
   return keys > 1;
+}
+
+/** @param {string} prefix */
+function prefixName(prefix) {
+  return keyName(new TextEncoder().encode(prefix));
 }
 
 const collator = new Intl.Collator("en", { numeric: true });
@@ -125,7 +160,7 @@ function inOrder(a, b) {
 /** Links to all keys, and to each shorter prefix. @param {Place} place */
 function pathOf(place) {
   const link = (/** @type {string} */ filter, /** @type {string} */ text) =>
-    element("a", { href: addressOf({ ...place, filter, isPattern: false }) }, element("bdi", {}, shortName(text)));
+    element("a", { href: addressOf({ ...place, filter, isPattern: false }) }, element("bdi", {}, prefixName(text)));
   const parts = place.isPattern ? [] : [...place.filter.matchAll(PART)];
   const links = parts.map(({ 0: part, index }) => link(place.filter.slice(0, index + part.length), part));
   return place.filter === "" ? [] : [link("", "All keys"), ...links];

@@ -1,7 +1,7 @@
 /** The listings of the console: events, hot keys, clients, users and slow commands. */
 import { addressOf, placeOf } from "./address.js";
 import { bytesOf, getClients, getEvents, getHotKeys, getSlowCommands, getUsers } from "./api.js";
-import { count, duration, latency, moment, plural, shortName, shownName, visible } from "./format.js";
+import { count, duration, latency, keyName, moment, plural, shortName, visible } from "./format.js";
 
 /** @typedef {import("./listing.js").ListingKind} ListingKind */
 /** @typedef {import("./live-table.js").Cell} Cell */
@@ -41,7 +41,7 @@ export const HOT_KEYS = {
       .slice(0, SHOWN_HOT_KEYS);
     const most = Math.max(1, ...keys.map((key) => key.count));
     const rows = keys.map(({ name, database, count: operations }) => {
-      const text = database === 0 ? shownName(name) : `${shownName(name)} (database ${database})`;
+      const text = keyName(bytesOf(name)) + (database === 0 ? "" : ` (database ${database})`);
       const href = addressOf({ ...placeOf(location.hash), database, key: bytesOf(name) });
       const bar = [{ share: operations / most, tone: /** @type {const} */ ("live") }];
       return {

@@ -1,6 +1,6 @@
 /**
- * The console: asks the node that served it for the state of all nodes while the page is visible, and shows the answers. A
- * failed request leaves the last values, with their time.
+ * The console: asks the node that served it for the state of all nodes while the page is visible, and shows the answers. After
+ * a failed request, it shows nothing of the earlier answers but the names of the nodes.
  */
 import { placeOf, viewOf } from "./address.js";
 import { getCluster, request, RequestError } from "./api.js";
@@ -28,7 +28,7 @@ import {
   transactionRows,
   zonesText,
 } from "./node-tables.js";
-import { summaryOf } from "./summary.js";
+import { copiesText, summaryOf } from "./summary.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
 
@@ -38,6 +38,7 @@ const HISTORY_AFTER_MS = 15_000;
 
 const summary = find("#summary", HTMLElement);
 const updated = find("#updated", HTMLElement);
+const copies = find("#copies", HTMLElement);
 const pause = find("#pause", HTMLButtonElement);
 const throughput = new Chart("Operations per second", ["Reads", "Writes"], rate);
 const latencies = new Chart("Latency, 99th percentile", ["Reads", "Writes"], latency);
@@ -56,10 +57,10 @@ const verify = element("button", { type: "button", hidden: "" }, "Compare all re
 repair.root.append(verify, repairMessage);
 const keyList = new KeyList();
 const keyView = new KeyView();
-/** Only those of the visible view are refreshed. @type {Readonly<Record<string, readonly Listing[]>>} */
+/** Only those of the visible view are refreshed. @type {Readonly<Record<string, readonly Pick<Listing, "refresh">[]>>} */
 const listings = {
   health: [new Listing(EVENTS)],
-  keys: [new Listing(HOT_KEYS)],
+  keys: [new Listing(HOT_KEYS), keyView],
   clients: [new Listing(USERS), new Listing(CLIENTS)],
   slow: [new Listing(SLOW_GROUPS), new Listing(SLOW_COMMANDS)],
 };
@@ -89,15 +90,14 @@ async function poll() {
     lastMs = Date.now();
     show(cluster);
     last = cluster;
-    await refreshListings();
   } catch (error) {
     if (!(error instanceof RequestError)) throw error;
-    setText(summary, `No news: ${error.message}.`);
-    summary.className = "bad";
-    document.body.classList.add("stale");
+    showNoNews(error.message);
   } finally {
-    isPolling = false;
-    timer = setTimeout(() => void poll(), POLL_MS);
+    await refreshListings().finally(() => {
+      isPolling = false;
+      timer = setTimeout(() => void poll(), POLL_MS);
+    });
   }
 }
 
@@ -115,7 +115,7 @@ function showView() {
   if (view === "keys") {
     void keyList.show(placeOf(location.hash));
     keyView.show(placeOf(location.hash));
-  }
+  } else keyList.forget();
   void refreshListings();
 }
 
@@ -129,7 +129,7 @@ function show(cluster) {
   summary.className = tone;
   setText(updated, `As ${cluster.node} sees it at ${new Date(cluster.atMs).toLocaleTimeString()}`);
   keyView.maxKeyBytes = cluster.maxKeyBytes;
-  showProblems(cluster);
+  setText(copies, copiesText(cluster));
   const loads = last === null ? { all: null, nodes: new Map() } : loadBetween(last, cluster);
   const earlier = historyOf(cluster).filter(({ atMs }) => atMs > (last?.atMs ?? 0));
   const now = loads.all === null || earlier.length > 0 ? [] : [{ atMs: cluster.atMs, ...loads.all }];
@@ -142,9 +142,27 @@ function show(cluster) {
     atMs: cluster.atMs,
     values: [Math.max(0, ...cluster.nodes.map(({ report }) => report?.background.ownWaitUs ?? 0))],
   });
-  background.update(backgroundRows(cluster));
   setText(find("#zones", HTMLElement), zonesText(cluster));
-  nodes.update(nodeRows(cluster, loads.nodes));
+  showNodes(cluster, loads.nodes);
+}
+
+/** @param {string} why */
+function showNoNews(why) {
+  setText(summary, `No news: ${why}. Try the console of another node.`);
+  summary.className = "bad";
+  document.body.classList.add("stale");
+  if (last === null) return;
+  setText(updated, `${last.node} last answered at ${new Date(last.atMs).toLocaleTimeString()}`);
+  for (const part of [copies, find("#zones", HTMLElement)]) setText(part, "");
+  const unknown = last.nodes.map((node) => ({ ...node, reachable: true, drained: false, report: null }));
+  showNodes({ ...last, nodes: unknown, problems: [], user: { ...last.user, may: [] } }, new Map());
+}
+
+/** @param {ClusterReport} cluster @param {ReadonlyMap<string, import("./load.js").Load>} loads */
+function showNodes(cluster, loads) {
+  showProblems(cluster);
+  background.update(backgroundRows(cluster));
+  nodes.update(nodeRows(cluster, loads));
   memory.update(memoryRows(cluster));
   disks.update(diskRows(cluster));
   repair.update(repairRows(cluster));
@@ -198,6 +216,12 @@ document.addEventListener("visibilitychange", () => void poll());
 find(".skip", HTMLElement).addEventListener("click", (event) => {
   event.preventDefault();
   find("#main", HTMLElement).focus();
+});
+// A link to the present address changes nothing by itself.
+document.addEventListener("click", ({ target }) => {
+  if (!(target instanceof Element) || target.closest("a")?.getAttribute("href") !== location.hash) return;
+  if (placeOf(location.hash).key === null) keyList.forget();
+  showView();
 });
 window.addEventListener("hashchange", showView);
 showView();

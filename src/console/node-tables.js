@@ -11,6 +11,8 @@ import { bytes, count, duration, latency, plural, rate } from "./format.js";
 
 const SLOW_FLUSH_US = 100_000;
 const OLD_INTENT_MS = 5000;
+/** Each start and each busy moment leaves something to compare or fetch. Only work that takes longer is news. */
+const BRIEF_WORK_MS = 10_000;
 /** What a key takes in the store at least. */
 const LEAST_RECORD_BYTES = 170;
 
@@ -109,8 +111,6 @@ export const MEMORY_COLUMNS = [
 export function memoryRows({ nodes }) {
   return reported(nodes).map(([id, report]) => {
     const { memory, cache } = report;
-    if (memory?.indexBytes === undefined || cache === undefined)
-      return { id, cells: [id, "–", "–", "–", "–", "–", "–"] };
     const { usedBytes, limitBytes, indexBytes, keys } = memory;
     const sizes = [indexBytes, cache.bytes, Math.max(0, usedBytes - indexBytes - cache.bytes), limitBytes].map(bytes);
     if (keys === undefined) return { id, cells: [id, "no limit", "–", ...sizes] };
@@ -132,7 +132,7 @@ function roomCell({ fit, level }, { keys, disk }) {
 /** @type {readonly Column[]} */
 export const DISK_COLUMNS = [
   { title: "Node" },
-  { title: "Use" },
+  { title: "Use", help: "a store is full before 100 %, because it keeps a reserve for merge and deletions" },
   { title: "Level", help: "free space. “plenty” and “merging” are normal; then come “writes wait” and “full”" },
   { title: "Live", number: true },
   { title: "To reclaim", help: "old values, whose space merge frees", number: true },
@@ -146,12 +146,13 @@ export const DISK_COLUMNS = [
 export function diskRows({ nodes }) {
   return reported(nodes).map(([id, { disk, space }]) => {
     const { spaceLevel, totalBytes, liveBytes, deadBytes, mergeBytesPerSecond, flushUs } = disk;
-    const seconds = space.secondsToFull ?? null;
+    const seconds = space.secondsToFull;
+    const isFull = spaceLevel === "full";
     const whole = Math.max(1, totalBytes);
     const percent = `${Math.round((100 * liveBytes) / whole)} %`;
     /** @type {Cell} */
     const use = {
-      text: percent,
+      text: isFull ? "no space left" : percent,
       bar: [
         { share: liveBytes / whole, tone: "live" },
         { share: deadBytes / whole, tone: "dead" },
@@ -169,7 +170,7 @@ export function diskRows({ nodes }) {
         bytes(totalBytes),
         mergeBytesPerSecond > 0 ? `${bytes(mergeBytesPerSecond)}/s` : "idle",
         flushUs > SLOW_FLUSH_US ? { text: latency(flushUs), tone: "warn" } : latency(flushUs),
-        seconds === null ? "–" : duration(seconds * 1000),
+        isFull ? "now" : seconds === null ? "–" : duration(seconds * 1000),
       ],
     };
   });
@@ -197,11 +198,13 @@ export function repairRows({ nodes }) {
     const left = typeof repair?.secondsLeft === "number" ? `, ${duration(1000 * repair.secondsLeft)} left` : "";
     return {
       id,
-      isNotable: Boolean(repair),
+      isNotable: repair !== null && (repair.step === "copying" || 1000 * (repair.secondsLeft ?? 0) >= BRIEF_WORK_MS),
       cells: [
         id,
         old > 0 ? { text: `${count(level1 + old)}, ${count(old)} over 1 s`, tone: "warn" } : count(level1),
-        catchUp.backlog > 0 ? { text: `${count(catchUp.backlog)} for ${duration(catchUp.ageMs)}`, tone: "warn" } : "0",
+        catchUp.ageMs >= BRIEF_WORK_MS
+          ? { text: `${count(catchUp.backlog)} for ${duration(catchUp.ageMs)}`, tone: "warn" }
+          : count(catchUp.backlog),
         loss.open ? { text: "most keys", tone: "warn" } : count(learners),
         { text: repair ? `${repair.step}: ${done}${left}` : done, bar: [{ share, tone: "live" }] },
         verification.sinceMs < 0 ? "never" : `${duration(verification.sinceMs)} ago`,
@@ -253,7 +256,6 @@ export const TRANSACTION_COLUMNS = [
 /** @param {ClusterReport} cluster @returns {readonly Row[]} */
 export function transactionRows({ nodes }) {
   return reported(nodes).map(([id, { transactions }]) => {
-    if (transactions === undefined) return { id, cells: [id, "–", "–", "–", "–"] };
     const { commits, conflicts, intents, oldestIntentMs } = transactions;
     const text = intents === 0 ? "–" : duration(oldestIntentMs);
     return {

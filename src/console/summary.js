@@ -1,4 +1,4 @@
-/** The headline: the state of the whole cluster in one sentence. */
+/** The headlines: what the whole cluster can serve, and how safe its data are. */
 import { count, plural } from "./format.js";
 
 /** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
@@ -12,6 +12,16 @@ export function summaryOf(cluster) {
   if (slots.served < slots.total) return { tone: "bad", text: `${votes}; not all keys can be served.` };
   if (severities.includes("critical")) return { tone: "bad", text: `${votes}; some requests can fail.` };
   return { tone: severities.length > 0 ? "warn" : "good", text: `${votes}; all keys can be read and written.` };
+}
+
+/** Whether the data are safe. An acknowledged write is on the disks of a majority. @param {ClusterReport} cluster */
+export function copiesText({ copies: { intact, total } }) {
+  if (total === 0) return "";
+  if (intact === total) return `Each key has ${plural(total, "copy", "copies")}.`;
+  const left = `Some keys have only ${count(intact)} of their ${plural(total, "copy", "copies")} in service.`;
+  if (2 * intact <= total)
+    return `${left} Their newest writes may be only on the disks of the missing nodes, so keep those disks.`;
+  return `${left} No acknowledged write is lost.${2 * (intact - 1) <= total ? " One more failure can make them unavailable." : ""}`;
 }
 
 /** @param {ClusterReport} cluster */

@@ -130,6 +130,24 @@ export class Page {
     return this.#browser.send(method, params, this.#session);
   }
 
+  /**
+   * Fills in the browser's dialog for a login with each of these in turn, and then cancels it.
+   * @param {[username: string, password: string][]} logins
+   */
+  async answerLogins(logins) {
+    this.#browser.listeners.push((from, method, { requestId }) => {
+      if (from !== this.#session) return;
+      const ignore = () => undefined; // the page has moved on
+      if (method === "Fetch.requestPaused") this.send("Fetch.continueRequest", { requestId }).catch(ignore);
+      if (method !== "Fetch.authRequired") return;
+      const [username, password] = logins.shift() ?? [];
+      const authChallengeResponse =
+        username === undefined ? { response: "CancelAuth" } : { response: "ProvideCredentials", username, password };
+      this.send("Fetch.continueWithAuth", { requestId, authChallengeResponse }).catch(ignore);
+    });
+    await this.send("Fetch.enable", { handleAuthRequests: true });
+  }
+
   /** @param {string} url */
   async open(url) {
     const { errorText } = await this.send("Page.navigate", { url });

@@ -1,6 +1,5 @@
 /** The report of a node with a complete copy, as far as the judgement of copies reads it. */
 import type { CopyReport } from "../../src/services/monitoring/copies.js";
-import { noFindings } from "../../src/replica/repair/findings.js";
 
 export const COMPLETE: CopyReport = {
   state: "serving",
@@ -8,7 +7,6 @@ export const COMPLETE: CopyReport = {
   loss: { open: false, restoring: false },
   corruptKeys: 0,
   catchUp: { backlog: 0, ageMs: 0, keysFetched: 0, isDone: true, lacksKeys: false, lacksSlots: false },
-  verification: { passes: 1, bucketsDone: 0, sinceMs: 0, found: noFindings() },
   peers: ["n1", "n2", "n3"].map((node) => ({ node, state: "ready", detail: "" })),
 };
 

@@ -19,6 +19,7 @@ import type {
   ScanReport,
 } from "../../services/monitoring/cluster-report.js";
 import type { ClusterQueries } from "../../services/monitoring/cluster-queries.js";
+import { leastCopies } from "../../services/monitoring/copies.js";
 import { problemsOfCluster } from "../../services/monitoring/problems.js";
 import type { ServerContext } from "../state/server-context.js";
 import type { User } from "../state/users.js";
@@ -28,7 +29,7 @@ import { eventsReport, slowReport, usersReport } from "./http-operators.js";
 import { encodeValue } from "./json-value.js";
 import { contentsOf } from "./key-contents.js";
 import { KeyOperations, recovering } from "./key-operations.js";
-import { checkQuery, keyOf, type RequestTarget } from "./request-target.js";
+import { checkQuery, namedKeyOf, type RequestTarget } from "./request-target.js";
 import { send, sendError, sendJson } from "./responses.js";
 import { cursorOfRank, rankOfCursor } from "../../values/key-lists.js";
 
@@ -52,9 +53,9 @@ interface Route {
   readonly methods: readonly string[];
   /** The command that its user must be allowed. Without one, `run` checks the key or database. */
   readonly needs?: string;
-  /** Returns null if there is nothing to report. */
   /** See `mistakeInQuery`. Default: none. */
   readonly query?: readonly string[];
+  /** Returns null if there is nothing to report. */
   readonly run: (call: Call, method: string) => Promise<object | null>;
 }
 
@@ -68,8 +69,8 @@ const ROUTES: readonly Route[] = [
   { path: "/v1/slowlog", methods: READING, needs: "slowlog|get", run: slowReport },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
   { path: "/v1/scan", methods: READING, query: ["match=", "database=", "cursor="], run: scanReport },
-  { path: CONTENTS_PATH, methods: READING, query: ["database=", "from=", "long"], run: contentsReport },
-  { path: PLOG_PATH, methods: READING, query: ["database=", "read"], run: plogReport },
+  { path: CONTENTS_PATH, methods: READING, query: ["database=", "hex=", "from=", "long"], run: contentsReport },
+  { path: PLOG_PATH, methods: READING, query: ["database=", "hex=", "read"], run: plogReport },
   { path: "/v1/cluster/verification", methods: ["PUT"], needs: "replica|verify", run: verify },
   { path: DRAINED_PATH, methods: ["PUT", "DELETE"], needs: "replica|drain", run: drain },
 ];
@@ -142,6 +143,7 @@ async function clusterReport({ context, queries, target, user }: Call): Promise<
       may: ROUTES.flatMap(({ needs }) => needs ?? []).filter((name) => context.users.mayRun(user, name)),
     },
     slots: { served: slotsServed(context, all, learners), total: SLOTS },
+    copies: leastCopies(context.layout, reports),
     maxKeyBytes: context.limits.maxKeyBytes,
     nodes,
     problems: problemsOfCluster(nodes, Date.now()),
@@ -194,7 +196,7 @@ async function scanReport({ context: { node }, target, user, permit }: Call): Pr
 }
 
 async function plogReport({ context: { limits, service }, queries, target, permit }: Call): Promise<PlogReport> {
-  const key = keyOf(target, limits.maxKeyBytes, PLOG_PATH, databaseIn(target));
+  const key = namedKeyOf(target, limits.maxKeyBytes, PLOG_PATH, databaseIn(target));
   permit(["plog", clientBytes(key)], databaseOf(key));
   const report = await queries.plog(key);
   if (report === null) throw new HttpError(503, "NOQUORUM", "no node that holds the key answers; try again later");
@@ -206,13 +208,14 @@ async function plogReport({ context: { limits, service }, queries, target, permi
 }
 
 async function contentsReport({ context, target, user, permit }: Call): Promise<ContentsReport> {
-  const key = keyOf(target, context.limits.maxKeyBytes, CONTENTS_PATH, databaseIn(target));
+  const key = namedKeyOf(target, context.limits.maxKeyBytes, CONTENTS_PATH, databaseIn(target));
   permit(["type", clientBytes(key)], databaseOf(key));
   const from = target.query.get("from") ?? "0";
   if (!/^\d{1,14}$/.test(from)) throw badRequest("?from takes the number of rows to skip");
   const contents = await new KeyOperations(context).call({
     keys: [key],
     access: "read",
+    isInspection: true,
     run: (keyspace) => contentsOf(keyspace, key, Number(from), target.query.has("long") ? "long" : "short"),
   });
   if (contents === null) throw absent();

@@ -205,9 +205,8 @@ export class HttpListener {
     response.setHeader("vary", "accept");
     const isRead = request.method === "GET" || request.method === "HEAD";
     const page = isRead ? consolePage(request.headers.accept) : null;
-    const text = isRead ? plain(200, frontPage(this.#context)) : WRONG_METHOD;
     if (page === null) {
-      sendText(request, response, text);
+      sendText(request, response, isRead ? plain(200, frontPage(this.#context)) : WRONG_METHOD);
       return;
     }
     try {
@@ -216,7 +215,7 @@ export class HttpListener {
     } catch (error) {
       if (!(error instanceof HttpError)) throw error;
       if (error.status === 401) response.setHeader("www-authenticate", AUTHENTICATE);
-      sendText(request, response, { ...text, status: error.status });
+      sendText(request, response, plain(error.status, explainLogin(error)));
     }
   }
 
@@ -243,6 +242,15 @@ export class HttpListener {
       }
     }
   }
+}
+
+/** A browser shows this when its user cancels the dialog for the login. */
+function explainLogin({ status, message }: HttpError): string {
+  if (status !== 401) return `The console cannot be shown now: ${message}.\n`;
+  return (
+    "The console needs a login with the name and the password of a user. To try again, reload this page.\n" +
+    "The name must not be empty. If your Redis clients send only a password, the name is: default\n"
+  );
 }
 
 function tooManyClients({ maxHttpClients }: ServerLimits): string {

@@ -67,6 +67,19 @@ export function keyOf({ path }: RequestTarget, maxKeyBytes: number, prefix = KEY
     throw badRequest(`the path names no key; write the key's bytes percent-encoded, as in ${prefix}user%3A1`);
   }
   const bytes = text.replace(/%(..)/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
+  return checkedKey(bytes, maxKeyBytes, database);
+}
+
+/** Like `keyOf`, but `?hex=` can take the place of the name. Browsers remove the names . and .. from a path. */
+export function namedKeyOf(target: RequestTarget, maxKeyBytes: number, prefix: string, database: number): Key {
+  const hex = target.query.get("hex");
+  if (hex === null) return keyOf(target, maxKeyBytes, prefix, database);
+  if (target.path !== prefix || !/^(?:[0-9a-f]{2})*$/i.test(hex))
+    throw badRequest(`?hex takes the key's bytes in place of a name in the path, as in ${prefix}?hex=2e2e`);
+  return checkedKey(Buffer.from(hex, "hex").toString("latin1"), maxKeyBytes, database);
+}
+
+function checkedKey(bytes: string, maxKeyBytes: number, database: number): Key {
   if (bytes.length <= maxKeyBytes) return databaseKey(database, bytes);
   throw new HttpError(414, "ERR", `the key has ${bytes.length} bytes; at most ${maxKeyBytes} are allowed`);
 }

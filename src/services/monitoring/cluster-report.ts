@@ -95,7 +95,7 @@ export interface NodeCondition {
     readonly allocatedBytes: number;
     readonly limitBytes: number;
     readonly level: string;
-    /** Null: the store is not filling up, or is too empty to tell. */
+    /** Null: the store is full, is not filling up, or is too empty to tell. */
     readonly secondsToFull: number | null;
   };
   readonly clockAheadMs: number;
@@ -247,6 +247,8 @@ export interface ClusterReport {
   readonly user: { readonly name: string; readonly role: string; readonly may: readonly string[] };
   /** `served`: the hash slots whose group has a majority, as the answering node sees it. `total`: all slots. */
   readonly slots: { readonly served: number; readonly total: number };
+  /** Of the group that is worst off: its members that answer and have lost no votes, and all its members. */
+  readonly copies: { readonly intact: number; readonly total: number };
   /** The longest name that a key may have. */
   readonly maxKeyBytes: number;
   readonly nodes: readonly NodeEntryReport[];

@@ -3,6 +3,8 @@
  * or ends a membership asks it. It uses only what the nodes report of themselves, so a node without a report proves nothing.
  */
 import { machineOf } from "../../base/workers.js";
+import type { KnownMap } from "../../map/known-map.js";
+import type { ClusterReport } from "./cluster-report.js";
 import { type JudgedStatus, lackingText } from "./problems.js";
 
 /** Why a node does not count as a complete copy. Of these, only "behind" always ends by itself. */
@@ -15,7 +17,7 @@ export interface Gap {
   readonly text: string;
 }
 
-export type CopyReport = Pick<JudgedStatus, "state" | "mode" | "corruptKeys" | "catchUp" | "verification" | "peers"> & {
+export type CopyReport = Pick<JudgedStatus, "state" | "mode" | "corruptKeys" | "catchUp" | "peers"> & {
   readonly loss: Pick<JudgedStatus["loss"], "open" | "restoring">;
 };
 
@@ -23,7 +25,7 @@ export type CopyReport = Pick<JudgedStatus, "state" | "mode" | "corruptKeys" | "
 export function gapOf(node: string, report: CopyReport | undefined): Gap | null {
   const gap = (kind: GapKind, text: string): Gap => ({ node, kind, text });
   if (report === undefined) return gap("absent", `${node} is not reached.`);
-  const { state, mode, loss, corruptKeys, catchUp, verification, peers } = report;
+  const { state, mode, loss, corruptKeys, catchUp, peers } = report;
   if (state !== "serving") return gap("absent", `${node} does not serve.`);
   if (mode === "learner-by-order") return gap(mode, `${node} does not vote, by an operator's order.`);
   if (mode !== "voter" || loss.open) return gap("no-vote", `${node} does not vote for all keys.`);
@@ -32,7 +34,21 @@ export function gapOf(node: string, report: CopyReport | undefined): Gap | null 
   const lacking = lackingText({ node, catchUp });
   if (lacking !== null) return gap("no-space", lacking);
   if (catchUp.lacksSlots) return gap("behind", `${node} still copies slots that have moved.`);
-  return isAlone || (catchUp.isDone ?? verification.passes > 0) ? null : gap("behind", `${node} catches up.`);
+  return isAlone || catchUp.isDone ? null : gap("behind", `${node} catches up.`);
+}
+
+/** The copies of the group that lacks the most. A node that is only behind has all that it has voted for. */
+export function leastCopies(
+  layout: Pick<KnownMap, "ranges" | "group">,
+  reports: ReadonlyMap<string, CopyReport>,
+): ClusterReport["copies"] {
+  const isIntact = (node: string): boolean =>
+    [undefined, "behind", "no-space"].includes(gapOf(node, reports.get(node))?.kind);
+  const all = [...new Set(layout.ranges.map(({ group }) => group))].map((group) => {
+    const members = layout.group(group)?.replicas ?? [];
+    return { intact: members.filter(isIntact).length, total: members.length };
+  });
+  return all.toSorted((a, b) => a.intact / a.total - b.intact / b.total)[0] ?? { intact: 0, total: 0 };
 }
 
 /** The gaps of all these nodes, apart from the workers of the machine of `leaving`. Those that end by themselves come last. */

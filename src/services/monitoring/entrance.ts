@@ -14,6 +14,8 @@ export interface EnteringCall {
   readonly keys: readonly Key[];
   /** The size of its values. */
   readonly bytes?: number | undefined;
+  /** An operator only looks at the keys, which must not make them hot. */
+  readonly isInspection?: boolean;
 }
 
 export class Entrance {
@@ -52,7 +54,7 @@ export class Entrance {
   /** For a call that has its turn, or for which other calls wait. */
   async begin<T>(call: EnteringCall, run: () => Promise<T>, sinceUs = this.clock.microseconds()): Promise<T> {
     const vitals = this.#vitals;
-    if (this.notesKeys) for (const key of call.keys) vitals?.hotKeys.note(key);
+    if (this.notesKeys && call.isInspection !== true) for (const key of call.keys) vitals?.hotKeys.note(key);
     try {
       return await runCounted(this.admission, call.bytes ?? 0, run);
     } catch (error) {

@@ -48,7 +48,10 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
 
 function statusOfData(service: ReplicaService, map: ClusterMapService, stats: GroupStats["stats"]) {
   const { nodeId, sweepFound } = stats;
-  const isFilling = stats.liveBytes >= TELLING_SHARE * stats.bytesTotal && Number.isFinite(stats.secondsToFull);
+  const isFilling =
+    stats.spaceLevel !== "full" &&
+    stats.liveBytes >= TELLING_SHARE * stats.bytesTotal &&
+    Number.isFinite(stats.secondsToFull);
   return {
     node: nodeId,
     replica: stats.replica,

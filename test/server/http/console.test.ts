@@ -5,16 +5,17 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { addressOf, placeOf } from "../../../src/console/address.js";
 import { backgroundRows } from "../../../src/console/background-table.js";
 import { notableIds } from "../../../src/console/folded-table.js";
-import { bytes, duration, indented, latency, shortName } from "../../../src/console/format.js";
+import { bytes, duration, indented, keyName, latency, shortName, valueText } from "../../../src/console/format.js";
 import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
-import { memoryRows } from "../../../src/console/node-tables.js";
-import { summaryOf } from "../../../src/console/summary.js";
+import { diskRows, memoryRows, repairRows } from "../../../src/console/node-tables.js";
+import { copiesText, summaryOf } from "../../../src/console/summary.js";
 import { PLOGDB_VERSION } from "../../../src/services/common/version.js";
 import { problemsOfCluster } from "../../../src/services/monitoring/problems.js";
 import type { ClusterReport, NodeReport } from "../../../src/services/monitoring/cluster-report.js";
 import { Browser, hasChromium, NO_CHROMIUM, type Page } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
-import { ask } from "./http-harness.js";
+import { userEntry } from "../harness.js";
+import { ask, startHttpNode } from "./http-harness.js";
 import { TestCluster } from "../../support/test-cluster.js";
 import { startNodes } from "../three-nodes.js";
 
@@ -82,6 +83,41 @@ describe("the tables about nodes", () => {
     const [row] = backgroundRows(clusterOf({ background: { ownWaitUs: 0, share: 0.05, brakeMs: 0, work } }));
     expect(row?.cells[3]).toBe(budget);
   });
+
+  it.each([
+    [0.1, []],
+    [0.5, ["n1"]],
+  ])("unfold work in the background only if it is urgent: %s", (urgency, notable) => {
+    const background = {
+      ownWaitUs: 0,
+      share: 0.05,
+      brakeMs: 0,
+      work: [{ kind: "expiry", share: 0, debt: 9, urgency }],
+    };
+    expect(notableIds(backgroundRows(clusterOf({ background })))).toEqual(notable);
+  });
+
+  it("show a full store as full in every column", () => {
+    const disk = { spaceLevel: "full", totalBytes: 100, liveBytes: 83, deadBytes: 0, flushUs: 1 };
+    const [row] = diskRows(clusterOf({ disk, space: { secondsToFull: 7 } }));
+    expect([row?.cells[1], row?.cells[2], row?.cells.at(-1)]).toMatchObject([
+      { text: "no space left" },
+      { text: "full" },
+      "now",
+    ]);
+  });
+
+  it.each([
+    ["comparing", null, 100, []],
+    ["comparing", 2, 100, []],
+    ["comparing", 60, 100, ["n1"]],
+    ["comparing", 2, 20_000, ["n1"]],
+    ["copying", 2, 100, ["n1"]],
+  ])("unfold a repair only if it is news: %s, %s s left, keys wait for %i ms", (step, secondsLeft, ageMs, notable) => {
+    const atRest = { undecided: { level1: 0, level2: 0 }, verification: { found: {} }, loss: {}, scrub: {} };
+    const report = { ...atRest, repair: { step, share: 0.1, secondsLeft }, catchUp: { backlog: 3, ageMs } };
+    expect(notableIds(repairRows(clusterOf(report)))).toEqual(notable);
+  });
 });
 
 describe("text of the console", () => {
@@ -94,6 +130,26 @@ describe("text of the console", () => {
   it("shows characters that would hide or reorder others, and cuts long names", () => {
     expect(shortName("a\n\u202eb")).toBe("a\\u{a}\\u{202e}b");
     expect(shortName("x".repeat(60_000))).toBe(`${"x".repeat(120)}… (60,000 characters)`);
+  });
+
+  it("keeps emoji, Persian and tabs readable, and takes a bitmap for no text", () => {
+    const utf8 = (text: string) => new TextEncoder().encode(text);
+    for (const text of ["👩\u200d👩\u200d👧", "می\u200cخواهم", "a\tb\r\nc"])
+      expect(valueText(utf8(text), false)).toBe(text);
+    expect(valueText(utf8("a\u200db\u202e"), false)).toBe("a\\u{200d}b\\u{202e}");
+    expect(valueText(Uint8Array.of(0x40, 0, 1), false)).toBeNull();
+    const names = ["a b", "a  b", "a b ", " a b", "a\u00a0b"].map((name) => keyName(utf8(name)));
+    expect(names).toEqual(["a b", "a␣␣b", "a b␣", "␣a b", "a\\u{a0}b"]);
+    expect(keyName(Uint8Array.of(255, 0))).toBe("hex ff00");
+  });
+
+  it.each([
+    [3, 3, /^Each key has 3 copies\.$/],
+    [4, 5, /only 4 of their 5 copies .* No acknowledged write is lost\.$/],
+    [2, 3, /No acknowledged write is lost\. One more failure can make them unavailable\.$/],
+    [1, 3, /only 1 of their 3 copies in service\. Their newest writes may be only on the disks of the missing nodes/],
+  ])("says how safe %i of %i copies are", (intact, total, text) => {
+    expect(copiesText({ copies: { intact, total } } as ClusterReport)).toMatch(text);
   });
 
   it("indents JSON without changing a value, and leaves other text alone", () => {
@@ -170,6 +226,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await cluster.stop(2);
     await page.shows("n3 is not reached.", "#problems");
     await page.shows("2 of 3 nodes answer, 2 vote; all keys can be read and written.", "#summary");
+    await page.shows("only 2 of their 3 copies in service. No acknowledged write is lost.", "#copies");
     await page.shows("n3 no longer answers.\tn1, n2", "#events");
     await cluster.fill(
       0,
@@ -203,8 +260,9 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await page.shows("<b>s:[a]:59", "#key-list");
     await page.value("history.back()");
     await page.shows("61 keys.", "#key-list");
+    await page.value("document.querySelector('[name=isPattern]').click()");
     await enter(page, "filter", "*s:?");
-    await page.shows("string, 1.1 KiB, expires in", "#key-list");
+    await page.shows("string, 1.1 KiB, expires ", "#key-list");
     await click(page, "#key-list a", "sess:1");
     await page.shows(JSON.stringify(JSON.parse(json), null, 2), "#key-result");
     expect(await page.text("#key-result")).not.toContain("ballot");
@@ -219,6 +277,89 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await again.shows('"last": 1', "#key-result");
     await enter(again, "key", "absent");
     await again.shows("The key does not exist", "#key-result");
+  });
+
+  it("explains the login after a wrong password, an empty name and a cancelled dialog", async () => {
+    const { port } = await startHttpNode({ users: [await userEntry("default", "admin", "secret")] });
+    const visit = async (...logins: [string, string][]): Promise<Page> => {
+      const page = await browser.openPage();
+      await page.answerLogins(logins);
+      await page.open(`http://127.0.0.1:${port}/`);
+      return page;
+    };
+    for (const logins of [[], [["default", "wrong"]], [["", "secret"]]] satisfies [string, string][][]) {
+      const page = await visit(...logins);
+      await page.shows("The console needs a login");
+      expect(await page.text()).toMatch(/^.*reload this page\.\n.*must not be empty.*the name is: default\s*$/);
+    }
+    await (await visit(["default", "wrong"], ["default", "secret"])).shows("As n1 sees it", "#updated");
+  });
+
+  it("follows a key, lists anew after a return, and shows nothing as current once its node is gone", {
+    tags: "slow",
+  }, async () => {
+    const { cluster, client, page } = await openView("#keys", []);
+    await page.shows("0 keys. Listed at", "#key-list");
+    await client.must("SET", "a", "first");
+    await click(page, "#views a", "Health");
+    await page.shows("Each key has 3 copies.", "[data-view=health]:not([hidden])");
+    await click(page, "#views a", "Keys");
+    await page.shows("1 key.", "#key-list");
+    await click(page, "#key-list a", "a");
+    await page.shows("first", "#key-result");
+    await client.must("SET", "a", "second");
+    await page.shows("second", "#key-result");
+    await client.must("PEXPIRE", "a", "1");
+    await page.shows("The key does not exist", "#key-result");
+    await client.must("SET", "a", "third");
+    await page.shows("third", "#key-result");
+    await cluster.stop(0);
+    await page.shows("this node does not answer", "#key-result");
+    await click(page, "#views a", "Health");
+    await page.shows("no report", "#nodes table");
+    expect(await page.text("[data-view=health]")).not.toMatch(/\tvotes|copies\.|nothing unusual/);
+  });
+
+  it("finds keys with any name, in the database of the field", async () => {
+    const names = ["page:/search?q=1", "page:/searchXq=2", "cache[1]:x", "cache1:y", "..", "two\nlines"];
+    const { client, page } = await openView("#keys", ["SET a zero", "SELECT 3", "SET a three"]);
+    for (const [at, name] of names.entries()) await client.must("SET", name, `value ${at}`);
+    await client.must("EVAL", "redis.call('SET', string.char(255, 0), 'of binary')", "0");
+    await page.value("document.querySelector('[name=database]').value = 3");
+    await enter(page, "key", "a");
+    await page.shows("three", "#key-result");
+    for (const [name, value] of Object.entries({
+      "..": "value 4",
+      "two\\u{a}lines": "value 5",
+      "hex ff00": "of binary",
+    })) {
+      await page.shows(name, "#key-list");
+      await click(page, "#key-list a", name.replace("\\", "\\\\"));
+      await page.shows(value, "#key-result");
+      await page.value("document.querySelector('#key form').requestSubmit()");
+      await page.shows(value, "#key-result");
+    }
+    expect(await page.text("#key-list")).not.toContain("deleted");
+    for (const name of ["page:/search?q=1", "cache[1]:x"]) {
+      await enter(page, "filter", name.slice(0, -1));
+      await page.shows(name, "#key-list ul");
+      expect(await page.text("#key-list")).toContain("1 key.");
+    }
+  });
+
+  it("reads each listed key once, makes none hot, and keeps its rows through a reload", async () => {
+    const pairs = Array.from({ length: 120 }, (_, at) => `k${at} v`).join(" ");
+    const { cluster, page } = await openView("#keys", [`MSET ${pairs}`]);
+    const described = (key: string) => page.shows(`${key}\nstring`, "#key-list");
+    await described("k49");
+    await click(page, "#key-list button", "More");
+    await described("k99");
+    expect(page.requests.filter((url) => url.includes("v1/contents"))).toHaveLength(100);
+    expect(String(await cluster.connect(0).must("HOTKEYS"))).not.toContain("k");
+    await click(page, "#key-list a", "k77");
+    await page.shows("Version", "#key-result");
+    await page.value("document.querySelector('#key-list').textContent = ''; location.reload()");
+    await page.shows("100 of 120 rows", "#key-list");
   });
 
   it("shows each type page by page, with markup as text", async () => {

@@ -106,7 +106,7 @@ describe("the first page", () => {
     const url = `http://127.0.0.1:${port}/`;
     const refused = await fetch(url, { headers: BROWSER });
     expect([refused.status, refused.headers.get("www-authenticate")]).toEqual([401, expect.stringMatching(/^Basic /)]);
-    expect(await refused.text()).toMatch(/^plogdb node n1/);
+    expect(await refused.text()).toMatch(/^The console needs a login/);
     expect((await fetch(url, { headers: { ...BROWSER, ...basicAuth("reader") } })).status).toBe(200);
     expect((await fetch(url)).status).toBe(200);
   });

@@ -101,6 +101,9 @@ function sideBySide({ disks }: Run): string {
   return text("h2", "All disks") + sections.join("\n");
 }
 
+const PERCENTILES_HELP =
+  "p50 and p99 are percentiles of the latency: half of the operations took no longer than p50, and 99 of 100 no longer than p99.";
+
 export function pageOf(run: Run): string {
   const findings = findingsOf(run);
   const about = [
@@ -124,9 +127,7 @@ ${text("title", `Disk report: ${run.disks.map(({ path }) => path).join(", ")}`)}
 <main>
 <section id="verdict" class="${findings[0]?.level ?? "note"}">${text("h2", headlineOf(findings))}
 <ul>${findings.map((one) => `<li class="${one.level}">${text("b", one.level)}${text("span", one.text)}</li>`).join("\n")}</ul></section>
-${legendOf(run)
-  .map((line) => text("p", line, "about"))
-  .join("\n")}
+${[...legendOf(run), PERCENTILES_HELP].map((line) => text("p", line, "about")).join("\n")}
 ${run.disks.length > 1 ? sideBySide(run) : ""}
 ${run.disks.map(diskPart).join("\n")}
 </main>
