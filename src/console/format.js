@@ -83,7 +83,7 @@ export function decoded(data, isCut) {
 export function valueText(data, isCut) {
   const text = decoded(data, isCut);
   // The bytes of a bitmap or of a number are often valid UTF-8. Logs have escape sequences.
-  if (text === null || /[^\P{Cc}\t\n\r\u001b]/u.test(text)) return null;
+  if (text === null || /[^\P{Cc}\t\n\r]/u.test(text.replaceAll("\u001b", ""))) return null;
   return indented(text, isCut).replace(/(?:[^\t\n\r]|\r(?!\n))+/g, visible);
 }
 

@@ -28,7 +28,7 @@ async function countAt(node: ClusterNode, database: number, keys: readonly strin
 }
 
 async function hasMoved(node: ClusterNode): Promise<boolean> {
-  const map = parseMap(String(await node.insist(["REPLICA", "MAP"])));
+  const map = parseMap((await node.insist(["REPLICA", "MAP"])) as string);
   return map?.order !== undefined && moveProgress(map).isDone;
 }
 

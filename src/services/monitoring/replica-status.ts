@@ -48,10 +48,6 @@ export function groupReport({ group, stats: { peers } }: GroupStats): GroupRepor
 
 function statusOfData(service: ReplicaService, map: ClusterMapService, stats: GroupStats["stats"]) {
   const { nodeId, sweepFound } = stats;
-  const isFilling =
-    stats.spaceLevel !== "full" &&
-    stats.liveBytes >= TELLING_SHARE * stats.bytesTotal &&
-    Number.isFinite(stats.secondsToFull);
   return {
     node: nodeId,
     replica: stats.replica,
@@ -97,15 +93,7 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
     },
     scrub: { passes: stats.scrubPasses, bytes: stats.scrubBytes, damagedRecords: stats.damagedRecords },
     corruptKeys: stats.corruptKeys,
-    space: {
-      usedBytes: stats.bytesUsed,
-      liveBytes: stats.liveBytes,
-      capacityBytes: stats.bytesTotal,
-      allocatedBytes: stats.bytesAllocated,
-      limitBytes: stats.bytesLimit,
-      level: stats.spaceLevel,
-      secondsToFull: isFilling ? stats.secondsToFull : null,
-    },
+    space: spaceOf(stats),
     cache: cacheOf(stats),
     cutOff: stats.isCutOff,
     clockAheadMs: stats.clockAheadMs,
@@ -116,6 +104,22 @@ function statusOfData(service: ReplicaService, map: ClusterMapService, stats: Gr
       conflicts: stats.commitConflicts,
     },
     peers: stats.peers.map(({ nodeId: node, state, detail, storageId }) => ({ node, state, detail, storageId })),
+  };
+}
+
+function spaceOf(stats: GroupStats["stats"]): NodeCondition["space"] {
+  const isFilling =
+    stats.spaceLevel !== "full" &&
+    stats.liveBytes >= TELLING_SHARE * stats.bytesTotal &&
+    Number.isFinite(stats.secondsToFull);
+  return {
+    usedBytes: stats.bytesUsed,
+    liveBytes: stats.liveBytes,
+    capacityBytes: stats.bytesTotal,
+    allocatedBytes: stats.bytesAllocated,
+    limitBytes: stats.bytesLimit,
+    level: stats.spaceLevel,
+    secondsToFull: isFilling ? stats.secondsToFull : null,
   };
 }
 

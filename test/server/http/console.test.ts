@@ -355,7 +355,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
     await click(page, "#key-list button", "More");
     await described("k99");
     expect(page.requests.filter((url) => url.includes("v1/contents"))).toHaveLength(100);
-    expect(String(await cluster.connect(0).must("HOTKEYS"))).not.toContain("k");
+    expect(JSON.stringify(await cluster.connect(0).must("HOTKEYS"))).not.toContain("k");
     await click(page, "#key-list a", "k77");
     await page.shows("Version", "#key-result");
     await page.value("document.querySelector('#key-list').textContent = ''; location.reload()");
