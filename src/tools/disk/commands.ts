@@ -235,8 +235,7 @@ async function runDisk(
   const [other] = given(GROUPS.workload, "--seconds");
   if (job !== undefined && other !== undefined) usage(`the job file ${job} does not go with ${other}`);
   if (flags.fioOptions !== undefined && other !== undefined) usage(`the options of fio do not go with ${other}`);
-  // Version 0.1.0 accepted these.
-  for (const flag of given(GROUPS.verify)) process.stderr.write(`plogdb: ${flag} has no effect without --verify\n`);
+  for (const flag of given(GROUPS.verify)) usage(`${flag} needs --verify`);
   const { benchDisk } = await import("./bench-disk.js");
   finish(await benchDisk({ ...flags, isSizeNamed: given("--size").length > 0, jobFiles }, makeOutput(flags)));
 }

@@ -63,7 +63,6 @@ it.each([
     { horizonOf: () => 0 } as unknown as HashRanges,
     { isOpen: () => true } as unknown as OpenSlots,
     { type: "poll-query", loss: 1, query: 1, keys: [key], positions: [7] },
-    false,
   );
   const poll = new PagePoll({ entries: [{ key, entry: entryAt(7) }], unsettled: [], isPoll: true }, [1]);
   poll.onList(1, answer);
