@@ -40,6 +40,6 @@ export type { MoveOptions } from "./api/node/members.js";
 export type { NodeAddress, NodeOptions } from "./api/options.js";
 export { ConfigError, type ConfigProblem, type ServerConfig } from "./config/index.js";
 export type { NodeStats, PeerView, PLogView } from "./node/index.js";
-export type { NodeRestoreOptions } from "./api/node/restore.js";
+export type { NodeRestoreOptions, NodeRestorePlan } from "./api/node/restore.js";
 export { openNode, openServer, type RunningServer } from "./open.js";
 export { OpenError } from "./server/index.js";

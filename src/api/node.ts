@@ -4,7 +4,6 @@
  *
  * A condition that does not hold is a result, not an error. Errors are PlogErrors.
  */
-import { resolve as resolvePath } from "node:path";
 import { type Key, userKey } from "../base/key.js";
 import { PlogError } from "../base/plog-error.js";
 import type { NodeStats, PLogView } from "../node/index.js";
@@ -35,7 +34,6 @@ import {
   type NodeExpiry,
   nodeNameOf,
   nodeNamesOf,
-  pathOf,
   prefixOf,
   type SetOptions,
   setOptionsOf,
@@ -77,7 +75,8 @@ import type { WaitOptions } from "./node/structures/common.js";
 import { Lifetime } from "./node/lifetime.js";
 import { SingleKeys } from "./node/single-keys.js";
 import { prefixWatchesOf, watchHostOf } from "./node/watch-host.js";
-import { type NodeRestoreOptions, restore } from "./node/restore.js";
+import type { TargetNode } from "./node/node-target.js";
+import { endRestore, type NodeRestoreOptions, type NodeRestorePlan, restore, RESTORE_NAMES, restoreSettingsOf } from "./node/restore.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions, type Versioned };
 
@@ -693,16 +692,17 @@ export class PlogNode {
    * ```
    */
   async backup(directory: string, options: NodeBackupOptions = {}): Promise<NodeBackupResult> {
-    checkOptions("backup", options, { since: true, rate: true, signal: true });
+    checkOptions("backup", options, { since: true, keep: true, rate: true, allowMissing: true, signal: true });
     return this.#life.runLong("backup", signalOf(options.signal), (services, signal) =>
       backUp(services, directory, options, signal),
     );
   }
 
   /**
-   * Writes the keys of a backup into the cluster, which must be empty unless `replace` is true. Resolves with their number.
-   * A damaged backup is rejected with DAMAGED before anything changes. After any other error, repeat the call with `replace`.
-   * In an empty cluster, all later versions and tokens lie above those that the saved cluster has given, also after the backup.
+   * Writes the keys of a backup into the cluster, compares them, and resolves with their number. A restore of all keys needs an
+   * empty cluster, `replace` or `keepNewer`. A damaged backup is rejected with DAMAGED before anything changes. Other calls on
+   * the restored keys are rejected with LOADING until a restore of them has ended, so repeat the call after an interruption.
+   * All later versions and tokens lie above those that the saved cluster has given, or the call rejects with REFUSED.
    *
    * @example
    * ```js
@@ -712,12 +712,30 @@ export class PlogNode {
    * await node.restore("monday"); // => 1
    * ```
    */
-  async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number> {
-    checkOptions("restore", options, { replace: true, signal: true });
-    const [from, replace] = [resolvePath(pathOf("directory", directory)), flagOf("replace", options.replace)];
-    return this.#life.runLong("restore", signalOf(options.signal), (services, signal) =>
-      restore({ services, signal, maxValueBytes: this.#replica.maxValueBytes() }, from, { replace }),
-    );
+  restore(directory: string, options?: NodeRestoreOptions & { readonly dryRun?: false }): Promise<number>;
+  restore(directory: string, options: NodeRestoreOptions & { readonly dryRun: true }): Promise<NodeRestorePlan>;
+  restore(directory: string, options?: NodeRestoreOptions): Promise<number | NodeRestorePlan>;
+  async restore(directory: string, options: NodeRestoreOptions = {}): Promise<number | NodeRestorePlan> {
+    checkOptions("restore", options, RESTORE_NAMES);
+    const settings = restoreSettingsOf(directory, options);
+    return this.#asTarget("restore", signalOf(options.signal), (node) => restore(node, settings));
+  }
+
+  /**
+   * Gives up an interrupted restore: calls and clients may use its keys again, although only some of them are restored.
+   *
+   * @example
+   * ```js
+   * await node.endRestore();
+   * ```
+   */
+  async endRestore(): Promise<void> {
+    return this.#asTarget("endRestore", undefined, endRestore);
+  }
+
+  #asTarget<T>(call: string, given: AbortSignal | undefined, run: (node: TargetNode) => Promise<T>): Promise<T> {
+    const { restoreHold: hold, maxValueBytes } = this.#replica;
+    return this.#life.runLong(call, given, (services, signal) => run({ services, signal, hold, maxValueBytes: maxValueBytes() }));
   }
 
   /**
@@ -855,7 +873,7 @@ refuseSurplusArguments(PlogNode.prototype, {
   watch: 2,
   status: 0,
   backup: 2,
-  restore: 2,
+  restore: 2, endRestore: 0,
   addNodes: 2,
   removeNodes: 2,
   replaceNode: 3,

@@ -6,9 +6,11 @@ import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { databaseKey, type Key } from "../base/key.js";
+import { groupedBy } from "../base/lists.js";
 import { BackupError } from "./backup-error.js";
 import { BucketTable } from "./bucket-table.js";
-import { adoptFile, flushDirectory, verifyFile, writeWhole } from "./files.js";
+import { adoptFile, dataFileName, flushDirectory, verifyFile, writeDataFile, writeWhole } from "./files.js";
+import { itemsOf } from "./items.js";
 import {
   type BackupFile,
   damaged,
@@ -30,6 +32,9 @@ export const EARLIER = 0x8000_0000;
  * are read again.
  */
 const LEAST_VALID = 0.5;
+/** Each backup of a series adds files. When a group would inherit more small ones than this, the smallest are merged until half are left. */
+const SMALL_FILES = { most: 32, bytes: 64 << 20 } as const;
+const BUCKET_AT = 4;
 
 export interface OpenedBackup {
   readonly directory: string;
@@ -91,6 +96,45 @@ export interface CorrectionsFile {
   readonly has: (key: Key) => boolean;
 }
 
+/** A file of the earlier backup, with its number in the new table. */
+interface Source extends BackupFile {
+  readonly directory: string;
+  readonly number: number;
+}
+type Sources = readonly [Source, ...Source[]];
+
+/** The files that the new backup needs from the earlier one. Those of one list become one file. */
+function inherited({ directory, manifest }: OpenedBackup, table: BucketTable): readonly Sources[] {
+  const numbers = new Set(table.files);
+  const all = manifest.files.map((file, at) => ({ ...file, directory, number: at + 1 + EARLIER }));
+  const used = all.filter(({ number }) => numbers.has(number)).sort((a, b) => a.bytes - b.bytes);
+  return [...groupedBy(used, ({ group }) => group).values()].flatMap((files) => {
+    const small = files.filter(({ bytes }) => bytes < SMALL_FILES.bytes).length;
+    const merged = small > SMALL_FILES.most ? small - SMALL_FILES.most / 2 : 0;
+    return files.flatMap((file, at): Sources[] => (at === 0 ? [[file, ...files.slice(1, merged)]] : at < merged ? [] : [[file]]));
+  });
+}
+
+/** Shares a single file, and merges the valid items of several into one of this name. */
+async function inherit(sources: Sources, table: BucketTable, to: string, mergedName: string): Promise<BackupFile> {
+  // Damage in such a file would spread to every later backup.
+  for (const source of sources) await verifyFile(source.directory, source, () => undefined);
+  const [{ directory, name, group, items, bytes, sha256 }] = sources;
+  if (sources.length === 1) {
+    await adoptFile(directory, to, name);
+    return { name, group, items, bytes, sha256 };
+  }
+  async function* validItems(): AsyncGenerator<Uint8Array> {
+    for (const source of sources) {
+      const isValid = (item: Buffer): boolean => table.files[table.at(group, item.readUInt16LE(BUCKET_AT))] === source.number;
+      for await (const all of itemsOf(directory, source.name, (item) => item)) yield Buffer.concat(all.filter(isValid));
+    }
+  }
+  const numbers = new Set(sources.map(({ number }) => number));
+  const valid = table.items.reduce((sum, count, at) => (numbers.has(table.files[at] ?? 0) ? sum + count : sum), 0);
+  return { group, items: valid, ...(await writeDataFile(to, mergedName, validItems())) };
+}
+
 /** Completes the backup. `files`: the newly written data files, in the order of their numbers in `table`. */
 export async function finishBackup(
   directory: string,
@@ -106,13 +150,12 @@ export async function finishBackup(
     if (file.items === 0) await rm(join(directory, file.name));
     else numbers.set(i + 1, all.push(file));
   }
-  const used = new Set(table.files);
-  for (const [i, file] of (earlier?.manifest.files ?? []).entries()) {
-    if (earlier === null || !used.has(i + 1 + EARLIER)) continue;
-    // Damage in a shared file would spread to every later backup.
-    await verifyFile(earlier.directory, file, () => undefined);
-    await adoptFile(earlier.directory, directory, file.name);
-    numbers.set(i + 1 + EARLIER, all.push(file));
+  const generation = (earlier?.manifest.generation ?? 0) + 1;
+  let number = files.length + 1; // that of the corrections
+  for (const sources of earlier === null ? [] : inherited(earlier, table)) {
+    const file = await inherit(sources, table, directory, dataFileName(generation, ++number));
+    all.push(file);
+    for (const source of sources) numbers.set(source.number, all.length);
   }
   for (const [at, file] of table.files.entries()) if (file !== 0) table.files[at] = numbers.get(file) ?? 0;
   for (const { name, bytes } of all.concat(corrections?.file ?? [])) {
@@ -133,7 +176,7 @@ export async function finishBackup(
   const manifest = {
     ...facts,
     since: earlier?.manifest.id ?? null,
-    generation: (earlier?.manifest.generation ?? 0) + 1,
+    generation,
     groups: table.groups,
     keys: table.countItems() - replaced + (corrections?.file.items ?? 0),
     table: { bytes: encoded.length, sha256: sha256Of(encoded) },

@@ -4,8 +4,8 @@
  */
 import { createHash, type Hash } from "node:crypto";
 import { constants } from "node:fs";
-import { chmod, copyFile, type FileHandle, link, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
-import { join } from "node:path";
+import { chmod, type FileHandle, link, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
+import { dirname, join } from "node:path";
 import { makeDirectory } from "../storage/make-directory.js";
 import { BackupError } from "./backup-error.js";
 import { CLAIM_FILE, DirectoryClaim } from "./directory-claim.js";
@@ -15,6 +15,7 @@ const OWNER_ONLY = 0o600;
 const PARTIAL = ".partial";
 const OWN_FILE = /^(\d{4,}-\d{6,}\.data|[\da-f-]{36}\.spool|buckets\.gz|manifest\.json)(\.partial)?$/;
 const CHUNK_BYTES = 1 << 20;
+const UNSUPPORTED: ReadonlySet<unknown> = new Set(["EINVAL", "ENOTSUP", "ENOSYS", "EPERM", "EACCES", "EROFS", "EXDEV", "EMLINK"]);
 
 /**
  * Creates the directory, or empties one that an interrupted backup has left. Throws a BackupError if the directory
@@ -62,12 +63,33 @@ export async function replaceWhole(directory: string, name: string, content: str
   await flushDirectory(directory);
 }
 
-/** Makes new names in the directory durable. */
+/** The errors of an open file do not name it. */
+async function named<T>(path: string, call: Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (error) {
+    if (error instanceof Error && !("path" in error)) error.message += ` '${path}'`;
+    throw error;
+  }
+}
+
+/** For a call that network shares can lack. Resolves with false then. */
+async function ifSupported(call: Promise<void>): Promise<boolean> {
+  try {
+    await call;
+    return true;
+  } catch (error) {
+    if (error instanceof Error && "code" in error && UNSUPPORTED.has(error.code)) return false;
+    throw error;
+  }
+}
+
+/** Makes new names in the directory durable. A share without that call keeps them by itself. */
 export async function flushDirectory(directory: string): Promise<void> {
   if (process.platform === "win32") return; // it has no flush for directories
   const handle = await open(directory, constants.O_RDONLY);
   try {
-    await handle.sync();
+    await ifSupported(named(directory, handle.sync()));
   } finally {
     await handle.close();
   }
@@ -77,8 +99,8 @@ export async function writeWhole(directory: string, name: string, content: Uint8
   const path = join(directory, name);
   const handle = await open(path + PARTIAL, "wx", OWNER_ONLY);
   try {
-    await handle.writeFile(content);
-    await handle.sync();
+    await named(path, handle.writeFile(content));
+    await named(path, handle.sync());
   } finally {
     await handle.close();
   }
@@ -111,7 +133,7 @@ export class DataFile {
     this.#hash.update(content);
     this.bytes += content.length;
     for (let at = 0; at < content.length; ) {
-      at += (await this.#handle.write(content, at, content.length - at, from + at)).bytesWritten;
+      at += (await named(this.#path, this.#handle.write(content, at, content.length - at, from + at))).bytesWritten;
     }
   }
 
@@ -130,7 +152,7 @@ export class DataFile {
 
   /** Returns the SHA-256 of the content. */
   async finish(): Promise<string> {
-    await this.#handle.sync();
+    await named(this.#path, this.#handle.sync());
     await this.#handle.close();
     await rename(this.#path + PARTIAL, this.#path);
     return this.#hash.digest("hex");
@@ -148,16 +170,26 @@ export class DataFile {
 
 /** Puts an unchanged file of an earlier backup into this one: as a hard link if possible, otherwise as a copy. */
 export async function adoptFile(from: string, to: string, name: string): Promise<void> {
+  const source = join(from, name);
+  const isPrivate = await ifSupported(chmod(source, (await stat(source)).mode & OWNER_ONLY)); // earlier releases let others read
+  // Where modes are fixed, a copy would have the same one.
+  if ((isPrivate || dirname(from) === dirname(to)) && (await ifSupported(link(source, join(to, name))))) return;
+  await writeDataFile(to, name, chunksOf(from, name));
+}
+
+/** Resolves when the file is durable under its name. */
+export async function writeDataFile(
+  directory: string,
+  name: string,
+  content: AsyncIterable<Uint8Array>,
+): Promise<Pick<BackupFile, "name" | "bytes" | "sha256">> {
+  const file = await DataFile.create(directory, name);
   try {
-    await chmod(join(from, name), (await stat(join(from, name))).mode & OWNER_ONLY); // earlier releases let others read
-    await link(join(from, name), join(to, name));
-  } catch {
-    await copyFile(join(from, name), join(to, name) + PARTIAL, constants.COPYFILE_FICLONE);
-    await chmod(join(to, name) + PARTIAL, OWNER_ONLY);
-    const handle = await open(join(to, name) + PARTIAL, "r+");
-    await handle.sync();
-    await handle.close();
-    await rename(join(to, name) + PARTIAL, join(to, name));
+    for await (const bytes of content) await file.append(bytes);
+    return { name, bytes: file.bytes, sha256: await file.finish() };
+  } catch (error) {
+    await file.discard();
+    throw error;
   }
 }
 
@@ -190,7 +222,7 @@ export async function* chunksOf(directory: string, name: string, from = 0): Asyn
   try {
     const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
     for (let at = from; ; ) {
-      const { bytesRead } = await handle.read(buffer, 0, CHUNK_BYTES, at);
+      const { bytesRead } = await named(path, handle.read(buffer, 0, CHUNK_BYTES, at));
       at += bytesRead;
       if (bytesRead === 0) return;
       yield buffer.subarray(0, bytesRead);
@@ -198,4 +230,9 @@ export async function* chunksOf(directory: string, name: string, from = 0): Asyn
   } finally {
     await handle.close();
   }
+}
+
+/** `generation` counts the backups of a series, and `number` the files of one. */
+export function dataFileName(generation: number, number: number): string {
+  return `${String(generation).padStart(4, "0")}-${String(number).padStart(6, "0")}.data`;
 }

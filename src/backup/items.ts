@@ -14,7 +14,7 @@ import { damaged } from "./manifest.js";
 export async function* itemsOf<Item>(
   directory: string,
   name: string,
-  parse: (bytes: Uint8Array) => Item | null,
+  parse: (bytes: Buffer) => Item | null,
   from = 0,
 ): AsyncGenerator<readonly Item[]> {
   let rest: Buffer = Buffer.alloc(0);

@@ -36,6 +36,8 @@ const manifest = z.object({
   /** The backup whose unchanged files this one contains; null for a full one. */
   since: z.string().nullable(),
   cluster: z.string(),
+  /** A random name of the saved cluster, which no other one has. Absent before 0.10.0. */
+  lineage: z.string().optional(),
   /** Digest of the placement, which assigns slots to groups. With another placement, a bucket contains other keys. */
   placement: whole,
   groups: whole.min(1).max(MAX_GROUPS),
@@ -59,12 +61,19 @@ const manifest = z.object({
   libraries: z.array(z.string()).readonly().optional(),
   /** Absent: they could not be read, or the release did not save them. */
   users: savedUsersShape.optional(),
+  /** The cluster had users, which the login of the backup was not allowed to read. */
+  lacksUsers: z.boolean().optional(),
   /** Clients of the saved cluster had to log in. Absent: unknown. */
   needsLogin: z.boolean().optional(),
 });
 
 export type BackupFile = z.infer<typeof file>;
 export type Manifest = z.infer<typeof manifest>;
+
+/** The backup has all that its source had. */
+export function isWhole({ unreadable, lacksUsers }: Manifest): boolean {
+  return unreadable === 0 && lacksUsers !== true;
+}
 
 export function sha256Of(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");

@@ -15,7 +15,7 @@ import {
 } from "./directory.js";
 import { type SavedKey, visitSaved } from "./saved-keys.js";
 import type { DirectoryClaim } from "./directory-claim.js";
-import { DataFile, prepareDirectory } from "./files.js";
+import { DataFile, dataFileName, prepareDirectory } from "./files.js";
 import type { BackupFile, Manifest } from "./manifest.js";
 
 const FILE_BYTES = 256 << 20;
@@ -76,7 +76,7 @@ export class BackupWriter {
   async newFile(group: number): Promise<ItemFile> {
     const number = this.#files.length + 1;
     const generation = (this.earlier?.manifest.generation ?? 0) + 1;
-    const name = `${String(generation).padStart(4, "0")}-${String(number).padStart(6, "0")}.data`;
+    const name = dataFileName(generation, number);
     this.#files.push({ name, group, items: 0, bytes: 0, sha256: "" });
     const file = new ItemFile(await DataFile.create(this.directory, name), number, group);
     this.#open.add(file);

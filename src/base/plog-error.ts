@@ -47,7 +47,7 @@ export type PlogErrorCode =
   | "TRIMMED"
   /** A key or a value exceeds its limit. */
   | "TOO_LARGE"
-  /** The cluster cannot change its members as ordered. The message says what it needs. */
+  /** The cluster cannot change its members as ordered, or take a restore. The message says what it needs. */
   | "REFUSED"
   /** An argument is invalid. */
   | "INVALID"

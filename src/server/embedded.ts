@@ -56,6 +56,7 @@ export async function openWithPorts(
     throw error;
   }
   const services = connectNode(context, replica, log);
+  if (address === null) services.backups.needsLogin = null; // probes serve no client
   // Servers of the cluster can have stored users, whose rules hold at this port too.
   await Promise.all([users, pause, restoreHold].map((part) => part.open({ ...services, notes: replica.notes })));
   context.node = services;

@@ -205,6 +205,7 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
   const onCutOff = (): void => closeSubscribers(context, log);
   const services = openServices(replica, { config, source, requestMs, admission, feed, vitals, log, onCutOff });
   context.sharedScripts.attach(services);
+  services.backups.needsLogin = () => context.users.initial === null;
   context.clusterClients.attach(services);
   context.tracking.attach(services);
   watchShares(context, services);
@@ -212,8 +213,8 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
 }
 
 export function hostedBy(context: ServerContext, services: Services): Omit<HostedNode, "failed" | "http" | "close"> {
-  const { feed, config } = context;
-  return { services, feed, requestMs: config.timeouts.requestMs, maxValueBytes: () => context.limits.maxValueBytes };
+  const { feed, config, restoreHold } = context;
+  return { services, feed, restoreHold, requestMs: config.timeouts.requestMs, maxValueBytes: () => context.limits.maxValueBytes };
 }
 
 export function probesOf(context: ServerContext, log: Logger): ProbeListener {

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
 import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.js";
-import { letClientsIn } from "../../src/tools/transfer/backup/restore-access.js";
+import { letClientsIn } from "../../src/tools/transfer/backup/cluster-restore.js";
 import { bulk } from "../server/sessions.js";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";

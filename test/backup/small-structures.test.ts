@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
 import { join } from "node:path";
 import { Transactions } from "../../src/executor/transactions/transactions.js";
-import { SmallStructures } from "../../src/tools/transfer/backup/small-structures.js";
+import { SmallStructures } from "../../src/backup/restore/small-structures.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { backup, restore } from "./commands.js";
 import { TestCluster } from "./nodes.js";

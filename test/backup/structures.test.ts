@@ -3,15 +3,16 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { type BackupRequest, UNFINISHED } from "../../src/backup/cluster/calls.js";
+import { type BackupRequest } from "../../src/backup/cluster/calls.js";
 import { Corrections } from "../../src/backup/cluster/corrections.js";
 import { MemberLink } from "../../src/backup/cluster/members.js";
+import { letClientsIn } from "../../src/tools/transfer/backup/cluster-restore.js";
 import { KeyClient } from "../../src/tools/transfer/backup/key-client.js";
 import { until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 import { backup, restore } from "./commands.js";
 import { contentsOf, fillWithAllTypes } from "./contents.js";
-import { TestCluster } from "./nodes.js";
+import { Printed, TestCluster } from "./nodes.js";
 import { readManifest } from "../../src/backup/manifest.js";
 
 const newPath = (): string => join(temporaryDirectory(), "backup");
@@ -80,7 +81,10 @@ describe("structures", () => {
     });
     onTestFinished(() => spy.mockRestore());
     await expect(restore(target, from)).rejects.toThrow("interrupted");
-    expect(await client.must("GET", "list")).toBe(UNFINISHED);
+    await expect(client.must("GET", "list")).rejects.toThrow("LOADING");
+    await letClientsIn({ config: target.config }, new Printed());
+    await expect(client.must("GET", "list")).rejects.toThrow(/CORRUPT.*is not finished/);
+    expect(await backup(target, newPath())).toMatchObject({ keys: 0 });
     expect(await restore(target, from, { policy: "keep" })).toMatchObject({ code: 0, written: 1, different: 0 });
     expect([troubles, await target.connect(0).must("LRANGE", "list", "0", "-1")]).toEqual([[], ELEMENTS]);
   });

@@ -14,6 +14,8 @@ import { abortedBy } from "./watch.js";
 /** What the error of a refused call says about its outcome. A read has none. */
 type Doubt = "not-applied" | undefined;
 
+const RESTORING = "a restore of these keys has not ended; `endRestore()` lets calls in without it";
+
 export class Lifetime {
   readonly gate: StartGate;
   readonly #node: ServingNode;
@@ -156,6 +158,11 @@ export class Lifetime {
   }
 
   #enqueue<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
-    return this.#backlog.pass(call, this.gate.isOpen ? run : () => this.gate.pass(run));
+    const { restoreHold } = this.#node;
+    const begin = (): Promise<T> => {
+      if (!restoreHold.stops(call.keys)) return run();
+      return Promise.reject(new PlogError("LOADING", RESTORING, call.access === "write" ? "not-applied" : undefined));
+    };
+    return this.#backlog.pass(call, this.gate.isOpen ? begin : () => this.gate.pass(begin));
   }
 }

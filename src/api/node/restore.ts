@@ -1,156 +1,151 @@
-/** Writes a backup into the cluster, as `plogdb restore` does through the Redis ports. Each write may be repeated. */
-import { randomUUID } from "node:crypto";
-import { answerShape, decodeCall } from "../../backup/cluster/calls.js";
-import { shareWork } from "../../backup/cluster/share-work.js";
-import { openBackup, type OpenedBackup, verifyBackup } from "../../backup/directory.js";
-import type { Manifest } from "../../backup/manifest.js";
-import { isLock, type SavedKey, savedKeys } from "../../backup/saved-keys.js";
-import { readVersions } from "../../backup/saved-versions.js";
-import { databaseKey, DATABASES, type Key } from "../../base/key.js";
+/** `node.restore`: the restore of `plogdb restore`, with options and errors in the form of the library. */
+import { resolve } from "node:path";
+import { Outpaced } from "../../backup/cluster/retry-limit.js";
+import { NO_REQUEST } from "../../backup/restore/access.js";
+import { Restore, type RestoreObserver, type RestoreOptions, type RestoreOutcome } from "../../backup/restore/restore.js";
+import { textOf } from "../../backup/restore/selection.js";
+import { DATABASES } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
-import { runTask } from "../../base/task.js";
-import { isStructure } from "../../codec/key-value.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import { writeKey } from "../../node/promises.js";
-import { raiseVersions } from "../../services/backup/raise-versions.js";
-import { sleep } from "../../services/common/timers.js";
-import type { Services } from "../../services/services.js";
-import type { StructureKind } from "../../values/content.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { backupError, problemError, writeError } from "../errors.js";
-import { invalid } from "./arguments.js";
+import type { OptionNames } from "../../config/known-options.js";
+import { backupError } from "../errors.js";
+import { flagOf, invalid, pathOf } from "./arguments.js";
+import { rateOf } from "./backup.js";
+import { NodeTarget, type TargetNode } from "./node-target.js";
 
 export interface NodeRestoreOptions {
-  /** Overwrites the keys of the backup, and leaves all others. Without it, a cluster with keys is refused. */
+  /** The directory is a folder that `keep` has filled. Takes its last backup that was finished by this time. */
+  readonly before?: Date | undefined;
+  /** Only the keys that begin with this text. */
+  readonly prefix?: string | undefined;
+  /** Only these keys. Each must be in the backup. */
+  readonly keys?: readonly string[] | undefined;
+  /** Only this database of Redis. Default: 0 with `keys`, and otherwise all. */
+  readonly database?: number | undefined;
+  /** Overwrites keys that the cluster has with other values. Keys that the backup lacks stay. */
   readonly replace?: boolean | undefined;
+  /** Keeps such keys, and succeeds. */
+  readonly keepNewer?: boolean | undefined;
+  /** Writes nothing, and resolves with what would change. */
+  readonly dryRun?: boolean | undefined;
+  /** By default, other calls on the selected keys are rejected with LOADING meanwhile. True: those on all keys. False: none. */
+  readonly exclusive?: boolean | undefined;
+  /** Accepts a backup that lacks damaged keys. Leaves out users and functions of Redis, which need `plogdb restore`. */
+  readonly allowMissing?: boolean | undefined;
+  /** Accepts a cluster whose ports need no login, although the saved one did. */
+  readonly allowOpen?: boolean | undefined;
+  /** Accepts that versions and fencing tokens of another cluster can match again, in a database that has keys. */
+  readonly allowOldVersions?: boolean | undefined;
+  /** Most bytes per second: a number, or text such as "20MiB". Default: no limit. */
+  readonly rate?: number | string | undefined;
   /** Ends the restore, and rejects with the signal's reason. What it has written stays. */
   readonly signal?: AbortSignal | undefined;
 }
 
-interface Target {
-  readonly services: Services;
-  readonly signal: AbortSignal;
-  readonly maxValueBytes: number;
+/** The result of a dry run: how many keys the restore would create, replace, keep with another value, or find equal. */
+export interface NodeRestorePlan {
+  readonly create: number;
+  readonly replace: number;
+  readonly keep: number;
+  readonly equal: number;
+  /** They have expired since the backup. */
+  readonly expired: number;
+  /** The first 100 keys that are not equal. */
+  readonly examples: readonly { readonly key: string; readonly database: number; readonly action: string }[];
 }
 
-const OLD_VERSIONS =
-  "If it is from another cluster, old versions and tokens can match again. " +
-  "To avoid that, restore into an empty cluster";
-const KEYS_AT_ONCE = 256;
-const MOST_ATTEMPTS = 8;
-const RETRY_MS = 100;
+export const RESTORE_NAMES: OptionNames<NodeRestoreOptions> = {
+  ...{ before: true, prefix: true, keys: true, database: true, replace: true, keepNewer: true, dryRun: true },
+  ...{ exclusive: true, allowMissing: true, allowOpen: true, allowOldVersions: true, rate: true, signal: true },
+};
+
+const MOST_EXAMPLES = 100;
+
+/** Throws a TypeError or a RangeError. */
+export function restoreSettingsOf(directory: string, options: NodeRestoreOptions): RestoreOptions & { dryRun: boolean } {
+  const { before, prefix = "", keys, database, exclusive } = options;
+  const flag = (name: keyof NodeRestoreOptions): boolean => flagOf(name, options[name]);
+  const areTexts = (all: unknown): boolean => Array.isArray(all) && all.every((one) => typeof one === "string");
+  if (before !== undefined && !(before instanceof Date && Number.isFinite(before.getTime())))
+    throw new TypeError("`before` is a valid Date");
+  if (typeof prefix !== "string") throw new TypeError("`prefix` is a string");
+  if (keys !== undefined && (!areTexts(keys) || keys.length === 0))
+    throw new TypeError("`keys` is an array of at least one string");
+  if (keys !== undefined && prefix !== "") throw new TypeError("`keys` and `prefix` exclude each other");
+  if (database !== undefined && !(Number.isInteger(database) && database >= 0 && database < DATABASES))
+    throw new RangeError(`\`database\` is a whole number from 0 to ${DATABASES - 1}`);
+  if (flag("replace") && flag("keepNewer")) throw new TypeError("`replace` and `keepNewer` exclude each other");
+  return {
+    ...{ from: resolve(pathOf("directory", directory)), before: before?.getTime(), prefix, database, users: false },
+    ...{ keys: keys && [...keys], dryRun: flag("dryRun"), rate: rateOf(options.rate) },
+    ...{ allowMissing: flag("allowMissing"), allowOpen: flag("allowOpen"), allowOldVersions: flag("allowOldVersions") },
+    policy: flag("replace") ? "replace" : flag("keepNewer") ? "keep" : "missing",
+    exclusive: exclusive === undefined ? undefined : flag("exclusive"),
+  };
+}
 
 export async function restore(
-  target: Target,
-  directory: string,
-  { replace }: { readonly replace: boolean },
-): Promise<number> {
-  const { services, signal } = target;
+  node: TargetNode,
+  settings: ReturnType<typeof restoreSettingsOf>,
+): Promise<number | NodeRestorePlan> {
+  const examples: NodeRestorePlan["examples"][number][] = [];
+  const observer: RestoreObserver = {
+    during: (_phase, _done, run) => run(),
+    onKey: (action, { key, database }) => {
+      if (examples.length < MOST_EXAMPLES) examples.push({ key: textOf(key), database, action });
+    },
+    onBegun: () => undefined,
+  };
+  const target = new NodeTarget(node);
+  let running: Restore | undefined;
   try {
-    const backup = openBackup(directory);
-    checkFit(backup.manifest, target, directory);
-    if (!replace) await checkEmpty(services);
-    await verifyBackup(backup, () => signal.throwIfAborted());
-    warnOfOmissions(backup.manifest, directory);
-    const low = await raiseVersions(
-      services,
-      await readVersions(directory, backup.manifest, () => signal.throwIfAborted()),
-    );
-    if (typeof low === "string") throw problemError(low);
-    if (low.length > 0) {
-      const text = `goes into database ${low.join(", ")}, whose versions were not raised. ${OLD_VERSIONS}`;
-      warn(directory, text, "PLOGDB_OLD_VERSIONS");
+    running = new Restore(target, { ...settings, signal: node.signal }, observer);
+    if (settings.allowMissing !== true) refuseOmissions(running);
+    if (settings.dryRun) {
+      const plan = await running.dryRun();
+      refuseNotFound(running);
+      return { ...plan, examples };
     }
-    let count = 0;
-    for await (const all of validKeys(backup, directory)) {
-      const { wallMs, refusal } = services.service.now();
-      const live = all.filter(({ expiryMs }) => expiryMs === NO_EXPIRY || refusal !== null || expiryMs > wallMs);
-      const keys = live.filter((key) => !isLock(key));
-      count += keys.length;
-      await shareWork(keys, KEYS_AT_ONCE, (key) => write(target, key));
-    }
-    return count;
+    const mustBeEmpty = settings.policy === "missing" && running.selection.isAll && node.hold.keys === null;
+    if (mustBeEmpty && !(await target.isEmpty()))
+      throw invalid("the cluster has keys: `replace: true` overwrites those of the backup, and `keepNewer: true` keeps them");
+    const outcome = await running.run();
+    refuseNotFound(running);
+    if (!outcome.isComplete) throw incomplete(outcome, examples[0]?.key ?? "");
+    return outcome.keys - outcome.expired;
   } catch (error) {
-    throw backupError(error);
+    throw explained(error, running?.access.isHeld === true && !settings.dryRun);
+  } finally {
+    running?.close();
   }
 }
 
-function checkFit({ kind, largestValue }: Manifest, { maxValueBytes }: Target, directory: string): void {
-  if (kind !== "cluster") throw invalid(`${directory} is a backup of a store: restore it with store.restore()`);
-  if (largestValue <= maxValueBytes) return;
-  const text = `the backup has a value of ${largestValue} bytes, and storage.maxValue is ${maxValueBytes}`;
-  throw new PlogError("TOO_LARGE", text, "not-applied");
+/** Lets other calls and clients use the keys of a restore that has not ended. */
+export async function endRestore(node: TargetNode): Promise<void> {
+  await new NodeTarget(node).order({ ...NO_REQUEST, step: "finish", releases: true });
 }
 
-async function checkEmpty({ clock, clusterKeys }: Services): Promise<void> {
-  for (let database = 0; database < DATABASES; database++) {
-    const count = await new Promise<number | ListProblem>((done) =>
-      runTask(clock, clusterKeys.count({ database }), done),
-    );
-    if (typeof count !== "number") throw problemError(`${count.code} ${count.message}`);
-    if (count > 0) throw invalid("the cluster has keys: `replace: true` overwrites those of the backup");
-  }
+function refuseOmissions({ backup: { directory, manifest }, selection, libraries }: Restore): void {
+  const refusal = (code: "CORRUPT" | "REFUSED", why: string): PlogError =>
+    new PlogError(code, `nothing was restored: ${directory} ${why}; \`allowMissing: true\` restores the rest`, "not-applied");
+  if (manifest.unreadable > 0)
+    throw refusal("CORRUPT", `lacks keys that were damaged when it was made (${manifest.unreadable})`);
+  if (libraries.length > 0 || (selection.isAll && (manifest.users?.length ?? 0) > 0))
+    throw refusal("REFUSED", "has users or functions of Redis, which only `plogdb restore` brings back");
 }
 
-function warn(directory: string, text: string, code = "PLOGDB_INCOMPLETE_BACKUP"): void {
-  process.emitWarning(`restore: ${directory} ${text}`, { type: "PlogdbWarning", code });
+function refuseNotFound({ selection: { notFound } }: Restore): void {
+  if (notFound.length > 0) throw invalid(`not in the backup, or expired since: ${JSON.stringify(notFound.slice(0, 10))}`);
 }
 
-function warnOfOmissions({ unreadable, users = [], libraries = [] }: Manifest, directory: string): void {
-  if (unreadable > 0) warn(directory, `lacks keys that were damaged when it was made: ${unreadable}`);
-  if (users.length + libraries.length > 0)
-    warn(directory, "has users or functions of Redis, which only `plogdb restore` brings back");
+function incomplete({ different, missing }: RestoreOutcome, example: string): PlogError {
+  const counts = `${different} with another value and ${missing} absent, such as ${JSON.stringify(example.slice(0, 60))}`;
+  const ways = "`replace: true` overwrites such keys, and `keepNewer: true` keeps them";
+  return new PlogError("REFUSED", `all other keys are restored, but the cluster has ${counts}: ${ways}`);
 }
 
-/** Without the keys that a later file or a correction has replaced. */
-async function* validKeys({ manifest, table }: OpenedBackup, directory: string): AsyncGenerator<readonly SavedKey[]> {
-  const corrected = new Set<Key>();
-  for await (const keys of manifest.corrections === undefined ? [] : savedKeys(directory, manifest.corrections.name)) {
-    for (const { database, key } of keys) corrected.add(databaseKey(database, key));
-    yield keys.filter(({ kind }) => kind !== "absent");
-  }
-  for (const [at, { name, group }] of manifest.files.entries()) {
-    const isValid = ({ bucket, database, key }: SavedKey): boolean =>
-      table.files[table.at(group, bucket)] === at + 1 && !corrected.has(databaseKey(database, key));
-    for await (const keys of savedKeys(directory, name)) yield keys.filter(isValid);
-  }
-}
-
-async function write(target: Target, saved: SavedKey): Promise<void> {
-  const key = databaseKey(saved.database, saved.key);
-  for (let attempt = 1; ; attempt++) {
-    target.signal.throwIfAborted();
-    const error = await (isStructure(saved) ? writeStructure(target, key, saved) : writeString(target, key, saved));
-    if (error === null) return;
-    if (attempt === MOST_ATTEMPTS || !(error.retryable || error.code === "UNKNOWN")) {
-      const text = `the restore has stopped at the key ${JSON.stringify(saved.key.slice(0, 60))}: ${error.message}`;
-      throw new PlogError(error.code, text, undefined, error);
-    }
-    await sleep(target.services.clock, attempt * RETRY_MS);
-  }
-}
-
-async function writeString({ services }: Target, key: Key, { value, expiryMs }: SavedKey): Promise<PlogError | null> {
-  const operation = { kind: "set", value, expiryMs, condition: { kind: "none" }, returnOld: false } as const;
-  const outcome = await writeKey(services.service, key, operation);
-  if (outcome.status === "ok") return null;
-  return outcome.status === "failed"
-    ? new PlogError("BUSY", `its write failed (${outcome.reason})`)
-    : writeError(outcome);
-}
-
-async function writeStructure(
-  { services, signal }: Target,
-  key: Key,
-  { kind, expiryMs, parts }: SavedKey & { readonly kind: StructureKind },
-): Promise<PlogError | null> {
-  const request = { call: "write", session: randomUUID(), key, kind, expiryMs, replaces: true } as const;
-  let part = 0;
-  for await (const bytes of parts()) {
-    signal.throwIfAborted();
-    const answer = decodeCall(answerShape, await services.backups.serve({ ...request, part: part++ }, bytes));
-    if (typeof answer?.problem === "string") return problemError(answer.problem);
-    if (answer?.status !== "ok") return new PlogError("BUSY", "clients or failing nodes have interrupted its writing");
-  }
-  return null;
+function explained(given: unknown, isHeld: boolean): unknown {
+  const error = given instanceof Outpaced ? new PlogError("BUSY", given.message) : backupError(given);
+  if (!isHeld || !(error instanceof PlogError)) return error;
+  const text = `${error.message}. Other calls stay refused until a restore succeeds, or \`endRestore()\` is called`;
+  return new PlogError(error.code, text, undefined, error);
 }

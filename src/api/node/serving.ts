@@ -3,6 +3,7 @@ import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.js";
 import type { Reach } from "../../executor/reach.js";
 import type { ReplicaService } from "../../replica/service.js";
+import { KeyHold } from "../../services/backup/restore-hold.js";
 import { Admission } from "../../services/common/admission.js";
 import type { OpenError } from "../../services/common/open-error.js";
 import { realPlatform } from "../../services/common/platform.js";
@@ -34,6 +35,7 @@ export interface ServingNode {
   readonly random: () => number;
   readonly feed: ChangeFeed;
   readonly entrance: Entrance;
+  readonly restoreHold: KeyHold;
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   /** Resolves if the replica stops because of an error. */
@@ -64,6 +66,7 @@ export async function openServing(config: NodeSettings, log: Logger, openHosted?
       openHosted === undefined
         ? serve(await openRunningNode(config, log, { clock }), config, log, certificates, clock)
         : serveHosted(await openHosted(config, log, clock));
+    await serving.restoreHold.opening;
     emitWarnings(await serving.withServices("status", ({ vitals }) => Promise.resolve(vitals.placeWarnings)));
     return { ...serving, close: () => serving.close().finally(() => clock.close()) };
   } catch (error) {
@@ -100,23 +103,26 @@ export function serve(
       if (peerTls !== null) node.renewCertificates(peerTls);
     },
   });
+  const restoreHold = new KeyHold();
+  void restoreHold.open({ ...services, notes: node.notes });
   const close = async (): Promise<void> => {
+    restoreHold.close();
     await services.leave();
     services.close();
     await node.close();
   };
   services.entrance.notesKeys = false;
-  return serveHosted({ services, feed, failed, requestMs, maxValueBytes: () => maxValueBytes, http: null, close });
+  return serveHosted({ services, feed, restoreHold, failed, requestMs, maxValueBytes: () => maxValueBytes, http: null, close });
 }
 
 /** The calls of the library share the entrance with those of the node's ports. */
 export function serveHosted(hosted: HostedNode): ServingNode {
-  const { services, feed, failed, requestMs, maxValueBytes, http } = hosted;
+  const { services, feed, restoreHold, failed, requestMs, maxValueBytes, http } = hosted;
   const { service, clock, layout, config, vitals, entrance } = services;
   feed.connect(services.changeStreams);
   const haveAnswered = otherGroupsAnswer(services, config.nodeId);
   return {
-    ...{ service, clock, feed, entrance, failed, requestMs, maxValueBytes, http },
+    ...{ service, clock, feed, entrance, restoreHold, failed, requestMs, maxValueBytes, http },
     random: vitals.platform.random,
     reach: (begin, done) => begin(services, done),
     startWaitMs: requestMs,

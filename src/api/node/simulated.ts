@@ -11,6 +11,7 @@ import { Vitals } from "../../services/monitoring/vitals.js";
 import { openServices, type Services } from "../../services/services.js";
 import { LastingService } from "../../sim/lasting-service.js";
 import type { Host, SimulatedNodes } from "../../sim/nodes.js";
+import { KeyHold } from "../../services/backup/restore-hold.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { sleep } from "../../services/common/timers.js";
 import { VirtualClock } from "../../sim/virtual-time.js";
@@ -37,6 +38,8 @@ export class SimulatedNode implements ServingNode {
   readonly random = (): number => this.#around.random.next32() / 2 ** 32;
   readonly feed = new ChangeFeed();
   readonly entrance: Entrance;
+  /** Simulated nodes have no restores. */
+  readonly restoreHold = new KeyHold();
   readonly reach: Reach;
   readonly maxValueBytes: () => number;
   readonly failed = new Promise<never>(() => undefined);

@@ -16,8 +16,6 @@ export const PAUSE_MS = 1000;
 export const HOLD_MS = 10_000;
 /** What has become of a structure of "write-all". After "again", the call "write" finds the reason. */
 export const WRITTEN = ["again", "ok", "exists"] as const;
-/** The value of a key that was absent, while a large structure is written to it. */
-export const UNFINISHED = "plogdb: the restore or import of this key is not finished";
 const NEWLINE = 0x0a;
 
 const whole = z.int().min(0);
@@ -52,6 +50,8 @@ const buckets = z
     withUsers: z.boolean().optional(),
     /** Asks for `flushes` instead. A release before 0.8.0 ignores it. */
     withFlushes: z.boolean().optional(),
+    /** Asks for `needsLogin` instead. plogdb 0.9.0 ignores it. */
+    withLogin: z.boolean().optional(),
     /** Null asks for the digests. */
     page: z
       .object({ cursor, isCurrent: z.boolean(), isLarge: z.boolean().optional(), order: order.optional() })
@@ -120,7 +120,10 @@ export const answerShape = z.object({
   isMoving: z.boolean().optional(),
   /** By database: all values up to this version are flushed (E7). */
   flushes: z.array(whole).default([]),
+  /** Absent: the node has no port for clients. */
   needsLogin: z.boolean().optional(),
+  lacksUsers: z.boolean().optional(),
+  lineage: z.string().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),
 });

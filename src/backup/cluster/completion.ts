@@ -7,8 +7,7 @@ import type { BackupSource } from "./cluster-backup.js";
 const OTHERS_MS = 1000;
 
 /** The backup does not depend on the answers. If no node gets the call, the alert about missing backups says so. */
-export async function reportCompletion(nodes: BackupSource, { startedAt, unreadable }: Manifest): Promise<void> {
-  if (unreadable > 0) return;
+export async function reportCompletion(nodes: BackupSource, { startedAt }: Manifest): Promise<void> {
   const ageMs = Math.max(0, Date.now() - Date.parse(startedAt));
   const members = [...new Set(nodes.groups.flatMap((group) => group.members))];
   const calls = members.map(async (id) => (await nodes.link(id, "libraries")).ask({ call: "done", ageMs }));

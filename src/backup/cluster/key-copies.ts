@@ -5,7 +5,7 @@
 import { ByteReader } from "../../base/cursor.js";
 import { databaseKey, type Key } from "../../base/key.js";
 import { isStructure, type KeyValue, readKeyValues } from "../../codec/key-value.js";
-import { garbageBelow } from "../../values/structures/page.js";
+import { garbageBelow, isUnfinished } from "../../values/structures/page.js";
 import { decodePage, garbageOf, type Page, Tree } from "../../values/structures/tree.js";
 import type { Spool, Spooled } from "../spool.js";
 import { type AskGroup, MOST_NAMES } from "./calls.js";
@@ -76,7 +76,7 @@ export class KeyCopies {
 
   /**
    * Returns the item or a newer state of its key, which can be of any kind. All its pages are held then. Null: the
-   * structure is damaged.
+   * structure is damaged. One that a restore has not finished is absent.
    */
   async complete(first: KeyValue): Promise<KeyValue | null> {
     let item = first;
@@ -86,7 +86,7 @@ export class KeyCopies {
       if (roots === MOST_ROOTS) throw new Outpaced(`the key ${JSON.stringify(item.key.slice(0, 60))} changes`);
       item = { ...newer, bucket: first.bucket };
     }
-    return item;
+    return isStructure(item) && isUnfinished(item.value) ? { ...item, kind: "absent", value: new Uint8Array(0) } : item;
   }
 
   /** `root`: the value of a structure that `complete` has returned. */

@@ -1,5 +1,6 @@
 /** What a restore asks of a node with REPLICA RESTORE, apart from keys: users, and whether clients are kept out. */
 import { z } from "zod";
+import { selectionShape } from "../restore/selection.js";
 import { savedUsersShape } from "../saved-users.js";
 import { savedVersionsShape } from "../saved-versions.js";
 
@@ -10,18 +11,26 @@ export const restoreRequestShape = z.object({
   /** check: changes nothing. hold: keeps clients out. versions: raises them. finish: stores the users. */
   step: z.enum(["check", "hold", "versions", "finish"]),
   versions: savedVersionsShape.optional(),
+  /** With "versions": raises none, and answers as if it had. */
+  isDry: z.boolean().optional(),
+  /** With "hold": clients are kept from these keys only. */
+  only: selectionShape.optional(),
   users: savedUsersShape,
   /** What happens to a stored user with other rules. */
   policy: z.enum(["missing", "keep", "replace"]),
   /** With "finish": lets clients in, unless the policy "missing" has met such a user. */
   releases: z.boolean(),
+  /** Such a user does not prevent that. */
+  isLenient: z.boolean().optional(),
   /** For the log: what is about to be written. A release before 0.7.0 ignores it. */
   begins: z.string().max(1000).optional(),
 });
 export type RestoreRequest = z.infer<typeof restoreRequestShape>;
 
 export const restoreAnswerShape = z.object({
+  /** Clients are kept from all keys, or from some. */
   isHeld: z.boolean(),
+  heldFor: selectionShape.optional(),
   /** Clients need no login: now, and once the users of the request are stored. */
   isOpen: z.boolean(),
   staysOpen: z.boolean(),

@@ -3,7 +3,7 @@ import { FORMAT, type Manifest } from "../manifest.js";
 import type { AskGroup } from "./calls.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 
-export type SharedParts = Pick<Manifest, "libraries" | "users" | "needsLogin">;
+export type SharedParts = Pick<Manifest, "libraries" | "users" | "lacksUsers" | "needsLogin" | "lineage">;
 
 type Cluster = Members & { readonly groups: readonly MemberGroup[] };
 
@@ -20,10 +20,6 @@ export async function sharedPartsOf(nodes: Cluster): Promise<SharedParts> {
   const [group] = nodes.groups;
   if (group === undefined) return {};
   const answer = await askerOf(nodes, group, "libraries")({ ...digestOf(group), withLibraries: true, withUsers: true });
-  const { libraries = [], users, needsLogin } = answer;
-  return {
-    ...(libraries.length > 0 ? { libraries } : {}),
-    ...(users === undefined ? {} : { users }),
-    ...(needsLogin === undefined ? {} : { needsLogin }),
-  };
+  const { libraries = [], users, lacksUsers, needsLogin, lineage } = answer;
+  return { ...(libraries.length > 0 ? { libraries } : {}), users, lacksUsers, needsLogin, lineage };
 }

@@ -36,6 +36,7 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
   const isReplaced = saved !== undefined && (request.policy === "replace" || !users.isStored("default"));
   return {
     isHeld: restoreHold.isHeld,
+    heldFor: restoreHold.isHeld ? undefined : restoreHold.keys?.options,
     isOpen,
     staysOpen: isReplaced && !users.areConfigured ? saved.isOn && saved.passwords === null : isOpen,
     different,
@@ -51,12 +52,12 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
     const low =
       server.node === null
         ? "LOADING the node is recovering its data"
-        : await raiseVersions(server.node, request.versions);
+        : await raiseVersions(server.node, request.versions, request.isDry);
     return typeof low === "string" ? low : { ...answerTo(request, server, []), lowDatabases: low };
   }
   if (!answerTo(request, server, []).staysOpen && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
   let different: string[] = [];
-  let problem = request.step === "hold" ? await restoreHold.set(true) : null;
+  let problem = request.step === "hold" ? await restoreHold.set(true, request.only) : null;
   if (request.step === "finish") {
     const add = (stored: Map<string, UserRules>): null => {
       different = addUsers(stored, request);
@@ -64,7 +65,7 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
     };
     if (request.users.length > 0)
       problem = await new Promise((resolve) => runTask(server.clock, users.update([], add), resolve));
-    const isWhole = problem === null && (different.length === 0 || request.policy === "keep");
+    const isWhole = problem === null && (different.length === 0 || request.policy === "keep" || request.isLenient === true);
     if (isWhole && request.releases) problem = await restoreHold.set(false);
   }
   return problem ?? answerTo(request, server, different);

@@ -79,7 +79,7 @@ export class CommandGate {
     if (delay !== null) return this.#wait(client, delay);
     const doubt = command.needsUser ? this.#server.users.doubtAbout(client.user) : null;
     if (doubt === "asking") return this.#wait(client, doubt);
-    const reason = doubt === null ? this.#refusal(client, command) : "unconfirmed";
+    const reason = doubt === null ? this.#refusal(client, command, args) : "unconfirmed";
     if (reason !== null) return { action: "refuse", reason };
     return this.#server.pause.delays(command, args, client.transaction) ? this.#wait(client, "paused") : RUN;
   }
@@ -89,13 +89,15 @@ export class CommandGate {
     return { action: "wait", reason };
   }
 
-  #refusal(client: ClientFacts, command: Command): RefusalReason | null {
+  #refusal(client: ClientFacts, command: Command, args: Arguments): RefusalReason | null {
     const { users, service, layout, restoreHold } = this.#server;
     if (!users.mayRunYet(client.user, command)) return "users unknown";
     if (command.runsDuringRecovery) return null;
     if (service === null) return "recovering";
     if (layout.groups.length === 0) return "no groups";
-    return restoreHold.refuses(command, client.name) ? "restoring" : null;
+    // A transaction can select another database.
+    const database = client.queuedCommands === null ? client.database : null;
+    return restoreHold.refuses(command, args, client.name, database) ? "restoring" : null;
   }
 
   /** True if the connection has waited. */

@@ -1,56 +1,54 @@
 /**
- * Keeps clients away from the keys until a restore has ended. Applications reconnect to a new cluster by themselves, and
- * what they write first would be in the way of the backup's keys. The state belongs to the cluster, and outlasts restarts.
+ * The commands that a restore keeps out (services/backup/restore-hold.ts). Applications reconnect to a new cluster by
+ * themselves, so the configuration can keep them out before its restore has begun.
  */
-import { z } from "zod";
 import { RESTORE_CLIENT } from "../../backup/cluster/restore-calls.js";
-import { assert } from "../../base/assert.js";
+import type { Selection } from "../../backup/restore/selection.js";
 import type { ServerConfig } from "../../config/index.js";
 import type { Command } from "../../redis/plans/command-table.js";
-import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
+import { indexesOf } from "../../redis/plans/key-places.js";
+import type { Arguments } from "../../redis/resp/stored-arguments.js";
+import { KeyHold } from "../../services/backup/restore-hold.js";
 import type { Client } from "./client.js";
 
 export const HELD =
   "clients are kept out until `plogdb restore` has ended; `plogdb restore --end` lets them in without it";
 
-const stateShape = z.object({ isHeld: z.boolean() });
+/** They can use keys that they do not name. */
+const LISTS: readonly string[] = ["listed", "database", "databases", "unstated"];
+/** They can use the same names in another database. */
+const CROSS_DATABASES: readonly string[] = ["move", "copy"];
 
-export class RestoreHold {
-  isHeld: boolean;
-  readonly #clients: ReadonlySet<Client>;
-  #setting: SharedSetting<z.infer<typeof stateShape>> | null = null;
+export class RestoreHold extends KeyHold {
+  readonly #awaitsRestore: boolean;
 
-  /** The configuration counts only until the cluster has stored a state. */
   constructor({ awaitRestore = false }: Pick<ServerConfig, "awaitRestore">, clients: ReadonlySet<Client>) {
-    this.isHeld = awaitRestore;
-    this.#clients = clients;
-  }
-
-  open(host: SettingHost): Promise<void> {
-    this.#setting = new SharedSetting("restore", stateShape, host, ({ isHeld }) => this.#apply(isHeld));
-    return this.#setting.open();
-  }
-
-  close(): void {
-    this.#setting?.close();
-  }
-
-  /** Resolves with null or an error. */
-  set(isHeld: boolean): Promise<string | null> {
-    assert(this.#setting !== null, "only an open node keeps clients out");
-    return this.#setting.update(() => ({ isHeld }));
-  }
-
-  /** Operators keep their commands, and all keep those that need no data. */
-  refuses(command: Command, clientName: string): boolean {
-    if (!this.isHeld || command.runsDuringRecovery || command.role === "admin") return false;
-    return clientName !== RESTORE_CLIENT && !["connection", "cluster"].includes(command.spec.group);
-  }
-
-  #apply(isHeld: boolean): void {
-    this.isHeld = isHeld;
-    if (!isHeld) return;
+    super();
+    this.#awaitsRestore = awaitRestore;
     // Their commands were accepted earlier, and would take or change restored keys.
-    for (const client of this.#clients) if (client.mayBlock || client.queuedCommands !== null) client.destroy();
+    this.onChange = () => {
+      for (const client of this.keys === null ? [] : clients)
+        if (client.mayBlock || client.queuedCommands !== null) client.destroy();
+    };
   }
+
+  /** True if all keys are held. The configuration counts only until the cluster has stored a state. */
+  get isHeld(): boolean {
+    return this.isStored ? this.keys?.isAll === true : this.#awaitsRestore;
+  }
+
+  /** Operators keep their commands, and all keep those that need no data. `database` is null if it is not certain. */
+  refuses(command: Command, args: Arguments, clientName: string, database: number | null): boolean {
+    if (this.keys === null && !this.isHeld) return false;
+    if (command.runsDuringRecovery || command.role === "admin") return false;
+    if (clientName === RESTORE_CLIENT || ["connection", "cluster"].includes(command.spec.group)) return false;
+    return this.keys === null || this.keys.isAll || mayUse(this.keys, command, args, database);
+  }
+}
+
+function mayUse(held: Selection, { rule, spec }: Command, args: Arguments, database: number | null): boolean {
+  if (spec.group === "scripting" || rule.reach === "databases") return true;
+  if (database !== null && !held.hasDatabase(database) && !CROSS_DATABASES.includes(rule.name)) return false;
+  if (LISTS.includes(rule.reach) || rule.name.startsWith("sort")) return true;
+  return rule.keys.some((places) => indexesOf(places, args, 0).some((at) => held.hasName(args.latin1(at))));
 }

@@ -9,6 +9,7 @@ import { runTask, type Task } from "../../base/task.js";
 import { VERSIONS_PER_POSITION } from "../../paxos/entry.js";
 import type { KeyService } from "../../replica/service.js";
 import type { ClusterKeys } from "../keys/cluster-keys.js";
+import { readLineage } from "./lineage.js";
 import type { Flush } from "../keys/flush.js";
 
 /** Each position takes a round of consensus, so no key keeps up this rate. Versions then fit into 53 bits for 139 years. */
@@ -22,7 +23,7 @@ const NOT_RAISED =
 
 export interface RaiseHost {
   readonly clock: Clock;
-  readonly service: Pick<KeyService, "now">;
+  readonly service: KeyService;
   readonly clusterKeys: ClusterKeys;
   readonly flush: Flush;
 }
@@ -34,14 +35,19 @@ export function floorOf({ highest, startedMs }: SavedVersions, nowMs: number): n
   return Math.ceil(Math.min(HIGHEST_FLOOR, Math.max(byTime, byBackup))) + 1;
 }
 
-/** Returns the databases of the backup that were not raised, or an error as the server replies it. */
-export function raiseVersions(host: RaiseHost, saved: SavedVersions): Promise<readonly number[] | string> {
-  return new Promise((resolve) => runTask(host.clock, raise(host, saved), resolve));
+/**
+ * Returns the databases of the backup in which old versions can match again, or an error as the server replies it. That
+ * cannot happen in the saved cluster itself, nor in a database that was raised after the backup.
+ */
+export async function raiseVersions(host: RaiseHost, saved: SavedVersions, isDry = false): Promise<readonly number[] | string> {
+  const lineage = await readLineage(host.service);
+  if ("problem" in lineage) return lineage.problem;
+  const isOwn = saved.lineage !== undefined && saved.lineage === lineage.name;
+  const low = await new Promise<readonly number[] | string>((resolve) => runTask(host.clock, raise(host, saved, isDry), resolve));
+  return isOwn && typeof low !== "string" ? [] : low;
 }
 
-function* raise({ service, clusterKeys, flush }: RaiseHost, saved: SavedVersions): Task<readonly number[] | string> {
-  const before = yield* flush.horizons();
-  if (before === null || typeof before === "string") return before ?? saved.databases;
+function* raise({ service, clusterKeys, flush }: RaiseHost, saved: SavedVersions, isDry: boolean): Task<readonly number[] | string> {
   const empty: number[] = [];
   for (let database = 0; database < DATABASES; database++) {
     const count = yield* clusterKeys.count({ database });
@@ -51,8 +57,9 @@ function* raise({ service, clusterKeys, flush }: RaiseHost, saved: SavedVersions
   // A cluster in use is not frozen without need.
   const wanted = empty.length === DATABASES ? empty : empty.filter((database) => saved.databases.includes(database));
   const floor = floorOf(saved, service.now().wallMs);
-  if (wanted.length > 0 && !(yield* flush.raise(wanted, floor))) return NOT_RAISED;
-  const horizons = (yield* flush.horizons()) ?? before;
+  if (!isDry && wanted.length > 0 && !(yield* flush.raise(wanted, floor))) return NOT_RAISED;
+  const horizons = yield* flush.horizons();
   if (typeof horizons === "string") return horizons;
-  return saved.databases.filter((database) => (horizons[database] ?? 0) < floor);
+  const isLow = (database: number): boolean => (horizons[database] ?? 0) < floorOf(saved, saved.startedMs);
+  return saved.databases.filter((database) => isLow(database) && !(isDry && wanted.includes(database)));
 }

@@ -20,6 +20,8 @@ import type { Tree } from "./tree.js";
 
 const [ENTRIES, BY_REQUEST, REQUESTS, CHUNKS] = ["\x00", "\x01", "\x02", "\x03"];
 const WIDTH = 6;
+/** The metadata begin with the id. */
+export const LOG_ID_BYTES = WIDTH;
 
 const FIELDS = {
   id: 0,

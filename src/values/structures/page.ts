@@ -4,7 +4,7 @@
  */
 import { assert } from "../../base/assert.js";
 import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.js";
-import { check, FieldReader, toBytes, toByteString, varint, withLength } from "./byte-string.js";
+import { check, DamagedStructure, FieldReader, toBytes, toByteString, varint, withLength } from "./byte-string.js";
 import { Changes } from "./changes.js";
 
 /** The first byte gives the format. A later format takes new numbers. */
@@ -140,9 +140,18 @@ function encodeNode(node: TreeNode, names: readonly Key[]): string {
   return text + varint(node.changes.length) + node.changes.text;
 }
 
+/** Stands for the root of a key that was absent, while a restore or import writes its pages. Reading it is an error. */
+export const UNFINISHED = "plogdb: the restore or import of this key is not finished";
+
+export function isUnfinished(root: Uint8Array): boolean {
+  return root.length === UNFINISHED.length && toByteString(root) === UNFINISHED;
+}
+
 /** Throws DamagedStructure unless the bytes are a valid root. */
 export function decodeRoot(bytes: Uint8Array): { readonly meta: string; readonly node: TreeNode } {
-  const reader = new FieldReader().moveTo(toByteString(bytes), 0);
+  const text = toByteString(bytes);
+  if (text === UNFINISHED) throw new DamagedStructure(UNFINISHED);
+  const reader = new FieldReader().moveTo(text, 0);
   check(reader.varint() === ROOT_FORMAT, "the root has an unknown format");
   return { meta: reader.withLength(), node: decodeNode(reader) };
 }

@@ -2,12 +2,10 @@
 import { formatSize } from "../../../config/units.js";
 import { workerCount } from "../../../backup/cluster/bucket-ranges.js";
 import { ClusterBackup } from "../../../backup/cluster/cluster-backup.js";
-import { BackupError } from "../../../backup/backup-error.js";
 import { reportCompletion } from "../../../backup/cluster/completion.js";
 import { type HoldOptions, withMovesHeld } from "../../../backup/cluster/move-hold.js";
-import { openBackup, verifyBackup } from "../../../backup/directory.js";
-import { backupsIn, Rotation } from "../../../backup/rotation.js";
-import type { Manifest } from "../../../backup/manifest.js";
+import { rotate, type Rotated } from "../../../backup/rotation.js";
+import { isWhole, type Manifest } from "../../../backup/manifest.js";
 import type { BackupWriter } from "../../../backup/writer.js";
 import { DIGEST_BUCKETS } from "../../../storage/store.js";
 import type { AdminOptions } from "../../common/access.js";
@@ -23,6 +21,8 @@ export interface BackupOptions extends AdminOptions {
   /** `to` is a folder of so many backups. Each builds on the last one, unless `full` is set. */
   readonly keep?: number | undefined;
   readonly full?: boolean;
+  /** Succeeds without damaged keys, and without users that the login may not list. */
+  readonly allowMissing?: boolean;
   /** Bytes per second, 0 = no limit. */
   readonly rate: number;
 }
@@ -49,46 +49,31 @@ export async function backupCluster(options: BackupOptions, output: Output): Pro
 /** The groups are known only now that no slots move. */
 async function backupResting(options: BackupOptions, output: Output): Promise<ExitCode> {
   const nodes = await Nodes.of(options);
-  const complete = async (written: Written): Promise<ExitCode> => {
-    await reportCompletion(nodes, written.manifest);
-    return report(written, output);
-  };
-  try {
-    const { keep } = options;
-    if (keep === undefined) return await complete(await write(nodes, options, output));
-    return await Rotation.use(options.to, nodes.clusterId, async (rotation) => {
-      const written = await writeNext(rotation, nodes, options, output);
-      const code = await complete(written);
-      output.line(`It is in ${written.writer.directory}`);
-      if (code === EXIT.ok) await rotation.keepLast(keep);
-      const { removed, spared } = rotation;
-      output.event("rotated", { removed, spared });
-      for (const path of removed) output.line(`Deleted: ${path}`);
-      for (const path of spared) output.line(`Not deleted, because it has other contents now: ${path}`);
-      return code;
-    });
-  } finally {
-    await nodes.close();
-  }
-}
-
-/** Older backups are deleted next, so the new one is read back. */
-async function writeNext(rotation: Rotation, nodes: Nodes, options: BackupOptions, output: Output): Promise<Written> {
-  const add = (since?: string): Promise<Written> =>
-    rotation.add(async (to) => {
-      const written = await write(nodes, { ...options, to, since }, output);
-      await verifyBackup(openBackup(to));
-      return written;
-    });
-  const since = options.full === true ? undefined : backupsIn(options.to).at(-1);
-  try {
-    return await add(since);
-  } catch (error) {
-    if (since === undefined || !(error instanceof BackupError) || error.code !== "data") throw error;
-    const text = `this backup reads all keys, because the last one is of no use (${error.message})`;
+  const { keep, full = false, allowMissing = false } = options;
+  const onUseless = (why: string): void => {
+    const text = `this backup reads all keys, because the last one is of no use (${why})`;
     output.event("warning", { text });
     output.line(text);
-    return add();
+  };
+  try {
+    const written: Written & Partial<Rotated> = await (keep === undefined
+      ? write(nodes, options, output)
+      : rotate(options.to, nodes.clusterId, { keep, full, allowMissing, onUseless }, (to, since) =>
+          write(nodes, { ...options, to, since }, output),
+        ));
+    const isGood = isWhole(written.manifest) || allowMissing;
+    if (isGood) await reportCompletion(nodes, written.manifest);
+    report(written, output);
+    const { removed = [], spared = [], writer } = written;
+    if (keep !== undefined) {
+      output.line(`It is in ${writer.directory}`);
+      output.event("rotated", { removed, spared });
+    }
+    for (const path of removed) output.line(`Deleted: ${path}`);
+    for (const path of spared) output.line(`Not deleted, because it has other contents now: ${path}`);
+    return isGood ? EXIT.ok : EXIT.failed;
+  } finally {
+    await nodes.close();
   }
 }
 
@@ -109,8 +94,8 @@ async function write(nodes: Nodes, options: BackupOptions, output: Output): Prom
   return { manifest, writer: backup.writer, seconds: Number(progress.seconds.toFixed(1)) };
 }
 
-function report({ manifest, writer, seconds }: Written, output: Output): ExitCode {
-  const { keys, startedAt, unreadable, users } = manifest;
+function report({ manifest, writer, seconds }: Written, output: Output): void {
+  const { keys, startedAt, finishedAt, unreadable, users, lacksUsers } = manifest;
   const { directory: to, items: keysRead, bytes: bytesRead, earlier } = writer;
   output.event("backup", {
     to,
@@ -124,11 +109,10 @@ function report({ manifest, writer, seconds }: Written, output: Output): ExitCod
   });
   const what = earlier === null ? "" : `, ${keysRead} of them read again`;
   output.line(`${counted(keys, "key")}${what} (${formatSize(bytesRead)}) in ${seconds} s`);
-  output.line(`The backup contains every write that was acknowledged before ${startedAt}.`);
-  if (users === undefined)
-    output.line("It has no users: that needs nodes of plogdb 0.5.0 or later, and a login that may run ACL LIST.");
-  else if (users.length > 0) output.line(`It has ${counted(users.length, "user")} of ACL SETUSER.`);
-  if (unreadable === 0) return EXIT.ok;
-  output.line(`Missing: ${counted(unreadable, "key")} with records that are damaged at every node`);
-  return EXIT.failed;
+  output.line(`The backup is the state at one moment from ${startedAt} to ${finishedAt}.`);
+  if (users !== undefined && users.length > 0) output.line(`It has ${counted(users.length, "user")} of ACL SETUSER.`);
+  const way = "--allow-missing accepts that";
+  if (lacksUsers === true) output.line(`Missing: the users, because this login may not run ACL LIST; ${way}`);
+  if (unreadable > 0)
+    output.line(`Missing: ${counted(unreadable, "key")} with records that are damaged at every node; ${way}`);
 }

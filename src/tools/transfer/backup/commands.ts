@@ -1,19 +1,20 @@
 /** The subcommands `backup` and `restore`, and their options. */
 import { availableParallelism, constants, getPriority, loadavg, setPriority } from "node:os";
 import type { Command } from "commander";
+import { MOST_KEPT } from "../../../backup/rotation.js";
 import { DATABASES } from "../../../base/key.js";
 import { parseSize } from "../../../config/index.js";
 import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.js";
 import { CommandError, EXIT, type ExitCode, finish } from "../../common/exit.js";
 import { makeOutput } from "../../common/output.js";
-import type { Policy } from "./key-writer.js";
+import type { Policy } from "../../../backup/restore/key-writer.js";
 
 /** Waiting processes for each processor. */
 const OVERLOAD = 2;
-const MOST_KEPT = 100_000;
 
 interface CommonFlags extends ClusterFlags {
   readonly rate?: string;
+  readonly allowMissing?: boolean;
 }
 
 interface BackupFlags extends CommonFlags {
@@ -30,6 +31,8 @@ interface RestoreFlags extends CommonFlags {
   readonly exclusive?: boolean;
   readonly users?: boolean;
   readonly allowOpen?: boolean;
+  readonly allowOldVersions?: boolean;
+  readonly before?: string;
   readonly replace?: boolean;
   readonly keepNewer?: boolean;
   readonly prefix?: string;
@@ -46,10 +49,12 @@ export function addBackup(program: Command): void {
     .option("--keep <count>", "make the next backup inside the directory of --to, and keep so many there")
     .option("--full", "with --keep: share no files with the last backup")
     .option("--check <directory>", "only check the files of a backup, or of all that --keep has made; needs no cluster")
+    .option("--allow-missing", "succeed without keys that are damaged, or users that this login may not list")
     .action(async (flags: BackupFlags) => finish(await backup(flags)));
   withCommonOptions(program.command("restore"))
     .description("write the keys of a backup into a running cluster; repeat it to continue after an interruption")
     .option("--from <directory>", "directory of the backup")
+    .option("--before <time>", "--from is a folder of --keep: take its last backup up to this time, such as 2027-01-31T14:05Z")
     .option("--replace", "overwrite keys that the cluster has with other values")
     .option("--keep-newer", "keep such keys: what was written to the cluster counts as newer than the backup")
     .option("--prefix <text>", "restore only keys that begin with this text")
@@ -59,10 +64,13 @@ export function addBackup(program: Command): void {
     ])
     .option("--database <number>", "restore only keys of this database (default: all, and 0 with --key)")
     .option("--dry-run", "write nothing, and name the keys that would change")
-    .option("--exclusive", "keep clients out until the restore has ended without an error")
+    .option("--exclusive", "keep clients from all keys until a restore has succeeded (default: from the restored ones, meanwhile)")
+    .option("--no-exclusive", "let clients use all keys meanwhile, and see a part of the restore")
     .option("--end", "restore nothing, and let the clients in that are kept out")
     .option("--no-users", "leave out the users of the backup")
     .option("--allow-open", "restore into a cluster that needs no login, although the saved one did")
+    .option("--allow-old-versions", "restore into a database with keys, although versions of the saved cluster can match again")
+    .option("--allow-missing", "succeed although the backup lacks keys that were damaged")
     .action(async (flags: RestoreFlags) => finish(await restore(flags)));
 }
 
@@ -94,7 +102,7 @@ async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promis
   exclude({ from, end });
   exclude({ "dry-run": flags.dryRun, end });
   exclude({ key: keys, prefix: flags.prefix });
-  if (end === true) return (await import("./restore-access.js")).letClientsIn(flags, makeOutput(flags));
+  if (end === true) return (await import("./cluster-restore.js")).letClientsIn(flags, makeOutput(flags));
   if (from === undefined) throw new CommandError(EXIT.usage, "required option '--from <directory>' not specified");
   refuseAddresses(from);
   const selection = {
@@ -102,7 +110,7 @@ async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promis
     prefix: flags.prefix ?? "",
     database: numberOf("database", flags.database, 0, DATABASES - 1),
   };
-  const options = { ...flags, ...selection, from, policy: policyOf(flags), rate: rateOf(flags) };
+  const options = { ...flags, ...selection, from, before: timeOf(flags.before), policy: policyOf(flags), rate: rateOf(flags) };
   const { restoreCluster } = await import("./cluster-restore.js");
   return restoreCluster(options, makeOutput(flags));
 }
@@ -135,6 +143,18 @@ function withCommonOptions(command: Command): Command {
     "--rate <size>",
     "read or write at most this much per second, such as 20MiB",
   );
+}
+
+const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?) ?(Z|UTC|[+-]\d\d:?\d\d)$/i;
+
+/** A time without a zone is refused: a machine in another zone than its operator would restore another backup. */
+function timeOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const [, day = "", time = "", zone = ""] = TIME.exec(text.trim()) ?? [];
+  const ms = Date.parse(`${day}T${time}${/^[+-]/.test(zone) ? zone.replace(/:?(\d\d)$/, ":$1") : "Z"}`);
+  // Date.parse takes 30 February for a day in March.
+  if (Number.isFinite(ms) && new Date(`${day}T00:00Z`).toISOString().startsWith(day)) return ms;
+  throw new CommandError(EXIT.usage, "--before: give a day, a time and a zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00");
 }
 
 function policyOf({ replace, keepNewer }: RestoreFlags): Policy {

@@ -4,7 +4,7 @@ import { RetryLimit } from "../../../backup/cluster/retry-limit.js";
 import { libraryNameOf } from "../../../redis/rdb/libraries.js";
 import type { Output } from "../../common/output.js";
 import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
-import type { Policy } from "./key-writer.js";
+import type { Policy } from "../../../backup/restore/key-writer.js";
 import { type Nodes, transientProblem } from "./nodes.js";
 
 const RETRY_MS = 100;

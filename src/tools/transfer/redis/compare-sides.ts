@@ -6,7 +6,7 @@ import { DATABASES } from "../../../base/key.js";
 import type { KeyValue } from "../../../codec/key-value.js";
 import { readAllKeys } from "../backup/all-keys.js";
 import type { KeyClient } from "../backup/key-client.js";
-import { CLOCK_MS, compareKey, isExpired, isSameExpiry } from "../backup/key-writer.js";
+import { CLOCK_MS, compareKey, isExpired, isSameExpiry } from "../../../backup/restore/key-writer.js";
 import type { Nodes } from "../backup/nodes.js";
 import { type Difference, Differences } from "./differences.js";
 import { whyNoPlace } from "./import-target.js";

@@ -4,7 +4,7 @@ import { rdbLength, rdbString } from "../../../redis/rdb/payload.js";
 import type { RedisKind } from "../../../redis/rdb/source-structure.js";
 import { hasDisputedSize, littleEndian, rdbStructure, rdbType, VERSIONS } from "../../../redis/rdb/writer.js";
 import { CommandWriter, type Word } from "../../common/command-writer.js";
-import type { WholeKey } from "../backup/key-writer.js";
+import type { WholeKey } from "../../../backup/restore/key-writer.js";
 import { structureCommands } from "./key-commands.js";
 import { END, EXPIRY_MS, SELECT } from "./rdb-file.js";
 import { Tally } from "./tally.js";

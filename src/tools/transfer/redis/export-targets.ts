@@ -10,7 +10,7 @@ import { flushDirectory } from "../../../backup/files.js";
 import { ByteWriter } from "../../../base/cursor.js";
 import { type KeyValue, writeKeyValue } from "../../../codec/key-value.js";
 import { itemsOfPage } from "../backup/all-keys.js";
-import { CLOCK_MS, isExpired, isSameExpiry } from "../backup/key-writer.js";
+import { CLOCK_MS, isExpired, isSameExpiry } from "../../../backup/restore/key-writer.js";
 import type { Progress } from "../backup/progress.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";

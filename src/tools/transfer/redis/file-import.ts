@@ -5,7 +5,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { readAllKeys } from "../backup/all-keys.js";
 import { KeyClient } from "../backup/key-client.js";
-import { compareKey, isExpired } from "../backup/key-writer.js";
+import { compareKey, isExpired } from "../../../backup/restore/key-writer.js";
 import { Nodes } from "../backup/nodes.js";
 import { Progress } from "../backup/progress.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";

@@ -1,12 +1,11 @@
 /** The cluster as the target of an import: which keys it can hold, and what has become of the keys written to it. */
-import { UNFINISHED } from "../../../backup/cluster/calls.js";
-import { DATABASES } from "../../../base/key.js";
+import { readKey } from "../../../backup/cluster/key-copies.js";
+import { isUnfinished } from "../../../values/structures/page.js";
+import { databaseKey, DATABASES } from "../../../base/key.js";
 import type { AdminOptions } from "../../common/access.js";
-import { type KeyClient, KeyRefused } from "../backup/key-client.js";
-import { pagedItemOf, setCommand, type StringItem, writeStructure } from "../backup/key-writer.js";
-import { EXIT } from "../../common/exit.js";
+import type { KeyClient } from "../backup/key-client.js";
+import { KeyRefused, pagedItemOf, type StringItem, writeStructure } from "../../../backup/restore/key-writer.js";
 import type { Output } from "../../common/output.js";
-import { ReplyError } from "../../common/reply-parser.js";
 import type { RedisFlags } from "./address.js";
 import { KeySet } from "../backup/key-set.js";
 import { sizeOf, type SourceKey, structureItemOf, type StructureKey } from "./source-key.js";
@@ -64,14 +63,10 @@ export class ImportTarget {
   async write(items: readonly SourceKey[]): Promise<void> {
     const isPlain = (item: SourceKey): item is StringItem =>
       item.kind === "string" && item.value.length <= this.#client.maxValueBytes;
-    const strings = this.#client.callEach(
-      items.filter(isPlain),
-      (item) => setCommand(item, "replace"),
-      (item, reply) => {
-        if (reply instanceof ReplyError) this.refused.add(reply.message, item);
-        else this.#onWritten(item);
-      },
-    );
+    const strings = this.#client.setStrings(items.filter(isPlain), "replace", (item, result) => {
+      if (result instanceof KeyRefused) this.refused.add(result.message, item);
+      else this.#onWritten(item);
+    });
     const structures = items.filter((item) => !isPlain(item)).map((item) => this.#tryStructure(item));
     await Promise.all([strings, ...structures]);
   }
@@ -85,7 +80,8 @@ export class ImportTarget {
     } catch (error) {
       if (!(error instanceof KeyRefused || error instanceof LimitError)) throw error;
       this.refused.add(error.message, item);
-      await this.#client.call(item.database, item.key, "DELIFEQ", UNFINISHED);
+      const left = await readKey((request) => this.#client.ask(item, request), databaseKey(item.database, item.key));
+      if (isUnfinished(left.value)) await this.remove(item);
     }
   }
 
@@ -98,8 +94,8 @@ export class ImportTarget {
 
   async #writeStructure(item: StructureKey): Promise<void> {
     const structure = item.load();
-    if (structure.flaw !== null) throw new KeyRefused(EXIT.failed, structure.flaw);
-    if (structure.isTooLarge) throw new KeyRefused(EXIT.failed, STRUCTURE_TOO_LARGE);
+    if (structure.flaw !== null) throw new KeyRefused(structure.flaw);
+    if (structure.isTooLarge) throw new KeyRefused(STRUCTURE_TOO_LARGE);
     await writeStructure(
       this.#client,
       structureItemOf(item, () => structure),

@@ -1,6 +1,6 @@
 /** Reads keys of a Redis server with their expiry times, and says why one cannot be copied. */
 import { DATABASES } from "../../../base/key.js";
-import type { StringItem } from "../backup/key-writer.js";
+import type { StringItem } from "../../../backup/restore/key-writer.js";
 import type { Word } from "../../common/command-writer.js";
 import { type Connection, ConnectionPool } from "../../common/connection.js";
 import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";

@@ -1,7 +1,7 @@
 /** A key of Redis on its way into a cluster. */
 import { partsOf } from "../../../backup/structure-parts.js";
 import type { Tree } from "../../../values/structures/tree.js";
-import type { Item, StringItem, StructureItem } from "../backup/key-writer.js";
+import type { Item, StringItem, StructureItem } from "../../../backup/restore/key-writer.js";
 import { digestOfStructure } from "./key-commands.js";
 import type { RedisKind, SourceStructure } from "../../../redis/rdb/source-structure.js";
 

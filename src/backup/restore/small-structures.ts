@@ -1,8 +1,8 @@
 /** Gathers the small structures that a restore or import writes at the same time, and sends many with one request. */
-import { setImmediate as nextTurn } from "node:timers/promises";
-import { WRITTEN } from "../../../backup/cluster/calls.js";
-import { ByteWriter } from "../../../base/cursor.js";
-import { type KeyValue, writeKeyValue } from "../../../codec/key-value.js";
+import { nextTurn } from "../../storage/real-timers.js";
+import { WRITTEN } from "../cluster/calls.js";
+import { ByteWriter } from "../../base/cursor.js";
+import { type KeyValue, writeKeyValue } from "../../codec/key-value.js";
 
 /** A structure is small if it has one part of at most this size. */
 export const SMALL_PART_BYTES = 4 << 10;
@@ -27,7 +27,7 @@ interface Way {
 export interface StructureSender {
   /** The same number for keys that go to the same connection. */
   wayOf(item: KeyValue): number;
-  /** Returns the bytes of the answer to "write-all". They are empty if the node refuses that call. */
+  /** Returns the bytes of the answer to "write-all". */
   send(first: KeyValue, count: number, replaces: boolean, items: Uint8Array): Promise<Uint8Array>;
 }
 

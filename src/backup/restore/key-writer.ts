@@ -4,20 +4,18 @@
  */
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
-import { setTimeout as sleep } from "node:timers/promises";
-import type { BackupAnswer } from "../../../backup/cluster/calls.js";
-import { KeyCopies, readKey } from "../../../backup/cluster/key-copies.js";
-import { Spool } from "../../../backup/spool.js";
-import { isLastPart, type Parts } from "../../../backup/structure-parts.js";
-import { databaseKey } from "../../../base/key.js";
-import { isStructure, type KeyValue } from "../../../codec/key-value.js";
-import type { StructureKind } from "../../../values/content.js";
-import { garbageOf, type Tree } from "../../../values/structures/tree.js";
-import type { Word } from "../../common/command-writer.js";
-import { EXIT } from "../../common/exit.js";
-import { type KeyClient, KeyRefused } from "./key-client.js";
+import { sleep } from "../../storage/real-timers.js";
+import { BackupError } from "../backup-error.js";
+import type { BackupAnswer, BackupRequest } from "../cluster/calls.js";
+import { KeyCopies, readKey } from "../cluster/key-copies.js";
+import { Spool } from "../spool.js";
+import { isLastPart, type Parts } from "../structure-parts.js";
+import { databaseKey } from "../../base/key.js";
+import { isStructure, type KeyValue } from "../../codec/key-value.js";
+import type { StructureKind } from "../../values/content.js";
+import { garbageOf, type Tree } from "../../values/structures/tree.js";
 import { partsOfString, stringOfTree } from "./long-strings.js";
-import { SMALL_PART_BYTES } from "./small-structures.js";
+import { SMALL_PART_BYTES, type SmallStructures } from "./small-structures.js";
 
 /**
  * What happens to a key that the cluster already has with another value or expiry time. With `missing` (write only
@@ -28,6 +26,7 @@ export type Policy = "missing" | "keep" | "replace";
 
 export type Comparison = "equal" | "absent" | "different";
 
+export type Place = Pick<KeyValue, "database" | "key">;
 type Placed = Pick<KeyValue, "database" | "key" | "expiryMs">;
 
 export interface StringItem extends Placed {
@@ -48,6 +47,54 @@ export type Item = StringItem | StructureItem;
 /** A key with its whole value. */
 export type WholeKey = StringItem | (Placed & { readonly kind: StructureKind; readonly tree: Tree });
 
+/** The cluster works, and refuses this one key or value. */
+export class KeyRefused extends BackupError {
+  constructor(message: string) {
+    super("failed", message);
+  }
+}
+
+/** Keeps a series of requests at one node, as long as that node works. */
+export interface Route {
+  node: string | null;
+}
+
+/** Runs only so many tasks at a time. */
+export class FewTasks {
+  /** The last task of each queue. */
+  readonly #tasks: Promise<unknown>[] = [];
+  readonly #most: number;
+
+  constructor(most = 16) {
+    this.#most = most;
+  }
+
+  run<T>(task: () => Promise<T>): Promise<T> {
+    const before = this.#tasks.length < this.#most ? undefined : this.#tasks.shift();
+    const result = Promise.resolve(before).then(task, task);
+    this.#tasks.push(result);
+    return result;
+  }
+}
+
+/** The keys of a cluster, for a command or inside a node. Each call repeats its requests while nodes fail. */
+export interface KeyAccess {
+  readonly maxValueBytes: number;
+  readonly smallStructures: SmallStructures;
+  /** For work that needs much memory. */
+  readonly largeTasks: FewTasks;
+  /** Sends a request that concerns the key or its pages. */
+  ask(about: Place, request: BackupRequest, bytes?: Uint8Array, route?: Route): Promise<BackupAnswer>;
+  /** "other": the key has another kind of value. */
+  readString(place: Place): Promise<Pick<StringItem, "value" | "expiryMs"> | "absent" | "other">;
+  /** Only `replace` changes a key that exists. The keys differ. `onResult` gets for each whether it was written. */
+  setStrings(
+    items: readonly StringItem[],
+    policy: Policy,
+    onResult: (item: StringItem, result: boolean | KeyRefused) => void,
+  ): Promise<void>;
+}
+
 /** Largest expected difference between the clocks of this machine and of the cluster. */
 export const CLOCK_MS = 2000;
 const MOST_WRITES = 8;
@@ -64,7 +111,7 @@ export function isSameExpiry(a: number, b: number, toleranceMs: number): boolean
 
 /** Passes on a key that was read from the cluster, or a newer state of it. A tree is valid until `use` ends. */
 export async function withWholeKey<T>(
-  client: KeyClient,
+  client: KeyAccess,
   read: KeyValue,
   use: (key: WholeKey | "absent" | "damaged") => Promise<T> | T,
 ): Promise<T> {
@@ -77,7 +124,7 @@ export async function withWholeKey<T>(
   };
   try {
     const isLarge = read.kind === "paged" || (isStructure(read) && garbageOf(read.value).length > 0);
-    return await (isLarge ? client.amongFew(run) : run());
+    return await (isLarge ? client.largeTasks.run(run) : run());
   } finally {
     spool.close();
   }
@@ -94,7 +141,7 @@ export function pagedItemOf({ value, ...place }: StringItem): StructureItem {
 }
 
 /** Expiry times may differ by `toleranceMs`. */
-export async function compareKey(client: KeyClient, given: Item, toleranceMs = 0): Promise<Comparison> {
+export async function compareKey(client: KeyAccess, given: Item, toleranceMs = 0): Promise<Comparison> {
   const item = given.kind === "string" && given.value.length > client.maxValueBytes ? pagedItemOf(given) : given;
   const comparison = await (item.kind === "string"
     ? compareString(client, item, toleranceMs)
@@ -102,19 +149,14 @@ export async function compareKey(client: KeyClient, given: Item, toleranceMs = 0
   return comparison === "absent" && isExpired(item, CLOCK_MS) ? "equal" : comparison;
 }
 
-/** It uses only commands that every release has. */
-async function compareString(client: KeyClient, item: StringItem, toleranceMs: number): Promise<Comparison> {
-  const { database, key, expiryMs, value } = item;
-  const [found, deadline] = await Promise.all([
-    client.call(database, key, "GET"),
-    client.call(database, key, "PEXPIRETIME"),
-  ]);
-  if (found === null) return "absent";
-  const isInTime = isSameExpiry(expiryMs, Math.max(0, Number(deadline)), toleranceMs);
-  return isInTime && Buffer.isBuffer(found) && found.equals(value) ? "equal" : "different";
+async function compareString(client: KeyAccess, item: StringItem, toleranceMs: number): Promise<Comparison> {
+  const found = await client.readString(item);
+  if (typeof found === "string") return found === "absent" ? found : "different";
+  const isInTime = isSameExpiry(item.expiryMs, found.expiryMs, toleranceMs);
+  return isInTime && Buffer.compare(found.value, item.value) === 0 ? "equal" : "different";
 }
 
-async function compareStructure(client: KeyClient, item: StructureItem, toleranceMs: number): Promise<Comparison> {
+async function compareStructure(client: KeyAccess, item: StructureItem, toleranceMs: number): Promise<Comparison> {
   const read = await readKey((request) => client.ask(item, request), databaseKey(item.database, item.key));
   return withWholeKey(client, read, async (found) => {
     if (found === "absent") return "absent";
@@ -124,13 +166,6 @@ async function compareStructure(client: KeyClient, item: StructureItem, toleranc
   });
 }
 
-/** Only `replace` changes a key that exists. The reply is null if the key was not written. */
-export function setCommand({ key, expiryMs, value }: StringItem, policy: Policy): readonly Word[] {
-  const words = policy === "replace" ? ["SET", key, value] : ["SET", key, value, "NX"];
-  if (expiryMs !== 0) words.push("PXAT", String(expiryMs));
-  return words;
-}
-
 /** The only part of a small structure; null for any other. */
 export function smallPartOf(parts: Parts): Uint8Array | null {
   const [first] = Symbol.iterator in parts ? parts : [];
@@ -138,7 +173,7 @@ export function smallPartOf(parts: Parts): Uint8Array | null {
 }
 
 /** Only `replace` changes a key that exists. Returns whether the key was written. */
-export async function writeStructure(client: KeyClient, item: StructureItem, policy: Policy): Promise<boolean> {
+export async function writeStructure(client: KeyAccess, item: StructureItem, policy: Policy): Promise<boolean> {
   const value = smallPartOf(item.parts());
   if (value !== null) {
     const { database, key, kind, expiryMs } = item;
@@ -151,10 +186,10 @@ export async function writeStructure(client: KeyClient, item: StructureItem, pol
     if (status !== "lost") return status === "ok";
     await sleep(writes * RETRY_MS);
   }
-  throw new KeyRefused(EXIT.failed, `clients or failing nodes have interrupted its writing ${MOST_WRITES} times`);
+  throw new KeyRefused(`clients or failing nodes have interrupted its writing ${MOST_WRITES} times`);
 }
 
-async function writeParts(client: KeyClient, item: StructureItem, policy: Policy): Promise<BackupAnswer["status"]> {
+async function writeParts(client: KeyAccess, item: StructureItem, policy: Policy): Promise<BackupAnswer["status"]> {
   const { kind, expiryMs } = item;
   const key = databaseKey(item.database, item.key);
   const request = {

@@ -1,14 +1,16 @@
 /** Which keys of a backup a restore takes. */
-import { counted } from "../../common/output.js";
+import { z } from "zod";
+import { DATABASES } from "../../base/key.js";
 
-export interface SelectionOptions {
+export const selectionShape = z.object({
   /** Only keys that begin with this text; "" = all. */
-  readonly prefix: string;
+  prefix: z.string(),
   /** Only these keys. */
-  readonly keys?: readonly string[] | undefined;
+  keys: z.array(z.string()).readonly().optional(),
   /** Default: 0 with `keys`, and otherwise all. */
-  readonly database?: number | undefined;
-}
+  database: z.int().min(0).lt(DATABASES).optional(),
+});
+export type SelectionOptions = Readonly<z.infer<typeof selectionShape>>;
 
 interface Named {
   readonly database: number;
@@ -25,6 +27,7 @@ export class Selection {
   /** Follows the word "keys" in a sentence. */
   readonly text: string;
   readonly database: number | undefined;
+  readonly options: SelectionOptions;
   readonly #prefix: string;
   /** For each named key, whether it was found. */
   readonly #named: Map<string, boolean>;
@@ -33,8 +36,9 @@ export class Selection {
     this.#prefix = bytesOf(prefix);
     this.#named = new Map(keys.map((key) => [bytesOf(key), false]));
     this.database = database;
+    this.options = { prefix, keys: keys.toSorted(), database };
     this.isAll = prefix === "" && database === undefined;
-    const others = keys.length > 1 ? ` or ${counted(keys.length - 1, "other name")}` : "";
+    const others = keys.length > 1 ? ` or ${keys.length - 1} other name${keys.length > 2 ? "s" : ""}` : "";
     this.text =
       (prefix === "" ? "" : ` that begin with ${JSON.stringify(prefix)}`) +
       (keys.length === 0 ? "" : ` with the name ${JSON.stringify(keys[0])}${others}`) +
@@ -42,8 +46,19 @@ export class Selection {
   }
 
   has({ database, key }: Named): boolean {
-    if (database !== (this.database ?? database) || !key.startsWith(this.#prefix)) return false;
-    return this.#named.size === 0 || this.#named.has(key);
+    return this.hasDatabase(database) && this.hasName(key);
+  }
+
+  hasDatabase(database: number): boolean {
+    return database === (this.database ?? database);
+  }
+
+  hasName(key: string): boolean {
+    return key.startsWith(this.#prefix) && (this.#named.size === 0 || this.#named.has(key));
+  }
+
+  equals(other: SelectionOptions): boolean {
+    return JSON.stringify(new Selection(other).options) === JSON.stringify(this.options);
   }
 
   onFound(found: readonly Named[]): void {

@@ -1,0 +1,159 @@
+/** A cluster as the target of a restore, reached through the services of one of its nodes. Each request may be repeated. */
+import { answerShape, type BackupAnswer, type BackupRequest, decodeCall } from "../../backup/cluster/calls.js";
+import type { RestoreAnswer, RestoreRequest } from "../../backup/cluster/restore-calls.js";
+import { shareWork } from "../../backup/cluster/share-work.js";
+import { FewTasks, type KeyAccess, KeyRefused, type Place, type Policy, type StringItem } from "../../backup/restore/key-writer.js";
+import type { RestoreTarget } from "../../backup/restore/restore.js";
+import { SmallStructures } from "../../backup/restore/small-structures.js";
+import { databaseKey, DATABASES } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { runTask } from "../../base/task.js";
+import type { ListProblem } from "../../executor/lists/list-loads.js";
+import { readKey, writeKey } from "../../node/promises.js";
+import { raiseVersions } from "../../services/backup/raise-versions.js";
+import type { KeyHold } from "../../services/backup/restore-hold.js";
+import { sleep } from "../../services/common/timers.js";
+import type { Services } from "../../services/services.js";
+import { problemError, writeError } from "../errors.js";
+
+const KEYS_AT_ONCE = 256;
+const MOST_ATTEMPTS = 8;
+const RETRY_MS = 100;
+
+export interface TargetNode {
+  readonly services: Services;
+  readonly hold: KeyHold;
+  readonly maxValueBytes: number;
+  readonly signal: AbortSignal;
+}
+
+/** Repeats `attempt` while it fails in a way that can pass. */
+async function insist<T>({ services, signal }: TargetNode, attempt: () => Promise<T>): Promise<T> {
+  for (let attempts = 1; ; attempts++) {
+    signal.throwIfAborted();
+    try {
+      return await attempt();
+    } catch (error) {
+      const mayPass = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
+      if (!mayPass || attempts === MOST_ATTEMPTS) throw error;
+    }
+    await sleep(services.clock, attempts * RETRY_MS);
+  }
+}
+
+function errorOf(problem: string): Error {
+  if (problem.startsWith("ERR ")) return new KeyRefused(problem);
+  return problem.startsWith("UNKNOWN ") ? new PlogError("UNKNOWN", problem) : problemError(problem);
+}
+
+class NodeKeys implements KeyAccess {
+  readonly maxValueBytes: number;
+  readonly largeTasks = new FewTasks();
+  readonly smallStructures = new SmallStructures({
+    wayOf: () => 0,
+    send: async (first, _count, replaces, items) => (await this.ask(first, { call: "write-all", replaces }, items)).bytes,
+  });
+  readonly #node: TargetNode;
+  /** So that a restore takes no more of the node than a burst of calls would. */
+  readonly #reads = new FewTasks(KEYS_AT_ONCE);
+
+  constructor(node: TargetNode) {
+    this.#node = node;
+    this.maxValueBytes = node.maxValueBytes;
+  }
+
+  ask(_about: Place, request: BackupRequest, bytes?: Uint8Array): Promise<BackupAnswer> {
+    const ask = async (): Promise<BackupAnswer> => {
+      const answer = decodeCall(answerShape, await this.#node.services.backups.serve(request, bytes));
+      if (answer === null) throw new Error("a node reads its own answers");
+      if (answer.problem !== undefined) throw errorOf(answer.problem);
+      return answer;
+    };
+    return this.#reads.run(() => insist(this.#node, ask));
+  }
+
+  readString({ database, key }: Place): ReturnType<KeyAccess["readString"]> {
+    const read = async (): ReturnType<KeyAccess["readString"]> => {
+      const found = await readKey(this.#node.services.service, databaseKey(database, key));
+      if (found.status !== "ok") throw problemError(`${found.code} ${found.message}`);
+      return !found.found ? "absent" : found.kind === "string" ? found : "other";
+    };
+    return this.#reads.run(() => insist(this.#node, read));
+  }
+
+  async setStrings(
+    items: readonly StringItem[],
+    policy: Policy,
+    onResult: (item: StringItem, result: boolean | KeyRefused) => void,
+  ): Promise<void> {
+    const condition = policy === "replace" ? ({ kind: "none" } as const) : ({ kind: "absent" } as const);
+    const set = async ({ database, key, value, expiryMs }: StringItem): Promise<boolean | KeyRefused> => {
+      const operation = { kind: "set", value, expiryMs, condition, returnOld: false } as const;
+      const outcome = await writeKey(this.#node.services.service, databaseKey(database, key), operation);
+      if (outcome.status === "ok") return true;
+      if (outcome.status !== "failed") throw writeError(outcome);
+      return outcome.reason === "too-large" ? new KeyRefused("its value is too large") : false;
+    };
+    await shareWork(items, KEYS_AT_ONCE, async (item) => onResult(item, await insist(this.#node, () => set(item))));
+  }
+}
+
+export class NodeTarget implements RestoreTarget {
+  readonly keys: KeyAccess;
+  readonly passesHolds = true;
+  readonly ways = {
+    allowOpen: "`allowOpen: true`",
+    allowOldVersions: "`allowOldVersions: true`",
+    noUsers: "`allowMissing: true`",
+    notExclusive: "`exclusive: false`",
+    end: "`endRestore()`",
+  };
+  readonly #node: TargetNode;
+
+  constructor(node: TargetNode) {
+    this.#node = node;
+    this.keys = new NodeKeys(node);
+  }
+
+  /** Without the time of the cluster, every key is written. */
+  nowMs(): number {
+    const { wallMs, refusal } = this.#node.services.service.now();
+    return refusal === null ? wallMs : 0;
+  }
+
+  async survey(): Promise<readonly RestoreAnswer[]> {
+    const isOpen = (await this.#node.services.backups.askLogins()).includes(false);
+    return [{ ...this.#answer(), isOpen, staysOpen: isOpen }];
+  }
+
+  order({ step, versions, isDry = false, only, releases }: RestoreRequest): Promise<RestoreAnswer> {
+    const { services, hold } = this.#node;
+    // A hold that was set before an abort must still be ended.
+    const node = step === "finish" ? { ...this.#node, signal: new AbortController().signal } : this.#node;
+    return insist(node, async () => {
+      const low = versions === undefined ? [] : await raiseVersions(services, versions, isDry);
+      if (typeof low === "string") throw errorOf(low);
+      const problem = step === "hold" ? await hold.set(true, only) : releases ? await hold.set(false) : null;
+      if (problem !== null) throw errorOf(problem);
+      return { ...this.#answer(), lowDatabases: low };
+    });
+  }
+
+  async isEmpty(): Promise<boolean> {
+    const { clock, clusterKeys } = this.#node.services;
+    for (let database = 0; database < DATABASES; database++) {
+      const count = await new Promise<number | ListProblem>((done) =>
+        runTask(clock, clusterKeys.count({ database }), done),
+      );
+      if (typeof count !== "number") throw problemError(`${count.code} ${count.message}`);
+      if (count > 0) return false;
+    }
+    return true;
+  }
+
+  #answer(): RestoreAnswer {
+    const { keys } = this.#node.hold;
+    const heldFor = keys === null || keys.isAll ? undefined : keys.options;
+    return { isHeld: keys?.isAll === true, heldFor, isOpen: false, staysOpen: false, different: [], hidden: [] };
+  }
+}

@@ -1,0 +1,158 @@
+/**
+ * Who may use a cluster during and after a restore. It keeps clients away from the keys that are being written, never
+ * leaves a closed cluster open, and lets no old version match again.
+ */
+import { BackupError } from "../backup-error.js";
+import type { RestoreAnswer, RestoreRequest } from "../cluster/restore-calls.js";
+import type { Manifest } from "../manifest.js";
+import type { SavedVersions } from "../saved-versions.js";
+import type { Policy } from "./key-writer.js";
+import type { Selection } from "./selection.js";
+
+const LOGGED_CHARACTERS = 500;
+export const NO_REQUEST: RestoreRequest = { step: "check", users: [], policy: "missing", releases: false };
+
+export interface AccessOptions {
+  readonly policy: Policy;
+  /** By default, clients are kept from the selected keys. True: from all, until a restore succeeds. False: from none. */
+  readonly exclusive?: boolean | undefined;
+  /** False leaves the users of the backup out. */
+  readonly users?: boolean | undefined;
+  /** The cluster may need no login, although the saved one did. */
+  readonly allowOpen?: boolean | undefined;
+  /** Versions and tokens of the saved cluster may match again. */
+  readonly allowOldVersions?: boolean | undefined;
+}
+
+/** What the texts of refusals name. */
+export type Way = "allowOpen" | "allowOldVersions" | "noUsers" | "notExclusive" | "end";
+
+export interface AccessTarget {
+  /** Asks each node that can be reached, because each has its own configuration. */
+  survey(request: RestoreRequest): Promise<readonly RestoreAnswer[]>;
+  /** Lets one node carry the request out. */
+  order(request: RestoreRequest): Promise<RestoreAnswer>;
+  /** False: a hold would keep this restore out too. */
+  readonly passesHolds: boolean;
+  /** As the user writes them. */
+  readonly ways: Readonly<Record<Way, string>>;
+}
+
+/** None, an earlier restore's or that of `awaitRestore`, or this restore's own one. */
+type Hold = "none" | "found" | "own";
+
+function refusal(why: string): BackupError {
+  return new BackupError("refused", `nothing was restored: ${why}`);
+}
+
+export class RestoreAccess {
+  readonly #target: AccessTarget;
+  readonly #manifest: Manifest;
+  readonly #options: AccessOptions;
+  readonly #selection: Selection;
+  readonly #request: RestoreRequest;
+  #hold: Hold = "none";
+  /** Only a complete restore ends the hold. Otherwise one that has tried all its keys does. */
+  #needsSuccess = false;
+  /** False: clients stay out whatever the result. */
+  mayRelease = true;
+  isOpen = false;
+
+  constructor(target: AccessTarget, manifest: Manifest, selection: Selection, options: AccessOptions) {
+    this.#target = target;
+    this.#manifest = manifest;
+    this.#options = options;
+    this.#selection = selection;
+    const users = options.users !== false && selection.isAll ? (manifest.users ?? []) : [];
+    this.#request = { ...NO_REQUEST, users, policy: options.policy };
+  }
+
+  get userCount(): number {
+    return this.#request.users.length;
+  }
+
+  get isHeld(): boolean {
+    return this.#hold !== "none";
+  }
+
+  /** Changes nothing. Throws a BackupError if the restore is refused. Returns the request for a hold, if it needs one. */
+  async check(versions: SavedVersions): Promise<RestoreRequest | null> {
+    const [target, { exclusive, allowOpen = false }] = [this.#target, this.#options];
+    const { ways } = target;
+    const answers = await target.survey(this.#request);
+    const staysOpen = answers.some((one) => one.staysOpen);
+    this.isOpen = answers.some((one) => one.isOpen);
+    if (this.#manifest.needsLogin === true && staysOpen && !allowOpen) {
+      const fix = `name users in the configuration of its nodes, or pass ${ways.allowOpen}`;
+      throw refusal(`the saved cluster needed a login, and this one would let anyone in; ${fix}`);
+    }
+    if (staysOpen && !this.isOpen && !allowOpen)
+      throw refusal(`the saved user default would let anyone into this cluster; pass ${ways.noUsers} or ${ways.allowOpen}`);
+    // If only the backup's users close the cluster, its keys must not be served before these are there.
+    const holdsAll = exclusive === true || (this.isOpen && !staysOpen);
+    const hold = this.#planHold(answers, holdsAll);
+    if ((hold !== null || this.isHeld) && !target.passesHolds) {
+      const fix = `allow +client|setname for this user${this.isHeld || holdsAll ? "" : `, or pass ${ways.notExclusive}`}`;
+      throw refusal(`clients are kept out, and the nodes know a restore by its name; ${fix}`);
+    }
+    await this.#checkVersions({ ...NO_REQUEST, step: "versions", versions, isDry: true });
+    return hold;
+  }
+
+  #planHold(answers: readonly RestoreAnswer[], holdsAll: boolean): RestoreRequest | null {
+    const selection = this.#selection;
+    const heldFor = answers.find((one) => one.heldFor !== undefined)?.heldFor;
+    const isAllHeld = answers.some((one) => one.isHeld);
+    const coversAll = selection.isAll || holdsAll;
+    this.#hold = isAllHeld || heldFor !== undefined ? "found" : "none";
+    this.#needsSuccess = holdsAll || isAllHeld;
+    this.mayRelease = coversAll || !isAllHeld;
+    if (isAllHeld) return null;
+    if (heldFor !== undefined && !coversAll && !selection.equals(heldFor))
+      throw refusal(`a restore of other keys has not ended; repeat it, or end it with ${this.#target.ways.end}`);
+    if (this.#options.exclusive === false && !holdsAll) return null;
+    return { ...NO_REQUEST, step: "hold", ...(coversAll ? {} : { only: selection.options }) };
+  }
+
+  /** Comes before the first write. If it throws, no key has changed. */
+  async begin(versions: SavedVersions): Promise<void> {
+    const [target, hold] = [this.#target, await this.check(versions)];
+    const how = this.#options.policy === "replace" ? ", with --replace" : "";
+    const begins = `all keys${this.#selection.text.slice(0, LOGGED_CHARACTERS)} from the backup of ${this.#manifest.startedAt}${how}`;
+    await target.survey({ ...NO_REQUEST, begins });
+    try {
+      if (hold !== null && this.#hold === "none") this.#hold = "own";
+      if (hold !== null) await target.order(hold);
+      await this.#checkVersions({ ...NO_REQUEST, step: "versions", versions });
+    } catch (error) {
+      // If this fails too, the caller reports that clients are kept out.
+      if (this.#hold === "own") await this.#end({ ...NO_REQUEST, releases: true }).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** E10 can raise only the versions of empty databases. */
+  async #checkVersions(request: RestoreRequest): Promise<void> {
+    const { lowDatabases = [] } = await this.#target.order(request);
+    if (lowDatabases.length === 0 || this.#options.allowOldVersions === true) return;
+    const origin =
+      this.#manifest.lineage === undefined ? "the backup does not show which cluster made it" : "another cluster made the backup";
+    throw refusal(
+      `database ${lowDatabases.join(", ")} has keys, and ${origin}. So versions and fencing tokens that clients know could match again. ` +
+        `Empty the database first, or pass ${this.#target.ways.allowOldVersions}`,
+    );
+  }
+
+  /** Stores the users, and lets clients in if it may. Null: there was nothing to do. */
+  finish(areKeysComplete: boolean): Promise<RestoreAnswer | null> {
+    const releases = this.isHeld && this.mayRelease && (areKeysComplete || !this.#needsSuccess);
+    if (this.userCount === 0 && !releases) return Promise.resolve(null);
+    return this.#end({ ...this.#request, releases, isLenient: !this.#needsSuccess });
+  }
+
+  async #end(request: RestoreRequest): Promise<RestoreAnswer> {
+    const answer = await this.#target.order({ ...request, step: "finish" });
+    if (!answer.isHeld && answer.heldFor === undefined) this.#hold = "none";
+    return answer;
+  }
+}
