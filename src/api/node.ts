@@ -76,7 +76,14 @@ import { Lifetime } from "./node/lifetime.js";
 import { SingleKeys } from "./node/single-keys.js";
 import { prefixWatchesOf, watchHostOf } from "./node/watch-host.js";
 import type { TargetNode } from "./node/node-target.js";
-import { endRestore, type NodeRestoreOptions, type NodeRestorePlan, restore, RESTORE_NAMES, restoreSettingsOf } from "./node/restore.js";
+import {
+  endRestore,
+  type NodeRestoreOptions,
+  type NodeRestorePlan,
+  restore,
+  RESTORE_NAMES,
+  restoreSettingsOf,
+} from "./node/restore.js";
 
 export { type Bytes, MAX_KEY_BYTES, type SetOptions, type Versioned };
 
@@ -735,7 +742,9 @@ export class PlogNode {
 
   #asTarget<T>(call: string, given: AbortSignal | undefined, run: (node: TargetNode) => Promise<T>): Promise<T> {
     const { restoreHold: hold, maxValueBytes } = this.#replica;
-    return this.#life.runLong(call, given, (services, signal) => run({ services, signal, hold, maxValueBytes: maxValueBytes() }));
+    return this.#life.runLong(call, given, (services, signal) =>
+      run({ services, signal, hold, maxValueBytes: maxValueBytes() }),
+    );
   }
 
   /**
@@ -873,7 +882,8 @@ refuseSurplusArguments(PlogNode.prototype, {
   watch: 2,
   status: 0,
   backup: 2,
-  restore: 2, endRestore: 0,
+  restore: 2,
+  endRestore: 0,
   addNodes: 2,
   removeNodes: 2,
   replaceNode: 3,

@@ -8,7 +8,13 @@
  */
 export type BackupErrorCode = "usage" | "data" | "refused" | "too-large" | "failed";
 
-const EXIT_CODES: Readonly<Record<BackupErrorCode, number>> = { failed: 1, usage: 2, refused: 2, "too-large": 2, data: 3 };
+const EXIT_CODES: Readonly<Record<BackupErrorCode, number>> = {
+  failed: 1,
+  usage: 2,
+  refused: 2,
+  "too-large": 2,
+  data: 3,
+};
 
 export class BackupError extends Error {
   override readonly name = "BackupError";

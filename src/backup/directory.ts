@@ -111,7 +111,9 @@ function inherited({ directory, manifest }: OpenedBackup, table: BucketTable): r
   return [...groupedBy(used, ({ group }) => group).values()].flatMap((files) => {
     const small = files.filter(({ bytes }) => bytes < SMALL_FILES.bytes).length;
     const merged = small > SMALL_FILES.most ? small - SMALL_FILES.most / 2 : 0;
-    return files.flatMap((file, at): Sources[] => (at === 0 ? [[file, ...files.slice(1, merged)]] : at < merged ? [] : [[file]]));
+    return files.flatMap((file, at): Sources[] =>
+      at === 0 ? [[file, ...files.slice(1, merged)]] : at < merged ? [] : [[file]],
+    );
   });
 }
 
@@ -126,7 +128,8 @@ async function inherit(sources: Sources, table: BucketTable, to: string, mergedN
   }
   async function* validItems(): AsyncGenerator<Uint8Array> {
     for (const source of sources) {
-      const isValid = (item: Buffer): boolean => table.files[table.at(group, item.readUInt16LE(BUCKET_AT))] === source.number;
+      const isValid = (item: Buffer): boolean =>
+        table.files[table.at(group, item.readUInt16LE(BUCKET_AT))] === source.number;
       for await (const all of itemsOf(directory, source.name, (item) => item)) yield Buffer.concat(all.filter(isValid));
     }
   }

@@ -15,7 +15,16 @@ const OWNER_ONLY = 0o600;
 const PARTIAL = ".partial";
 const OWN_FILE = /^(\d{4,}-\d{6,}\.data|[\da-f-]{36}\.spool|buckets\.gz|manifest\.json)(\.partial)?$/;
 const CHUNK_BYTES = 1 << 20;
-const UNSUPPORTED: ReadonlySet<unknown> = new Set(["EINVAL", "ENOTSUP", "ENOSYS", "EPERM", "EACCES", "EROFS", "EXDEV", "EMLINK"]);
+const UNSUPPORTED: ReadonlySet<unknown> = new Set([
+  "EINVAL",
+  "ENOTSUP",
+  "ENOSYS",
+  "EPERM",
+  "EACCES",
+  "EROFS",
+  "EXDEV",
+  "EMLINK",
+]);
 
 /**
  * Creates the directory, or empties one that an interrupted backup has left. Throws a BackupError if the directory

@@ -62,7 +62,10 @@ export function chooseBackup(from: string, beforeMs: number | undefined): string
   const all = backupsIn(from);
   if (beforeMs === undefined) {
     if (all.length === 0) return from;
-    throw new BackupError("usage", `${from} is a folder of backups: give a time, or name one, such as the newest, ${all.at(-1)}`);
+    throw new BackupError(
+      "usage",
+      `${from} is a folder of backups: give a time, or name one, such as the newest, ${all.at(-1)}`,
+    );
   }
   const latest = join(from, nameAt(beforeMs));
   const begun = all.length === 0 ? [from] : all.filter((path) => path <= latest);
@@ -146,7 +149,10 @@ export class Rotation {
     try {
       const list = readList(folder) ?? { cluster, backups: [] };
       if (list.cluster !== cluster)
-        throw new BackupError("usage", `${folder} has the backups of ${list.cluster.startsWith("store ") ? "the" : "the cluster"} ${list.cluster}: name another folder`);
+        throw new BackupError(
+          "usage",
+          `${folder} has the backups of ${list.cluster.startsWith("store ") ? "the" : "the cluster"} ${list.cluster}: name another folder`,
+        );
       return await run(new Rotation(folder, claim, list));
     } finally {
       claim.release();
@@ -159,7 +165,10 @@ export class Rotation {
   }
 
   /** `write` makes a backup in a new directory. What failed or interrupted runs have left is removed. */
-  async add<T extends { readonly manifest: Manifest }>(write: (directory: string) => Promise<T>, allowMissing = false): Promise<T> {
+  async add<T extends { readonly manifest: Manifest }>(
+    write: (directory: string) => Promise<T>,
+    allowMissing = false,
+  ): Promise<T> {
     await this.#removeUnfinished();
     const entry: Entry = { name: nameAt(Date.now()) };
     const path = this.#pathOf(entry);

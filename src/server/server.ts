@@ -214,7 +214,13 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
 
 export function hostedBy(context: ServerContext, services: Services): Omit<HostedNode, "failed" | "http" | "close"> {
   const { feed, config, restoreHold } = context;
-  return { services, feed, restoreHold, requestMs: config.timeouts.requestMs, maxValueBytes: () => context.limits.maxValueBytes };
+  return {
+    services,
+    feed,
+    restoreHold,
+    requestMs: config.timeouts.requestMs,
+    maxValueBytes: () => context.limits.maxValueBytes,
+  };
 }
 
 export function probesOf(context: ServerContext, log: Logger): ProbeListener {

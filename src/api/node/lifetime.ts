@@ -160,6 +160,7 @@ export class Lifetime {
   #enqueue<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
     const { restoreHold } = this.#node;
     const begin = (): Promise<T> => {
+      if (call.access === "write") restoreHold.onOtherWrite();
       if (!restoreHold.stops(call.keys)) return run();
       return Promise.reject(new PlogError("LOADING", RESTORING, call.access === "write" ? "not-applied" : undefined));
     };

@@ -2,7 +2,14 @@
 import { answerShape, type BackupAnswer, type BackupRequest, decodeCall } from "../../backup/cluster/calls.js";
 import type { RestoreAnswer, RestoreRequest } from "../../backup/cluster/restore-calls.js";
 import { shareWork } from "../../backup/cluster/share-work.js";
-import { FewTasks, type KeyAccess, KeyRefused, type Place, type Policy, type StringItem } from "../../backup/restore/key-writer.js";
+import {
+  FewTasks,
+  type KeyAccess,
+  KeyRefused,
+  type Place,
+  type Policy,
+  type StringItem,
+} from "../../backup/restore/key-writer.js";
 import type { RestoreTarget } from "../../backup/restore/restore.js";
 import { SmallStructures } from "../../backup/restore/small-structures.js";
 import { databaseKey, DATABASES } from "../../base/key.js";
@@ -51,7 +58,8 @@ class NodeKeys implements KeyAccess {
   readonly largeTasks = new FewTasks();
   readonly smallStructures = new SmallStructures({
     wayOf: () => 0,
-    send: async (first, _count, replaces, items) => (await this.ask(first, { call: "write-all", replaces }, items)).bytes,
+    send: async (first, _count, replaces, items) =>
+      (await this.ask(first, { call: "write-all", replaces }, items)).bytes,
   });
   readonly #node: TargetNode;
   /** So that a restore takes no more of the node than a burst of calls would. */

@@ -2,7 +2,12 @@
 import { resolve } from "node:path";
 import { Outpaced } from "../../backup/cluster/retry-limit.js";
 import { NO_REQUEST } from "../../backup/restore/access.js";
-import { Restore, type RestoreObserver, type RestoreOptions, type RestoreOutcome } from "../../backup/restore/restore.js";
+import {
+  Restore,
+  type RestoreObserver,
+  type RestoreOptions,
+  type RestoreOutcome,
+} from "../../backup/restore/restore.js";
 import { textOf } from "../../backup/restore/selection.js";
 import { DATABASES } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -61,7 +66,10 @@ export const RESTORE_NAMES: OptionNames<NodeRestoreOptions> = {
 const MOST_EXAMPLES = 100;
 
 /** Throws a TypeError or a RangeError. */
-export function restoreSettingsOf(directory: string, options: NodeRestoreOptions): RestoreOptions & { dryRun: boolean } {
+export function restoreSettingsOf(
+  directory: string,
+  options: NodeRestoreOptions,
+): RestoreOptions & { dryRun: boolean } {
   const { before, prefix = "", keys, database, exclusive } = options;
   const flag = (name: keyof NodeRestoreOptions): boolean => flagOf(name, options[name]);
   const areTexts = (all: unknown): boolean => Array.isArray(all) && all.every((one) => typeof one === "string");
@@ -107,7 +115,9 @@ export async function restore(
     }
     const mustBeEmpty = settings.policy === "missing" && running.selection.isAll && node.hold.keys === null;
     if (mustBeEmpty && !(await target.isEmpty()))
-      throw invalid("the cluster has keys: `replace: true` overwrites those of the backup, and `keepNewer: true` keeps them");
+      throw invalid(
+        "the cluster has keys: `replace: true` overwrites those of the backup, and `keepNewer: true` keeps them",
+      );
     const outcome = await running.run();
     refuseNotFound(running);
     if (!outcome.isComplete) throw incomplete(outcome, examples[0]?.key ?? "");
@@ -126,7 +136,11 @@ export async function endRestore(node: TargetNode): Promise<void> {
 
 function refuseOmissions({ backup: { directory, manifest }, selection, libraries }: Restore): void {
   const refusal = (code: "CORRUPT" | "REFUSED", why: string): PlogError =>
-    new PlogError(code, `nothing was restored: ${directory} ${why}; \`allowMissing: true\` restores the rest`, "not-applied");
+    new PlogError(
+      code,
+      `nothing was restored: ${directory} ${why}; \`allowMissing: true\` restores the rest`,
+      "not-applied",
+    );
   if (manifest.unreadable > 0)
     throw refusal("CORRUPT", `lacks keys that were damaged when it was made (${manifest.unreadable})`);
   if (libraries.length > 0 || (selection.isAll && (manifest.users?.length ?? 0) > 0))
@@ -134,7 +148,8 @@ function refuseOmissions({ backup: { directory, manifest }, selection, libraries
 }
 
 function refuseNotFound({ selection: { notFound } }: Restore): void {
-  if (notFound.length > 0) throw invalid(`not in the backup, or expired since: ${JSON.stringify(notFound.slice(0, 10))}`);
+  if (notFound.length > 0)
+    throw invalid(`not in the backup, or expired since: ${JSON.stringify(notFound.slice(0, 10))}`);
 }
 
 function incomplete({ different, missing }: RestoreOutcome, example: string): PlogError {

@@ -112,7 +112,16 @@ export function serve(
     await node.close();
   };
   services.entrance.notesKeys = false;
-  return serveHosted({ services, feed, restoreHold, failed, requestMs, maxValueBytes: () => maxValueBytes, http: null, close });
+  return serveHosted({
+    services,
+    feed,
+    restoreHold,
+    failed,
+    requestMs,
+    maxValueBytes: () => maxValueBytes,
+    http: null,
+    close,
+  });
 }
 
 /** The calls of the library share the entrance with those of the node's ports. */

@@ -6,7 +6,8 @@ import { ByteReader } from "../../base/cursor.js";
 import { databaseKey, type Key } from "../../base/key.js";
 import { isStructure, type KeyValue, readKeyValues } from "../../codec/key-value.js";
 import { garbageBelow, isUnfinished } from "../../values/structures/page.js";
-import { decodePage, garbageOf, type Page, Tree } from "../../values/structures/tree.js";
+import { decodePage, garbageOf, Tree } from "../../values/structures/tree.js";
+import { spooledPages } from "../saved-tree.js";
 import type { Spool, Spooled } from "../spool.js";
 import { type AskGroup, MOST_NAMES } from "./calls.js";
 import { unexpected } from "./members.js";
@@ -15,8 +16,6 @@ import { Outpaced } from "./retry-limit.js";
 const MOST_ROOTS = 50;
 /** Of the first request. Pages are large, and most keys are small. */
 const FIRST_NAMES = { read: MOST_NAMES, pages: 16 } as const;
-/** Trees are read in order, so a few decoded pages are enough. */
-const CACHED_PAGES = 64;
 
 interface HeldPage {
   readonly bytes: Spooled;
@@ -91,16 +90,10 @@ export class KeyCopies {
 
   /** `root`: the value of a structure that `complete` has returned. */
   treeOf(root: Uint8Array): Tree {
-    const decoded = new Map<Key, Page>();
-    const get = (name: Key): Page | undefined => {
-      const held = this.#pages.get(name);
-      if (held === undefined) return undefined;
-      const page = decoded.get(name) ?? decodePage(this.#spool.get(held.bytes));
-      if (decoded.size === CACHED_PAGES) decoded.clear();
-      decoded.set(name, page);
-      return page;
-    };
-    return Tree.open(root, { get });
+    return Tree.open(
+      root,
+      spooledPages(this.#spool, (name) => this.#pages.get(name)?.bytes),
+    );
   }
 
   /** False: some pages were freed. */

@@ -6,11 +6,15 @@ import { savedVersionsShape } from "../saved-versions.js";
 
 /** Connections of this name are served while clients are kept out. */
 export const RESTORE_CLIENT = "plogdb-restore";
+/** Writes of other connections remove the mark of an unfinished import. */
+export const IMPORT_CLIENT = "plogdb-import";
 
 export const restoreRequestShape = z.object({
   /** check: changes nothing. hold: keeps clients out. versions: raises them. finish: stores the users. */
   step: z.enum(["check", "hold", "versions", "finish"]),
   versions: savedVersionsShape.optional(),
+  /** With "check": sets the mark of an import from this source. Null removes it. plogdb 0.9.0 has no marks. */
+  importing: z.string().max(8192).nullable().optional(),
   /** With "versions": raises none, and answers as if it had. */
   isDry: z.boolean().optional(),
   /** With "hold": clients are kept from these keys only. */
@@ -31,6 +35,8 @@ export const restoreAnswerShape = z.object({
   /** Clients are kept from all keys, or from some. */
   isHeld: z.boolean(),
   heldFor: selectionShape.optional(),
+  /** All keys stem from an unfinished import from this source. */
+  importing: z.string().optional(),
   /** Clients need no login: now, and once the users of the request are stored. */
   isOpen: z.boolean(),
   staysOpen: z.boolean(),

@@ -41,6 +41,16 @@ export interface AccessTarget {
 /** None, an earlier restore's or that of `awaitRestore`, or this restore's own one. */
 type Hold = "none" | "found" | "own";
 
+/** These databases have keys, and versions of the saved cluster could match there again. */
+export class OldVersions extends BackupError {
+  readonly databases: readonly number[];
+
+  constructor(databases: readonly number[], message: string) {
+    super("refused", message);
+    this.databases = databases;
+  }
+}
+
 function refusal(why: string): BackupError {
   return new BackupError("refused", `nothing was restored: ${why}`);
 }
@@ -87,7 +97,9 @@ export class RestoreAccess {
       throw refusal(`the saved cluster needed a login, and this one would let anyone in; ${fix}`);
     }
     if (staysOpen && !this.isOpen && !allowOpen)
-      throw refusal(`the saved user default would let anyone into this cluster; pass ${ways.noUsers} or ${ways.allowOpen}`);
+      throw refusal(
+        `the saved user default would let anyone into this cluster; pass ${ways.noUsers} or ${ways.allowOpen}`,
+      );
     // If only the backup's users close the cluster, its keys must not be served before these are there.
     const holdsAll = exclusive === true || (this.isOpen && !staysOpen);
     const hold = this.#planHold(answers, holdsAll);
@@ -136,9 +148,12 @@ export class RestoreAccess {
     const { lowDatabases = [] } = await this.#target.order(request);
     if (lowDatabases.length === 0 || this.#options.allowOldVersions === true) return;
     const origin =
-      this.#manifest.lineage === undefined ? "the backup does not show which cluster made it" : "another cluster made the backup";
-    throw refusal(
-      `database ${lowDatabases.join(", ")} has keys, and ${origin}. So versions and fencing tokens that clients know could match again. ` +
+      this.#manifest.lineage === undefined
+        ? "the backup does not show which cluster made it"
+        : "another cluster made the backup";
+    throw new OldVersions(
+      lowDatabases,
+      `nothing was restored: database ${lowDatabases.join(", ")} has keys, and ${origin}. So versions and fencing tokens that clients know could match again. ` +
         `Empty the database first, or pass ${this.#target.ways.allowOldVersions}`,
     );
   }

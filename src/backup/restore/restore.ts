@@ -10,7 +10,7 @@ import { openBackup, type OpenedBackup, verifyBackup } from "../directory.js";
 import { chooseBackup } from "../rotation.js";
 import { isLock } from "../saved-keys.js";
 import type { SavedVersions } from "../saved-versions.js";
-import { type AccessOptions, type AccessTarget, RestoreAccess } from "./access.js";
+import { type AccessOptions, type AccessTarget, OldVersions, RestoreAccess } from "./access.js";
 import { compareKey, type Item, type KeyAccess, KeyRefused, type Place, writeStructure } from "./key-writer.js";
 import { Selection, type SelectionOptions } from "./selection.js";
 import { SlotSums, summedOf } from "./slot-sums.js";
@@ -110,22 +110,32 @@ export class Restore {
   /** Writes nothing. Throws whatever would refuse the restore. */
   async dryRun(): Promise<DryOutcome> {
     await this.access.check(await this.#check());
+    return this.#plan();
+  }
+
+  /** With `isInTheWay`, it compares only those keys, and reports only different ones. */
+  async #plan(isInTheWay?: (item: Item) => boolean): Promise<DryOutcome> {
     const counts = { create: 0, replace: 0, keep: 0, equal: 0 };
     const ifDifferent = this.#options.policy === "replace" ? "replace" : "keep";
     const compare = async (item: Item): Promise<void> => {
       const found = await compareKey(this.#target.keys, item);
       const action = found === "equal" ? found : found === "absent" ? "create" : ifDifferent;
       counts[action]++;
-      if (action !== "equal") this.#observer.onKey(action, item);
+      if (action !== "equal" && (isInTheWay === undefined || found === "different")) this.#observer.onKey(action, item);
     };
-    await this.#each("compare", (items) => Promise.all(items.map(compare)));
+    await this.#each("compare", (items) => Promise.all(items.filter(isInTheWay ?? Boolean).map(compare)));
     return { ...counts, expired: this.#expired };
   }
 
   /** After an error, `access` shows whether clients are still kept out. */
   async run(): Promise<RestoreOutcome> {
     const [target, { policy, allowMissing = false }] = [this.#target, this.#options];
-    await this.access.begin(await this.#check());
+    await this.access.begin(await this.#check()).catch(async (error: unknown) => {
+      // The operator must decide about the keys that the cluster has, so those that are in the way are named.
+      if (error instanceof OldVersions && this.selection.isAll)
+        await this.#plan(({ database }) => error.databases.includes(database));
+      throw error;
+    });
     this.#observer.onBegun(this.access);
     const isEmpty = await target.isEmpty();
     let written = 0;
@@ -135,7 +145,8 @@ export class Restore {
     });
     const [{ keys }, expired] = [this.#done, this.#expired];
     const { different, missing } = await this.#verify(keys);
-    const hasLibraries = this.libraries.length === 0 || ((await target.loadLibraries?.(this.libraries)) ?? allowMissing);
+    const hasLibraries =
+      this.libraries.length === 0 || ((await target.loadLibraries?.(this.libraries)) ?? allowMissing);
     const hasKeys =
       missing + this.selection.notFound.length === 0 &&
       (different === 0 || policy === "keep") &&
@@ -233,7 +244,11 @@ export class Restore {
   #phase(name: string, run: () => Promise<void>): Promise<void> {
     this.#done = { keys: 0, bytes: 0 };
     const { bytes } = this.#saved;
-    return this.#observer.during(name, () => ({ ...this.#done, share: bytes === 0 ? 1 : this.#done.bytes / bytes }), run);
+    return this.#observer.during(
+      name,
+      () => ({ ...this.#done, share: bytes === 0 ? 1 : this.#done.bytes / bytes }),
+      run,
+    );
   }
 
   /** Calls `step` with all selected keys that a restore writes. */

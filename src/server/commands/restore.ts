@@ -1,6 +1,7 @@
 /** REPLICA RESTORE: the steps of `plogdb restore` that concern users and clients (backup/cluster/restore-calls.ts). */
 import { decodeCall, encodeCall } from "../../backup/cluster/calls.js";
 import { type RestoreAnswer, type RestoreRequest, restoreRequestShape } from "../../backup/cluster/restore-calls.js";
+import { PROTOCOL_18 } from "../../base/levels.js";
 import { rulesText, type UserRules } from "../../redis/access/rules.js";
 import { SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
@@ -9,7 +10,7 @@ import { writeData } from "../../redis/plans/reply-data.js";
 import { type RaiseHost, raiseVersions } from "../../services/backup/raise-versions.js";
 import { awaiting, type Handler } from "../calls/plan.js";
 import { logAction } from "../state/client-lines.js";
-import type { RestoreHold } from "../state/restore-hold.js";
+import { HELD, type RestoreHold } from "../state/restore-hold.js";
 import type { Users } from "../state/users.js";
 import { runTask } from "../../base/task.js";
 import type { Clock } from "../../base/clock.js";
@@ -37,12 +38,20 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
   return {
     isHeld: restoreHold.isHeld,
     heldFor: restoreHold.isHeld ? undefined : restoreHold.keys?.options,
+    importing: restoreHold.importing,
     isOpen,
     staysOpen: isReplaced && !users.areConfigured ? saved.isOn && saved.passwords === null : isOpen,
     different,
     hidden: request.users.map(([name]) => name).filter((name) => users.find(name)?.entry),
     lowDatabases: [],
   };
+}
+
+/** A node of 0.9.0 would not remove the mark when its clients write. */
+async function mark(source: string | null, { node, restoreHold }: Server): Promise<string | null> {
+  if (restoreHold.isHeld) return `LOADING ${HELD}`;
+  const isSet = source !== null && (node?.service.clusterLevel ?? 0) >= PROTOCOL_18;
+  return isSet || restoreHold.importing !== undefined ? restoreHold.mark(isSet ? source : undefined) : null;
 }
 
 /** Users and the end of the hold are one command, because the new rules can lock the restore out. */
@@ -55,6 +64,7 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
         : await raiseVersions(server.node, request.versions, request.isDry);
     return typeof low === "string" ? low : { ...answerTo(request, server, []), lowDatabases: low };
   }
+  if (request.importing !== undefined) return (await mark(request.importing, server)) ?? answerTo(request, server, []);
   if (!answerTo(request, server, []).staysOpen && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
   let different: string[] = [];
   let problem = request.step === "hold" ? await restoreHold.set(true, request.only) : null;
@@ -79,6 +89,8 @@ const restore: Handler = (args, client, { users }) => {
   if (request === null) return SYNTAX_ERROR;
   if (request.step !== "check" && user?.rights.mayWriteAll !== true)
     return error("NOPERM No permissions to access a key");
+  // An import of some keys by a user without rights to all cannot be continued.
+  if (user?.rights.mayWriteAll !== true) delete request.importing;
   if (request.users.length > 0 && !users.mayRun(user, "acl|setuser"))
     return error(
       "NOPERM this user may not run ACL SETUSER: restore as an admin, or leave the users out with --no-users",

@@ -89,7 +89,8 @@ export async function accessOf(
     const { mode } = context.pause;
     if (denial === null && mode !== null && (command.role === "write" || (command.role === "read" && mode === "all")))
       throw new HttpError(503, "BUSY", "an operator has paused the clients (CLIENT PAUSE); try again later");
-    if (denial === null && context.restoreHold.refuses(command, args, "", database)) throw new HttpError(503, "LOADING", HELD);
+    if (denial === null && context.restoreHold.refuses(command, args, "", database))
+      throw new HttpError(503, "LOADING", HELD);
     if (denial === null) return;
     refusedClients.onDenial(denial, user.name, request.socket.remoteAddress ?? "?", "http");
     throw new HttpError(403, "NOPERM", user.rights.explain(denial, "brief"));

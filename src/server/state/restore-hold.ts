@@ -2,7 +2,7 @@
  * The commands that a restore keeps out (services/backup/restore-hold.ts). Applications reconnect to a new cluster by
  * themselves, so the configuration can keep them out before its restore has begun.
  */
-import { RESTORE_CLIENT } from "../../backup/cluster/restore-calls.js";
+import { IMPORT_CLIENT, RESTORE_CLIENT } from "../../backup/cluster/restore-calls.js";
 import type { Selection } from "../../backup/restore/selection.js";
 import type { ServerConfig } from "../../config/index.js";
 import type { Command } from "../../redis/plans/command-table.js";
@@ -39,11 +39,16 @@ export class RestoreHold extends KeyHold {
 
   /** Operators keep their commands, and all keep those that need no data. `database` is null if it is not certain. */
   refuses(command: Command, args: Arguments, clientName: string, database: number | null): boolean {
+    if (this.importing !== undefined && clientName !== IMPORT_CLIENT && mayWrite(command)) this.onOtherWrite();
     if (this.keys === null && !this.isHeld) return false;
     if (command.runsDuringRecovery || command.role === "admin") return false;
     if (clientName === RESTORE_CLIENT || ["connection", "cluster"].includes(command.spec.group)) return false;
     return this.keys === null || this.keys.isAll || mayUse(this.keys, command, args, database);
   }
+}
+
+function mayWrite({ spec: { flags, group, name } }: Command): boolean {
+  return flags.includes("write") || (group === "scripting" && /^(eval|evalsha|fcall)$/.test(name));
 }
 
 function mayUse(held: Selection, { rule, spec }: Command, args: Arguments, database: number | null): boolean {

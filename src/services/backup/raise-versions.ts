@@ -39,15 +39,25 @@ export function floorOf({ highest, startedMs }: SavedVersions, nowMs: number): n
  * Returns the databases of the backup in which old versions can match again, or an error as the server replies it. That
  * cannot happen in the saved cluster itself, nor in a database that was raised after the backup.
  */
-export async function raiseVersions(host: RaiseHost, saved: SavedVersions, isDry = false): Promise<readonly number[] | string> {
+export async function raiseVersions(
+  host: RaiseHost,
+  saved: SavedVersions,
+  isDry = false,
+): Promise<readonly number[] | string> {
   const lineage = await readLineage(host.service);
   if ("problem" in lineage) return lineage.problem;
   const isOwn = saved.lineage !== undefined && saved.lineage === lineage.name;
-  const low = await new Promise<readonly number[] | string>((resolve) => runTask(host.clock, raise(host, saved, isDry), resolve));
+  const low = await new Promise<readonly number[] | string>((resolve) =>
+    runTask(host.clock, raise(host, saved, isDry), resolve),
+  );
   return isOwn && typeof low !== "string" ? [] : low;
 }
 
-function* raise({ service, clusterKeys, flush }: RaiseHost, saved: SavedVersions, isDry: boolean): Task<readonly number[] | string> {
+function* raise(
+  { service, clusterKeys, flush }: RaiseHost,
+  saved: SavedVersions,
+  isDry: boolean,
+): Task<readonly number[] | string> {
   const empty: number[] = [];
   for (let database = 0; database < DATABASES; database++) {
     const count = yield* clusterKeys.count({ database });

@@ -1,15 +1,21 @@
 /**
  * Which keys clients must stay away from until a restore has ended. They would see a part of it, and what they write would
  * be in the way of the backup's keys. The state belongs to the cluster, and outlasts restarts.
+ *
+ * It also has the mark of an unfinished import, which lasts only while nobody else writes.
  */
 import { z } from "zod";
 import { Selection, type SelectionOptions, selectionShape } from "../../backup/restore/selection.js";
 import { assert } from "../../base/assert.js";
+import type { Clock } from "../../base/clock.js";
 import { clientBytes, type Key } from "../../base/key.js";
 import { type SettingHost, SharedSetting } from "../common/shared-setting.js";
+import { sleep } from "../common/timers.js";
+
+const RETRY_MS = 250;
 
 /** A node of 0.9.0 does not know `only`, and holds all keys. */
-const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional() });
+const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional(), importing: z.string().optional() });
 
 export class KeyHold {
   /** Null: no key is held. */
@@ -19,10 +25,16 @@ export class KeyHold {
   /** Until it resolves, the node may lack the state that it has stored. */
   opening: Promise<void> | null = null;
   onChange: () => void = () => undefined;
+  /** Null unless it is open. */
+  #clock: Clock | null = null;
+  #importing: string | undefined;
+  #isUnmarking = false;
   #setting: SharedSetting<z.infer<typeof stateShape>> | null = null;
 
   async open(host: SettingHost): Promise<void> {
-    this.#setting = new SharedSetting("restore", stateShape, host, ({ isHeld, only = { prefix: "" } }) => {
+    this.#clock = host.clock;
+    this.#setting = new SharedSetting("restore", stateShape, host, ({ isHeld, only = { prefix: "" }, importing }) => {
+      this.#importing = importing;
       this.keys = isHeld ? new Selection(only) : null;
       this.isStored = true;
       this.onChange();
@@ -33,6 +45,7 @@ export class KeyHold {
   }
 
   close(): void {
+    this.#clock = null;
     this.#setting?.close();
   }
 
@@ -41,6 +54,30 @@ export class KeyHold {
     const held = this.keys;
     if (held === null || !held.hasDatabase(0)) return false;
     return keys.length === 0 || keys.some((key) => held.hasName(clientBytes(key)));
+  }
+
+  /** The source of the import that has written all keys. */
+  get importing(): string | undefined {
+    return this.#isUnmarking ? undefined : this.#importing;
+  }
+
+  /** Resolves with null or an error. */
+  mark(importing: string | undefined): Promise<string | null> {
+    assert(this.#setting !== null, "only an open node takes an import");
+    return this.#setting.update((state) => ({ isHeld: false, ...state, importing }));
+  }
+
+  /** Call it before each write that is not one of an import. */
+  onOtherWrite(): void {
+    if (this.importing === undefined) return;
+    this.#isUnmarking = true;
+    void this.#unmark();
+  }
+
+  async #unmark(): Promise<void> {
+    while (this.#clock !== null && this.#importing !== undefined && (await this.mark(undefined)) !== null)
+      if (this.#clock !== null) await sleep(this.#clock, RETRY_MS);
+    this.#isUnmarking = false;
   }
 
   /** Without `only`, it concerns all keys. Resolves with null or an error. */

@@ -33,51 +33,57 @@ interface Written {
   readonly seconds: number;
 }
 
-export async function backupCluster(options: BackupOptions, output: Output): Promise<ExitCode> {
+export function backupCluster(options: BackupOptions, output: Output): Promise<ExitCode> {
+  return whileResting(options, (nodes) => backUp(nodes, options, output));
+}
+
+/** Calls `read` while no slots move, perhaps several times. The groups are known only then. */
+export async function whileResting<T>(options: AdminOptions, read: (nodes: Nodes) => Promise<T>): Promise<T> {
   const nodes = await Nodes.of(options);
   const hold: HoldOptions = {
     ask: (request) => Promise.any(nodes.entries.map(async ({ id }) => askNode(await nodes.connect(id), request))),
     isMoveError: (error) => error instanceof SlotsMoved,
   };
   try {
-    return await withMovesHeld(hold, () => backupResting(options, output));
+    return await withMovesHeld(hold, async () => {
+      const resting = await Nodes.of(options);
+      return read(resting).finally(() => resting.close());
+    });
   } finally {
     await nodes.close();
   }
 }
 
-/** The groups are known only now that no slots move. */
-async function backupResting(options: BackupOptions, output: Output): Promise<ExitCode> {
-  const nodes = await Nodes.of(options);
+async function backUp(nodes: Nodes, options: BackupOptions, output: Output): Promise<ExitCode> {
   const { keep, full = false, allowMissing = false } = options;
   const onUseless = (why: string): void => {
     const text = `this backup reads all keys, because the last one is of no use (${why})`;
     output.event("warning", { text });
     output.line(text);
   };
-  try {
-    const written: Written & Partial<Rotated> = await (keep === undefined
-      ? write(nodes, options, output)
-      : rotate(options.to, nodes.clusterId, { keep, full, allowMissing, onUseless }, (to, since) =>
-          write(nodes, { ...options, to, since }, output),
-        ));
-    const isGood = isWhole(written.manifest) || allowMissing;
-    if (isGood) await reportCompletion(nodes, written.manifest);
-    report(written, output);
-    const { removed = [], spared = [], writer } = written;
-    if (keep !== undefined) {
-      output.line(`It is in ${writer.directory}`);
-      output.event("rotated", { removed, spared });
-    }
-    for (const path of removed) output.line(`Deleted: ${path}`);
-    for (const path of spared) output.line(`Not deleted, because it has other contents now: ${path}`);
-    return isGood ? EXIT.ok : EXIT.failed;
-  } finally {
-    await nodes.close();
+  const written: Written & Partial<Rotated> = await (keep === undefined
+    ? writeBackup(nodes, options, output)
+    : rotate(options.to, nodes.clusterId, { keep, full, allowMissing, onUseless }, (to, since) =>
+        writeBackup(nodes, { ...options, to, since }, output),
+      ));
+  const isGood = isWhole(written.manifest) || allowMissing;
+  if (isGood) await reportCompletion(nodes, written.manifest);
+  report(written, output);
+  const { removed = [], spared = [], writer } = written;
+  if (keep !== undefined) {
+    output.line(`It is in ${writer.directory}`);
+    output.event("rotated", { removed, spared });
   }
+  for (const path of removed) output.line(`Deleted: ${path}`);
+  for (const path of spared) output.line(`Not deleted, because it has other contents now: ${path}`);
+  return isGood ? EXIT.ok : EXIT.failed;
 }
 
-async function write(nodes: Nodes, options: BackupOptions, output: Output): Promise<Written> {
+export async function writeBackup(
+  nodes: Nodes,
+  options: Pick<BackupOptions, "to" | "since" | "rate">,
+  output: Output,
+): Promise<Written> {
   const progress = new Progress(output);
   const workers = workerCount(nodes.entries.length);
   const backup = await ClusterBackup.create(nodes, { ...options, workers, onProblem: progress.onProblem });

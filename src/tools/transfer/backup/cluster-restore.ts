@@ -121,6 +121,9 @@ class RestoreCommand implements RestoreObserver {
       this.#reportAbsent();
       if (selection.isAll) this.#reportUsers(outcome.answer);
       return outcome.isComplete ? EXIT.ok : EXIT.failed;
+    } catch (error) {
+      this.#reportNamed();
+      throw error;
     } finally {
       if (this.#wasHeld || access.isHeld) reportClients(this.#output, access.isHeld);
     }
@@ -140,7 +143,9 @@ class RestoreCommand implements RestoreObserver {
       this.#output.line(`Not in the backup, or expired since: ${JSON.stringify(key)} in database ${database}`);
     }
     if (unreadable > 0)
-      this.#output.line(`Missing: ${counted(unreadable, "key")}, damaged when the backup was made. --allow-missing accepts that.`);
+      this.#output.line(
+        `Missing: ${counted(unreadable, "key")}, damaged when the backup was made. --allow-missing accepts that.`,
+      );
     return notFound.length === 0 && (unreadable === 0 || this.#options.allowMissing === true);
   }
 
@@ -152,7 +157,9 @@ class RestoreCommand implements RestoreObserver {
     output.line(`${counted(keys, "key")} in ${seconds} s, ${written} of them written${rest}`);
     if (keys === 0) output.line(`Nothing was restored: the backup has no keys${selection.text}.`);
     else if (different + missing === 0)
-      output.line(`Verified: the cluster has all keys of the backup${selection.text}, with its values and expiry times.`);
+      output.line(
+        `Verified: the cluster has all keys of the backup${selection.text}, with its values and expiry times.`,
+      );
     const why = {
       keep: "The cluster had them already, or they have changed since.",
       replace: "They have changed since they were written.",

@@ -54,7 +54,10 @@ export function addBackup(program: Command): void {
   withCommonOptions(program.command("restore"))
     .description("write the keys of a backup into a running cluster; repeat it to continue after an interruption")
     .option("--from <directory>", "directory of the backup")
-    .option("--before <time>", "--from is a folder of --keep: take its last backup up to this time, such as 2027-01-31T14:05Z")
+    .option(
+      "--before <time>",
+      "--from is a folder of --keep: take its last backup up to this time, such as 2027-01-31T14:05Z",
+    )
     .option("--replace", "overwrite keys that the cluster has with other values")
     .option("--keep-newer", "keep such keys: what was written to the cluster counts as newer than the backup")
     .option("--prefix <text>", "restore only keys that begin with this text")
@@ -64,12 +67,18 @@ export function addBackup(program: Command): void {
     ])
     .option("--database <number>", "restore only keys of this database (default: all, and 0 with --key)")
     .option("--dry-run", "write nothing, and name the keys that would change")
-    .option("--exclusive", "keep clients from all keys until a restore has succeeded (default: from the restored ones, meanwhile)")
+    .option(
+      "--exclusive",
+      "keep clients from all keys until a restore has succeeded (default: from the restored ones, meanwhile)",
+    )
     .option("--no-exclusive", "let clients use all keys meanwhile, and see a part of the restore")
     .option("--end", "restore nothing, and let the clients in that are kept out")
     .option("--no-users", "leave out the users of the backup")
     .option("--allow-open", "restore into a cluster that needs no login, although the saved one did")
-    .option("--allow-old-versions", "restore into a database with keys, although versions of the saved cluster can match again")
+    .option(
+      "--allow-old-versions",
+      "restore into a database with keys, although versions of the saved cluster can match again",
+    )
     .option("--allow-missing", "succeed although the backup lacks keys that were damaged")
     .action(async (flags: RestoreFlags) => finish(await restore(flags)));
 }
@@ -110,7 +119,14 @@ async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promis
     prefix: flags.prefix ?? "",
     database: numberOf("database", flags.database, 0, DATABASES - 1),
   };
-  const options = { ...flags, ...selection, from, before: timeOf(flags.before), policy: policyOf(flags), rate: rateOf(flags) };
+  const options = {
+    ...flags,
+    ...selection,
+    from,
+    before: timeOf(flags.before),
+    policy: policyOf(flags),
+    rate: rateOf(flags),
+  };
   const { restoreCluster } = await import("./cluster-restore.js");
   return restoreCluster(options, makeOutput(flags));
 }
@@ -154,7 +170,10 @@ function timeOf(text: string | undefined): number | undefined {
   const ms = Date.parse(`${day}T${time}${/^[+-]/.test(zone) ? zone.replace(/:?(\d\d)$/, ":$1") : "Z"}`);
   // Date.parse takes 30 February for a day in March.
   if (Number.isFinite(ms) && new Date(`${day}T00:00Z`).toISOString().startsWith(day)) return ms;
-  throw new CommandError(EXIT.usage, "--before: give a day, a time and a zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00");
+  throw new CommandError(
+    EXIT.usage,
+    "--before: give a day, a time and a zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00",
+  );
 }
 
 function policyOf({ replace, keepNewer }: RestoreFlags): Policy {

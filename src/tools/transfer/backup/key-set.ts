@@ -10,6 +10,10 @@ export class KeySet {
   #places = new Float64Array(FIRST_PLACES);
   #count = 0;
 
+  get size(): number {
+    return this.#count;
+  }
+
   add(database: number, key: string): void {
     const hash = hashOf(database, key);
     const at = this.#placeOf(hash);

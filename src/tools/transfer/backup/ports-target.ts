@@ -1,5 +1,10 @@
 /** A cluster as the target of a restore, reached through its Redis ports. */
-import { RESTORE_CLIENT, type RestoreAnswer, restoreAnswerShape, type RestoreRequest } from "../../../backup/cluster/restore-calls.js";
+import {
+  RESTORE_CLIENT,
+  type RestoreAnswer,
+  restoreAnswerShape,
+  type RestoreRequest,
+} from "../../../backup/cluster/restore-calls.js";
 import type { RestoreOptions, RestoreTarget } from "../../../backup/restore/restore.js";
 import { type SlotSums, summedOfRead } from "../../../backup/restore/slot-sums.js";
 import type { Output } from "../../common/output.js";

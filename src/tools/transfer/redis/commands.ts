@@ -5,19 +5,24 @@ import { finish } from "../../common/exit.js";
 import { makeOutput } from "../../common/output.js";
 import { isRedisAddress, type RedisFlags } from "./address.js";
 
-interface ImportFlags extends ClusterFlags, RedisFlags {
+interface CopyFlags extends ClusterFlags, RedisFlags {
+  readonly replace?: boolean;
+  readonly allowMissing?: boolean;
+}
+
+interface ImportFlags extends CopyFlags {
   readonly once?: boolean;
   readonly verify?: boolean;
 }
 
-interface ExportFlags extends ClusterFlags, RedisFlags {
+interface ExportFlags extends CopyFlags {
   readonly to: string;
 }
 
 export function addRedis(program: Command): void {
   withRedisOptions(program.command("import <source>"))
     .description(
-      "copy all keys of a Redis or Valkey server (redis://HOST:PORT), an RDB file, or an append-only file or directory into a running cluster; overwrites keys",
+      "copy all keys of a Redis or Valkey server (redis://HOST:PORT), an RDB file, or an append-only file or directory into a running cluster",
     )
     .option("--once", "copy everything once, and do not follow changes")
     .option("--verify", "compare both sides completely at the end")
@@ -45,6 +50,8 @@ export function addRedis(program: Command): void {
 
 function withRedisOptions(command: Command): Command {
   return withClusterOptions(command)
+    .option("--replace", "accept a target that has keys, and overwrite those of the same names")
+    .option("--allow-missing", "succeed although something is left out or simplified")
     .option("--redis-password-file <file>", "file with the password for Redis (default: the variable REDISCLI_AUTH)")
     .option("--tls", "connect to Redis with TLS, as rediss:// and the next four options do")
     .option("--cacert <file>", "authority that signed the certificate of Redis (default: the public authorities)")

@@ -8,7 +8,7 @@ import { readAllKeys } from "../backup/all-keys.js";
 import type { KeyClient } from "../backup/key-client.js";
 import { CLOCK_MS, compareKey, isExpired, isSameExpiry } from "../../../backup/restore/key-writer.js";
 import type { Nodes } from "../backup/nodes.js";
-import { type Difference, Differences } from "./differences.js";
+import type { Difference, Differences } from "./differences.js";
 import { whyNoPlace } from "./import-target.js";
 import { keyOfName, nameOfKey } from "./key-name.js";
 import type { RedisServers } from "./redis-servers.js";
@@ -43,9 +43,16 @@ export class SideComparison {
   /** From 0 to 1. */
   share = 0;
   /** The result of `finish`. */
-  readonly found = new Differences();
+  readonly found: Differences;
 
-  constructor(nodes: Nodes, client: KeyClient, servers: RedisServers, onProblem: (problem: string) => void) {
+  constructor(
+    nodes: Nodes,
+    client: KeyClient,
+    servers: RedisServers,
+    found: Differences,
+    onProblem: (problem: string) => void,
+  ) {
+    this.found = found;
     this.#nodes = nodes;
     this.#client = client;
     this.#servers = servers;

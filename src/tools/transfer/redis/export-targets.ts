@@ -4,7 +4,7 @@
  */
 import { createHash, randomBytes } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
-import { type FileHandle, open, rename, rm } from "node:fs/promises";
+import { type FileHandle, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { flushDirectory } from "../../../backup/files.js";
 import { ByteWriter } from "../../../base/cursor.js";
@@ -12,7 +12,7 @@ import { type KeyValue, writeKeyValue } from "../../../codec/key-value.js";
 import { itemsOfPage } from "../backup/all-keys.js";
 import { CLOCK_MS, isExpired, isSameExpiry } from "../../../backup/restore/key-writer.js";
 import type { Progress } from "../backup/progress.js";
-import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
+import { CommandError, EXIT } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { ReplyError } from "../../common/reply-parser.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
@@ -39,16 +39,17 @@ export interface ExportTarget {
   writeLibraries(libraries: Libraries, output: Output): Promise<void> | void;
   /** Called after the last write. */
   finish(progress: Progress): Promise<void>;
-  /** Says what the target has kept. */
-  report(output: Output): ExitCode;
+  /** Says what the target has kept. True: all. */
+  report(output: Output): boolean;
   close(): Promise<void>;
 }
 
 /** A server can acknowledge a key and evict it a moment later, so all keys are read back at the end. */
 export class ServerTarget implements ExportTarget {
   readonly #servers: RedisServers;
-  /** Pages of the acknowledged items, with digests in place of their values. The cluster may have changed by the end. */
+  /** Pages of the acknowledged items, with digests in place of their values. */
   readonly #written: Buffer[] = [];
+  readonly #replaces: boolean;
   readonly #lost = new Tally();
   #kept = 0;
   #expired = 0;
@@ -56,14 +57,16 @@ export class ServerTarget implements ExportTarget {
   #evicted = 0;
   #lacksLibrary = false;
 
-  private constructor(address: RedisAddress) {
+  private constructor(address: RedisAddress, replaces: boolean) {
+    this.#replaces = replaces;
     this.#servers = new RedisServers(address, Number.POSITIVE_INFINITY);
   }
 
-  static async open(address: RedisAddress): Promise<ServerTarget> {
-    const target = new ServerTarget(address);
+  static async open(address: RedisAddress, replaces: boolean): Promise<ServerTarget> {
+    const target = new ServerTarget(address, replaces);
     try {
       target.#evictedBefore = await target.#checkMasters();
+      if (!replaces) await target.#refuseKeys();
       return target;
     } catch (error) {
       await target.close();
@@ -83,6 +86,14 @@ export class ServerTarget implements ExportTarget {
       evicted += evictedKeys;
     }
     return evicted;
+  }
+
+  async #refuseKeys(): Promise<void> {
+    for (const { keys } of await this.#servers.masters()) {
+      if (await keys.isEmpty()) continue;
+      const text = `nothing was exported: ${nameOf(keys.address)} has keys, which may be newer`;
+      throw new CommandError(EXIT.usage, `${text}; --replace overwrites those that the cluster has too`);
+    }
   }
 
   async write(items: readonly ExportedKey[]): Promise<void> {
@@ -119,7 +130,8 @@ export class ServerTarget implements ExportTarget {
     if (libraries.size === 0) return;
     for (const { keys } of await this.#servers.masters()) {
       const call: FunctionCall = (...words) => keys.call(0, ["FUNCTION", ...words], false);
-      if (!(await copyLibraries(call, libraries, "replace", output))) this.#lacksLibrary = true;
+      if (!(await copyLibraries(call, libraries, this.#replaces ? "replace" : "missing", output)))
+        this.#lacksLibrary = true;
     }
   }
 
@@ -151,7 +163,7 @@ export class ServerTarget implements ExportTarget {
     else this.#lost.add("evicted or deleted at the server", item);
   }
 
-  report(output: Output): ExitCode {
+  report(output: Output): boolean {
     const [kept, expired, evicted, lost] = [this.#kept, this.#expired, this.#evicted, this.#lost];
     output.event("verified", { kept, expired, evicted, lost: lost.counts });
     const rest = expired === 0 ? "" : `; expired meanwhile: ${expired}`;
@@ -162,7 +174,7 @@ export class ServerTarget implements ExportTarget {
         `The server has evicted ${counted(evicted, "key")} meanwhile: raise its maxmemory, and export again.`,
       );
     }
-    return lost.total === 0 && evicted <= 0 && !this.#lacksLibrary ? EXIT.ok : EXIT.failed;
+    return lost.total === 0 && evicted <= 0 && !this.#lacksLibrary;
   }
 
   close(): Promise<void> {
@@ -186,6 +198,7 @@ export class FileTarget implements ExportTarget {
   readonly #stop: StopSignal;
   readonly #format: FileFormat;
   readonly #unwritten = new ByteWriter();
+  readonly #remove = (): void => rmSync(this.#partial, { force: true });
   #lastWrite = Promise.resolve();
   #selected = 0;
 
@@ -196,10 +209,8 @@ export class FileTarget implements ExportTarget {
     this.#stop = stop;
     this.#format = /\.rdb$/i.test(path) ? new RdbFormat() : new CommandFormat();
     this.#unwritten.bytes(this.#format.begin());
-    void stop.wanted.then(() => {
-      rmSync(partial, { force: true });
-      exitNow();
-    });
+    process.once("exit", this.#remove);
+    void stop.wanted.then(exitNow);
   }
 
   static async open(path: string): Promise<FileTarget> {
@@ -248,15 +259,16 @@ export class FileTarget implements ExportTarget {
     await flushDirectory(dirname(this.#path));
   }
 
-  report(output: Output): ExitCode {
+  report(output: Output): boolean {
     output.line(`They are in the file ${this.#path}, for ${this.#format.readers}.`);
-    this.#format.unfit?.report(output, "warning");
-    return EXIT.ok;
+    this.#format.unfit?.report(output, "unfit");
+    return (this.#format.unfit?.total ?? 0) === 0;
   }
 
   async close(): Promise<void> {
     await this.#file.close();
-    await rm(this.#partial, { force: true });
+    this.#remove();
+    process.off("exit", this.#remove);
     this.#stop.release();
   }
 }

@@ -3,6 +3,7 @@
  * anything changes.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { resolve } from "node:path";
 import { readAllKeys } from "../backup/all-keys.js";
 import { KeyClient } from "../backup/key-client.js";
 import { compareKey, isExpired } from "../../../backup/restore/key-writer.js";
@@ -11,12 +12,11 @@ import { Progress } from "../backup/progress.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { Differences } from "./differences.js";
-import { type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.js";
+import { ImportMark } from "./import-mark.js";
+import { acceptsOmissions, type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.js";
 import { SourceFiles } from "./source-files.js";
 import { itemOf, sizeOf, type SourceKey } from "./source-key.js";
-import { NEWER_STREAM } from "./aof/structure-commands.js";
-import { Tally } from "./tally.js";
-import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
+import { type KeyPlace, Tally } from "./tally.js";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
 import { copyLibraries, functionCallOf } from "../backup/libraries.js";
 
@@ -29,15 +29,21 @@ export async function importFromFile(options: ImportOptions, output: Output): Pr
   const nodes = await Nodes.of(options);
   const source = new SourceFiles(options.from, MAX_STRING_BYTES);
   try {
-    const running = new FileImport(nodes, source, output);
+    const [running, mark] = [new FileImport(nodes, source, output), new ImportMark(nodes, resolve(options.from))];
+    await running.check();
+    await mark.begin(options.replace === true, output);
     const isCopied = await running.copy();
-    const hasLibraries = await copyLibraries(functionCallOf(nodes), source.libraries, "replace", output);
+    if (mark.isResumed) await running.removeOthers();
+    const policy = options.replace === true || mark.isResumed ? "replace" : "missing";
+    const hasLibraries = await copyLibraries(functionCallOf(nodes), source.libraries, policy, output);
     const isEqual = !options.isVerified || (await running.verify());
     if (source.hasGrown()) {
       const text = `${options.from} is still being written, so the cluster lacks the newest changes`;
       throw new CommandError(EXIT.failed, `${text}: stop the server first, or import from its address`);
     }
-    return isCopied && hasLibraries && isEqual ? EXIT.ok : EXIT.failed;
+    if (!((isCopied && hasLibraries) || acceptsOmissions(options, output)) || !isEqual) return EXIT.failed;
+    await mark.end();
+    return EXIT.ok;
   } finally {
     source.close();
     await nodes.close();
@@ -61,11 +67,14 @@ class FileImport {
     this.#target = new ImportTarget(this.#client);
   }
 
-  /** False: the cluster lacks keys that it could hold. */
+  async check(): Promise<void> {
+    const done = () => ({ share: this.#source.share, keys: 0, bytes: 0 });
+    await this.#progress.during("check", done, () => this.#source.load(nextTurn));
+  }
+
+  /** False: something is left out or simplified. */
   async copy(): Promise<boolean> {
     const [source, target, output] = [this.#source, this.#target, this.#output];
-    const done = () => ({ share: source.share, keys: 0, bytes: 0 });
-    await this.#progress.during("check", done, () => source.load(nextTurn));
     const { commands, skippedCommands } = source;
     if (commands > 0) {
       const applied = commands - skippedCommands.total;
@@ -73,7 +82,13 @@ class FileImport {
       output.line(`${applied} of ${counted(commands, "command")} applied`);
       skippedCommands.print(output, "skipped", "command");
     }
-    const left = await this.#each("import", (items) => target.write(items), target.refused);
+    const left = new Tally();
+    const leave = (why: string, place: KeyPlace, isOdd: boolean): void => {
+      if (isOdd) target.refuse(why, place);
+      else left.add(why, place);
+      if (why !== "expired") target.omitted.add(place.database, place.key);
+    };
+    await this.#each("import", (items) => target.write(items), leave);
     output.event("copied", { keys: target.keys, left: left.counts });
     output.line(`${counted(target.keys, "key")} copied`);
     left.print(output, "left out");
@@ -84,12 +99,17 @@ class FileImport {
       output.line(`not read: ${source.unreadEnd}. All before them was imported, as Redis would load it`);
       return false;
     }
-    return target.refused.total === 0 && !(STRUCTURE_TOO_LARGE in left.counts || NEWER_STREAM in left.counts);
+    return target.isExact && skippedCommands.total + source.skippedParts.total === 0;
+  }
+
+  /** Deletes what an earlier run has copied, and the source no longer has. */
+  removeOthers(): Promise<void> {
+    return this.#eachOther("import", (place) => this.#target.remove(place));
   }
 
   /** Compares in both directions. True: both sides are equal. */
   async verify(): Promise<boolean> {
-    const found = new Differences();
+    const found = new Differences(this.#target.omitted);
     let compared = 0;
     const compare = async (item: SourceKey): Promise<void> => {
       compared++;
@@ -97,14 +117,18 @@ class FileImport {
       if (comparison !== "equal") found.add(comparison === "absent" ? "missing" : "different", item);
     };
     await this.#each("verify", (items) => Promise.all(items.map(compare)));
+    await this.#eachOther("verify", (place) => Promise.resolve(found.add("additional", place)));
+    return found.report(this.#output, compared);
+  }
+
+  /** Visits the keys of the cluster that this run has not written. */
+  async #eachOther(what: string, visit: (place: KeyPlace) => Promise<void>): Promise<void> {
     const done = { share: 0, keys: 0, bytes: 0 };
-    const findAdditional = (): Promise<void> =>
+    const read = (): Promise<void> =>
       readAllKeys(this.#nodes, {
-        take: (items) => {
-          for (const item of items)
-            if (!this.#target.written.has(item.database, item.key)) found.add("additional", item);
+        take: async (items) => {
+          await Promise.all(items.filter(({ database, key }) => !this.#target.written.has(database, key)).map(visit));
           done.keys += items.length;
-          return Promise.resolve();
         },
         onShare: (share) => {
           done.share = share;
@@ -112,8 +136,7 @@ class FileImport {
         onProblem: this.#progress.onProblem,
         isOver: () => false,
       });
-    await this.#progress.during("verify", () => done, findAdditional);
-    return found.report(this.#output, compared);
+    await this.#progress.during(what, () => done, read);
   }
 
   /** Null: the key is copied. */
@@ -122,13 +145,12 @@ class FileImport {
     return whyNoPlace(item) ?? (isExpired(item) ? "expired" : null);
   }
 
-  /** Calls `step` for all keys that can be copied, many at a time. Returns the others, except those for `odd`. */
+  /** Calls `step` for all keys that can be copied, many at a time. `leave` gets the others. */
   async #each(
     what: string,
     step: (items: readonly SourceKey[]) => Promise<unknown>,
-    odd = new Tally(),
-  ): Promise<Tally> {
-    const left = new Tally();
+    leave?: (why: string, place: KeyPlace, isOdd: boolean) => void,
+  ): Promise<void> {
     const done = { keys: 0, bytes: 0 };
     const shown = () => ({ ...done, share: this.#source.share });
     await this.#progress.during(what, shown, async () => {
@@ -137,7 +159,7 @@ class FileImport {
       let bytes = 0;
       for (const item of this.#source.items()) {
         const why = "why" in item ? item.why : this.#whyLeft(item);
-        if (why !== null) ("isOdd" in item && item.isOdd ? odd : left).add(why, item);
+        if (why !== null) leave?.(why, item, "isOdd" in item && item.isOdd === true);
         else if ("kind" in item) {
           group.push(item);
           bytes += sizeOf(item);
@@ -153,6 +175,5 @@ class FileImport {
       }
       await Promise.all([...begun, step(group)]);
     });
-    return left;
   }
 }

@@ -19,6 +19,10 @@ export interface ImportOptions extends AdminOptions, RedisFlags {
   readonly isOnce: boolean;
   /** Compares both sides. */
   readonly isVerified: boolean;
+  /** The cluster may have keys. */
+  readonly replace?: boolean;
+  /** Succeeds although something is left out or simplified. */
+  readonly allowMissing?: boolean;
 }
 
 const MAX_KEY_BYTES = 16 * 1024;
@@ -42,14 +46,23 @@ export function expiryTimeOf(ms: number): number {
   return Math.min(LAST_EXPIRY_MS, Math.max(1, ms));
 }
 
+/** Returns false if that makes the import fail. */
+export function acceptsOmissions({ allowMissing = false }: ImportOptions, output: Output): boolean {
+  if (!allowMissing)
+    output.line("The cluster lacks what is named above. To accept that, repeat the command with --allow-missing.");
+  return allowMissing;
+}
+
 export class ImportTarget {
   readonly #client: KeyClient;
   readonly #shortened = new Tally();
   readonly #simplified = new Tally();
   readonly #simplifiedKeys = new KeySet();
   #lastLarge: Promise<unknown> = Promise.resolve();
-  /** Keys that should have been copied, and were refused by one of the two sides. They make the import fail. */
-  readonly refused = new Tally(NAMED_KEYS);
+  /** Keys that should have been copied, and were refused by one of the two sides. */
+  readonly #refused = new Tally(NAMED_KEYS);
+  /** Those, and the keys that a cluster cannot hold. */
+  readonly omitted = new KeySet();
   /** The keys that this import has written. All others belong to someone else. */
   readonly written = new KeySet();
   keys = 0;
@@ -59,12 +72,22 @@ export class ImportTarget {
     this.#client = client;
   }
 
+  /** True if all keys so far were copied as they are. */
+  get isExact(): boolean {
+    return this.omitted.size + this.#shortened.total + this.#simplified.total === 0;
+  }
+
+  refuse(why: string, place: KeyPlace): void {
+    this.#refused.add(why, place);
+    this.omitted.add(place.database, place.key);
+  }
+
   /** The keys must be different. */
   async write(items: readonly SourceKey[]): Promise<void> {
     const isPlain = (item: SourceKey): item is StringItem =>
       item.kind === "string" && item.value.length <= this.#client.maxValueBytes;
     const strings = this.#client.setStrings(items.filter(isPlain), "replace", (item, result) => {
-      if (result instanceof KeyRefused) this.refused.add(result.message, item);
+      if (result instanceof KeyRefused) this.refuse(result.message, item);
       else this.#onWritten(item);
     });
     const structures = items.filter((item) => !isPlain(item)).map((item) => this.#tryStructure(item));
@@ -79,7 +102,7 @@ export class ImportTarget {
       this.#onWritten(item);
     } catch (error) {
       if (!(error instanceof KeyRefused || error instanceof LimitError)) throw error;
-      this.refused.add(error.message, item);
+      this.refuse(error.message, item);
       const left = await readKey((request) => this.#client.ask(item, request), databaseKey(item.database, item.key));
       if (isUnfinished(left.value)) await this.remove(item);
     }
@@ -114,6 +137,6 @@ export class ImportTarget {
   report(output: Output): void {
     this.#shortened.report(output, "shortened", "deadline");
     this.#simplified.report(output, "simplified");
-    this.refused.report(output, "refused");
+    this.#refused.report(output, "refused");
   }
 }

@@ -193,8 +193,9 @@ export class KeyCopier {
   async #copy({ database, key, reason }: Request): Promise<void> {
     const place = { database, key };
     const found = await this.#source.find(database, key);
+    if (found.kind === "left") this.#target.omitted.add(database, key);
     if (found.kind === "value") await this.#write([found.item]);
-    else if (found.kind === "refused") this.#target.refused.add(found.why, place);
+    else if (found.kind === "refused") this.#target.refuse(found.why, place);
     else if (found.kind === "left" && reason === "first") this.left.add(found.why, place);
     else {
       if (found.kind === "left") this.leftChanges.add(found.why, place);

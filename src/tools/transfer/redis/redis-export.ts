@@ -1,81 +1,134 @@
 /**
- * `plogdb export`: writes all keys of a cluster to a Redis server, or into a file.
+ * `plogdb export`: writes all keys of a cluster to a Redis server, or into a file. It takes them from a temporary backup, so
+ * they are the state at one moment.
  */
-import { isStructure, type KeyValue } from "../../../codec/key-value.js";
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { openBackup, type OpenedBackup } from "../../../backup/directory.js";
+import { FewTasks, isExpired } from "../../../backup/restore/key-writer.js";
+import { stringOfTree } from "../../../backup/restore/long-strings.js";
+import { SavedState } from "../../../backup/restore/source.js";
+import type { SavedKey } from "../../../backup/saved-keys.js";
+import { treeOfParts } from "../../../backup/saved-tree.js";
+import { Spool } from "../../../backup/spool.js";
+import { isStructure } from "../../../codec/key-value.js";
 import type { AdminOptions } from "../../common/access.js";
-import { type KeyTaker, readAllKeys } from "../backup/all-keys.js";
-import { KeyClient } from "../backup/key-client.js";
-import { withWholeKey } from "../../../backup/restore/key-writer.js";
-import { Nodes } from "../backup/nodes.js";
-import { Progress } from "../backup/progress.js";
 import { EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
+import { exitNow, watchStopSignals } from "../../common/stop-signal.js";
+import { whileResting, writeBackup } from "../backup/cluster-backup.js";
+import { librariesOf } from "../backup/libraries.js";
+import { Progress } from "../backup/progress.js";
 import { isRedisAddress, parseRedisAddress, type RedisFlags } from "./address.js";
+import type { ExportedKey } from "./export-formats.js";
 import { type ExportTarget, FileTarget, ServerTarget } from "./export-targets.js";
 import { Tally } from "./tally.js";
-import { stringOfTree } from "../../../backup/restore/long-strings.js";
-import type { ExportedKey } from "./export-formats.js";
-import { sharedPartsOf } from "../../../backup/cluster/shared-parts.js";
-import { librariesOf } from "../backup/libraries.js";
+
+/** From this size on, only a few structures are exported at a time. */
+const LARGE_BYTES = 16 << 10;
 
 export interface ExportOptions extends AdminOptions, RedisFlags {
   readonly to: string;
+  /** The server may have keys. */
+  readonly replace?: boolean;
+  /** Succeeds although the target lacks keys, or some of its readers cannot take them. */
+  readonly allowMissing?: boolean;
 }
 
 export async function exportCluster(options: ExportOptions, output: Output): Promise<ExitCode> {
-  const address = isRedisAddress(options.to) ? parseRedisAddress(options.to, options) : null;
-  const nodes = await Nodes.of(options);
-  const target = address === null ? await FileTarget.open(options.to) : await ServerTarget.open(address);
+  const { to, replace = false, allowMissing = false } = options;
+  const address = isRedisAddress(to) ? parseRedisAddress(to, options) : null;
+  const target = address === null ? await FileTarget.open(to) : await ServerTarget.open(address, replace);
   try {
     const startedMs = performance.now();
-    const { keys, bytes, left } = await copyAll(nodes, target, output);
+    const copy = new ExportCopy(target);
+    await withTemporaryDirectory(address === null ? dirname(to) : tmpdir(), async (directory) => {
+      await whileResting(options, (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output));
+      await copy.run(openBackup(directory), output);
+    });
+    const { keys, bytes, left } = copy;
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-    output.event("export", { to: address === null ? options.to : "redis", keys, bytes });
+    output.event("export", { to: address === null ? to : "redis", keys, bytes });
     output.line(`${counted(keys, "key")} in ${seconds} s`);
-    const code = target.report(output);
+    const isComplete = target.report(output) && left.total === 0;
     left.report(output, "missing");
-    return left.total === 0 ? code : EXIT.failed;
+    if (isComplete || allowMissing) return EXIT.ok;
+    output.line("The export is not complete. --allow-missing accepts that.");
+    return EXIT.failed;
   } finally {
     await target.close();
-    await nodes.close();
   }
 }
 
-async function copyAll(
-  nodes: Nodes,
-  target: ExportTarget,
-  output: Output,
-): Promise<{ keys: number; bytes: number; left: Tally }> {
-  let [share, keys, bytes] = [0, 0, 0];
-  const progress = new Progress(output);
-  const [client, left] = [new KeyClient(nodes, progress.onProblem), new Tally()];
-  const write = async (some: readonly ExportedKey[]): Promise<void> => {
-    await target.write(some);
-    keys += some.length;
-  };
-  const writeStructure = (item: KeyValue): Promise<void> =>
-    withWholeKey(client, item, async (whole) => {
-      if (whole === "absent") return;
-      if (whole === "damaged") left.add("damaged", item);
-      else if (whole.kind === "log") left.add("Redis has no logs", item);
-      else if (whole.kind === "paged") await write([{ ...whole, kind: "string", value: stringOfTree(whole.tree) }]);
-      else await write([whole.kind === "string" ? whole : { ...whole, kind: whole.kind }]);
-    });
-  const taker: KeyTaker = {
-    take: async (items) => {
-      await write(items.flatMap((item) => (item.kind === "string" ? { ...item, kind: item.kind } : [])));
-      await Promise.all(items.filter(isStructure).map(writeStructure));
-      for (const { value } of items) bytes += value.length;
-    },
-    onShare: (newShare) => {
-      share = newShare;
-    },
-    onProblem: progress.onProblem,
-    isOver: () => false,
-  };
-  const done = () => ({ share, keys, bytes });
-  await progress.during("export", done, () => readAllKeys(nodes, taker));
-  await target.writeLibraries(librariesOf((await sharedPartsOf(nodes)).libraries ?? []), output);
-  await target.finish(progress);
-  return { keys, bytes, left };
+/** Ctrl-C removes it too. */
+async function withTemporaryDirectory(parent: string, use: (directory: string) => Promise<void>): Promise<void> {
+  const directory = mkdtempSync(join(parent, "plogdb-export-"));
+  const remove = (): void => rmSync(directory, { recursive: true, force: true });
+  const stop = watchStopSignals(exitNow);
+  void stop.wanted.then(exitNow);
+  process.once("exit", remove);
+  try {
+    await use(directory);
+  } finally {
+    stop.release();
+    process.off("exit", remove);
+    remove();
+  }
+}
+
+class ExportCopy {
+  readonly left = new Tally();
+  keys = 0;
+  bytes = 0;
+  readonly #target: ExportTarget;
+  readonly #large = new FewTasks();
+
+  constructor(target: ExportTarget) {
+    this.#target = target;
+  }
+
+  async run(backup: OpenedBackup, output: Output): Promise<void> {
+    const [saved, progress, { directory, manifest }] = [new SavedState(backup), new Progress(output), backup];
+    const take = async (all: readonly SavedKey[], bytes: number): Promise<void> => {
+      const items = all.filter((item) => !isExpired(item));
+      await this.#write(items.flatMap((item) => (item.kind === "string" ? { ...item, kind: item.kind } : [])));
+      const structures = items.filter(isStructure).map((item) => {
+        const write = (): Promise<void> => this.#writeStructure(item, directory);
+        return item.bytes < LARGE_BYTES ? write() : this.#large.run(write);
+      });
+      await Promise.all(structures);
+      this.bytes += bytes;
+    };
+    const done = () => ({ share: this.bytes / Math.max(1, saved.bytes), keys: this.keys, bytes: this.bytes });
+    try {
+      await saved.load();
+      await progress.during("export", done, () => saved.each(take));
+    } finally {
+      saved.close();
+    }
+    for (let count = 0; count < manifest.unreadable; count++) this.left.add("damaged");
+    await this.#target.writeLibraries(librariesOf(manifest.libraries ?? []), output);
+    await this.#target.finish(progress);
+  }
+
+  async #write(items: readonly ExportedKey[]): Promise<void> {
+    await this.#target.write(items);
+    this.keys += items.length;
+  }
+
+  async #writeStructure({ database, key, expiryMs, kind, parts }: SavedKey, directory: string): Promise<void> {
+    const place = { database, key, expiryMs };
+    if (kind === "log") this.left.add("Redis has no logs", place);
+    if (kind === "log" || kind === "string" || kind === "absent") return;
+    const spool = new Spool(directory);
+    try {
+      const tree = await treeOfParts(parts(), spool);
+      await this.#write([
+        kind === "paged" ? { ...place, kind: "string", value: stringOfTree(tree) } : { ...place, kind, tree },
+      ]);
+    } finally {
+      spool.close();
+    }
+  }
 }

@@ -15,14 +15,17 @@ import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-si
 import { nameOf, parseRedisAddress } from "./address.js";
 import { ChangeFeed, type FeedSink } from "./change-feed.js";
 import { SideComparison } from "./compare-sides.js";
-import { type ImportOptions, ImportTarget } from "./import-target.js";
+import { Differences } from "./differences.js";
+import { ImportMark } from "./import-mark.js";
+import { acceptsOmissions, type ImportOptions, ImportTarget } from "./import-target.js";
 import { KeyCopier, type Reason } from "./key-copier.js";
 import { KeyFinder } from "./key-finder.js";
 import type { RedisKeys } from "./redis-keys.js";
 import { type Master, RedisServers } from "./redis-servers.js";
+import type { KeyPlace } from "./tally.js";
 import { currentState, MasterUnknown } from "./server-state.js";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
-import { copyLibraries, functionCallOf, listLibraries } from "../backup/libraries.js";
+import { copyLibraries, functionCallOf, type Libraries, listLibraries } from "../backup/libraries.js";
 
 const POLL_MS = 100;
 /** How often the servers are checked, and new masters are looked for. */
@@ -41,7 +44,7 @@ export async function importFromRedis(options: ImportOptions, output: Output): P
   const address = parseRedisAddress(options.from, options);
   const nodes = await Nodes.of(options);
   const servers = new RedisServers(address, MAX_STRING_BYTES);
-  const running = new RedisImport(nodes, servers, options, output);
+  const running = new RedisImport(nodes, servers, new ImportMark(nodes, nameOf(address)), options, output);
   try {
     return await running.run();
   } finally {
@@ -54,6 +57,7 @@ export async function importFromRedis(options: ImportOptions, output: Output): P
 class RedisImport {
   readonly #nodes: Nodes;
   readonly #servers: RedisServers;
+  readonly #mark: ImportMark;
   readonly #target: ImportTarget;
   readonly #options: ImportOptions;
   readonly #output: Output;
@@ -72,8 +76,13 @@ class RedisImport {
   /** Number of writes after the request to stop. Null: before it. */
   #lateWrites: number | null = null;
   #lost: string | null = null;
+  /** Null until they are loaded for the first time. */
+  #libraries: Libraries | null = null;
+  /** The source is a replica that may be behind. */
+  #mayBeStale = false;
 
-  constructor(nodes: Nodes, servers: RedisServers, options: ImportOptions, output: Output) {
+  constructor(nodes: Nodes, servers: RedisServers, mark: ImportMark, options: ImportOptions, output: Output) {
+    this.#mark = mark;
     this.#nodes = nodes;
     this.#servers = servers;
     this.#options = options;
@@ -83,7 +92,7 @@ class RedisImport {
     const client = new KeyClient(nodes, onProblem);
     this.#target = new ImportTarget(client);
     const copier = new KeyCopier(servers, this.#target);
-    const comparison = new SideComparison(nodes, client, servers, onProblem);
+    const comparison = new SideComparison(nodes, client, servers, new Differences(this.#target.omitted), onProblem);
     this.#copier = copier;
     this.#comparison = comparison;
     this.#sink = {
@@ -110,13 +119,28 @@ class RedisImport {
   }
 
   async run(): Promise<ExitCode> {
+    for (const { keys } of await this.#servers.masters()) await keys.state();
+    await this.#mark.begin(this.#options.replace === true, this.#output);
+    const code = await this.#copyAndFollow();
+    if (code === EXIT.ok) await this.#mark.end();
+    if (code === EXIT.ok && !this.#options.isOnce) this.#output.line("The application can use the cluster now.");
+    return code;
+  }
+
+  /** What is missing ends it early, and not only when the application has been stopped. */
+  async #copyAndFollow(): Promise<ExitCode> {
     const slots = this.#options.isOnce ? await this.#restingSlots() : null;
+    if (!(await this.#copyLibraries()) && this.#options.allowMissing !== true) return this.#codeFor(false);
     await this.#copyAll();
     if (slots !== null && (await this.#restingSlots()) !== slots) throw movingSlots();
     if (this.#options.isOnce) {
       const code = await this.#verify(performance.now());
       for (const { keys } of this.#sources.values()) await keys.state();
       return code;
+    }
+    if (!this.#target.isExact && this.#options.allowMissing !== true) {
+      this.#target.report(this.#output);
+      return this.#codeFor(false);
     }
     const signal = watchStopSignals(exitNow);
     try {
@@ -150,6 +174,9 @@ class RedisImport {
     });
     await this.#progress.during("import", done, async () => {
       await this.#copyMasters();
+      await copier.untilPresentCopied();
+      if (!this.#mark.isResumed) return;
+      await this.#requestPresent(({ database, key }) => !this.#target.written.has(database, key));
       await copier.untilPresentCopied();
     });
     const { keys, bytes } = this.#target;
@@ -205,6 +232,7 @@ class RedisImport {
     } catch (error) {
       if (!(error instanceof MasterUnknown) || !isOnce || isVerified) throw error;
       this.#warn(error.message);
+      this.#mayBeStale = true;
     }
   }
 
@@ -219,21 +247,23 @@ class RedisImport {
     const outdated = new Set(this.#outdated);
     this.#outdated.clear();
     const isOutdated = (database: number): boolean => outdated.has("all") || outdated.has(database);
-    await readAllKeys(this.#nodes, {
+    await this.#requestPresent(({ database, key }) => isOutdated(database) && this.#target.written.has(database, key));
+    for (const { keys } of this.#sources.values()) {
+      await this.#requestAll(keys, [...(await keys.databases()).keys()].filter(isOutdated), "changed");
+    }
+  }
+
+  /** Requests keys that the cluster has. Those that the source lacks are then deleted. */
+  #requestPresent(isWanted: (place: KeyPlace) => boolean): Promise<void> {
+    return readAllKeys(this.#nodes, {
       take: async (items) => {
-        for (const { database, key } of items) {
-          if (isOutdated(database) && this.#target.written.has(database, key))
-            this.#copier.request(database, key, "changed");
-        }
+        for (const { database, key } of items.filter(isWanted)) this.#copier.request(database, key, "changed");
         await this.#copier.untilKeysAccepted();
       },
       onShare: () => undefined,
       onProblem: this.#progress.onProblem,
       isOver: () => false,
     });
-    for (const { keys } of this.#sources.values()) {
-      await this.#requestAll(keys, [...(await keys.databases()).keys()].filter(isOutdated), "changed");
-    }
   }
 
   async #requestAll(keys: RedisKeys, databases: readonly number[], reason: Reason): Promise<void> {
@@ -271,7 +301,6 @@ class RedisImport {
       const text = `the old server is still being written, and the cluster lacks ${counted(this.#lateWrites ?? 0, "change")}`;
       throw new CommandError(EXIT.failed, `${text}: run the import again, and stop all writers before you end it`);
     }
-    if (code === EXIT.ok) this.#output.line("The application can use the cluster now.");
     return code;
   }
 
@@ -361,12 +390,13 @@ class RedisImport {
     throw new CommandError(EXIT.failed, `${this.#lost}: changes may be missing, so run the import again`);
   }
 
-  /** Once, when the writers have stopped. Each master of a Redis Cluster has its own libraries. */
+  /** At the start, and when the writers have stopped. Each master of a Redis Cluster has its own. False: some are missing. */
   async #copyLibraries(): Promise<boolean> {
     const all = new Map<string, string>();
-    let areEqual = true;
-    for (const { keys } of this.#sources.values()) {
+    let [areListed, areEqual] = [true, true];
+    for (const { keys } of await this.#servers.masters()) {
       const own = await listLibraries((...words) => keys.call(0, ["FUNCTION", ...words], false));
+      areListed &&= !(own instanceof Error);
       if (own instanceof Error)
         this.#warn(`${nameOf(keys.address)} does not list its functions, so none is copied: ${own.message}`);
       for (const [name, code] of own instanceof Error ? [] : own) {
@@ -375,14 +405,22 @@ class RedisImport {
       }
     }
     if (!areEqual) this.#warn("the masters have different libraries of the same name: load the right ones yourself");
-    return (await copyLibraries(functionCallOf(this.#nodes), all, "replace", this.#output)) && areEqual;
+    const [call, before] = [functionCallOf(this.#nodes), this.#libraries];
+    for (const name of areListed ? (before?.keys() ?? []) : []) if (!all.has(name)) await call("DELETE", name);
+    const replaces = this.#options.replace === true || this.#mark.isResumed || before !== null;
+    const areThere = await copyLibraries(call, all, replaces ? "replace" : "missing", this.#output);
+    if (areThere) this.#libraries = all;
+    return areThere && areListed && areEqual;
   }
 
-  /** Reports the keys that were refused. With --verify, compares both sides. */
+  #codeFor(isComplete: boolean): ExitCode {
+    return isComplete || acceptsOmissions(this.#options, this.#output) ? EXIT.ok : EXIT.failed;
+  }
+
+  /** Reports what is missing. With --verify, compares both sides. */
   async #verify(startedMs: number): Promise<ExitCode> {
     this.#target.report(this.#output);
-    const hasLibraries = await this.#copyLibraries();
-    const code = hasLibraries && this.#target.refused.total === 0 ? EXIT.ok : EXIT.failed;
+    const code = this.#codeFor((await this.#copyLibraries()) && this.#target.isExact && !this.#mayBeStale);
     if (!this.#options.isVerified) return code;
     const comparison = this.#comparison;
     const done = () => ({ share: comparison.share, keys: comparison.compared, bytes: 0 });

@@ -74,6 +74,12 @@ export class RedisKeys {
     return counts;
   }
 
+  async isEmpty(): Promise<boolean> {
+    for (const database of (await this.databases()).keys())
+      for await (const names of this.scan(database)) if (names.length > 0) return false;
+    return true;
+  }
+
   /** Throws a CommandError if the server has no current data, or can have replaced its data since the first call. */
   async state(): Promise<ServerState> {
     const state = await stateOf(await this.connect(0), this.address);
