@@ -5,7 +5,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { databaseKey, type Key } from "../base/key.js";
 import { groupedBy } from "../base/lists.js";
 import { BackupError } from "./backup-error.js";
 import { BucketTable } from "./bucket-table.js";
@@ -21,7 +20,6 @@ import {
   sha256Of,
   TABLE,
 } from "./manifest.js";
-import { visitSaved } from "./saved-keys.js";
 
 /**
  * Added to a file number in the new table of buckets, to show that the number refers to a file of the earlier backup.
@@ -93,7 +91,8 @@ export type OwnFacts = Omit<
 
 export interface CorrectionsFile {
   readonly file: BackupFile;
-  readonly has: (key: Key) => boolean;
+  /** True if this item of another file is a key, or the last part of one, that has a correction. */
+  readonly replaces: (item: Uint8Array) => boolean;
 }
 
 /** A file of the earlier backup, with its number in the new table. */
@@ -138,6 +137,22 @@ async function inherit(sources: Sources, table: BucketTable, to: string, mergedN
   return { group, items: valid, ...(await writeDataFile(to, mergedName, validItems())) };
 }
 
+async function countValid(
+  directory: string,
+  table: BucketTable,
+  files: readonly BackupFile[],
+  isCounted: (item: Uint8Array) => boolean,
+): Promise<number> {
+  let count = 0;
+  for (const [at, { name, group }] of files.entries()) {
+    for await (const items of itemsOf(directory, name, (item) => item)) {
+      for (const item of items)
+        if (table.files[table.at(group, item.readUInt16LE(BUCKET_AT))] === at + 1 && isCounted(item)) count++;
+    }
+  }
+  return count;
+}
+
 /** Completes the backup. `files`: the newly written data files, in the order of their numbers in `table`. */
 export async function finishBackup(
   directory: string,
@@ -165,14 +180,7 @@ export async function finishBackup(
     if (statSync(join(directory, name), { throwIfNoEntry: false })?.size === bytes) continue;
     throw new BackupError("data", `${join(directory, name)} was removed or changed meanwhile: back up again`);
   }
-  let replaced = 0;
-  if (corrections !== null)
-    await visitSaved(
-      directory,
-      table,
-      all,
-      ({ database, key }) => (replaced += Number(corrections.has(databaseKey(database, key)))),
-    );
+  const replaced = corrections === null ? 0 : await countValid(directory, table, all, corrections.replaces);
   const encoded = table.encode();
   await writeWhole(directory, TABLE, encoded);
   await flushDirectory(directory);

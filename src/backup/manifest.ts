@@ -16,8 +16,9 @@ export const FORMAT = 2;
 /** Only for a backup with libraries, which an older release would leave out in silence, or with strings in pages. */
 const LIBRARIES_FORMAT = 3;
 /** Only for a backup with users, for the same reason. */
-const NEWEST_FORMAT = 4;
-/** The backups of stores have not changed since then. */
+const USERS_FORMAT = 4;
+/** Only for the backup of a store with corrections, which an older release would ignore. */
+const NEWEST_FORMAT = 5;
 const STORE_FORMAT = 1;
 const MAX_GROUPS = 4096;
 
@@ -79,9 +80,9 @@ export function sha256Of(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-function formatOf({ kind, users = [], libraries, hasPagedStrings }: Omit<Manifest, "format">): number {
-  if (kind === "store") return STORE_FORMAT;
-  if (users.length > 0) return NEWEST_FORMAT;
+function formatOf({ kind, users = [], libraries, hasPagedStrings, corrections }: Omit<Manifest, "format">): number {
+  if (kind === "store") return corrections === undefined ? STORE_FORMAT : NEWEST_FORMAT;
+  if (users.length > 0) return USERS_FORMAT;
   return libraries || hasPagedStrings ? LIBRARIES_FORMAT : FORMAT;
 }
 

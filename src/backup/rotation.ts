@@ -83,6 +83,13 @@ export function keepOf(keep: unknown, since: unknown): number | undefined {
   throw new RangeError(`\`keep\` is a whole number from 1 to ${MOST_KEPT}`);
 }
 
+/** For the option of the library. Throws a TypeError. */
+export function timeOf(before: unknown): number | undefined {
+  if (before === undefined) return undefined;
+  if (before instanceof Date && Number.isFinite(before.getTime())) return before.getTime();
+  throw new TypeError("`before` is a valid Date");
+}
+
 interface RotateOptions {
   readonly keep: number;
   /** Shares no files with the last backup. */

@@ -18,7 +18,7 @@ export interface BackupRecord {
 export interface StoreItem {
   readonly bucket: number;
   readonly key: Key;
-  /** One or two, by rising position. */
+  /** One or two, by rising position. A correction has none if the key is absent. */
   readonly records: readonly BackupRecord[];
 }
 
@@ -59,7 +59,7 @@ export function readStoreItem(bytes: Uint8Array): StoreItem | null {
     records.push({ position, floor, header, value: reader.blob() });
   }
   const isWhole = length === bytes.length - LENGTH_BYTES && reader.remaining === 0 && count === records.length;
-  return reader.failed || !isWhole || count === 0 || key.length === 0 ? null : { bucket, key, records };
+  return reader.failed || !isWhole || key.length === 0 ? null : { bucket, key, records };
 }
 
 const hashed = new ByteWriter();

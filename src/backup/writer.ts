@@ -126,13 +126,13 @@ export class BackupWriter {
     if (earlier !== null) await visitSaved(earlier.directory, this.#table, earlier.manifest.files, visit, 1 + EARLIER);
   }
 
-  /** Closes the newest file as that of the corrections, which belongs to no bucket. `has` knows its keys. */
-  async finishCorrections(written: ItemFile, has: CorrectionsFile["has"]): Promise<void> {
+  /** Closes the newest file as that of the corrections, which belongs to no bucket. */
+  async finishCorrections(written: ItemFile, replaces: CorrectionsFile["replaces"]): Promise<void> {
     this.bytes += written.keep().bytes;
     await this.finishFile(written, true);
     const file = this.#files.pop();
     if (file?.name !== written.data.name) throw new Error("the corrections are written last");
-    this.#corrections = { file, has };
+    this.#corrections = { file, replaces };
   }
 
   /** Removes unfinished files, which remain if the backup has failed, and releases the directory. */

@@ -1,12 +1,14 @@
 /**
- * Writes and restores backups of a store in this process (docs/internals/backup-format.md). Each key is saved with its
- * one or two records as they are at one moment.
+ * Writes and restores backups of a store in this process (docs/internals/backup-format.md). A backup has all keys with
+ * their one or two records as they are at one moment.
  */
 import { randomBytes } from "node:crypto";
+import { tmpdir } from "node:os";
 import { BackupError } from "../backup/backup-error.js";
-import { openBackup } from "../backup/directory.js";
+import { openBackup, type OpenedBackup, verifyBackup } from "../backup/directory.js";
 import type { Manifest } from "../backup/manifest.js";
-import { verifyFile } from "../backup/files.js";
+import { chooseBackup, keepOf, rotate, timeOf } from "../backup/rotation.js";
+import { SpooledMap } from "../backup/spooled-map.js";
 import { itemsOf } from "../backup/items.js";
 import { hashOfRecords, readStoreItem, type StoreItem, writeStoreItem } from "../backup/store-record.js";
 import { type BucketsRead, BackupWriter, type ItemFile } from "../backup/writer.js";
@@ -20,6 +22,8 @@ import { resultAt } from "../storage/loaded-key.js";
 import { readRecords } from "../storage/read-records.js";
 import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.js";
 import { loadKey, readRecord } from "./reads.js";
+import { StoreCorrections } from "./backup-corrections.js";
+import type { PresentView } from "./views.js";
 import type { CallBatch } from "./call-batch.js";
 import { isJournalKey, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
 import { nextTurn } from "../storage/real-timers.js";
@@ -27,6 +31,10 @@ import { nextTurn } from "../storage/real-timers.js";
 export interface BackupOptions {
   /** Directory of an earlier backup of this store. Only what has changed is written, and unchanged files are shared. */
   readonly since?: string;
+  /** The directory is a folder of so many backups. The new one builds on the last, and then the oldest are deleted. */
+  readonly keep?: number;
+  /** Resolves although keys are damaged. */
+  readonly allowMissing?: boolean;
 }
 
 export interface BackupResult {
@@ -34,17 +42,21 @@ export interface BackupResult {
   readonly keys: number;
   /** Number of keys that were read from the store. The remaining keys are in files of the earlier backup. */
   readonly keysRead: number;
-  /** Keys that are missing, because their records are damaged on the disk. */
+  /** Keys that are missing, because their records are damaged on the disk. Only with `allowMissing`. */
   readonly unreadable: number;
 }
 
 export interface RestoreOptions {
   /** Overwrites keys that the store has. Without it, a store with keys is refused. */
   readonly replace?: boolean;
+  /** The directory is a folder that `keep` has filled. Takes its last backup that was finished by this time. */
+  readonly before?: Date;
+  /** Accepts a backup that lacks damaged keys. */
+  readonly allowMissing?: boolean;
 }
 
-export const BACKUP_NAMES: OptionNames<BackupOptions> = { since: true };
-export const RESTORE_NAMES: OptionNames<RestoreOptions> = { replace: true };
+export const BACKUP_NAMES: OptionNames<BackupOptions> = { since: true, keep: true, allowMissing: true };
+export const RESTORE_NAMES: OptionNames<RestoreOptions> = { replace: true, before: true, allowMissing: true };
 
 const BUCKETS_PER_STEP = 256;
 const KEYS_PER_SCAN = 1024;
@@ -63,13 +75,18 @@ async function withStoreErrors<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
-export function backupStore(
-  store: Store,
-  turn: CallBatch,
-  directory: string,
-  { since }: BackupOptions,
-): Promise<BackupResult> {
-  return withStoreErrors(() => new StoreBackup(store, turn).run(directory, since ?? null));
+export function backupStore(present: PresentView, path: string, options: BackupOptions): Promise<BackupResult> {
+  return withStoreErrors(async () => {
+    const [keep, allowMissing] = [keepOf(options.keep, options.since), options.allowMissing === true];
+    const write = (to: string, since: string | undefined) => new StoreBackup(present).run(to, since ?? null);
+    const { manifest, keysRead, directory } = await (keep === undefined
+      ? write(path, options.since)
+      : rotate(path, `store ${present.writer.store.facts.storageId}`, { keep, allowMissing }, write));
+    const { keys, unreadable } = manifest;
+    if (unreadable === 0 || allowMissing) return { keys, keysRead, unreadable };
+    const text = `${directory} lacks keys that are damaged (${unreadable}), and has all others`;
+    throw new StoreError("corrupt", `${text}; \`allowMissing: true\` accepts that`);
+  });
 }
 
 interface Listed {
@@ -82,35 +99,45 @@ interface Listed {
 class StoreBackup {
   readonly #store: Store;
   readonly #turn: CallBatch;
-  #unreadable = 0;
+  readonly #present: PresentView;
+  /** Keys that were damaged when they were read last. */
+  readonly #unreadable = new Set<Key>();
   readonly #results: LoadedKey[] = [];
   readonly #out = new ByteWriter();
 
-  constructor(store: Store, turn: CallBatch) {
-    this.#store = store;
-    this.#turn = turn;
+  constructor(present: PresentView) {
+    this.#present = present;
+    this.#store = present.writer.store;
+    this.#turn = present.writer.turn;
   }
 
-  async run(directory: string, since: string | null): Promise<BackupResult> {
+  async run(directory: string, since: string | null) {
     const { storageId } = this.#store.facts;
     const watermark = this.#store.watermark();
     const startedAt = new Date().toISOString();
     const writer = await BackupWriter.create(directory, 1, since, (earlier) => {
       return earlier.kind === "store" && earlier.storageId === storageId && earlier.watermark <= watermark;
     });
+    const corrections = new StoreCorrections(this.#present, directory);
     try {
+      await corrections.begin();
       await this.#readAll(writer);
-      const facts = { kind: "store", cluster: "", placement: 0, storageId, watermark, startedAt } as const;
-      const [id, finishedAt, unreadable] = [
-        randomBytes(16).toString("hex"),
-        new Date().toISOString(),
-        this.#unreadable,
-      ];
-      const { keys } = await writer.finish({ ...facts, id, finishedAt, unreadable });
-      return { keys, keysRead: writer.items, unreadable };
+      await corrections.settle(async (key) => this.#itemOf(key, 0, (await this.#recordsOf(key)) ?? []));
+      const finishedAt = new Date().toISOString();
+      if (corrections.items.size > 0) await saveCorrections(writer, corrections.items);
+      const facts = { kind: "store", cluster: "", placement: 0, storageId, watermark, startedAt, finishedAt } as const;
+      const [id, unreadable] = [randomBytes(16).toString("hex"), this.#unreadable.size + corrections.torn];
+      return { manifest: await writer.finish({ ...facts, id, unreadable }), keysRead: writer.items, directory };
     } finally {
+      corrections.close();
       await writer.close();
     }
+  }
+
+  #itemOf(key: Key, bucket: number, records: readonly StoredRecord[]): Uint8Array {
+    this.#out.reset();
+    writeStoreItem(this.#out, { key, bucket, records });
+    return this.#out.copy();
   }
 
   async #readAll(writer: BackupWriter): Promise<void> {
@@ -141,16 +168,13 @@ class StoreBackup {
     const digests = isRead.map((isNow, at): bigint | null => (isNow ? values : present)[at] ?? 0n);
     const save = async ({ key, bucket }: Listed, known: ReadonlyMap<number, Uint8Array>): Promise<void> => {
       const at = bucket - first;
-      const unreadable = this.#unreadable;
       const records = await this.#recordsOf(key, known);
       // An unreadable key is missing from this backup. Without a digest, its bucket is read again by the next backup.
-      if (this.#unreadable > unreadable) digests[at] = null;
+      if (this.#unreadable.has(key)) digests[at] = null;
       if (records === null) return;
       const digest = digests[at] ?? null;
       if (digest !== null) digests[at] = BigInt.asUintN(64, digest + hashOfRecords(key, records));
-      this.#out.reset();
-      writeStoreItem(this.#out, { key, bucket, records });
-      file.add(bucket, this.#out.copy(), Math.max(...records.map(({ value }) => value.length)));
+      file.add(bucket, this.#itemOf(key, bucket, records), largestOf(records));
       if (file.waitingBytes >= BYTES_PER_WRITE) await file.flush();
     };
     if (!isRead.includes(true)) return { digests, isRead };
@@ -194,7 +218,8 @@ class StoreBackup {
   }
 
   /** All records of a key at one moment. Null: it was deleted, or is damaged. */
-  async #recordsOf(key: Key, known: ReadonlyMap<number, Uint8Array>): Promise<readonly StoredRecord[] | null> {
+  async #recordsOf(key: Key, known?: ReadonlyMap<number, Uint8Array>): Promise<readonly StoredRecord[] | null> {
+    this.#unreadable.delete(key);
     try {
       for (let round = 0; round < MAX_ROUNDS; round++) {
         const { slots, slot } = loadKey(this.#store, key);
@@ -212,10 +237,29 @@ class StoreBackup {
       throw new StoreError("busy", "a key is written faster than it can be read");
     } catch (error) {
       if (!(error instanceof StoreError) || error.code !== "corrupt") throw error;
-      this.#unreadable++;
+      this.#unreadable.add(key);
       return null;
     }
   }
+}
+
+function largestOf(records: StoreItem["records"]): number {
+  return Math.max(0, ...records.map(({ value }) => value.length));
+}
+
+async function saveCorrections(writer: BackupWriter, items: SpooledMap): Promise<void> {
+  const file = await writer.newFile(0);
+  for (const bytes of items.values()) {
+    const records = readStoreItem(bytes)?.records ?? [];
+    if (records.length === 0) file.addUncounted(bytes);
+    else file.add(0, bytes, largestOf(records));
+    if (file.waitingBytes >= BYTES_PER_WRITE) await file.flush();
+  }
+  await file.flush();
+  await writer.finishCorrections(file, (bytes) => {
+    const item = readStoreItem(bytes);
+    return item !== null && items.has(item.key);
+  });
 }
 
 /** The store that gets the keys. */
@@ -228,30 +272,23 @@ export interface RestoreTarget {
   drain(): Promise<void>;
 }
 
-export function restoreStore(target: RestoreTarget, directory: string, options: RestoreOptions): Promise<number> {
+export function restoreStore(target: RestoreTarget, path: string, options: RestoreOptions): Promise<number> {
   return withStoreErrors(async () => {
-    const { manifest, table } = openBackup(directory);
-    const refused = refusalOf(target, manifest, directory, options);
+    const backup = openBackup(chooseBackup(path, timeOf(options.before)));
+    const refused = refusalOf(target, backup.manifest, backup.directory, options);
     if (refused !== null) throw refused;
-    for (const file of manifest.files) await verifyFile(directory, file, () => undefined);
-    if (manifest.unreadable > 0) {
-      const text = `restore: ${directory} lacks keys that were damaged when it was made: ${manifest.unreadable}`;
-      process.emitWarning(text, { type: "PlogdbWarning", code: "PLOGDB_INCOMPLETE_BACKUP" });
-    }
+    await verifyBackup(backup);
     const failures: unknown[] = [];
     const writing = new Set<Promise<unknown>>();
     let count = 0;
-    for (const [at, { name }] of manifest.files.entries()) {
-      for await (const items of itemsOf(directory, name, readStoreItem)) {
-        for (const item of items) {
-          if (table.files[item.bucket] !== at + 1) continue;
-          await target.drain();
-          for (const failure of failures) throw failure;
-          const writes = putItem(target, item).catch((error: unknown) => failures.push(error));
-          writing.add(writes);
-          void writes.then(() => writing.delete(writes));
-          count++;
-        }
+    for await (const items of validItems(backup)) {
+      for (const item of items) {
+        await target.drain();
+        for (const failure of failures) throw failure;
+        const writes = putItem(target, item).catch((error: unknown) => failures.push(error));
+        writing.add(writes);
+        void writes.then(() => writing.delete(writes));
+        count++;
       }
     }
     await Promise.all(writing);
@@ -260,17 +297,38 @@ export function restoreStore(target: RestoreTarget, directory: string, options: 
   });
 }
 
+/** Without the keys that a later file or a correction has replaced. */
+async function* validItems({ directory, manifest, table }: OpenedBackup): AsyncGenerator<readonly StoreItem[]> {
+  const [corrected, { corrections }] = [new SpooledMap(tmpdir()), manifest];
+  try {
+    for await (const items of corrections === undefined ? [] : itemsOf(directory, corrections.name, readStoreItem)) {
+      for (const { key } of items) corrected.add(key);
+      yield items.filter(({ records }) => records.length > 0);
+    }
+    for (const [at, { name }] of manifest.files.entries()) {
+      for await (const items of itemsOf(directory, name, readStoreItem))
+        yield items.filter(({ bucket, key }) => table.files[bucket] === at + 1 && !corrected.has(key));
+    }
+  } finally {
+    corrected.close();
+  }
+}
+
 function refusalOf(
   target: RestoreTarget,
-  { kind, largestValue }: Manifest,
+  { kind, largestValue, unreadable }: Manifest,
   directory: string,
-  { replace }: RestoreOptions,
+  { replace, allowMissing }: RestoreOptions,
 ): Error | null {
   if (kind !== "store") {
     return new BackupError("usage", `${directory} is a backup of a cluster: restore it with plogdb restore`);
   }
   if (replace !== true && target.stats().keys > 0) {
     return new StoreError("bad-options", "the store has keys: `replace: true` overwrites those of the backup");
+  }
+  if (unreadable > 0 && allowMissing !== true) {
+    const text = `${directory} lacks keys that were damaged when it was made (${unreadable})`;
+    return new StoreError("bad-backup", `${text}; \`allowMissing: true\` restores the rest`);
   }
   if (largestValue <= target.maxValueBytes) return null;
   const sizes = `${largestValue} bytes, and the store takes ${target.maxValueBytes}`;

@@ -599,11 +599,11 @@ export class KvStore {
   // ---- Backups
 
   /**
-   * Writes all keys into a new directory, while the store stays in use. The backup contains every write that was durable
-   * before the call, and each key with its records as they are at one moment. With `since`, only what has changed since
-   * that backup is read.
+   * Writes all keys into a new directory, while the store stays in use. The backup is the state of the store at one moment
+   * of the call. With `since`, only what has changed since that backup is read.
    *
-   * Rejects with "bad-path" for a directory in use, "bad-backup" for a damaged earlier backup, and "closed".
+   * Rejects with "bad-path" for a directory in use, "bad-backup" for a damaged earlier backup, "corrupt" if the backup lacks
+   * damaged keys, and "closed".
    *
    * @example
    * ```js
@@ -613,7 +613,7 @@ export class KvStore {
    */
   backup(directory: string, options: BackupOptions = {}): Promise<BackupResult> {
     refuseUnknownOptions("backup", options, BACKUP_NAMES);
-    return backupStore(this.#store, this.#turn, directory, options);
+    return backupStore(this.#present, directory, options);
   }
 
   /**

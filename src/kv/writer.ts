@@ -1,4 +1,5 @@
 /** The path of every write of a store: limits, the gate, the history for snapshots, the engine, and the listeners. */
+import type { Key } from "../base/key.js";
 import { StoreError } from "../storage/errors.js";
 import type { NativeStore } from "../storage/native/native-store.js";
 import type { Store } from "../storage/store.js";
@@ -44,6 +45,8 @@ export class Writer {
   readonly gate: WriteGate;
   readonly history: History;
   readonly listeners = new Map<(change: Change) => void, InContext>();
+  /** They get each key before it is written, for backups. */
+  readonly watchers = new Set<(key: Key) => void>();
   /** False while no key has had an expiry. Reads then need not look at headers. */
   mayExpire = false;
   readonly #onExpiring: () => void;
@@ -104,7 +107,10 @@ export class Writer {
     const { store, turn, history } = this;
     let spaceClass = CallBatch.leastClass;
     for (const { key, value } of writes) {
-      if (!isJournalKey(key)) history.keep(key);
+      if (!isJournalKey(key)) {
+        history.keep(key);
+        if (this.watchers.size > 0) for (const watch of this.watchers) watch(key);
+      }
       const own = turn.classOf(key, value === null ? null : value.length);
       if (own > spaceClass) spaceClass = own;
     }

@@ -20,7 +20,7 @@ async function follow(
   printed = new Printed(),
 ): Promise<() => Promise<unknown>> {
   let isOver = false;
-  const running = importFromRedis({ config, from, isOnce: false, isVerified }, printed)
+  const running = importFromRedis({ config, from, isOnce: false, isVerified, replace: true }, printed)
     .catch(String)
     .finally(() => (isOver = true));
   const wanted = isVerified ? "compared" : "following";
@@ -81,12 +81,12 @@ describe.runIf(hasRedis)("an import", () => {
     expect(await stop()).toMatch("still being written");
   });
 
-  it("copies all other keys beside odd ones, and fails for a key that it may not read", async () => {
+  it("copies all other keys and fails beside odd ones, and beside a key that it may not read", async () => {
     const [cluster, printed] = [await TestCluster.start(1), new Printed()];
     const { client, address } = await startRedis(["--databases", "20"]);
     await client.must("MSET", "", "", "\xff\0\r\n", "1", "k".repeat(16_384), "1", "k".repeat(16_385), "1");
     await run(client, "set distant 1 pxat 9223372036854775807; setrange large 900000 a; select 17; set a 1");
-    expect(await importOnce(cluster, address, printed)).toBe(0);
+    expect(await importOnce(cluster, address, printed)).toBe(1);
     const left = { "key above 16 KiB": 1, "database above 15": 1 };
     expect(printed.events.find(({ event }) => event === "copied")).toMatchObject({ keys: 5, left });
     await cluster.ask(0, "FLUSHALL");

@@ -135,7 +135,9 @@ describe("an append-only file", () => {
     const log = "set text new; del number; incr negative; rpush queue a; pfadd visitors a; setrange large 900000 a";
     const from = fileOf(SNAPSHOT, logOf(`${log}; pexpireat text 9223372036854775807`));
     await cluster.ask(0, "SET", "own", "1");
-    expect(await importFromFile({ config: cluster.config, from, isOnce: false, isVerified: true }, printed)).toBe(1);
+    expect(
+      await importFromFile({ config: cluster.config, from, isOnce: false, isVerified: true, replace: true }, printed),
+    ).toBe(1);
     expect(printed.events.filter(({ event }) => event !== "progress")).toMatchObject([
       { event: "replayed", commands: 7, applied: 7 },
       { event: "copied", keys: 19 },

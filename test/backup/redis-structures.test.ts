@@ -38,7 +38,8 @@ describe.each(RELEASES)("the structures of $name", ({ program }) => {
     const { config, ...live } = await imported(address);
     expect(live).toMatchObject(wanted);
     await run(client, "flushall; set stream other");
-    for (const to of [address, join(dir, "keys")]) expect(await exportCluster({ config, to }, new Printed())).toBe(0);
+    for (const to of [address, join(dir, "keys")])
+      expect(await exportCluster({ config, to, replace: true }, new Printed())).toBe(0);
     expect(await contentsOf(client)).toEqual(wanted.contents);
     expect(await imported(join(dir, "keys"))).toMatchObject(wanted);
     const next = temporaryDirectory();

@@ -65,8 +65,10 @@ it("a login without ACL commands neither reads nor writes users, and both comman
   const [source, whole] = await backupAfter(["ACL", "SETUSER", ...SHOP]);
   await source.ask(0, "ACL", "SETUSER", "default", "-acl");
   const [to, printed] = [join(temporaryDirectory(), "backup"), new Printed()];
-  expect(await backupCluster({ config: source.config, to, rate: 0 }, printed)).toBe(0);
-  expect(printed.lines.join()).toContain("It has no users");
+  expect(await backupCluster({ config: source.config, to, rate: 0 }, printed)).toBe(1);
+  expect(printed.lines.join()).toContain("Missing: the users");
+  const allowed = { config: source.config, to: `${to}2`, rate: 0, allowMissing: true };
+  expect(await backupCluster(allowed, printed)).toBe(0);
   expect(readFileSync(join(to, "manifest.json"), "utf8")).not.toContain("shop");
   expect((await restore(source, to)).text).toMatch(/Users were not saved.*lets anyone in/s);
   await expect(restore(source, whole)).rejects.toThrow(/may not run ACL SETUSER/);
@@ -103,7 +105,7 @@ it("differing keys are named, and an exclusive restore that fails keeps clients 
   worker.send(["BLPOP", "other", "0"]);
   await until("it waits", async () => JSON.stringify(await target.ask(1, "INFO")).includes("blocked_clients:1"));
 
-  const { code, text, events } = await restore(target, from, { exclusive: true });
+  const { code, text, events } = await restore(target, from, { exclusive: true, allowOldVersions: true });
   expect(code).toBe(1);
   expect(text).toContain('  different: "größe" in database 0\n  different: "mail:wait" in database 0\n');
   expect(events.filter(({ event }) => event === "different")).toHaveLength(2);

@@ -108,6 +108,7 @@ class NodeKeys implements KeyAccess {
 
 export class NodeTarget implements RestoreTarget {
   readonly keys: KeyAccess;
+  readonly clusterId: string;
   readonly passesHolds = true;
   readonly ways = {
     allowOpen: "`allowOpen: true`",
@@ -120,6 +121,7 @@ export class NodeTarget implements RestoreTarget {
 
   constructor(node: TargetNode) {
     this.#node = node;
+    this.clusterId = node.services.config.clusterId;
     this.keys = new NodeKeys(node);
   }
 

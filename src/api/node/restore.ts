@@ -9,6 +9,7 @@ import {
   type RestoreOutcome,
 } from "../../backup/restore/restore.js";
 import { textOf } from "../../backup/restore/selection.js";
+import { timeOf } from "../../backup/rotation.js";
 import { DATABASES } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { OptionNames } from "../../config/known-options.js";
@@ -73,8 +74,6 @@ export function restoreSettingsOf(
   const { before, prefix = "", keys, database, exclusive } = options;
   const flag = (name: keyof NodeRestoreOptions): boolean => flagOf(name, options[name]);
   const areTexts = (all: unknown): boolean => Array.isArray(all) && all.every((one) => typeof one === "string");
-  if (before !== undefined && !(before instanceof Date && Number.isFinite(before.getTime())))
-    throw new TypeError("`before` is a valid Date");
   if (typeof prefix !== "string") throw new TypeError("`prefix` is a string");
   if (keys !== undefined && (!areTexts(keys) || keys.length === 0))
     throw new TypeError("`keys` is an array of at least one string");
@@ -83,7 +82,7 @@ export function restoreSettingsOf(
     throw new RangeError(`\`database\` is a whole number from 0 to ${DATABASES - 1}`);
   if (flag("replace") && flag("keepNewer")) throw new TypeError("`replace` and `keepNewer` exclude each other");
   return {
-    ...{ from: resolve(pathOf("directory", directory)), before: before?.getTime(), prefix, database, users: false },
+    ...{ from: resolve(pathOf("directory", directory)), before: timeOf(before), prefix, database, users: false },
     ...{ keys: keys && [...keys], dryRun: flag("dryRun"), rate: rateOf(options.rate) },
     ...{ allowMissing: flag("allowMissing"), allowOpen: flag("allowOpen"), allowOldVersions: flag("allowOldVersions") },
     policy: flag("replace") ? "replace" : flag("keepNewer") ? "keep" : "missing",

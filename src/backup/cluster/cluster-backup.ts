@@ -5,6 +5,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { ByteWriter } from "../../base/cursor.js";
+import { databaseKey } from "../../base/key.js";
 import { isStringItem, isStructure, type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.js";
 import type { Manifest } from "../manifest.js";
 import { Spool } from "../spool.js";
@@ -140,7 +141,11 @@ export class ClusterBackup {
     const file = await this.writer.newFile(0);
     for (const [item, copies] of corrections.items()) await this.#save(file, item, copies);
     await this.#flush(file);
-    await this.writer.finishCorrections(file, (key) => corrections.has(key));
+    await this.writer.finishCorrections(file, (bytes) => {
+      const item = readKeyValue(bytes);
+      if (item === null || (isStructure(item) && !isLastPart(item.value))) return false;
+      return corrections.has(databaseKey(item.database, item.key));
+    });
   }
 
   async #readRange(

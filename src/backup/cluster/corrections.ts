@@ -20,7 +20,7 @@ import { ChangeReports } from "./change-reports.js";
 import { KeyCopies, readKeys } from "./key-copies.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
 import { Outpaced } from "./retry-limit.js";
-import { shareWork } from "./share-work.js";
+import { inLots, shareWork } from "./share-work.js";
 import { flushesOf } from "./shared-parts.js";
 
 const POLL_MS = 500;
@@ -168,7 +168,7 @@ export class Corrections {
     const readAgain = async (group: Group): Promise<void> => {
       const reported = group.reports.take();
       try {
-        await shareWork(inLots(reported.keys()), WORKERS, async (keys) => {
+        await shareWork(inLots(reported.keys(), MOST_NAMES), WORKERS, async (keys) => {
           for await (const some of readKeys(group.ask, keys)) {
             const news = some.filter((read) => this.#isNew(group, read));
             changed += news.length;
@@ -195,10 +195,4 @@ export class Corrections {
     else this.damaged.delete(key);
     this.#keep(group, whole ?? { ...read, ...ABSENT });
   }
-}
-
-function* inLots(keys: Iterable<Key>): Generator<readonly Key[]> {
-  const lot: Key[] = [];
-  for (const key of keys) if (lot.push(key) === MOST_NAMES) yield lot.splice(0);
-  if (lot.length > 0) yield lot;
 }

@@ -23,3 +23,9 @@ export async function shareWork<Item>(
   await Promise.all(running);
   for (const failure of failures) throw failure;
 }
+
+export function* inLots<Item>(items: Iterable<Item>, size: number): Generator<readonly Item[]> {
+  const lot: Item[] = [];
+  for (const item of items) if (lot.push(item) === size) yield lot.splice(0);
+  if (lot.length > 0) yield lot;
+}

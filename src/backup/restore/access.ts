@@ -24,6 +24,11 @@ export interface AccessOptions {
   readonly allowOldVersions?: boolean | undefined;
 }
 
+interface Options extends AccessOptions {
+  /** True if the cluster has made the backup, although its nodes cannot tell. */
+  isOwn(): Promise<boolean>;
+}
+
 /** What the texts of refusals name. */
 export type Way = "allowOpen" | "allowOldVersions" | "noUsers" | "notExclusive" | "end";
 
@@ -58,7 +63,7 @@ function refusal(why: string): BackupError {
 export class RestoreAccess {
   readonly #target: AccessTarget;
   readonly #manifest: Manifest;
-  readonly #options: AccessOptions;
+  readonly #options: Options;
   readonly #selection: Selection;
   readonly #request: RestoreRequest;
   #hold: Hold = "none";
@@ -68,7 +73,7 @@ export class RestoreAccess {
   mayRelease = true;
   isOpen = false;
 
-  constructor(target: AccessTarget, manifest: Manifest, selection: Selection, options: AccessOptions) {
+  constructor(target: AccessTarget, manifest: Manifest, selection: Selection, options: Options) {
     this.#target = target;
     this.#manifest = manifest;
     this.#options = options;
@@ -146,14 +151,10 @@ export class RestoreAccess {
   /** E10 can raise only the versions of empty databases. */
   async #checkVersions(request: RestoreRequest): Promise<void> {
     const { lowDatabases = [] } = await this.#target.order(request);
-    if (lowDatabases.length === 0 || this.#options.allowOldVersions === true) return;
-    const origin =
-      this.#manifest.lineage === undefined
-        ? "the backup does not show which cluster made it"
-        : "another cluster made the backup";
+    if (lowDatabases.length === 0 || this.#options.allowOldVersions === true || (await this.#options.isOwn())) return;
     throw new OldVersions(
       lowDatabases,
-      `nothing was restored: database ${lowDatabases.join(", ")} has keys, and ${origin}. So versions and fencing tokens that clients know could match again. ` +
+      `nothing was restored: database ${lowDatabases.join(", ")} has keys, and the backup is from another cluster. So versions and fencing tokens that clients know could match again. ` +
         `Empty the database first, or pass ${this.#target.ways.allowOldVersions}`,
     );
   }

@@ -15,6 +15,7 @@ import { compareKey, type Item, type KeyAccess, KeyRefused, type Place, writeStr
 import { Selection, type SelectionOptions } from "./selection.js";
 import { SlotSums, summedOf } from "./slot-sums.js";
 import { itemOf, SavedState } from "./source.js";
+import { Witnesses } from "./witnesses.js";
 
 export interface RestoreOptions extends AccessOptions, SelectionOptions {
   /** A backup, or with `before` a folder of backups. */
@@ -35,6 +36,7 @@ export interface Done {
 
 export interface RestoreTarget extends AccessTarget {
   readonly keys: KeyAccess;
+  readonly clusterId: string;
   /** By which keys have expired. */
   nowMs(): number;
   /** False if in doubt. */
@@ -84,6 +86,7 @@ export class Restore {
   readonly #saved: SavedState;
   readonly #rate: Rate;
   readonly #sums = new SlotSums();
+  readonly #witnesses = new Witnesses();
   #hasUnsummed = false;
   #done: Done = { keys: 0, bytes: 0 };
   #expired = 0;
@@ -103,7 +106,9 @@ export class Restore {
     this.#saved = new SavedState(this.backup);
     this.#rate = new Rate(options.rate);
     this.selection = new Selection(options);
-    this.access = new RestoreAccess(target, manifest, this.selection, options);
+    const isOwn = async (): Promise<boolean> =>
+      manifest.lineage === undefined && manifest.cluster === target.clusterId && this.#witnesses.agreeWith(target.keys);
+    this.access = new RestoreAccess(target, manifest, this.selection, { ...options, isOwn });
     this.libraries = this.selection.isAll ? (manifest.libraries ?? []) : [];
   }
 
@@ -164,19 +169,18 @@ export class Restore {
   async #check(): Promise<SavedVersions> {
     const { startedAt, lineage } = this.backup.manifest;
     const databases = new Set<number>();
-    let highest = 0;
     await this.#phase("check", async () => {
       await verifyBackup(this.backup, (bytes) => this.#onRead(0, bytes / 2));
       await this.#saved.load();
       await this.#saved.each((keys, bytes) => {
         this.#onRead(0, bytes / 2);
         for (const saved of keys) {
-          highest = Math.max(highest, saved.version);
+          this.#witnesses.add(saved);
           if (this.selection.has(saved)) databases.add(saved.database);
         }
       });
     });
-    return { highest, startedMs: Date.parse(startedAt), databases: [...databases], lineage };
+    return { highest: this.#witnesses.highest, startedMs: Date.parse(startedAt), databases: [...databases], lineage };
   }
 
   /** Without "replace", keys that exist stay as they are, and are compared at the end. Returns how many it has written. */

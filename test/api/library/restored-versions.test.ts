@@ -1,6 +1,6 @@
 // A restored key never has a version that it has had before (E10). Method: real nodes.
 import { join } from "node:path";
-import { expect, it, onTestFinished, vi } from "vitest";
+import { expect, it } from "vitest";
 import type { PlogNode } from "../../../src/index.js";
 import { floorOf } from "../../../src/services/backup/raise-versions.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
@@ -33,18 +33,16 @@ it("gives versions and tokens above those from after the backup, also in a secon
   }
 });
 
-it("keeps the keys of a cluster in use, and warns whenever its versions were not raised", async () => {
+it("keeps the keys of a cluster in use, and refuses if their versions cannot be raised", async () => {
   const [{ first: saved }, { first: node }] = await Promise.all([openCluster(1), openCluster(1)]);
   const directory = join(temporaryDirectory(), "backup");
   await saveAndGoOn(saved, directory);
   await node.set("own", "v");
   await Promise.all(Array.from({ length: 20 }, () => node.set("balance", "above the saved version")));
-  const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  onTestFinished(() => warn.mockRestore());
-  await (await openCluster(3)).first.restore(directory);
-  expect(warn).not.toHaveBeenCalled();
-  await node.restore(directory, { replace: true });
-  expect(warn.mock.calls).toMatchObject([[expect.any(String), { code: "PLOGDB_OLD_VERSIONS" }]]);
+  await expect(node.restore(directory, { replace: true })).rejects.toMatchObject({ code: "REFUSED" });
+  expect(await node.has("hash")).toBe(false);
+  expect(await saved.restore(directory, { replace: true })).toBe(2);
+  expect(await node.restore(directory, { replace: true, allowOldVersions: true })).toBe(2);
   expect(await node.has("own")).toBe(true);
 });
 

@@ -21,6 +21,7 @@ type Options = Pick<RestoreOptions, "policy" | "rate">;
 
 export class PortsTarget implements RestoreTarget {
   readonly keys: KeyClient;
+  readonly clusterId: string;
   readonly ways = {
     allowOpen: "--allow-open",
     allowOldVersions: "--allow-old-versions",
@@ -37,6 +38,7 @@ export class PortsTarget implements RestoreTarget {
 
   constructor(nodes: Nodes, options: Options, progress: Progress, output: Output) {
     nodes.clientName = RESTORE_CLIENT;
+    this.clusterId = nodes.clusterId;
     this.#nodes = nodes;
     this.#options = options;
     this.#progress = progress;

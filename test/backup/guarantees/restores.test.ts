@@ -1,0 +1,136 @@
+// Goal: no client sees half a restore, nothing old passes for new after one, and the library restores like the command.
+// Method: real nodes, whose restores are interrupted at their first write.
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
+import { NodeTarget } from "../../../src/api/node/node-target.js";
+import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.js";
+import { KeyClient } from "../../../src/tools/transfer/backup/key-client.js";
+import { openCluster } from "../../api/real-nodes.js";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { backup, restore } from "../commands.js";
+import { TestCluster } from "../nodes.js";
+
+const newPath = (): string => join(temporaryDirectory(), "backup");
+const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
+
+function editManifest(directory: string, change: Partial<Manifest>): void {
+  writeFileSync(join(directory, "manifest.json"), encodeManifest({ ...readManifest(directory), ...change }));
+}
+
+describe("the command", { tags: "slow" }, () => {
+  it("keeps clients from the keys of a prefix until their restore has ended, and from no others", async () => {
+    const [cluster, from] = [await TestCluster.start(3), newPath()];
+    const [client, other] = [cluster.connect(2), cluster.connect(1)];
+    await client.must("MSET", "orders:1", "saved", "users:1", "saved");
+    await backup(cluster, from);
+    await client.must("MSET", "orders:1", "wrong", "users:1", "newer");
+    const spy = vi.spyOn(KeyClient.prototype, "setStrings").mockRejectedValueOnce(new Error("interrupted"));
+    onTestFinished(() => spy.mockRestore());
+    const options = { prefix: "orders:", database: 0, policy: "replace" } as const;
+    await expect(restore(cluster, from, options)).rejects.toThrow("interrupted");
+    for (const words of ["GET orders:1", "MGET users:1 orders:1", "SET orders:2 v", "KEYS *", "EVAL return 0"])
+      await expect(client.must(...words.split(" "))).rejects.toThrow("LOADING");
+    await other.must("SELECT", "1");
+    expect([await client.must("GET", "users:1"), await other.must("GET", "orders:1")]).toEqual(["newer", null]);
+    await expect(cluster.servers[0]?.node.get("orders:1")).rejects.toMatchObject({ code: "LOADING" });
+    await expect(restore(cluster, from, { prefix: "users:" })).rejects.toThrow("a restore of other keys has not ended");
+    expect(await restore(cluster, from, options)).toMatchObject({ code: 0, written: 1 });
+    expect(await client.must("MGET", "orders:1", "users:1")).toEqual(["saved", "newer"]);
+  });
+
+  it("lets clients in again if it only fails for keys that differ", async () => {
+    const [cluster, from] = [await TestCluster.start(1), newPath()];
+    await cluster.ask(0, "SET", "key", "saved");
+    await backup(cluster, from);
+    await cluster.ask(0, "SET", "key", "newer");
+    expect(await restore(cluster, from)).toMatchObject({ code: 1, different: 1 });
+    expect(await cluster.connect(0).must("GET", "key")).toBe("newer");
+  });
+
+  it("takes a backup of 0.9.0 for the cluster's own only if its versions agree", async () => {
+    const [cluster, other, from] = [await TestCluster.start(1), await TestCluster.start(1), newPath()];
+    for (const value of ["1", "2", "3"]) await cluster.ask(0, "SET", "key", value);
+    await backup(cluster, from);
+    editManifest(from, { lineage: undefined });
+    await Promise.all([cluster.ask(0, "SET", "key", "4"), other.ask(0, "SET", "key", "4")]);
+    expect(await restore(cluster, from, { policy: "replace" })).toMatchObject({ code: 0, written: 1 });
+    await expect(restore(other, from, { policy: "replace" })).rejects.toThrow("--allow-old-versions");
+    expect(await other.connect(0).must("GET", "key")).toBe("4");
+  });
+
+  it("fails for a backup that lacks damaged keys, unless that is allowed", async () => {
+    const [cluster, from] = [await TestCluster.start(1), newPath()];
+    await backup(cluster, from);
+    editManifest(from, { unreadable: 1 });
+    expect(await restore(cluster, from)).toMatchObject({ code: 1 });
+    expect(await restore(cluster, from, { allowMissing: true })).toMatchObject({ code: 0 });
+    await expect(cluster.servers[0]?.node.restore(from)).rejects.toMatchObject({ code: "CORRUPT" });
+    expect(await cluster.servers[0]?.node.restore(from, { allowMissing: true })).toBe(0);
+  });
+});
+
+describe("the library", { tags: "slow" }, () => {
+  it("selects keys, keeps newer ones, and writes nothing in a dry run", async () => {
+    const [{ first: node }, from] = [await openCluster(1), newPath()];
+    await Promise.all([node.set("ann/1", "saved"), node.set("bob/1", "saved"), node.hash("ann/2").set("f", "v")]);
+    await node.backup(from);
+    await Promise.all([node.delete("ann/1"), node.set("bob/1", "newer"), node.delete("ann/2")]);
+    const values = async () => (await Promise.all([node.get("ann/1"), node.get("bob/1")])).map(textOf);
+    expect(await node.restore(from, { replace: true, dryRun: true })).toMatchObject({ create: 2, replace: 1, keep: 0 });
+    expect(await node.restore(from, { replace: true, database: 1 })).toBe(0);
+    await expect(node.restore(from, { keys: ["mistyped"] })).rejects.toMatchObject({ code: "INVALID" });
+    await expect(node.restore(from, { prefix: "bob" })).rejects.toMatchObject({ code: "REFUSED" });
+    expect(await values()).toEqual([null, "newer"]);
+    expect(await node.restore(from, { replace: true, prefix: "ann/" })).toBe(2);
+    expect(await node.restore(from, { keepNewer: true })).toBe(3);
+    expect(await values()).toEqual(["saved", "newer"]);
+    for (const wrong of [{ keys: [] }, { keys: "a" }, { before: "now" }, { replace: true, keepNewer: true }])
+      await expect(node.restore(from, wrong as never)).rejects.toThrow(TypeError);
+  });
+
+  it("refuses the calls of all nodes until an interrupted restore is repeated or ended", async () => {
+    const [{ first: node, nodes }, from] = [await openCluster(3), newPath()];
+    await node.set("key", "saved");
+    await node.backup(from);
+    const spy = vi.spyOn(NodeTarget.prototype, "isEmpty");
+    onTestFinished(() => spy.mockRestore());
+    for (const end of [() => node.restore(from), () => node.endRestore()]) {
+      spy.mockRejectedValueOnce(new Error("interrupted"));
+      await expect(node.restore(from, { replace: true })).rejects.toThrow("interrupted");
+      for (const one of nodes) await expect(one.get("key")).rejects.toMatchObject({ code: "LOADING" });
+      await end();
+      for (const one of nodes) expect(textOf(await one.get("key"))).toBe("saved");
+    }
+  });
+
+  it("gives a log a new id whenever it takes entries back", async () => {
+    const [{ first: node }, from] = [await openCluster(1), newPath()];
+    const idOf = async (): Promise<number> => (await node.logs.head("log")).logId;
+    await node.logs.append("log", "first");
+    await node.backup(from);
+    const ids = [await idOf()];
+    for (const entry of ["second", "another second"]) {
+      await node.restore(from, { replace: true });
+      expect(await idOf()).toBe(ids.at(-1));
+      await node.logs.append("log", entry);
+      await node.restore(from, { replace: true });
+      ids.push(await idOf());
+    }
+    expect(new Set(ids).size).toBe(3);
+    expect((await node.logs.read("log", { from: 1 })).map(({ value }) => textOf(value))).toEqual(["first"]);
+  });
+
+  it("does not open the data of a cluster with logins, nor drop its users in silence", async () => {
+    const [source, target, from] = [await TestCluster.start(1), await TestCluster.start(1), newPath()];
+    await source.ask(0, "SET", "secret", "value");
+    await source.ask(0, "ACL", "SETUSER", "default", ">password");
+    await source.servers[0]?.node.backup(from);
+    expect(readFileSync(join(from, "manifest.json"), "utf8")).toContain('"needsLogin": true');
+    const { node } = target.servers[0] ?? expect.fail("it runs");
+    await expect(node.restore(from)).rejects.toThrow("has users or functions");
+    await expect(node.restore(from, { allowMissing: true })).rejects.toThrow("would let anyone in");
+    expect(await node.has("secret")).toBe(false);
+    expect(await node.restore(from, { allowMissing: true, allowOpen: true })).toBe(1);
+  });
+});

@@ -1,0 +1,70 @@
+// Goal: the backup of a store is one moment, and a long series of backups stays small and restores to any time.
+import { readdirSync } from "node:fs";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { readManifest } from "../../../src/backup/manifest.js";
+import { backupsIn } from "../../../src/backup/rotation.js";
+import { type KvStore, openStore } from "../../../src/storage.js";
+import { openCluster } from "../../api/real-nodes.js";
+import { until } from "../../support/processes.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+
+async function newStore(): Promise<KvStore> {
+  const store = await openStore({ path: temporaryDirectory(), size: "64MiB" });
+  onTestFinished(() => store.close());
+  return store;
+}
+
+it("has each row once while batches and single writes rename them", { tags: "slow" }, async () => {
+  const [store, folder] = [await newStore(), join(temporaryDirectory(), "backups")];
+  const rows = Array.from({ length: 300 }, (_, row) => row);
+  await Promise.all(rows.map((row) => store.put(`${row}:0`, "v")));
+  let isOver = false;
+  const renaming = rows.map(async (row) => {
+    for (let step = 1; !isOver; step++) {
+      const [key, old] = [`${row}:${step}`, `${row}:${step - 1}`];
+      if (row % 2 === 0)
+        await store.batch([
+          { type: "put", key, value: "v" },
+          { type: "delete", key: old },
+        ]);
+      else await store.put(key, "v").then(() => store.delete(old));
+    }
+  });
+  const results = [await store.backup(folder, { keep: 2 }), await store.backup(folder, { keep: 2 })];
+  isOver = true;
+  await Promise.all(renaming);
+  for (const [at, directory] of backupsIn(folder).entries()) {
+    const [copy, counts] = [await newStore(), rows.map(() => 0)];
+    expect([await copy.restore(directory), readManifest(directory).format]).toEqual([results[at]?.keys, 5]);
+    for await (const key of copy.keys()) {
+      const row = Number.parseInt(Buffer.from(key).toString(), 10);
+      counts[row] = (counts[row] ?? 0) + 1;
+    }
+    expect(rows.filter((row) => counts[row] !== 1 && !(row % 2 === 1 && counts[row] === 2))).toEqual([]);
+  }
+});
+
+it("keeps few files in a series, and restores the last backup before a time", { tags: "slow" }, async () => {
+  const [{ first: node }, folder] = [await openCluster(1), join(temporaryDirectory(), "backups")];
+  const times: Date[] = [];
+  for (let minute = 0; minute < 16; minute++) {
+    await Promise.all(
+      Array.from({ length: 12 }, (_, at) => node.hash(`${minute}:${at}`).set("minute", String(minute))),
+    );
+    await node.set("minute", String(minute));
+    expect(await node.backup(folder, { keep: 14 })).toMatchObject({ keys: 12 * (minute + 1) + 1 });
+    const time = times.push(new Date()) && Date.now();
+    await until("the clock moves", () => Date.now() > time);
+  }
+  const all = backupsIn(folder);
+  expect([all.length, readdirSync(folder).length]).toEqual([14, 15]);
+  expect(readManifest(all.at(-1) ?? "").files.length).toBeLessThanOrEqual(35);
+  await expect(node.restore(folder, { before: times[1], replace: true })).rejects.toThrow("has no backup from before");
+  await expect(node.restore(folder, { replace: true })).rejects.toThrow("is a folder of backups");
+  for (const minute of [2, 15]) {
+    const { first: copy } = await openCluster(1);
+    expect(await copy.restore(folder, { before: times[minute] })).toBe(12 * (minute + 1) + 1);
+    expect(Buffer.from((await copy.get("minute")) ?? []).toString()).toBe(String(minute));
+  }
+});
