@@ -19,7 +19,7 @@ const WORKERS = 4;
 const KEYS_AT_ONCE = 1000;
 
 /** `bytes`: how much of the files was read for these keys. */
-type Step = (keys: readonly SavedKey[], bytes: number) => Promise<unknown> | void;
+type Step = (keys: readonly SavedKey[], bytes: number) => Promise<void> | void;
 
 export class SavedState {
   /** The size of all data files. */

@@ -75,7 +75,8 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
     };
     if (request.users.length > 0)
       problem = await new Promise((resolve) => runTask(server.clock, users.update([], add), resolve));
-    const isWhole = problem === null && (different.length === 0 || request.policy === "keep" || request.isLenient === true);
+    const isWhole =
+      problem === null && (different.length === 0 || request.policy === "keep" || request.isLenient === true);
     if (isWhole && request.releases) problem = await restoreHold.set(false);
   }
   return problem ?? answerTo(request, server, different);
@@ -87,8 +88,8 @@ const restore: Handler = (args, client, { users }) => {
   const pieces = Array.from({ length: args.argc - 2 }, (_, at) => args.bytes(at + 2));
   const request = decodeCall(restoreRequestShape, Buffer.concat(pieces));
   if (request === null) return SYNTAX_ERROR;
-  if (request.step !== "check" && user?.rights.mayWriteAll !== true)
-    return error("NOPERM No permissions to access a key");
+  const isDry = request.step === "check" || (request.step === "versions" && request.isDry === true);
+  if (!isDry && user?.rights.mayWriteAll !== true) return error("NOPERM No permissions to access a key");
   // An import of some keys by a user without rights to all cannot be continued.
   if (user?.rights.mayWriteAll !== true) delete request.importing;
   if (request.users.length > 0 && !users.mayRun(user, "acl|setuser"))

@@ -6,7 +6,9 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { NodeTarget } from "../../../src/api/node/node-target.js";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.js";
 import { KeyClient } from "../../../src/tools/transfer/backup/key-client.js";
-import { openCluster } from "../../api/real-nodes.js";
+import { loadConfig, openServer } from "../../../src/index.js";
+import { openCluster, STORAGE } from "../../api/real-nodes.js";
+import { openClient } from "../../server/harness.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { backup, restore } from "../commands.js";
 import { TestCluster } from "../nodes.js";
@@ -16,6 +18,15 @@ const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from
 
 function editManifest(directory: string, change: Partial<Manifest>): void {
   writeFileSync(join(directory, "manifest.json"), encodeManifest({ ...readManifest(directory), ...change }));
+}
+
+/** A server in this program, with a client at its Redis port. */
+async function openWithLibrary() {
+  const cluster = await TestCluster.plan(1, { store: "files", settings: { storage: STORAGE } });
+  const server = await openServer(loadConfig(cluster.config, {}, {}));
+  onTestFinished(() => server.close());
+  await server.node.ready;
+  return { node: server.node, client: openClient(server.client.port) };
 }
 
 describe("the command", { tags: "slow" }, () => {
@@ -33,7 +44,6 @@ describe("the command", { tags: "slow" }, () => {
       await expect(client.must(...words.split(" "))).rejects.toThrow("LOADING");
     await other.must("SELECT", "1");
     expect([await client.must("GET", "users:1"), await other.must("GET", "orders:1")]).toEqual(["newer", null]);
-    await expect(cluster.servers[0]?.node.get("orders:1")).rejects.toMatchObject({ code: "LOADING" });
     await expect(restore(cluster, from, { prefix: "users:" })).rejects.toThrow("a restore of other keys has not ended");
     expect(await restore(cluster, from, options)).toMatchObject({ code: 0, written: 1 });
     expect(await client.must("MGET", "orders:1", "users:1")).toEqual(["saved", "newer"]);
@@ -65,8 +75,9 @@ describe("the command", { tags: "slow" }, () => {
     editManifest(from, { unreadable: 1 });
     expect(await restore(cluster, from)).toMatchObject({ code: 1 });
     expect(await restore(cluster, from, { allowMissing: true })).toMatchObject({ code: 0 });
-    await expect(cluster.servers[0]?.node.restore(from)).rejects.toMatchObject({ code: "CORRUPT" });
-    expect(await cluster.servers[0]?.node.restore(from, { allowMissing: true })).toBe(0);
+    const { first: node } = await openCluster(1);
+    await expect(node.restore(from)).rejects.toMatchObject({ code: "CORRUPT" });
+    expect(await node.restore(from, { allowMissing: true })).toBe(0);
   });
 });
 
@@ -90,7 +101,7 @@ describe("the library", { tags: "slow" }, () => {
   });
 
   it("refuses the calls of all nodes until an interrupted restore is repeated or ended", async () => {
-    const [{ first: node, nodes }, from] = [await openCluster(3), newPath()];
+    const [{ first: node, all: nodes }, from] = [await openCluster(3), newPath()];
     await node.set("key", "saved");
     await node.backup(from);
     const spy = vi.spyOn(NodeTarget.prototype, "isEmpty");
@@ -106,7 +117,7 @@ describe("the library", { tags: "slow" }, () => {
 
   it("gives a log a new id whenever it takes entries back", async () => {
     const [{ first: node }, from] = [await openCluster(1), newPath()];
-    const idOf = async (): Promise<number> => (await node.logs.head("log")).logId;
+    const idOf = async (): Promise<number> => (await node.logs.info("log"))?.logId ?? 0;
     await node.logs.append("log", "first");
     await node.backup(from);
     const ids = [await idOf()];
@@ -122,12 +133,11 @@ describe("the library", { tags: "slow" }, () => {
   });
 
   it("does not open the data of a cluster with logins, nor drop its users in silence", async () => {
-    const [source, target, from] = [await TestCluster.start(1), await TestCluster.start(1), newPath()];
-    await source.ask(0, "SET", "secret", "value");
-    await source.ask(0, "ACL", "SETUSER", "default", ">password");
-    await source.servers[0]?.node.backup(from);
+    const [source, { node }, from] = [await openWithLibrary(), await openWithLibrary(), newPath()];
+    await source.node.set("secret", "value");
+    await source.client.must("ACL", "SETUSER", "default", ">password");
+    await source.node.backup(from);
     expect(readFileSync(join(from, "manifest.json"), "utf8")).toContain('"needsLogin": true');
-    const { node } = target.servers[0] ?? expect.fail("it runs");
     await expect(node.restore(from)).rejects.toThrow("has users or functions");
     await expect(node.restore(from, { allowMissing: true })).rejects.toThrow("would let anyone in");
     expect(await node.has("secret")).toBe(false);

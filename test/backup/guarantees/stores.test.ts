@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { readManifest } from "../../../src/backup/manifest.js";
 import { backupsIn } from "../../../src/backup/rotation.js";
-import { type KvStore, openStore } from "../../../src/storage.js";
+import { type KvStore, openStore } from "../../../src/kv/storage.js";
 import { openCluster } from "../../api/real-nodes.js";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";

@@ -101,7 +101,8 @@ it("an export beside transfers has their sum, and leaves only its file", { tags:
   const script = "redis.call('DECR', KEYS[1]) return redis.call('INCR', KEYS[2])";
   let isOver = false;
   const transfers = [1, 2, 3].map(async (step) => {
-    for (let [at, client] = [0, cluster.connect(0)]; !isOver; at += step)
+    const client = cluster.connect(0);
+    for (let at = 0; !isOver; at += step)
       await client.must("EVAL", script, "2", `account:${at % 2000}`, `account:${(at * 7 + 1) % 2000}`);
   });
   const to = join(directory, "all.rdb");

@@ -117,17 +117,21 @@ class FileImport {
       if (comparison !== "equal") found.add(comparison === "absent" ? "missing" : "different", item);
     };
     await this.#each("verify", (items) => Promise.all(items.map(compare)));
-    await this.#eachOther("verify", (place) => Promise.resolve(found.add("additional", place)));
+    await this.#eachOther("verify", (place) => found.add("additional", place));
     return found.report(this.#output, compared);
   }
 
   /** Visits the keys of the cluster that this run has not written. */
-  async #eachOther(what: string, visit: (place: KeyPlace) => Promise<void>): Promise<void> {
+  async #eachOther(what: string, visit: (place: KeyPlace) => Promise<void> | void): Promise<void> {
     const done = { share: 0, keys: 0, bytes: 0 };
     const read = (): Promise<void> =>
       readAllKeys(this.#nodes, {
         take: async (items) => {
-          await Promise.all(items.filter(({ database, key }) => !this.#target.written.has(database, key)).map(visit));
+          await Promise.all(
+            items
+              .filter(({ database, key }) => !this.#target.written.has(database, key))
+              .map(async (item) => visit(item)),
+          );
           done.keys += items.length;
         },
         onShare: (share) => {
@@ -159,7 +163,7 @@ class FileImport {
       let bytes = 0;
       for (const item of this.#source.items()) {
         const why = "why" in item ? item.why : this.#whyLeft(item);
-        if (why !== null) leave?.(why, item, "isOdd" in item && item.isOdd === true);
+        if (why !== null) leave?.(why, item, "isOdd" in item && item.isOdd);
         else if ("kind" in item) {
           group.push(item);
           bytes += sizeOf(item);

@@ -85,7 +85,7 @@ export class JointScene extends NodesScene {
   }
 
   #nodeOf({ pinned }: TurnLoop): string {
-    return this.hosts.find(({ process }) => process?.opened?.node.groupKeys(0)?.pinned === pinned)?.id ?? "none";
+    return this.hosts.find(({ process }) => process?.opened?.node.groupKeys(0)?.changing === pinned)?.id ?? "none";
   }
 
   #passes(from: string, to: string, message: JointMessage): boolean {
