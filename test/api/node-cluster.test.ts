@@ -234,7 +234,9 @@ it("backs up a log with its snapshot and request ids, while transactions run", a
   const restored = await open({ node: "n1", nodes: { n1: peers[0] ?? "" }, data: join(directory, "n1") });
   const stateAt = ({ logs }: PlogNode) =>
     Promise.all([logs.info("log"), logs.snapshot("log"), logs.read("log", { from: 2 })]);
-  deepStrictEqual(await stateAt(restored), await stateAt(first));
+  const [[info, ...rest], [savedInfo, ...saved]] = [await stateAt(restored), await stateAt(first)];
+  deepStrictEqual([{ ...info, logId: savedInfo?.logId }, rest], [savedInfo, saved]);
+  expect(info?.logId).not.toBe(savedInfo?.logId);
   expect(await restored.logs.append("log", "b".repeat(100_000), { requestId: "b" })).toBe(2);
   expect((await restored.increment("x", 0)) + (await restored.increment("y", 0))).toBe(0n);
 });

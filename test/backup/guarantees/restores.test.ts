@@ -36,10 +36,11 @@ describe("the command", { tags: "slow" }, () => {
     await client.must("MSET", "orders:1", "saved", "users:1", "saved");
     await backup(cluster, from);
     await client.must("MSET", "orders:1", "wrong", "users:1", "newer");
-    const spy = vi.spyOn(KeyClient.prototype, "setStrings").mockRejectedValueOnce(new Error("interrupted"));
+    const spy = vi.spyOn(KeyClient.prototype, "setStrings").mockRejectedValue(new Error("interrupted"));
     onTestFinished(() => spy.mockRestore());
     const options = { prefix: "orders:", database: 0, policy: "replace" } as const;
     await expect(restore(cluster, from, options)).rejects.toThrow("interrupted");
+    spy.mockRestore();
     for (const words of ["GET orders:1", "MGET users:1 orders:1", "SET orders:2 v", "KEYS *", "EVAL return 0"])
       await expect(client.must(...words.split(" "))).rejects.toThrow("LOADING");
     await other.must("SELECT", "1");

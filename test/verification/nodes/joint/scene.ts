@@ -84,8 +84,8 @@ export class JointScene extends NodesScene {
     this.run(20); // right after its start, a single node declines joint commits
   }
 
-  #nodeOf({ pinned }: TurnLoop): string {
-    return this.hosts.find(({ process }) => process?.opened?.node.groupKeys(0)?.changing === pinned)?.id ?? "none";
+  #nodeOf({ changing }: TurnLoop): string {
+    return this.hosts.find(({ process }) => process?.opened?.node.groupKeys(0)?.changing === changing)?.id ?? "none";
   }
 
   #passes(from: string, to: string, message: JointMessage): boolean {
