@@ -34,7 +34,7 @@ class SpacePreparer {
   // Allocates the blocks up to `end` for a run without reserved space. False: the file system is full.
   bool Ensure(uint32_t extent, uint32_t end);
 
-  // True if the next extent must be filled with zeros before a run starts.
+  // True if the next extent still lacks zeros.
   bool ZeroFillWanted(const WritePosition& at) const;
   // Writes the next portion of zeros, if one is due, and adds its length to `*bytes`. When `idle`, the pace is
   // unlimited. Otherwise filling advances about twice as fast as the writer uses the open extent.

@@ -294,11 +294,11 @@ void VolumeWriter::WriteOnIoThread(Run* run) {
   phase_ = Phase::kOnIoThread;
 }
 
-// Keeps the disk busy: the run that was composed ahead starts before the previous one is applied. Summaries, end marks
-// and zero-filling must go first, because they need the disk between two runs.
+// Keeps the disk busy: the run that was composed ahead starts before the previous one is applied. Summaries and end
+// marks must go first, because they need the disk between two runs.
 bool VolumeWriter::StartAhead() {
   const bool possible = phase_ == Phase::kOnIoThread && has_ahead_ && ahead_->records > 0;
-  if (!possible || IsEndMarkDue() || summaries_.waiting() || preparer_.ZeroFillWanted(Position())) return false;
+  if (!possible || IsEndMarkDue() || summaries_.waiting()) return false;
   has_ahead_ = false;
   std::swap(run_, ahead_);
   WriteOnIoThread(run_);
@@ -342,6 +342,7 @@ void VolumeWriter::FinishRun() {
   const uint64_t now = Now();
   const bool next_started = StartAhead();
   last_run_us_ = now;
+  if (run->bytes.size() >= kIoThreadBytes) fills_from_us_ = now + kIdleCheckpointUs;
   checkpoint_wanted_ = run->records > 0;
   const uint32_t extent = volume_.geometry.extent_of(run->found.reference.block);
   if (run->first_of_generation) volume_.extents->SetGeneration(extent, run->generation, run->found.watermark);
@@ -520,7 +521,10 @@ bool VolumeWriter::AllocateAhead() {
   return changed;
 }
 
+// Zeros make small flushes faster. Large runs gain nothing from them, and would wait for their writes and seeks.
 bool VolumeWriter::ZeroFill(bool idle) {
+  if (fills_from_us_ != 0 && Now() < fills_from_us_) return false;
+  fills_from_us_ = 0;
   uint64_t bytes = 0;
   if (!Succeeded(preparer_.ZeroFill(Position(), idle, &bytes))) return false;
   if (bytes == 0) return false;

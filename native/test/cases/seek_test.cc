@@ -196,6 +196,20 @@ CASE("large values share long runs on a rotating disk, unless small batches woul
   CHECK(MostLargeValuesInRun(true) == 3);
 }
 
+CASE("a file is not filled with zeros between large runs, and is again when they have ended (D1)") {
+  UncachedFixture fixture(1, kVolumeBytes);
+  fixture.factory->set_wants_zero_fill(true);
+  REQUIRE(fixture.Open().ok());
+  uint64_t filled = 0;
+  for (uint64_t i = 0; i < 12; ++i) {
+    REQUIRE(fixture.Put("key" + std::to_string(i), 1, 1, std::string(1 << 20, 'v')) == StatusCode::kOk);
+    if (i == 0) filled = fixture.Stats().zero_filled_bytes;
+  }
+  CHECK(fixture.Stats().zero_filled_bytes == filled);
+  fixture.Idle();
+  CHECK(fixture.Stats().zero_filled_bytes > filled);
+}
+
 CASE("a cache without a given size leaves its memory to the keys, down to its least size (D15)") {
   Fixture fixture(1, kVolumeBytes);
   fixture.options.cache_bytes = 8 << 20;
