@@ -139,8 +139,13 @@ describe("bench disk", () => {
     const ended = await runCommand([...words("").slice(0, 5), "--size", "128MiB", "--seconds", "1"]);
     expect(ended, ended.stderr).toMatchObject({ code: 0 });
     const rows = ended.stdout.split("\n").filter((line) => line.includes('"event":"row"'));
-    expect(rows).toHaveLength(4);
-    for (const row of rows) expect((JSON.parse(row) as { engine: number }).engine).toBeGreaterThan(0);
+    const figures = rows.map((row) => JSON.parse(row) as { work: string; unit: string; fio: number; engine: number });
+    for (const { engine } of figures.slice(0, 4)) expect(engine).toBeGreaterThan(0);
+    expect(figures.slice(4).map(({ work, unit, fio }) => [work, unit, fio > 0])).toEqual([
+      ["random reads, 32 at once", "per second", true],
+      ["sequential reads", "bytes per second", true],
+      ["sequential writes, fsync every 32 MiB", "bytes per second", true],
+    ]);
   });
 
   it.runIf(FIO)("leaves no files when it is stopped (needs fio)", async () => {

@@ -35,6 +35,9 @@ const SECONDS = 5;
 const STEADY_SECONDS = 20;
 const MERGE_RATES = [256 * MIB, MIB, MIB / 8];
 const CALLERS = 64;
+const QUEUE_DEPTH = 32;
+/** An fsync after so much costs an HDD 4 %. Without any, the figure would include the disk's cache. */
+const STREAMED_MIB = 32;
 const SMALL_BYTES = 120;
 const MEDIUM_BYTES = 2000;
 /** Share of the size that a job works on. */
@@ -45,8 +48,12 @@ const MAX_KEYS = 100e6;
 export const STANDARD = {
   single: "durable writes, 1 caller",
   many: `durable writes, ${CALLERS} callers`,
-  stream: "sequential writes",
+  stream: "durable sequential writes",
   reads: "random reads",
+  // As a data sheet has them.
+  queuedReads: `random reads, ${QUEUE_DEPTH} at once`,
+  sheetReads: "sequential reads",
+  sheetWrites: `sequential writes, fsync every ${STREAMED_MIB} MiB`,
 };
 export const ETCD = "etcd fdatasync check";
 const ETCD_JOB = `[${ETCD}]\nrw=write\nioengine=sync\nfdatasync=1\nsize=22m\nbs=2300\n`;
@@ -123,10 +130,16 @@ function standardWorkload(base: TimedJob, size: number): Workload {
   const small = { ...base, bytes: SMALL_BYTES, regionBytes: CALLERS * (SMALL_BYTES + RECORD_BYTES) };
   // An eighth of an extent, which is 1/64 of the store.
   const large = Math.min(MIB, Math.floor(size / 64 / 8));
+  const plain = [
+    { ...base, name: STANDARD.single },
+    { ...base, name: STANDARD.stream, bytes: MIB },
+    reads,
+    { ...reads, name: STANDARD.queuedReads, callers: QUEUE_DEPTH },
+    { ...reads, name: STANDARD.sheetReads, bytes: MIB, order: "sequential" as const },
+    { ...base, name: STANDARD.sheetWrites, bytes: MIB, flushEvery: STREAMED_MIB },
+  ];
   return {
-    plain: [{ ...base, name: STANDARD.single }, { ...base, name: STANDARD.stream, bytes: MIB }, reads].map((job) => [
-      inFile(FILE, job),
-    ]),
+    plain: plain.map((job) => [inFile(FILE, job)]),
     engine: [
       { ...small, name: STANDARD.single },
       { ...small, name: STANDARD.many, callers: CALLERS },

@@ -16,7 +16,7 @@ export function printEvents(run: Run, ioMode: string | undefined, output: Output
   let rows = 0;
   for (const { path, measurements } of run.disks) {
     for (const [name, own] of byJob(measurements)) {
-      const inBytes = name === STANDARD.stream;
+      const inBytes = [STANDARD.stream, STANDARD.sheetWrites, STANDARD.sheetReads].includes(name);
       const speedOf = (tool: Tool): number | null => {
         const one = own.find((measurement) => measurement.tool === tool);
         return one === undefined ? null : one.perSecond * (inBytes ? one.job.bytes : 1);
