@@ -4,7 +4,7 @@
  */
 import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
 import { parseHours, type Parsed, parseSize } from "../config/units.js";
-import { MEDIUM } from "../storage/native/disk-tools.js";
+import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
 import { LAYOUT } from "../storage/native/layout.js";
 import type { NativeStoreOptions } from "../storage/native/open-native.js";
 import { DEFAULT_MERGE, type MergeOptions, NO_SCRUB, type ScrubOptions } from "../storage/store.js";
@@ -229,7 +229,9 @@ function maxValueBytes(maxValue: Size): number {
   return integer("maxValue", take("maxValue", parseSize(maxValue)), 0, MAX_VALUE_LIMIT);
 }
 
-export function nativeOptions(options: StoreOptions & Pick<NativeStoreOptions, typeof MEDIUM>): NativeStoreOptions {
+export function nativeOptions(
+  options: StoreOptions & Pick<NativeStoreOptions, typeof MEDIUM | typeof QUIET>,
+): NativeStoreOptions {
   refuseUnknownOptions("openStore", options, STORE_NAMES);
   warnOfDoubts("openStore", doubtsAboutValues(options));
   const { path, durability, cache, maxValue, readerThreads, digestOffset, preallocate } = options;
@@ -241,6 +243,7 @@ export function nativeOptions(options: StoreOptions & Pick<NativeStoreOptions, t
   return {
     volumes: volumesOf(path),
     [MEDIUM]: options[MEDIUM],
+    [QUIET]: options[QUIET] === true,
     sizeBytes: take("size", parseSize(options.size)),
     nodeId: nameOf(options.name ?? "kv"),
     acceptLoss: isOn(options, "acceptLoss"),

@@ -871,7 +871,8 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
       else reject(new StoreError(error?.code ?? "io", error?.message ?? "the store did not open", error));
     });
   });
-  if (native[MEDIUM] === undefined && !(QUIET in options)) emitWarnings(placeWarningsOf(store.facts, native.volumes));
+  if (native[MEDIUM] === undefined && native[QUIET] !== true)
+    emitWarnings(placeWarningsOf(store.facts, native.volumes));
   const bounds = boundsOf(store.facts, native.maxValueBytes ?? DEFAULT_MAX_VALUE_BYTES, given);
   turn = new CallBatch(store, { atomicBytes: bounds.maxBatchBytes, maxPendingBytes: pendingBytes });
   const present = new PresentView(new Writer(store, turn, bounds, (writer) => sweepPeriodically(new WeakRef(writer))));

@@ -5,6 +5,7 @@ import {
   closeSync,
   mkdirSync,
   openSync,
+  readdirSync,
   readFileSync,
   statSync,
   symlinkSync,
@@ -17,6 +18,7 @@ import { describe, expect, it } from "vitest";
 import { openStore, type StoreOptions } from "../../src/api/storage.js";
 import { mountOf, pointsInFstab } from "../../src/storage/places/mounts.js";
 import { doubtOf, mistakeOf } from "../../src/storage/places/place.js";
+import { slipIn } from "../../src/storage/places/slips.js";
 import { deviceDetails, kindOf } from "../../src/tools/disk/measure/facts.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
@@ -132,6 +134,57 @@ describe("the place of a store", () => {
     );
     expect(right.filter((place) => doubtOf(place, mountOf(place, mounts)) !== null)).toEqual(["/mnt/nwe"]);
   });
+
+  it.each([
+    ["DIR/disk1 DIR/disk2", "several paths"],
+    ["DIR/disk1,DIR/disk2", "several paths"],
+    ["DIR/disk1:DIR/disk2", "several paths"],
+    ["DIR/disk1 - DIR/disk2", "several paths"],
+    ["DIR/disk1 ./disk2", "several paths"],
+    ["DIR/disk1, disk2", "several paths"],
+    ["DIR/disk1/data DIR/disk2/data", "several paths"],
+    ["DIR/disk1\r", "invisible"],
+    ["DIR/“disk1”", "quotes"],
+    ["DIR/disk*", "pattern"],
+    ["DIR/disk[12]", "pattern"],
+    ["DIR/disk{1,2}/data", "pattern"],
+    ["DIR/~/data", "not expanded"],
+    ["DIR/$DATA/n1", "not expanded"],
+    ["DIR/undefined/data", "the program lacks"],
+  ])("is refused with the slip %j, and no path of the list is created", async (typed, cause) => {
+    const dir = temporaryDirectory();
+    for (const disk of ["disk1", "disk2"]) mkdirSync(join(dir, disk));
+    const slip = typed.replaceAll("DIR", dir);
+    const opening = openStore({ path: [join(dir, "sound"), slip], size: "16MiB" });
+    await expect(opening).rejects.toMatchObject({ code: "bad-path", message: expect.stringContaining(cause) });
+    expect(readdirSync(dir, { recursive: true }).sort()).toEqual(["disk1", "disk2"]);
+    mkdirSync(slip, { recursive: true });
+    await useAsStore(slip);
+  });
+
+  it.each(["my data", "data~", "Müller, Ann", "ann's", "2027-01-04T10:00:00", "a-b/c.d (2)", "50%"])(
+    "may be called %j",
+    (name) => {
+      expect(slipIn(join(temporaryDirectory(), name))).toBeNull();
+    },
+  );
+
+  it.runIf(spawnSync("unshare", ["--mount", "true"]).status === 0)(
+    "needs a disk in a folder for mount points, or a volume",
+    () => {
+      const dir = temporaryDirectory();
+      const program = `
+      import { openStore } from ${JSON.stringify(new URL("../../dist/api/storage.js", import.meta.url))};
+      for (const name of ["empty", "empty/n1", "missing", "disk/n1", "meant"])
+        console.log(await openStore({ path: "/run/media/" + name, size: "8MiB" }).then((store) => store.close(), String));`;
+      const script = `set -e; mkdir -p media/empty media/disk media/meant; touch media/meant/volume.plog
+      mount --bind . /run; mount --bind media/disk /run/media/disk; "$@"; ls media media/empty`;
+      const words = ["--mount", "sh", "-c", script, "sh", process.execPath, "--input-type=module", "-e", program];
+      expect(spawnSync("unshare", words, { cwd: dir, encoding: "utf8" }).stdout).toMatch(
+        /^(.*no disk is mounted.*\n){3}(undefined\n){2}media:\ndisk\nempty\nmeant\n\nmedia.empty:\n$/,
+      );
+    },
+  );
 
   it("is refused behind a broken link", async () => {
     const dir = temporaryDirectory();

@@ -29,6 +29,7 @@ import {
   isTemporary,
   mistakeAt,
 } from "../../storage/places/place.js";
+import { slipIn } from "../../storage/places/slips.js";
 
 const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;
@@ -89,7 +90,11 @@ function mistakeOfPath(path: string): string | null {
   const facts = statSync(existing);
   if (existing !== path && !facts.isDirectory()) return `${existing} is no directory`;
   if (facts.isBlockDevice()) return null;
-  return mistakeAt(path) ?? (facts.isDirectory() || facts.isFile() ? null : "is no directory, file or block device");
+  return (
+    slipIn(path) ??
+    mistakeAt(path) ??
+    (facts.isDirectory() || facts.isFile() ? null : "is no directory, file or block device")
+  );
 }
 
 function fileSystemAt(path: string): string {

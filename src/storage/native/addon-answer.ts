@@ -27,7 +27,7 @@ function codeAndRemedy(status: number): readonly [StoreOpenCode, string] {
     case LAYOUT.statusLocked:
       return ["locked", ""];
     case LAYOUT.statusForeign:
-      return ["foreign", "use the directory that belongs to this store, or an empty one"];
+      return ["foreign", "check the paths, and keep these volumes: they may be another store's"];
     case LAYOUT.statusCorrupt:
       return ["corrupt-superblock", "keep the volume until its data are restored from a backup or from other nodes"];
     case LAYOUT.statusLostWrites:

@@ -8,7 +8,7 @@ export type Medium = "copy-on-write" | "simulated-hdd";
 
 /** The option of a store that selects a Medium. A symbol, so that no user's options can name it. */
 export const MEDIUM = Symbol("medium");
-/** The option of a store that omits the warnings about its place, for tools that report on the place themselves. */
+/** The option of a store that omits the doubts about its place, for tools that report on the place themselves. */
 export const QUIET = Symbol("quiet");
 
 interface PlainDirection {

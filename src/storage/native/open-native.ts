@@ -8,7 +8,7 @@ import { makeDirectory } from "../make-directory.js";
 import { type AddonOptions, type HandleOwner, isFailure, loadAddon, makeHandle } from "./addon.js";
 import { DURABILITY, toError, toFacts } from "./addon-answer.js";
 import { type BadBlock, warnOfBadBlock } from "./bad-blocks.js";
-import { MEDIUM, type Medium } from "./disk-tools.js";
+import { MEDIUM, type Medium, QUIET } from "./disk-tools.js";
 import { findVolumes, VOLUME_FILE } from "./find-volumes.js";
 import { LAYOUT } from "./layout.js";
 import { NativeStore } from "./native-store.js";
@@ -25,7 +25,7 @@ import {
 } from "../store.js";
 import { deviceFactsOf, flawsOf } from "../places/devices.js";
 import { existingAbove, realPlaceOf } from "../places/mounts.js";
-import { checkNewPlace, contentOf, mistakeAt } from "../places/place.js";
+import { checkNewPlace, contentOf, mistakeAt, unmountedAt } from "../places/place.js";
 import { setImmediate } from "../real-timers.js";
 
 /**
@@ -82,6 +82,8 @@ export interface NativeStoreOptions {
   readonly [ON_BAD_BLOCK]?: (block: BadBlock) => void;
   /** @internal */
   readonly [REPLACES_DISKS]?: boolean;
+  /** @internal */
+  readonly [QUIET]?: boolean;
   readonly [MEDIUM]?: Medium | undefined;
 }
 
@@ -162,7 +164,11 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
   const listed = isSought ? findVolumes(options.volumes, options.nodeId) : options.volumes;
   const volumes =
     medium === undefined
-      ? volumePaths(listed, "open").map((path) => ({ path, bytes, grows: options.keepsSize !== true }))
+      ? volumePaths(listed, options[QUIET] === true ? "test" : "open").map((path) => ({
+          path,
+          bytes,
+          grows: options.keepsSize !== true,
+        }))
       : listed.map((path) => ({ path, bytes }));
   return {
     volumes,
@@ -184,10 +190,13 @@ function toAddonOptions(options: NativeStoreOptions): AddonOptions {
   };
 }
 
-type Purpose = "open" | "inspect";
+/** "test": an opening by a tool, which has judged the place itself. */
+type Purpose = "open" | "test" | "inspect";
 
 /** The files or block devices that the paths in the options stand for. Only an opening creates directories. */
 export function volumePaths(given: readonly string[], purpose: Purpose): string[] {
+  // A slip in one path must not leave directories at the others.
+  if (purpose === "open") for (const path of given) volumePath(path, "inspect");
   const paths = given.map((path) => volumePath(path, purpose));
   if (new Set(paths.map(realPlaceOf)).size === paths.length) return paths;
   throw new StoreOpenError("bad-options", given[0] ?? "", `${given.join(", ")}: one path is named twice`);
@@ -197,8 +206,9 @@ function volumePath(given: string, purpose: Purpose): string {
   const path = resolve(given);
   try {
     let facts = statSync(path, { throwIfNoEntry: false });
+    if (facts === undefined) checkNewPlace(path);
+    if (purpose === "inspect" && facts?.isDirectory() !== false) checkMounted(path);
     if (facts === undefined && purpose === "inspect") {
-      checkNewPlace(path);
       if (statSync(existingAbove(path)).isDirectory()) return join(path, VOLUME_FILE);
       throw new StoreOpenError("bad-path", path, `${path}: a part of it is not a directory`);
     }
@@ -220,6 +230,13 @@ function volumePath(given: string, purpose: Purpose): string {
     throw error instanceof StoreOpenError ? error : pathError(path, error);
   }
   throw new StoreOpenError("bad-path", path, `${path} is neither a directory, nor a file, nor a block device`);
+}
+
+function checkMounted(directory: string): void {
+  const unmounted = unmountedAt(join(directory, VOLUME_FILE));
+  if (unmounted === null) return;
+  checkNewPlace(directory); // it may know more
+  throw new StoreOpenError("bad-path", directory, `${unmounted}. Nothing was written`);
 }
 
 function checkDevice(path: string): void {

@@ -21,6 +21,7 @@ import {
 } from "./devices.js";
 import { diskAt } from "./disks.js";
 import { configuredPoints, isInMemory, isWithin, type Mount, mountOf, realPlaceOf } from "./mounts.js";
+import { slipIn } from "./slips.js";
 
 /** By convention, these folders contain nothing but mount points. */
 const FOR_MOUNTS = ["/mnt", "/media", "/run/media"];
@@ -63,9 +64,17 @@ export function mistakeAt(path: string): string | null {
 
 /** Throws a StoreOpenError. */
 export function checkNewPlace(path: string): void {
-  const mistake = mistakeAt(path);
+  const mistake = slipIn(path) ?? mistakeAt(path);
   if (mistake === null) return;
   throw new StoreOpenError("bad-path", path, `${mistake}. Nothing was written; check ${path} and its disk`);
+}
+
+/** Why no new store belongs at a place that looks like a mount point, or null. `volume` is its file. */
+export function unmountedAt(volume: string): string | null {
+  const doubt = existsSync(volume) ? null : doubtOf(realPlaceOf(dirname(volume)));
+  return doubt === null
+    ? null
+    : `${doubt}. Mount the disk; or, to use this place as it is, create the empty file ${volume}`;
 }
 
 /** A user who names the directory for temporary files does not expect the data to last. */

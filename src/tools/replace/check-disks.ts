@@ -1,5 +1,6 @@
 /** The part of `plogdb server --check` that looks at the disks of this machine. */
 import { existsSync, statSync } from "node:fs";
+import { join } from "node:path";
 import type { ServerConfig } from "../../config/index.js";
 import { workerConfigs } from "../../config/workers.js";
 import { asOpenError } from "../../services/common/open-error.js";
@@ -7,7 +8,9 @@ import { StoreOpenError } from "../../storage/errors.js";
 import type { VolumeList } from "../../storage/native/disk-tools.js";
 import { findVolumes } from "../../storage/native/find-volumes.js";
 import { inspectVolumes } from "../../storage/native/inspect-volumes.js";
-import { mistakeAt } from "../../storage/places/place.js";
+import { VOLUME_FILE } from "../../storage/native/open-native.js";
+import { mistakeAt, unmountedAt } from "../../storage/places/place.js";
+import { slipIn } from "../../storage/places/slips.js";
 import { CommandError, EXIT } from "../common/exit.js";
 
 /** `node`: a node or worker. Throws an OpenError for a path that no store can use. */
@@ -22,7 +25,8 @@ export function volumesOf({ data, storage, nodeId }: ServerConfig): VolumeList {
 /** The disk is missing, not mounted or not readable. The node may run as another user, or on another machine. */
 function isOutOfReach({ code, path }: StoreOpenError): boolean {
   if (code !== "bad-path") return code === "no-access" || code === "no-addon";
-  return (!existsSync(path) || statSync(path).isDirectory()) && mistakeAt(path) !== null;
+  if (slipIn(path) !== null || (existsSync(path) && !statSync(path).isDirectory())) return false;
+  return (mistakeAt(path) ?? unmountedAt(join(path, VOLUME_FILE))) !== null;
 }
 
 function presentNamesOf({ data, nodeId }: ServerConfig): readonly string[] {

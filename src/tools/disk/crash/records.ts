@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { type KvStore, openStore, StoreError } from "../../../kv/storage.js";
 import { type Key, userKey } from "../../../base/key.js";
 import { Random } from "../../../base/random.js";
-import { MEDIUM } from "../../../storage/native/disk-tools.js";
+import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
 import { VOLUME_FILE } from "../../../storage/native/open-native.js";
 import { CommandError, EXIT } from "../../common/exit.js";
 import { isBlockDevice } from "../target.js";
@@ -112,7 +112,9 @@ export async function inspectRecords({ dir, size }: Place): Promise<FullSurvey |
 }
 
 export async function openRecordWriter({ dir, size, durability, keys }: WriterOptions): Promise<Writer> {
-  const store = await openStore({ ...STORE, path: dir, size, durability, acceptLoss: true }); // the survey counts losses
+  // The survey counts losses.
+  const options = { ...STORE, path: dir, size, durability, acceptLoss: true, [QUIET]: true };
+  const store = await openStore(options);
   return {
     found: (await surveyOf(store)).survey,
     keys,
