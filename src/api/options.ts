@@ -69,6 +69,8 @@ export interface NodeOptions {
     readonly size?: number | string;
     /** Allocates files completely when the node opens, instead of in steps. Default: false. */
     readonly preallocate?: boolean;
+    /** Continues on files that have lost writes which no other node has, or on a copy that not all nodes can confirm. */
+    readonly acceptLoss?: boolean;
     /** When a write is acknowledged. "flush", the default: when a majority has flushed it to disk. */
     readonly durability?: Durability;
     /** Memory for cached values. By default, keys and values share a quarter of the memory. */
@@ -131,6 +133,7 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
   storage: {
     size: true,
     preallocate: true,
+    acceptLoss: true,
     durability: true,
     cache: true,
     memory: true,
@@ -187,6 +190,7 @@ const optionsShape = z.object({
     .object({
       size: sizeFrom(0, '"4GiB"').optional(),
       preallocate: z.boolean({ error: "is true or false" }).nullish(),
+      acceptLoss: z.boolean({ error: "is true or false" }).nullish(),
       durability: oneOf(["flush", "device", "none"]).nullish(),
       cache: sizeFrom(0, '"256MiB"').optional(),
       memory: read(parseMemory, '"16GiB"').optional(),
@@ -277,7 +281,7 @@ function checkProtection({ secret, peerTls, protectedMode = true }: NodeOptions,
 }
 
 function storageOf({ storage, data }: Checked, nodes: number): Omit<NodeSettings["storage"], "merge" | "scrub"> {
-  const { size, preallocate, durability, memory, cache, maxValue } = storage ?? {};
+  const { size, preallocate, acceptLoss, durability, memory, cache, maxValue } = storage ?? {};
   const sizeBytes = Math.floor((size ?? DEFAULT_SIZE_BYTES) / BLOCK_BYTES) * BLOCK_BYTES;
   const bound = largestValueBytes(sizeBytes, data.length);
   if (maxValue !== undefined && maxValue > bound) refuse("storage.maxValue", `is too large; use at most ${bound}`);
@@ -285,6 +289,7 @@ function storageOf({ storage, data }: Checked, nodes: number): Omit<NodeSettings
     sizeBytes,
     keepsSize: size === undefined,
     preallocate: preallocate ?? false,
+    ...(acceptLoss === true ? { acceptLoss } : {}),
     durability: durability ?? "flush",
     ...memorySizes({ kind: "library", nodes, workers: 1 }, memory, cache),
     maxValueBytes: maxValue ?? bound,

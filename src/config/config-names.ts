@@ -37,6 +37,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
     keepsSize: true,
     replacesDisks: true,
     preallocate: true,
+    acceptLoss: true,
     durability: true,
     cacheBytes: true,
     leastCacheBytes: true,

@@ -199,6 +199,7 @@ function storageOf(file: ConfigFile): ServerConfig["storage"] {
     sizeBytes,
     keepsSize: file.storage?.size === undefined,
     preallocate: file.storage?.preallocate ?? false,
+    ...(file.storage?.acceptLoss === true ? { acceptLoss: true } : {}),
     durability: file.storage?.durability ?? "flush",
     ...memorySizes(users, file.storage?.memory, file.storage?.cache),
     maxValueBytes: file.storage?.maxValue ?? largestValueBytes(sizeBytes, file.data.length * workers),

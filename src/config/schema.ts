@@ -77,6 +77,7 @@ const collectionShape = mapOf({
 const storageShape = mapOf({
   size: sizeFrom(MIN_SIZE_BYTES, "size: 4GiB").optional(),
   preallocate: yesOrNo.optional(),
+  acceptLoss: yesOrNo.optional(),
   durability: oneOf(["flush", "device", "none"]).optional(),
   cache: sizeFrom(0, "cache: 256MiB").optional(),
   memory: read(parseMemory, "memory: 16GiB").optional(),

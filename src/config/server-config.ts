@@ -150,6 +150,8 @@ export interface ServerConfig {
     readonly replacesDisks?: boolean;
     /** Allocates files completely at the start, instead of in steps. */
     readonly preallocate?: boolean;
+    /** Continues on files that have lost writes which no other node has, or on a copy that not all nodes can confirm. */
+    readonly acceptLoss?: boolean;
     readonly durability: Durability;
     readonly cacheBytes: number;
     /** Only if no size was given: the keys count against `cacheBytes`, but leave this much to the values. */

@@ -52,6 +52,11 @@ export const SETTINGS: readonly Setting[] = [
     "--preallocate <true|false>",
     "true: allocate the whole size at the start, for mechanical disks",
   ),
+  setting(
+    "storage.acceptLoss",
+    "--accept-loss <true|false>",
+    "true: continue on files that have or may have lost writes",
+  ),
   setting("storage.durability", "--durability <mode>", "when writes are durable: flush, device or none"),
   setting("storage.cache", "--cache <size>", "memory for cached values"),
   setting("storage.memory", "--memory <size>", "memory for the whole process, or off"),

@@ -209,7 +209,8 @@ export class ReplicaSet {
     // The first placement does not contain groups that were added later.
     const placement = isAdded ? 0 : layout.placement;
     const moves = this.#parts.moves.partsOf({ group: number, replica: group.replicas.indexOf(facts.nodeId) });
-    const whose = { nodes, group: number, isAdded, acceptsLoss: this.#givenUp.has(number), placement };
+    const acceptsLoss = facts.acceptsLoss === true || this.#givenUp.has(number);
+    const whose = { nodes, group: number, isAdded, acceptsLoss, placement };
     const own = { ...facts, ...whose, time, moves, events: { ...this.#eventsOf(group), onOldCopy: this.#onOldCopy } };
     const sharesGroups = (id: string): boolean =>
       layout.groups.filter(({ replicas }) => replicas.includes(id) && replicas.includes(facts.nodeId)).length > 1;

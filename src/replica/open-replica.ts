@@ -59,7 +59,7 @@ export interface ReplicaOptions {
   readonly placement: number;
   /** See GroupInUse. An added group has a namespace of its own, which was emptied for it. */
   readonly isAdded?: boolean;
-  /** True if an operator has accepted the loss of the group's data, which only this node had. */
+  /** True if an operator has accepted the loss of data that only this node had, or that its copied files may lack. */
   readonly acceptsLoss?: boolean;
   /** A client's request is decided or answered with an error within this time. */
   readonly requestMs: number;
@@ -280,23 +280,32 @@ function identityOf(
       if (!isFirst && isOnly && options.acceptsLoss !== true) throw new NodeError("only-copy", ONLY_COPY);
       const identity = firstIdentity(own, isFirst || isOnly ? "" : "this machine has replaced another one");
       recordLostPlaces(identity, facts);
+      identity.timesCopied = facts.timesCopied;
       return identity;
     }
     const text =
       "the disk holds records but no readable identity: " +
-      "empty the data directory, and the node restores its data from the others";
+      "move the data directory aside, and the node restores its data from the others; without others, restore a backup";
     throw new NodeError("damaged", text);
   }
   const identity = nextIdentity(own, found.record);
   recordRecoveredWatermark(identity, facts.recoveredWatermark);
+  // An earlier release can have set the store's count back.
+  const mayConfirm = nodeIds.length === 1 || options.acceptsLoss === true || facts.timesCopied < identity.timesCopied;
+  if (mayConfirm) identity.timesCopied = facts.timesCopied;
   if (recordLostPlaces(identity, facts)) {
     const reason = `${String(facts.unknownLosses)} places on the disk have lost records of unknown keys`;
-    if (nodeIds.length === 1)
-      throw new NodeError("damaged", `${reason}, and there is no other node to restore them from`);
-    if (identity.pendingLoss === "") numberTotalLoss(identity, reason, { incarnation: 0, loss: 0 });
+    if (nodeIds.length === 1 && options.acceptsLoss !== true)
+      throw new NodeError("damaged", `${reason}, ${LOST_ALONE}`);
+    if (nodeIds.length > 1 && identity.pendingLoss === "")
+      numberTotalLoss(identity, reason, { incarnation: 0, loss: 0 });
   }
   return identity;
 }
+
+const LOST_ALONE =
+  "and there is no other node to restore them from. Any key can have an older value or none, and deleted keys can be back: " +
+  "restore a backup into a new store, or start once with storage.acceptLoss (--accept-loss true) to continue with what is left";
 
 const ONLY_COPY =
   "the only copy of some keys was on a disk of this node that is lost, so nobody can read or write them: restore a backup " +

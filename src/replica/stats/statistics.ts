@@ -121,7 +121,7 @@ const STATISTICS = {
   clusterId: fact((r) => r.identity.clusterId),
   incarnation: gauge("Number of this start of the node.", (r) => r.identity.incarnation, most),
   storageId: fact((r) => r.identity.storageId),
-  /** waiting: the nodes in `waitingFor` are missing for the bootstrap, or after lost state. */
+  /** waiting: the nodes in `waitingFor` are missing for the bootstrap, or after lost state. A serving node waits for them to confirm a copy. */
   state: fact((r) => r.state, worst(["serving", "waiting", "loading", "closed", "failed"])),
   /** learner: after lost state not every key is restored yet (P30, P31); learner-by-order: an operator's order. */
   mode: fact(modeOf, worst(["voter", "learner", "learner-by-order"])),
@@ -363,9 +363,10 @@ export type NodeStats = { readonly [Name in keyof Rows]: ReturnType<Rows[Name]["
 /** The rows with a metric. */
 type NumberName = { [Name in keyof Rows]: NodeStats[Name] extends number ? Name : never }[keyof Rows];
 
-function modeOf({ identity, state }: Readings): "voter" | "learner" | "learner-by-order" {
+function modeOf({ identity, state, sessions }: Readings): "voter" | "learner" | "learner-by-order" {
   const { bootstrapped, pendingLoss, learnerOrder, lossOpen } = identity;
   if (learnerOrder) return "learner-by-order";
+  if (sessions.waitingFor().length > 0) return "learner";
   return bootstrapped && pendingLoss === "" && !lossOpen && state !== "waiting" ? "voter" : "learner";
 }
 

@@ -42,6 +42,8 @@ export class MemoryDisk implements SimulatedDisk {
   lastLsn = 0;
   /** Places where records of unknown keys were lost (P30); set by tests. */
   lostPlaces: readonly LostPlace[] = [];
+  /** Tests raise it for a copy of the files. A copy of the whole device leaves it as it is (D47). */
+  timesCopied = 0;
 
   constructor(storageId: string, capacityBytes = 1 << 30) {
     assert(/^[0-9a-f]{32}$/.test(storageId), "a storage id is 32 hex digits");
@@ -154,6 +156,7 @@ export class MemoryDisk implements SimulatedDisk {
     copy.nodeId = this.nodeId;
     copy.usedBytes = this.usedBytes;
     copy.lastLsn = this.lastLsn;
+    copy.timesCopied = this.timesCopied;
     for (const [key, records] of this.keys) {
       copy.keys.set(
         key,

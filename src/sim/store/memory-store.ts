@@ -167,7 +167,7 @@ export class MemoryStore implements Store {
       lostPlaces: disk.lostPlaces,
       corruptKeys: 0,
       droppedRuns: 0,
-      timesCopied: 0,
+      timesCopied: disk.timesCopied,
     };
   }
 
