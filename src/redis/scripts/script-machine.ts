@@ -14,6 +14,10 @@ import { NOT_READ_ONLY, READ_ONLY, readShebang } from "./shebang.js";
 import { FunctionCommands } from "./function-commands.js";
 import { checkLibrary, pushFunction } from "./libraries.js";
 
+const CHANGED_LIBRARY =
+  "ERR the function changes a variable or table of its library, which later calls would not see; nothing was changed. " +
+  "Keep state in a key, and other variables inside the function";
+
 export class ScriptMachine {
   readonly #settings: WorkerSettings;
   readonly #environment: ScriptEnvironment;
@@ -95,7 +99,11 @@ export class ScriptMachine {
     commands.purposes.mayAdd = found.flags.includes("allow-oom");
     if (found.flags.includes("no-writes")) commands.refuseWrites(READ_ONLY);
     else if (call.writeRefusal === READ_ONLY) return { error: NOT_READ_ONLY };
-    return this.#replyOf(sandbox.runFunction(keys, args, keyspace), found.name, sandbox, call, commands);
+    const hasReturned = sandbox.runFunction(keys, args, keyspace);
+    // After the end of its budget, the comparison has failed too, and the run is repeated in the thread.
+    if (sandbox.hasChangedLibrary() && this.#environment.budget?.isExceeded !== true)
+      throw new CallStopped(CHANGED_LIBRARY);
+    return this.#replyOf(hasReturned, found.name, sandbox, call, commands);
   }
 
   #replyOf(

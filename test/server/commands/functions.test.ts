@@ -54,9 +54,9 @@ it.runIf(hasRedis).each(["2", "3"])("answers as Redis does, in RESP%s", async (p
     expect.soft(await client.ask(...words), words.join(" ")).toEqual(await redis.client.ask(...words));
 });
 
-it("calls the library of its place in a pipeline or transaction, with new variables each time", async () => {
+it("calls the library of its place in a pipeline or transaction", async () => {
   const { client } = await startTestServer();
-  const counting = load("n = n + 1 return n", "local n = 0");
+  const counting = load("return n + 1", "local n = 0");
   const commands = [CALL, counting, CALL, CALL, load("return 7"), CALL, ["FUNCTION", "FLUSH"], CALL];
   const [absent, name] = [error("ERR Function not found"), bulk("lib")];
   const replies = [absent, name, 1, 1, name, 7, { simple: "OK" }, absent];
@@ -76,9 +76,20 @@ it.each([
   ["return t.count()", "local n = 0 local t = {count = function() n = n + 1 return n end}"],
   ["return tonumber(digits())", "local digits = ('123'):gmatch('.')"],
   ["local n = was and 2 or 1 was = true return n", "local was"],
-])("keeps no change of a library: %s", async (body, state) => {
+])("refuses a call that changes its library: %s", async (body, state) => {
   const { client } = await startTestServer();
-  await client.must(...load(body, state));
+  await client.must(...load(`redis.call('SET', 'k', 1) ${body}`, state));
+  client.send(CALL, CALL, ["EXISTS", "k"]);
+  const refusal = errorLike(/^ERR the function changes a variable or table of its library/);
+  expect(await client.receiveMany(3)).toEqual([refusal, refusal, 0]);
+});
+
+it("runs a function that leaves its library as it found it", async () => {
+  const { client } = await startTestServer();
+  const state = "local stack, log, nan = {}, redis.log, 0 / 0 local t = {[stack] = 1} t.self = t";
+  await client.must(
+    ...load("stack.top = t.self[stack] local top = stack.top stack.top = nil return log and nan and top", state),
+  );
   client.send(CALL, CALL, CALL);
   expect(await client.receiveMany(3)).toEqual([1, 1, 1]);
 });

@@ -1,9 +1,9 @@
 /**
  * Notices whether a call has changed anything that its function can reach: the variables and tables of its library. While
- * nothing has changed, the library is as good as new, and need not run again (C6).
+ * nothing has changed, the library is as good as new, and need not run again (C6). A call that changes it is refused (C51).
  *
  * Lua has no barrier for writes to tables, and a walk over a large one would cost as much as making it. So tables are
- * compared as bytes, by the layout of Lua 5.1 in WebAssembly. Bytes that differ without a change only cost a new run.
+ * compared as bytes, by the layout of Lua 5.1 in WebAssembly. Bytes that differ without a change cost a new run, which shows that.
  */
 import type { LuaStack } from "./stack.js";
 
@@ -47,6 +47,50 @@ return function(callback)
     end
     return seen ~= nil
   end, tables
+end
+`;
+
+/**
+ * Returns a function of two registrations of one library, which tells whether all that they reach is alike. Keys that are
+ * tables or functions have no counterpart, so those are only counted.
+ */
+export const COMPARE_STATE = `
+local getinfo, getupvalue, getmetatable = debug.getinfo, debug.getupvalue, debug.getmetatable
+local next, type, rawequal, rawget = next, type, rawequal, rawget
+return function(used, fresh)
+  local lefts, rights, partners = { used }, { fresh }, { [used] = fresh }
+  local function pair(left, right)
+    local kind = type(left)
+    if kind ~= type(right) then return false end
+    if kind == "number" then return (left == right and 1 / left == 1 / right) or (left ~= left and right ~= right) end
+    if rawequal(left, right) then return true end
+    if kind ~= "table" and kind ~= "function" then return false end
+    if partners[left] == nil then partners[left], lefts[#lefts + 1], rights[#rights + 1] = right, left, right end
+    return rawequal(partners[left], right)
+  end
+  local at = 1
+  while lefts[at] do
+    local left, right = lefts[at], rights[at]
+    if type(left) == "table" then
+      local surplus = 0
+      for key, value in next, left do
+        surplus = surplus + 1
+        if type(key) ~= "table" and type(key) ~= "function" and not pair(value, rawget(right, key)) then return false end
+      end
+      for _ in next, right do surplus = surplus - 1 end
+      if surplus ~= 0 or (getmetatable(left) == nil) ~= (getmetatable(right) == nil) then return false end
+    else
+      local one, other = getinfo(left, "Su"), getinfo(right, "Su")
+      if one.what == "C" or one.linedefined ~= other.linedefined or one.nups ~= other.nups then return false end
+      for index = 1, one.nups do
+        local _, value = getupvalue(left, index)
+        local _, counterpart = getupvalue(right, index)
+        if not pair(value, counterpart) then return false end
+      end
+    end
+    at = at + 1
+  end
+  return true
 end
 `;
 

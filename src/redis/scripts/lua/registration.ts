@@ -1,5 +1,5 @@
 /**
- * Runs the code of a library, which registers its functions. That happens anew after a call has changed its state, so that
+ * Runs the code of a library, which registers its functions. That happens anew after a call may have changed its state, so that
  * no variable of the library carries anything from one run to the next (C6).
  */
 import { BAD_NAME } from "../../rdb/libraries.js";

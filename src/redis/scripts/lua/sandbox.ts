@@ -13,7 +13,7 @@ import { makeReadOnly, pushRealGlobals } from "./read-only.js";
 import { GLOBALS, type Library, type LuaFunction, LuaStack } from "./stack.js";
 import { STRUCT } from "./struct.js";
 import { widenIntegers } from "./wide-integers.js";
-import { TableImages, WATCH_STATE } from "./library-state.js";
+import { COMPARE_STATE, TableImages, WATCH_STATE } from "./library-state.js";
 import { REGISTRATION } from "./registration.js";
 
 /** The name of every script in errors, as in Redis. */
@@ -42,8 +42,8 @@ end
 /** All that Redis 7.4 and Valkey have of it. Scripts use the seconds only to measure a duration. */
 const OS: Library = { clock: (lua) => lua.pushNumber(performance.now() / 1000) };
 
-/** Between scripts, the stack holds the functions of WATCH_STATE and REGISTRATION, the error handler, and all that is kept. */
-const [WATCH, REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3, 4];
+/** Between scripts, the stack holds the functions of WATCH_STATE, COMPARE_STATE and REGISTRATION, the error handler, and all that is kept. */
+const [WATCH, COMPARE, REGISTER, HANDLER, FUNCTIONS] = [1, 2, 3, 4, 5];
 
 /** Beyond one of these, all compiled scripts are dropped. The bytes are those of their texts. */
 const MAX_COMPILED = 1024;
@@ -64,12 +64,11 @@ interface Compiled {
   /** The item with the registered functions of a library, and what each function that was called can reach. */
   readonly registeredItem: number;
   registered: Map<string, Watched> | null;
-  /** The functions that change the state of the library. Each of their calls runs it again. */
-  readonly changing: Set<string>;
 }
 
 interface KeptFunction {
   readonly library: Compiled;
+  readonly sha: string;
   readonly name: string;
 }
 
@@ -101,6 +100,8 @@ export class Sandbox {
     const lua = LuaStack.open(maxBytes);
     this.lua = lua;
     lua.load(Buffer.from(WATCH_STATE), "=state");
+    lua.call(0, 1);
+    lua.load(Buffer.from(COMPARE_STATE), "=comparison");
     lua.call(0, 1);
     lua.load(Buffer.from(REGISTRATION), "=registration");
     lua.call(0, 1);
@@ -149,7 +150,7 @@ export class Sandbox {
     lua.copy(-1);
     lua.setItem(item, FUNCTIONS);
     this.#compiledCount++;
-    this.#compiled.set(sha, { text: Buffer.from(text), item, registeredItem, registered: null, changing: new Set() });
+    this.#compiled.set(sha, { text: Buffer.from(text), item, registeredItem, registered: null });
     this.#compiledBytes += text.length;
     return true;
   }
@@ -182,18 +183,17 @@ export class Sandbox {
   registerFor(name: string, sha: string, text: Uint8Array): ReturnType<Sandbox["register"]> {
     const { lua } = this;
     const known = this.#compiled.get(sha);
-    if (known?.registered && !known.changing.has(name) && known.text.equals(text))
-      lua.getItem(known.registeredItem, FUNCTIONS);
+    if (known?.registered && known.text.equals(text)) lua.getItem(known.registeredItem, FUNCTIONS);
     else {
       const end = this.register(sha, text);
       const library = this.#compiled.get(sha);
-      if (end !== "registered" || library === undefined || library.changing.has(name)) return end;
+      if (end !== "registered" || library === undefined) return end;
       lua.copy(-1);
       lua.setItem(library.registeredItem, FUNCTIONS);
       library.registered = new Map();
     }
     const library = this.#compiled.get(sha);
-    this.#running = library === undefined ? null : { library, name };
+    this.#running = library === undefined ? null : { library, sha, name };
     return "registered";
   }
 
@@ -214,19 +214,37 @@ export class Sandbox {
     lua.setTop(top);
   }
 
-  #dropIfChanged(library: Compiled, name: string): void {
-    const { lua } = this;
+  /** Call it after each `runFunction`. It leaves the stack as it is. */
+  hasChangedLibrary(): boolean {
+    const [{ lua }, called] = [this, this.#called];
+    if (called === null) return false;
+    const [{ library, sha, name }, top] = [called, lua.top()];
     const watched = library.registered?.get(name);
-    if (watched?.tables.areUnchanged(lua) === true) {
-      lua.getItem(watched.item, FUNCTIONS);
-      if (lua.call(0, 1) && lua.toBoolean(-1)) return;
+    const isUntouched = watched?.tables.areUnchanged(lua) === true && this.#hasSameVariables(watched);
+    let isAlike = isUntouched;
+    if (!isUntouched) {
+      lua.copy(COMPARE);
+      lua.getItem(library.registeredItem, FUNCTIONS);
+      isAlike = this.register(sha, library.text) === "registered" && lua.call(2, 1) && lua.toBoolean(-1);
+      this.#dropRegistration(library);
     }
+    lua.setTop(top);
+    return !isAlike;
+  }
+
+  #hasSameVariables({ item }: Watched): boolean {
+    const { lua } = this;
+    lua.getItem(item, FUNCTIONS);
+    return lua.call(0, 1) && lua.toBoolean(-1);
+  }
+
+  #dropRegistration(library: Compiled): void {
+    const { lua } = this;
     for (const item of [library.registeredItem, ...[...(library.registered?.values() ?? [])].map((one) => one.item)]) {
       lua.pushNil();
       lua.setItem(item, FUNCTIONS);
     }
     library.registered = null;
-    library.changing.add(name);
   }
 
   /** Like `run`, for a function of a library. */
@@ -253,7 +271,6 @@ export class Sandbox {
   /** Removes every trace of the last script. */
   reset(): void {
     const { lua } = this;
-    if (this.#called !== null) this.#dropIfChanged(this.#called.library, this.#called.name);
     this.#running = this.#called = null;
     lua.setTop(FUNCTIONS);
     this.#cjson.reset();
