@@ -1,12 +1,8 @@
-/**
- * Writes a short duration to a key of another group. That group would get only the absolute time, which can pass while the
- * operation waits there. So such a write is a call of the executor, and later calls on its key wait for it (C30).
- */
+/** Writes a short duration to a key of another group, as a call. Later calls on its key wait for it (C30). */
 import type { Key } from "../../base/key.js";
+import { callOfWrite, isShortLife } from "../../executor/short-lives.js";
 import { readKey } from "../../node/promises.js";
-import type { Keyspace } from "../../values/keyspace.js";
 import type { Operation, Step, WriteOutcome } from "../../values/operation.js";
-import { writeOutcomeOf } from "../../values/steps.js";
 import { callError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
 import type { ServingNode } from "./serving.js";
@@ -23,8 +19,7 @@ export class ShortLives {
   }
 
   takes(key: Key, operation: Operation): boolean {
-    const ttlMs = "ttlMs" in operation ? operation.ttlMs : undefined;
-    return ttlMs !== undefined && ttlMs <= this.#node.requestMs && !this.#node.service.holds(key);
+    return isShortLife(key, operation, this.#node.requestMs, this.#node.service);
   }
 
   /** Calls `run` behind the writes of the key that are under way here. The calls keep their order. */
@@ -46,12 +41,7 @@ export class ShortLives {
     // The router lets this read wait for the earlier writes of the key.
     const read = await readKey(this.#node.service, key);
     if (read.status === "refused" && read.code !== "CORRUPT") return { ...read, status: "not-applied" };
-    const run = (keyspace: Keyspace): WriteOutcome => {
-      const answer = keyspace.apply(key, step);
-      keyspace.stampOf(key); // the answer shows the version
-      return writeOutcomeOf(answer, 0);
-    };
-    const outcome = await this.#calls.runNow({ keys: [key], access: "write", run });
+    const outcome = await this.#calls.runNow(callOfWrite(key, step));
     if (outcome.status === "thrown") throw callError(outcome, "write");
     return outcome.status === "ok" ? outcome.result : outcome;
   }

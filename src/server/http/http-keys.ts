@@ -7,7 +7,7 @@
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { clientBytes, type Key } from "../../base/key.js";
-import { type Condition, type Expiring, NO_EXPIRY, type Operation } from "../../values/operation.js";
+import { type Condition, type Expiring, NO_EXPIRY, type Operation, type Step } from "../../values/operation.js";
 import type { ServerContext } from "../state/server-context.js";
 import { accessOf, checkHost, type Permit } from "./access.js";
 import { parseRange } from "./byte-range.js";
@@ -218,7 +218,7 @@ export class HttpKeys {
     key: Key,
     preconditions: Preconditions,
     first: Condition,
-    operationUnder: (condition: Condition) => Operation,
+    operationUnder: (condition: Condition) => Operation & Step,
   ): Promise<number> {
     let condition = first;
     for (let tries = 0; tries < MAX_TRIES; tries++) {

@@ -3,9 +3,11 @@
 // sockets and RESP.
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { startTestServer, userEntry } from "../harness.js";
 import { ask, basicAuth, exchange, startHttpNode } from "./http-harness.js";
+import { Node } from "../../../src/node/node.js";
+import { KeyOperations } from "../../../src/server/http/key-operations.js";
 
 describe("a key over HTTP", () => {
   it("has the same value as on the Redis port, with its version as entity tag", async () => {
@@ -244,4 +246,16 @@ it.each([
   const answer = await ask(new URL(path, base).href, method, {}, method.startsWith("P") ? "two" : undefined);
   expect(answer).toMatchObject({ status: 400, text: expect.stringContaining(hint) });
   expect(await ask(`${base}a`)).toMatchObject({ etag: '"1"' });
+});
+
+it("gives a short life to a key of another group by a call, which counts it from its commit (C30)", async () => {
+  const { base } = await startHttpNode();
+  const submit = vi.spyOn(KeyOperations.prototype, "call");
+  vi.spyOn(Node.prototype, "holds").mockReturnValue(false);
+  onTestFinished(() => void vi.restoreAllMocks());
+  expect(await ask(`${base}a?ttlMs=600000`, "PUT", {}, "one")).toMatchObject({ status: 200, etag: '"1"' });
+  expect(submit).not.toHaveBeenCalled();
+  expect(await ask(`${base}a?ttlMs=900`, "PUT", { "if-match": '"1"' }, "two")).toMatchObject({ etag: '"2"' });
+  expect(await ask(`${base}a?ttlMs=900`, "PUT", { "if-match": '"1"' }, "three")).toMatchObject({ status: 412 });
+  expect(submit).toHaveBeenCalledTimes(2);
 });
