@@ -8,6 +8,9 @@ import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderP
 import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage } from "../common/node-message.js";
 import { replaceMachine } from "./replace-machine.js";
+import { machineOf } from "../../base/workers.js";
+import { formatAddress } from "../../config/index.js";
+import type { RunningNode } from "../replica.js";
 
 const SILENCE_MS = 2000;
 const MAP_MS = 5000;
@@ -21,7 +24,11 @@ const resultShape = z.union([
 ]);
 type OrderResult = z.infer<typeof resultShape>;
 
-type Parts = OrderParts & { readonly layout: KnownMap; readonly clock: Clock };
+type Parts = OrderParts & {
+  readonly layout: KnownMap;
+  readonly clock: Clock;
+  readonly whyUnreachable: RunningNode["whyUnreachable"];
+};
 
 function lacksNode(result: OrderResult): boolean {
   return "refusal" in result && result.lacksNode === true;
@@ -75,7 +82,21 @@ export class Orders {
     return result ?? { refusal: `no answer from ${holders.join(", ")}, which hold the cluster map: repeat the order` };
   }
 
+  /** A new node has dialled the others, so nobody has tried the address that it names for itself. */
+  async #whyUnreachable(names: readonly string[]): Promise<string | null> {
+    const { spares, whyUnreachable, config } = this.#context;
+    const named = spares().filter(({ id }) => names.includes(id) || names.includes(machineOf(id)));
+    const reasons = await Promise.all(named.map(async ({ peer }) => (await whyUnreachable?.(peer)) ?? null));
+    const at = reasons.findIndex((why) => why !== null);
+    const node = named[at];
+    if (node === undefined) return null;
+    const fix = `correct nodes.${machineOf(node.id)}.peer in its configuration, or open that port`;
+    return `${config.nodeId} cannot reach ${node.id} at ${formatAddress(node.peer)} (${reasons[at]}); ${fix}`;
+  }
+
   async #carryOut(command: MoveCommand): Promise<OrderResult> {
+    const unreachable = await this.#whyUnreachable(newNodesOf(command));
+    if (unreachable !== null) return { refusal: unreachable };
     const context = this.#context;
     const config = { ...context.config, nodes: context.layout.readdressed(context.config.nodes) };
     const known = [...context.layout.memberIds, ...context.spares().map(({ id }) => id)];
