@@ -130,7 +130,7 @@ export class ServerContext {
     this.outputBudget = new OutputBudget(limits.sharedOutputBytes);
     this.commands = commands;
     this.settings = new Settings(limits, config.parameters);
-    this.users = new Users(config.users, commands);
+    this.users = new Users(config.users, commands, config.timeouts.requestMs);
     this.restoreHold = new RestoreHold(config, this.clients);
     this.feed = new ChangeFeed();
     this.feed.enable(this.settings.parameters["notify-keyspace-events"]);

@@ -54,6 +54,8 @@ export class Users {
   /** Called when `doubtAbout` has a new answer for the stored users. */
   onDoubt: () => void = () => undefined;
   readonly #commands: CommandTable;
+  /** So long, the clients of a stored user wait for a lease. */
+  readonly #patienceMs: number;
   readonly #checks = new PasswordChecks();
   readonly #open: UserRules;
   #configured: readonly (readonly [UserEntry, UserRules])[] = [];
@@ -66,7 +68,8 @@ export class Users {
   readonly #waiting: (() => void)[] = [];
 
   /** Throws an OpenError, as does `replace`. */
-  constructor(entries: readonly UserEntry[], commands: CommandTable) {
+  constructor(entries: readonly UserEntry[], commands: CommandTable, patienceMs = 0) {
+    this.#patienceMs = patienceMs;
     this.#commands = commands;
     this.#open = { ...configuredRules({ name: "default", role: "admin" }, commands), passwords: null };
     this.replace(entries);
@@ -80,7 +83,13 @@ export class Users {
   *load(host: SettingHost): Task<void> {
     const { clock } = host;
     this.#clock = clock;
-    this.#lease = new Lease({ clock, read: (done) => setting.refresh(done), onChange: () => this.#onLease() });
+    this.#lease = new Lease({
+      clock,
+      patienceMs: this.#patienceMs,
+      isCutOff: () => host.service.isCutOff,
+      read: (done) => setting.refresh(done),
+      onChange: () => this.#onLease(),
+    });
     const setting: SharedSetting<SavedUsers> = new SharedSetting(
       USERS_SETTING,
       savedUsersShape,

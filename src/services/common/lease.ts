@@ -10,11 +10,14 @@ export const LEASE_OVER_MS = 1.25 * LEASE_MS;
 const RENEW_MS = LEASE_MS / 4;
 const RETRY_MS = 50;
 
-/** "asking": a read will tell soon. "refused": that has failed. */
+/** "asking": a read will tell soon. "refused": none has succeeded in time. */
 export type Doubt = "asking" | "refused";
 
 export interface LeaseHost {
   readonly clock: Clock;
+  /** So long, clients wait for a lease. */
+  readonly patienceMs: number;
+  readonly isCutOff: () => boolean;
   /** Reads the setting, and adopts it before it calls `done`. */
   read(done: (hasSucceeded: boolean) => void): void;
   /** `doubt` has changed, other than by the passing of time. */
@@ -26,10 +29,11 @@ export class Lease {
   /** When the last successful read began. The monotonic clock can stand still while a machine is suspended. */
   #since = { us: -Infinity, wallMs: -Infinity };
   #timer: TimerHandle | null = null;
+  #check: TimerHandle | null = null;
   #isKept = false;
   #isReading = false;
-  #isRefused = false;
-  #isAwaited = false;
+  /** Null while the lease is valid, or nobody has noticed its end. */
+  #doubt: Doubt | null = null;
 
   constructor(host: LeaseHost) {
     this.#host = host;
@@ -39,6 +43,7 @@ export class Lease {
   keep(isKept: boolean): void {
     const begins = isKept && !this.#isKept;
     this.#isKept = isKept;
+    if (begins && this.#doubt === "refused") this.#doubt = null;
     if (begins) this.#renew();
     else if (!isKept) this.#timer?.cancel();
   }
@@ -46,10 +51,28 @@ export class Lease {
   /** Null: each change that has been acknowledged is in the copy. */
   get doubt(): Doubt | null {
     if (this.isValid()) return null;
-    this.#isAwaited = true;
-    if (this.#isRefused) return "refused";
+    if (this.#doubt === null) {
+      this.#doubt = "asking";
+      this.#await(this.#host.clock.tick() + this.#host.patienceMs);
+    }
+    return this.#doubt;
+  }
+
+  /** Asks until the lease is valid. A read can fail only because this node has stood still, so no single one decides. */
+  #await(untilTick: number): void {
+    const host = this.#host;
     this.#renew();
-    return "asking";
+    this.#check = host.clock.after(RETRY_MS, () => {
+      if (this.#isKept && !host.isCutOff() && host.clock.tick() < untilTick) this.#await(untilTick);
+      else this.#change("refused");
+    });
+  }
+
+  #change(doubt: Doubt | null): void {
+    if (doubt === this.#doubt) return;
+    this.#check?.cancel();
+    this.#doubt = doubt;
+    this.#host.onChange();
   }
 
   isValid(): boolean {
@@ -60,19 +83,15 @@ export class Lease {
   #renew(): void {
     if (this.#isReading) return;
     const { clock } = this.#host;
-    const [since, wasValid] = [{ us: clock.microseconds(), wallMs: clock.wallMs() }, this.isValid()];
+    const since = { us: clock.microseconds(), wallMs: clock.wallMs() };
     this.#timer?.cancel();
     this.#isReading = true;
     this.#host.read((hasSucceeded) => {
       this.#isReading = false;
       if (hasSucceeded) this.#since = since;
-      const [isValid, wasRefused] = [this.isValid(), this.#isRefused];
-      // A read that began under the lease may have failed only because this node stood still.
-      this.#isRefused = !isValid && !wasValid;
-      const hasNews = this.#isRefused ? !wasRefused : this.#isAwaited && (isValid || !this.#isKept);
-      if (isValid) this.#isAwaited = false;
-      if (this.#isKept) this.#timer = clock.after(hasSucceeded && isValid ? RENEW_MS : RETRY_MS, () => this.#renew());
-      if (hasNews) this.#host.onChange();
+      if (this.#isKept)
+        this.#timer = clock.after(hasSucceeded && this.isValid() ? RENEW_MS : RETRY_MS, () => this.#renew());
+      if (this.isValid()) this.#change(null);
     });
   }
 }

@@ -11,8 +11,11 @@ import { until } from "../../support/processes.mjs";
 import { TestCluster, WITH_SECRET } from "../../support/test-cluster.js";
 import { startTestServer, testConfig, userEntry } from "../harness.js";
 import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
+import { Lease } from "../../../src/services/common/lease.js";
+import { PATIENT_MS } from "../../support/patience.mjs";
 
 const [CREATE, LOGIN] = ["ACL SETUSER app on >secret ~a:* &a:* +@all", "AUTH app secret"];
+const SOON_CUT_OFF = { settings: { ...WITH_SECRET.settings, timeouts: { requestMs: PATIENT_MS, cutOffMs: 1000 } } };
 
 it("new rules hold for what connections of other nodes have begun, and refusals are reported", async () => {
   const cluster = await TestCluster.start(3);
@@ -49,7 +52,7 @@ it("new rules hold for what connections of other nodes have begun, and refusals 
 });
 
 it("concurrent changes all count, reach a node that was down, and are never used without a majority", async () => {
-  const cluster = await TestCluster.start(3, WITH_SECRET);
+  const cluster = await TestCluster.start(3, SOON_CUT_OFF);
   await Promise.all([0, 1, 2, 0, 1, 2].map((node, at) => connected(cluster, node, `${CREATE} ~${at}`)));
   expect(await run(await connected(cluster, 0, LOGIN), "EXISTS 0 1 2 3 4 5")).toBe(0);
   expect(await run(cluster.connect(0), "FLUSHALL", "DBSIZE")).toBe(0);
@@ -185,4 +188,20 @@ it("a cluster demands no login while its peers prove nothing, and a single node 
   const [host, port] = lone.peers[0]?.split(":") ?? [];
   await once(createConnection(Number(port), host).resume(), "close");
   expect(wire).not.toHaveBeenCalled();
+});
+
+it("a node without a lease holds back the messages of a stored user, and drops them if the user is gone (C53)", async () => {
+  const cluster = await TestCluster.start(3, SOON_CUT_OFF);
+  const admin = await connected(cluster, 0, CREATE, "ACL SETUSER other on >secret &* +@all");
+  const gone = await connected(cluster, 0, LOGIN, "SUBSCRIBE a:1");
+  const staying = await connected(cluster, 0, "AUTH other secret", "SUBSCRIBE a:1");
+  const doubt = vi.spyOn(Lease.prototype, "doubt", "get").mockReturnValue("asking");
+  onTestFinished(() => doubt.mockRestore());
+  await run(admin, "PUBLISH a:1 news", "ACL DELUSER app");
+  expect(await gone.receive()).toBeUndefined(); // its connection has ended
+  doubt.mockRestore();
+  staying.send(["PING"]);
+  expect(JSON.stringify(await staying.receive())).toContain("news");
+  await Promise.all([1, 2].map((node) => cluster.stop(node)));
+  await staying.untilEnded();
 });
