@@ -40,3 +40,18 @@ export function runTask<T>(clock: Clock, task: Task<T>, done?: (result: T) => vo
   };
   resume();
 }
+
+/** Runs tasks one after the other. */
+export class Turns {
+  isTaken = false;
+  readonly #waiting: (() => void)[] = [];
+
+  *take<T>(task: Task<T>): Task<T> {
+    if (this.isTaken) yield (resume) => this.#waiting.push(resume);
+    this.isTaken = true;
+    const result = yield* task;
+    this.isTaken = this.#waiting.length > 0;
+    this.#waiting.shift()?.();
+    return result;
+  }
+}

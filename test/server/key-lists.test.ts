@@ -177,3 +177,24 @@ it("waits for slow members as long as for any other request", { tags: "slow" }, 
   relay.receive = (message) => void setTimeout(receive, 1100, message);
   expect(await cluster.connect(0).must("KEYS", "*")).toEqual(["key"]);
 });
+
+it("serializes many scripts that list and create the same keys, beside writers and KEYS (L11)", {
+  tags: "slow",
+}, async () => {
+  const cluster = await TestCluster.start(3, { settings: { timeouts: { requestMs: 30_000 } } });
+  const next = "local n = #redis.call('KEYS', 'seat:*') redis.call('SET', 'seat:' .. ARGV[1], n) return n";
+  let isOver = false;
+  const writer = (async () => {
+    const client = cluster.connect(1);
+    await client.must("SET", "job:a", "v");
+    for (let pair = ["job:a", "job:b"]; !isOver; pair = pair.toReversed()) await client.must("RENAME", ...pair);
+  })();
+  const numbers = await Promise.all(
+    Array.from({ length: 24 }, (_, at) => cluster.connect(at % 3).must("EVAL", next, "0", String(at))),
+  );
+  expect(numbers.map(Number).sort((a, b) => a - b)).toEqual([...numbers.keys()]);
+  const reader = cluster.connect(2);
+  for (let look = 0; look < 20; look++) expect(await reader.must("KEYS", "job:*")).toHaveLength(1);
+  isOver = true;
+  await writer;
+});

@@ -101,8 +101,11 @@ export class NodeFlushes {
     this.#onHolds();
   }
 
-  isHeld(databases: readonly number[]): boolean {
-    return [...this.#holds.values()].some((hold) => hold.databases.some((one) => databases.includes(one)));
+  /** The names of the holds on any of the databases. */
+  holdsOn(databases: readonly number[]): string[] {
+    return [...this.#holds].flatMap(([name, hold]) =>
+      hold.databases.some((one) => databases.includes(one)) ? name : [],
+    );
   }
 
   release(name: string): void {

@@ -38,8 +38,9 @@ export class ListGuard {
     }
     const listed = missed.flatMap(({ filter }) => (filter.isForFlush === true ? [] : filter.database));
     const free = [...new Set(listed)].filter((one) => !this.#paused.has(one) && !this.#flushed.has(one));
-    if (wantsPause && free.length > 0) {
-      this.#resumes.push(yield* this.#lister.pause(free));
+    const resume = wantsPause && free.length > 0 ? yield* this.#lister.pause(free) : null;
+    if (resume !== null) {
+      this.#resumes.push(resume);
       for (const database of free) this.#paused.add(database);
     }
     if (listed.length > 0) this.#watch ??= this.#lister.watch();

@@ -25,8 +25,8 @@ export interface Lister {
   hasOthers(databases: readonly number[], known: ReadonlySet<Key>): Task<boolean | ListProblem>;
   /** Lets the writes of other clients wait. */
   hold(databases: readonly number[]): Task<WriteHold>;
-  /** The same for a short time. The result ends it. */
-  pause(databases: readonly number[]): Task<() => void>;
+  /** The same for a short time. The result ends it. Null: there was no turn for it. */
+  pause(databases: readonly number[]): Task<(() => void) | null>;
   /** Null during an upgrade. */
   watch(): ListsWatch | null;
   unwatch(watch: ListsWatch): void;

@@ -36,7 +36,7 @@ export function* allKeys(
     };
     let resume = (): void => undefined;
     function* pause(): Task<void> {
-      resume = yield* flush.pause([filter.database]);
+      resume = (yield* flush.pause([filter.database])) ?? resume;
     }
     const problem = yield* clusterKeys.walk({ ...filter, notedFor: watch?.name }, 0, add, slots);
     const isWhole = problem === null && size <= limit.most;

@@ -17,6 +17,8 @@ const RETRY_MS = 20;
 export interface AttemptHost extends KeysHost {
   readonly flushes: NodeFlushes;
   readonly steps: FlushCalls;
+  /** Stands before the name of the attempt, by which the holds of lists are ordered. */
+  readonly rank?: string;
 }
 
 /**
@@ -54,15 +56,19 @@ export class FlushAttempt {
   /** With a `floor`, it removes no key: the databases without keys get at least this horizon (E10). */
   constructor(host: AttemptHost, databases: readonly number[], patienceMs: number, floor?: number) {
     this.#floor = floor;
-    const { layout, nodeId, random } = host;
+    const { layout, nodeId, random, rank = "" } = host;
     this.#host = host;
     this.#routesVersion = layout.routesVersion;
-    this.#common = { name: `${nodeId} ${random().toString(36)}`, databases, patienceMs: Math.ceil(patienceMs) };
+    this.#common = { name: `${rank}${nodeId} ${random().toString(36)}`, databases, patienceMs: Math.ceil(patienceMs) };
     this.#groups = [...new Set(layout.ranges.map(({ group }) => group))].map((group) => ({
       group,
       members: layout.group(group)?.replicas ?? [],
       slots: layout.ranges.filter((range) => range.group === group).map(({ first, last }) => ({ first, last })),
     }));
+  }
+
+  get name(): string {
+    return this.#common.name;
   }
 
   /** `end` must follow. */
