@@ -9,7 +9,7 @@ import type { RunningNode } from "../services/replica.js";
 import type { RespListener } from "./connection/listener.js";
 import type { HttpListener } from "./http/http.js";
 import type { ServerContext } from "./state/server-context.js";
-import { mayDemandLogins, OPEN_PEER_PORT } from "./state/peer-guard.js";
+import { mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.js";
 import { OpenError } from "../services/common/open-error.js";
 
 interface Parts {

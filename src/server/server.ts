@@ -27,7 +27,7 @@ import { isReady, settledCheck } from "../services/monitoring/readiness.js";
 import { drillTakeovers } from "./warm-up/drill.js";
 import { WarmUp } from "./warm-up/warm-up.js";
 import type { HostedNode } from "../services/hosted-node.js";
-import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/peer-guard.js";
+import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.js";
 
 /** The parts of a replica that a server uses. */
 export type OpenNode = ServedNode &

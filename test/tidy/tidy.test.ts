@@ -34,6 +34,11 @@ const ALLOWED: readonly { readonly ban: string; readonly files: RegExp; readonly
     files: /^src\/storage\/native\/volume-watch\.ts$/,
     why: "watches real files, never simulated ones",
   },
+  {
+    ban: "a timer",
+    files: /^src\/net\/tcp-sockets\.ts$/,
+    why: "the idle time of a real socket, never a simulated one",
+  },
   { ban: "a timer", files: /^src\/storage\/real-timers\.ts$/, why: "the source of all real timers" },
   { ban: "a promise", files: /^src\/storage\/real-timers\.ts$/, why: "made for the layers above" },
   { ban: "a promise", files: /^src\/node\/promises\.ts$/, why: "made for the layers above" },

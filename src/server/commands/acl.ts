@@ -11,7 +11,7 @@ import { type Arguments, TextArguments } from "../../redis/resp/stored-arguments
 import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries, tasked } from "../calls/plan.js";
 import type { AccessEntry } from "../state/access-log.js";
 import type { User } from "../state/users.js";
-import { mayDemandLogins, OPEN_PEER_PORT } from "../state/peer-guard.js";
+import { mayDemandLogins, OPEN_PEER_PORT } from "../state/access/peer-guard.js";
 
 /** Applying a word takes time in proportion to the rules before it. */
 const MAX_WORDS = 4096;

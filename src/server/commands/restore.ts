@@ -14,7 +14,7 @@ import { HELD, type RestoreHold } from "../state/restore-hold.js";
 import type { Users } from "../state/users.js";
 import { runTask } from "../../base/task.js";
 import type { Clock } from "../../base/clock.js";
-import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/peer-guard.js";
+import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/access/peer-guard.js";
 
 interface Server extends PeerFacts {
   readonly clock: Clock;

@@ -16,8 +16,8 @@ import { hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
 import type { Command, CommandTable } from "../../redis/plans/command-table.js";
 import { type Doubt, Lease, LEASE_OVER_MS } from "../../services/common/lease.js";
 import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
-import { configuredRules } from "./configured-rules.js";
-import { PasswordChecks } from "./password-checks.js";
+import { configuredRules } from "./access/configured-rules.js";
+import { PasswordChecks } from "./access/password-checks.js";
 
 /** The object lasts while its connections may stay open. Its fields follow the changes of its rules. */
 export interface User {

@@ -16,7 +16,7 @@ import { testConfig } from "../harness.js";
 import { Rights } from "../../../src/redis/access/rights.js";
 import { CommandTable } from "../../../src/redis/plans/command-table.js";
 import { COMMANDS } from "../../../src/server/commands/commands.js";
-import { configuredRules } from "../../../src/server/state/configured-rules.js";
+import { configuredRules } from "../../../src/server/state/access/configured-rules.js";
 
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;
 const SHA = "a-sha";

@@ -6,7 +6,7 @@ import { applyRules, newRules, rulesText } from "../../../src/redis/access/rules
 import { CommandTable } from "../../../src/redis/plans/command-table.js";
 import { TextArguments } from "../../../src/redis/resp/stored-arguments.js";
 import { COMMANDS } from "../../../src/server/commands/commands.js";
-import { configuredRules } from "../../../src/server/state/configured-rules.js";
+import { configuredRules } from "../../../src/server/state/access/configured-rules.js";
 
 const TABLE = new CommandTable(COMMANDS);
 const parse = (text: string) => applyRules(newRules(), text.split(" "), TABLE);

@@ -4,7 +4,7 @@ import { existsSync, linkSync, readFileSync, renameSync, writeFileSync } from "n
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { PasswordChecks } from "../../../src/server/state/password-checks.js";
+import { PasswordChecks } from "../../../src/server/state/access/password-checks.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { TestCluster } from "../../support/test-cluster.js";
 import { startTestServer, userEntry } from "../harness.js";
