@@ -12,7 +12,8 @@ import { endWithUs } from "../support/reaper.mjs";
 
 /** Calls `body` with the client ports of a new cluster, and returns its result. */
 export async function withPlogdb(nodes, body) {
-  const extra = "timeouts: { requestMs: 25000 }"; // the suites judge results, also on a busy machine
+  // The suites judge results, also on a busy machine. Those of access rules give "default" a password.
+  const extra = "timeouts: { requestMs: 25000 }\nsecret: the secret of a test cluster";
   const cluster = await Cluster.start({ nodes, extra, storage: "{ size: 1GiB }", clusterClientPorts: nodes > 5 });
   try {
     await cluster.allServing();

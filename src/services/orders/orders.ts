@@ -9,8 +9,7 @@ import type { NodeCalls } from "../common/node-calls.js";
 import { encodeMessage } from "../common/node-message.js";
 import { replaceMachine } from "./replace-machine.js";
 import { machineOf } from "../../base/workers.js";
-import { formatAddress } from "../../config/index.js";
-import type { RunningNode } from "../replica.js";
+import { type Address, formatAddress } from "../../config/index.js";
 
 const SILENCE_MS = 2000;
 const MAP_MS = 5000;
@@ -27,7 +26,7 @@ type OrderResult = z.infer<typeof resultShape>;
 type Parts = OrderParts & {
   readonly layout: KnownMap;
   readonly clock: Clock;
-  readonly whyUnreachable: RunningNode["whyUnreachable"];
+  readonly whyUnreachable: ((address: Address) => Promise<string | null>) | undefined;
 };
 
 function lacksNode(result: OrderResult): boolean {
