@@ -2,7 +2,8 @@
 // Method: two trunks on wires whose bytes the test carries.
 import { describe, expect, it, vi } from "vitest";
 import { Random } from "../../src/base/random.js";
-import { FRAME_OVERHEAD } from "../../src/net/framing.js";
+import { encodeFrame } from "../support/frames.js";
+import { FRAME_GOODBYE, FRAME_OVERHEAD } from "../../src/net/framing.js";
 import type { Wire, WireSink } from "../../src/net/sockets.js";
 import { Trunk } from "../../src/net/trunk.js";
 import { Trunks } from "../../src/net/trunks.js";
@@ -160,9 +161,8 @@ describe("dialling a node", () => {
     const wires: HeldWire[] = [];
     const dial = (): Wire => wires[wires.push(new HeldWire()) - 1] ?? new HeldWire();
     const clock = new SystemClock();
-    const tick = vi.spyOn(clock, "tick").mockReturnValue(1);
     const trunks = new Trunks({ dial, listen: vi.fn(), limit: vi.fn(), close: vi.fn() }, clock, (run) => run());
-    return { wires, tick, dial: (port = 1) => trunks.dial({ host: "host", port }) };
+    return { wires, dial: (port = 1) => trunks.dial({ host: "host", port }) };
   }
 
   it("uses one connection per address, and a new one once a channel has ended without an answer", () => {
@@ -173,5 +173,13 @@ describe("dialling a node", () => {
     dial();
     dial();
     expect(wires).toHaveLength(3);
+  });
+
+  it("names the upgrade if the node knows no trunks", () => {
+    const { wires, dial } = dialler();
+    const onBroken = vi.fn();
+    dial().attach({ onConnected: vi.fn(), onBytes: vi.fn(), onClosed: vi.fn(), onBroken });
+    wires[0]?.sink?.onBytes(encodeFrame(FRAME_GOODBYE, Buffer.from("frame of kind 5 while greeting"))); // as 0.2.0 answers
+    expect(onBroken.mock.calls).toEqual([[expect.stringMatching(/start plogdb [\d.]+ or later there$/)]]);
   });
 });
