@@ -18,6 +18,8 @@ export interface Database {
   absent: Entry;
   /** The attempt for which the replica is frozen, 0 = none. */
   attempt: number;
+  /** The present freeze was taken over from a peer (E8). */
+  isAdopted: boolean;
   /** No record is left that a flush up to this horizon has outdated. */
   cleared: number;
   /** Plain writes wait (E2). */
@@ -33,7 +35,7 @@ export function isFrozen({ attempt, horizon, absent }: Database): boolean {
 export class Databases {
   readonly all: readonly Database[] = KEYS.map((_, number) => ({
     ...{ number, horizon: 0, absent: GENESIS },
-    ...{ attempt: 0, cleared: 0, isHeld: false, changes: 0 },
+    ...{ attempt: 0, isAdopted: false, cleared: 0, isHeld: false, changes: 0 },
   }));
   /** Some database is held or frozen. */
   isPaused = false;

@@ -33,6 +33,8 @@ export interface HashRange {
   phase: Phase;
   /** The attempt for which the replica is or was last frozen. */
   attempt: number;
+  /** The present freeze was taken over from a peer (F14). */
+  isAdopted: boolean;
   /** Values with an expiry time at or before this second are dead if that attempt collects (F12). */
   cutoff: number;
   /** Tick at which this phase began. */
@@ -48,6 +50,7 @@ export function newHashRange(number: number): HashRange {
     absent: GENESIS,
     phase: "active",
     attempt: 0,
+    isAdopted: false,
     cutoff: 0,
     sinceTick: 0,
     heldUntilTick: 0,

@@ -11,6 +11,9 @@ export class OpenSlots {
   #openSlots: number | null = null;
   /** True while this replica takes no part in some slots that its group still holds. */
   isFrozen = false;
+  /** False while the replica has no map, or an outdated one. Then no slot is open. */
+  areKnown = true;
+  #frozen: readonly SlotInterval[] = [];
   /** True while writes to some slots wait, because the slots are about to be frozen. */
   isHolding = false;
   /** True if all slots have left the group. Only the cluster's own keys stay with it. */
@@ -27,6 +30,8 @@ export class OpenSlots {
   update(map: ClusterMap | null): void {
     const before = this.openSlots;
     this.#states.update(map);
+    this.areKnown = map !== null;
+    this.#frozen = map?.ranges.filter((range) => range.stage === "close" && this.#states.isFrozen(range)) ?? [];
     this.isHolding = this.#states.has(HOLDS);
     this.#openSlots = null;
     if (this.openSlots !== before) this.changes++;
@@ -47,6 +52,12 @@ export class OpenSlots {
   /** True if the state of the key's slot lets this replica vote and answer for the key. */
   isOpen(key: Key): boolean {
     return !this.isOn || !isDataKey(key) || this.#isOpenAt(slotOfName(key));
+  }
+
+  /** True if this replica has frozen the key's slot for a move (M5). */
+  isFrozenAt(key: Key): boolean {
+    const slot = slotOfName(key);
+    return this.#frozen.some(({ first, last }) => first <= slot && slot <= last);
   }
 
   /** True if another group decides the key. */

@@ -31,8 +31,6 @@ export class HashRanges {
   readonly #records: LocalRecords<(typeof RANGE_FIELDS)[number]>;
   readonly databases: Databases;
   readonly saves = new Saves();
-  /** This process has taken over a peer's freeze, which can happen amid work on the keys (F14, E8). */
-  hasAdoptedFreeze = false;
   /** The record with ANY_RANGE_KEY is durable. */
   #isMarked = false;
   /** The last batch that has got it. Thousands of copies in one batch would not fit into a run (D6). */
@@ -160,6 +158,11 @@ export class HashRanges {
     return this.pauseOf(number, key) === "frozen" || (this.databases.of(key)?.attempt ?? 0) > 0;
   }
 
+  /** True if such a freeze was taken over from a peer, which can happen amid work on the key (F14, E8). */
+  isAdoptedAt(key: Key, number: number): boolean {
+    return this.#ranges.get(number)?.isAdopted === true || this.databases.of(key)?.isAdopted === true;
+  }
+
   pause(range: HashRange): void {
     this.#paused.add(range);
   }
@@ -168,6 +171,7 @@ export class HashRanges {
   resume(range: HashRange): void {
     this.#paused.delete(range);
     range.heldUntilTick = 0;
+    range.isAdopted = false;
   }
 
   /** Forgets everything, because this replica lost all state (F14). The records on its disk do not count any more. */

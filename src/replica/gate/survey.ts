@@ -20,11 +20,17 @@ export function rangeOfBucket(bucket: number): number {
 /**
  * Visits the newest record of each client key of the hash range, except for slots in which this replica takes no part.
  */
-export function visitRange(store: Store, slots: OpenSlots, number: number, visit: KeyVisitor): void {
+export function visitRange(store: Store, slots: Pick<OpenSlots, "isOpen">, number: number, visit: KeyVisitor): void {
   visitRanges(store, slots, number, number + 1, visit);
 }
 
-function visitRanges(store: Store, slots: OpenSlots, from: number, to: number, visit: KeyVisitor): void {
+function visitRanges(
+  store: Store,
+  slots: Pick<OpenSlots, "isOpen">,
+  from: number,
+  to: number,
+  visit: KeyVisitor,
+): void {
   const [first, end] = [from * BUCKETS_PER_RANGE, to * BUCKETS_PER_RANGE];
   const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(end));
   while (!cursor.done) {

@@ -83,9 +83,13 @@ export class Holds {
     return hold;
   }
 
-  /** Only a hold from before the start can meet a freeze, because a replica does not freeze beside a hold (J2, F19). */
+  /**
+   * Only a hold from before the start can meet a freeze, because a replica does not freeze beside a hold (J2, F19). Without
+   * a map, its keys may also have left the group.
+   */
   waitsForFreeze({ isRestored, views }: Hold): boolean {
-    return isRestored && !views.every(({ key, range }) => this.#host.records.takes(key, range));
+    const { records, slots } = this.#host;
+    return isRestored && !(slots.areKnown && views.every(({ key, range }) => records.takes(key, range)));
   }
 
   /** Writes the new entries as chosen, and releases the keys. */

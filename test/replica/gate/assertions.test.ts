@@ -58,6 +58,6 @@ it("a key gets no record while its database is frozen, unless the freeze may be 
   Object.assign(ranges.databases.of(KEY) ?? {}, { attempt: 1 });
   ranges.databases.onChange();
   expect(write).toThrow("no frozen key gets a record");
-  ranges.hasAdoptedFreeze = true;
+  Object.assign(ranges.databases.of(KEY) ?? {}, { isAdopted: true });
   write();
 });

@@ -1,8 +1,8 @@
 // Goal: replicas come to agree after interrupted work, and the check for that can fail. Method: scripted steps on simulated nodes.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { isDataKey } from "../../../src/base/key.js";
 import { Participant } from "../../../src/replica/collection/participant.js";
-import { OpenSlots } from "../../../src/replica/gate/open-slots.js";
+import type { OpenSlots } from "../../../src/replica/gate/open-slots.js";
+import { SlotStates } from "../../../src/replica/gate/slot-states.js";
 import { around } from "../swarm/mutants/replaced.js";
 import { A, inScene, type JointScene } from "./joint/scene.js";
 import { findDisagreement } from "./replicas/agreement.js";
@@ -64,30 +64,45 @@ describe("a restarted replica catches up", () => {
   });
 });
 
-it("a collection deletes its dead keys also if their slots are frozen when its outcome arrives (F8)", () => {
+// A restart can bring either state between the survey and the outcome.
+describe("a collection deletes all its dead keys (F10)", () => {
   const tuning = { collection: { collects: true, passSeconds: 0.5, retryMs: 20 } };
-  inScene(
-    (scene) => {
-      // As after a restart with the note of a freeze, for a move that is then cancelled.
-      const { slots } = scene.loopOf("n2");
-      const freezeAtOutcome = around(Participant, "onOutcome", (onOutcome, given) => {
-        slots.isFrozen ||= isFirst;
-        onOutcome(...given);
-      });
-      const closeFrozen = around(OpenSlots, "isOpen", (isOpen, [key], own) =>
-        own.isFrozen ? !isDataKey(key) : isOpen(key),
-      );
-      let isFirst = true;
-      for (const apply of [freezeAtOutcome, closeFrozen]) onTestFinished(apply());
-      scene.serve();
-      scene.set("n1", A, "value");
-      scene.answerOf(scene.command("n1", "DEL", "a"));
-      scene.until("n1 has collected the key", () => slots.isFrozen && !scene.hasRecord("n1", A));
-      scene.run(100);
-      isFirst = slots.isFrozen = false;
-      expectAgreement(scene);
-    },
-    3,
-    { tuning },
-  );
+
+  /** `disturb` is called before the first outcome at any replica. */
+  function collect(scene: JointScene, disturb: (slots: OpenSlots) => void): OpenSlots {
+    const { slots } = scene.loopOf("n2");
+    const disturbOnce = around(Participant, "onOutcome", (onOutcome, given) => {
+      if (!slots.isOn) disturb(Object.assign(slots, { isOn: true }));
+      onOutcome(...given);
+    });
+    onTestFinished(disturbOnce());
+    scene.serve();
+    scene.set("n1", A, "value");
+    scene.answerOf(scene.command("n1", "DEL", "a"));
+    scene.until("n1 has collected the key", () => slots.isOn && !scene.hasRecord("n1", A));
+    scene.run(100);
+    return slots;
+  }
+
+  it("at once, also in slots that are frozen for a move", () => {
+    onTestFinished(around(SlotStates, "isFrozen", () => true)());
+    const play = (scene: JointScene): void => {
+      const ranges = scene.map.ranges.map((range) => ({ ...range, stage: "close", to: 1 }) as const);
+      const slots = collect(scene, (own) => own.update({ ...scene.map, ranges }));
+      expect(slots.isOpen(A)).toBe(false);
+      expect(scene.hasRecord("n2", A)).toBe(false);
+      expect(scene.node("n2").stats().frozenRanges).toBe(0);
+    };
+    inScene(play, 3, { tuning });
+  });
+
+  it("as soon as the replica has a map", () => {
+    const play = (scene: JointScene): void => {
+      const slots = collect(scene, (own) => own.update(null));
+      expect(scene.node("n2").stats().frozenRanges).toBe(1);
+      slots.update(scene.map);
+      scene.until("n2 has collected the key", () => !scene.hasRecord("n2", A));
+    };
+    inScene(play, 3, { tuning });
+  });
 });

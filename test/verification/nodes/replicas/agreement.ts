@@ -1,4 +1,4 @@
-/** What must hold when a run has come to rest: the replicas of each group have the same keys, none is behind, and none holds a key. */
+/** What must hold when a run has come to rest: the replicas of each group have the same keys, none is behind, and none holds or freezes a key. */
 import { isDataKey, type Key } from "../../../../src/base/key.js";
 import { ABSENT_HASH } from "../../../../src/paxos/plog.js";
 import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.js";
@@ -36,7 +36,8 @@ export function findDisagreement(cluster: SimulatedNodes, slotsOf: (host: Host) 
 
 function unrestAt({ process }: Host): string | null {
   if (!process?.opened || process.store === null) return "does not run";
-  const { jointRemembered, lacksKeys, peers } = process.opened.node.stats();
+  const { jointRemembered, frozenRanges, lacksKeys, peers } = process.opened.node.stats();
+  if (frozenRanges > 0) return "is frozen for a collection";
   if (jointRemembered > 0) return "still remembers a commit";
   if (lacksKeys) return "lacks keys";
   const behind = peers.find(({ isBehind }) => isBehind);
