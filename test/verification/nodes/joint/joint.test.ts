@@ -1,5 +1,6 @@
 // Goal: joint commits keep their promises on a bad day: bounded memory, no fall back, short waits, and progress for all.
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
+import { setImmediate as afterPromises } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { clusterKey, nodeKey } from "../../../../src/base/key.js";
 import { Random } from "../../../../src/base/random.js";
@@ -16,7 +17,7 @@ import type { RespValue } from "../../../support/reply.js";
 import { RespFailure } from "../../../support/resp.mjs";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { Words } from "../connections/server.js";
-import { A, B, C, inScene, type JointScene, overwrites, textOf } from "./scene.js";
+import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf } from "./scene.js";
 
 /** A connection that sends its next command `pauseMs` after each reply, as long as the scene runs. */
 class Stream {
@@ -379,6 +380,28 @@ describe.each([1, 3])("INFO at one of %i nodes", (nodes) => {
       expect(scene.node("n1").stats().jointCommits).toBe(commands.length);
     }, nodes);
   });
+});
+
+// The service of backups uses promises, so no scene of mutants.ts can ask it.
+it("a replica gives a backup its digests only when its holds have ended (J2)", async () => {
+  const scene = new JointScene();
+  onTestFinished(() => scene.end());
+  const run = async (): Promise<void> => {
+    for (let step = 0; step < 10; step++) {
+      scene.run(AMPLE_MS / 10);
+      await afterPromises();
+    }
+  };
+  scene.serve();
+  scene.stops = />n3 hold|verdict|inquiry/;
+  expect(scene.answerOf(scene.commit("n1"))).toBe("ok");
+  const request = JSON.stringify({ call: "buckets", format: 2, group: 0, first: 0, end: 1, page: null });
+  const answer = scene.command("n2", "REPLICA", "BACKUP", `${request}\n`);
+  await run();
+  expect(answer.text).toBe(null);
+  scene.deliver(/verdict/);
+  await run();
+  expect(answer.text).toContain('"isComplete":true');
 });
 
 describe("recovery", () => {

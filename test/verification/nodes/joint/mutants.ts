@@ -187,7 +187,6 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["move-passes", "J2", scenes.move, freezesBesideHold((part) => typeof part === "object" && "first" in part)],
   ["list-passes", "J2", scenes.commandBesideHold("a", "KEYS", "a"), awaitsNoHolds],
   ["count-passes", "J2", scenes.commandBesideHold("2", "DBSIZE"), awaitsNoHolds],
-  ["digests-pass", "J2", scenes.digests, awaitsNoHolds],
   ["notes-miss-new-hold", "J2", scenes.notes, around(ChangingKeys, "reportHeld", () => undefined)],
   ["notes-miss-present-hold", "J2", scenes.notes, listsNoHeldKeys],
   ["majority-needs-no-register", "J3", scenes.plainRead, needsNoRegister(majorityOf)],

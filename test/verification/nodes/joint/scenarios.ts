@@ -188,14 +188,6 @@ export const move = scenario(
   { slotsPerMove: SLOTS / 2 },
 );
 
-export const digests = scenario("waited, complete", (scene) => {
-  scene.serve();
-  leaveToHolder(scene);
-  const request = JSON.stringify({ call: "buckets", format: 2, group: 0, first: 0, end: 1, page: null });
-  const answer = scene.afterWait(scene.command("n2", "REPLICA", "BACKUP", `${request}\n`));
-  return answer.replace(/\{.*"isComplete":true.*/s, "complete");
-});
-
 /** The notes of one backup begin before the hold, and those of another one during it. */
 export const notes = scenario("a b,a b", (scene) => {
   const changing = scene.node("n2").groupKeys(0)?.changing;
