@@ -104,9 +104,12 @@ bool VolumeWriter::Step(uint64_t* due_us) {
   return true;
 }
 
+// A rotating disk puts a mark off while runs keep coming.
 void VolumeWriter::WantEndMark() {
+  const uint64_t now_us = Now();
+  if (end_mark_us_ == UINT64_MAX) unmarked_since_us_ = now_us;
   const uint64_t delay_us = stats_.flush_us > kSeekingFlushUs ? kSeekingEndMarkUs : kEndMarkUs;
-  if (end_mark_us_ == UINT64_MAX) end_mark_us_ = Now() + delay_us;
+  end_mark_us_ = std::min(unmarked_since_us_ + delay_us, now_us + kEndMarkUs);
 }
 
 void VolumeWriter::MarkEnd(size_t copies) {

@@ -234,7 +234,8 @@ class VolumeWriter {
   bool keeps_next_ = false;           // the next extent was chosen that way
   bool checkpoint_wanted_ = false;
   uint64_t last_run_us_ = 0;
-  uint64_t fills_from_us_ = 0;         // zero-filling rests until then; 0 = it does not
+  uint64_t fills_from_us_ = 0;  // zero-filling rests until then; 0 = it does not
+  uint64_t unmarked_since_us_ = 0;
   uint64_t end_mark_us_ = UINT64_MAX;  // when the next end mark is due
 };
 
