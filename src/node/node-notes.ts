@@ -34,6 +34,10 @@ export class NodeNotes implements StoreSink {
   #isClosed = false;
   /** The notes are the one user of the store that every node has. */
   onStoreFailed: (message: string) => void = () => undefined;
+  /** Why the store has failed, or null. */
+  failure: string | null = null;
+  /** A node that opens must come to its end. So until then, reads are answered also after a failure. */
+  isOpening = true;
 
   constructor(shared: SharedStore) {
     this.#store = shared.open(NOTES_NAMESPACE, this);
@@ -107,7 +111,8 @@ export class NodeNotes implements StoreSink {
 
   /** Saves need nothing here: `onDurable` reports the failure of their batches. */
   onFailed(message: string): void {
-    this.#reads.clear();
+    this.failure = message;
+    if (!this.isOpening) this.#reads.clear();
     this.onStoreFailed(message);
   }
 

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
+import { freePorts } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 
 const hasCompiler = spawnSync("cc", ["--version"]).status === 0;
@@ -41,6 +42,30 @@ describe.runIf(hasCompiler)("damage and outages (needs cc)", { tags: "slow" }, (
     ["no-witness", /damaged|failed|lost/],
   ])("the search catches the mutant %s", async (mutant, violation) => {
     expect(await search(1, 24, mutant)).toMatchObject({ violation: expect.stringMatching(violation) });
+  });
+
+  it("a node whose disk goes away at one of the last calls of its start fails with IO, and not as damaged", async () => {
+    const program = (home: string, port: number, before: number): string => `
+      import { openSync, readFileSync, writeSync } from "node:fs";
+      import { openNode } from ${JSON.stringify(pathToFileURL(pathOf("../../../dist/open.js")))};
+      const plan = (good, failing) => writeSync(openSync(process.env.OUTAGE, "r+"), BigInt64Array.of(good, failing));
+      const open = () => openNode({ cluster: "c", node: "n1", nodes: { n1: "127.0.0.1:${port}" },
+        data: ${JSON.stringify(join(home, "data"))}, storage: { size: "16MiB" } });
+      await (await open()).close();
+      plan(1n << 30n, 1n);
+      const counted = await open();
+      const calls = (1n << 30n) - readFileSync(process.env.OUTAGE).readBigInt64LE();
+      await counted.close();
+      plan(calls - ${before}n, 1n << 40n);
+      const error = await open().then((node) => node.failed, (refusal) => refusal);
+      console.log(JSON.stringify(error.code));
+      process.exit();`;
+    const ports = await freePorts(6);
+    const codes = ports.map((port, at) => {
+      const home = temporaryDirectory();
+      return runNode(home, "--input-type=module", "--eval", program(home, port, 3 + 2 * at));
+    });
+    expect(await Promise.all(codes)).toEqual(ports.map(() => "IO"));
   });
 
   it("a long outage fails the store and its opening, condemns nothing, and the next opening has all keys", async () => {
