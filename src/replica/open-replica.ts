@@ -290,9 +290,7 @@ function identityOf(
   }
   const identity = nextIdentity(own, found.record);
   recordRecoveredWatermark(identity, facts.recoveredWatermark);
-  // An earlier release can have set the store's count back.
-  const mayConfirm = nodeIds.length === 1 || options.acceptsLoss === true || facts.timesCopied < identity.timesCopied;
-  if (mayConfirm) identity.timesCopied = facts.timesCopied;
+  if (nodeIds.length === 1 || options.acceptsLoss === true) identity.timesCopied = facts.timesCopied;
   if (recordLostPlaces(identity, facts)) {
     const reason = `${String(facts.unknownLosses)} places on the disk have lost records of unknown keys`;
     if (nodeIds.length === 1 && options.acceptsLoss !== true)
