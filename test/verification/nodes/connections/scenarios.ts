@@ -6,7 +6,7 @@ import { NodesScene } from "../scene.js";
 import { attachServers, type SimulatedServer, type Words } from "./server.js";
 import { INTENTS } from "../transactions/tuning.js";
 
-function threeServers(
+export function threeServers(
   tuning: NodeTuning = {},
 ): readonly [NodesScene, SimulatedServer, SimulatedServer, SimulatedServer] {
   const scene = new NodesScene(3, { tuning });
@@ -15,9 +15,9 @@ function threeServers(
   return [scene, first, second, third];
 }
 
-function ask(scene: NodesScene, server: SimulatedServer, command: Words): RespValue | undefined {
+export function ask(scene: NodesScene, server: SimulatedServer, command: Words, user?: string): RespValue | undefined {
   const replies: RespValue[] = [];
-  server.talk([[command]], (all) => replies.push(...all));
+  server.talk([[command]], (all) => replies.push(...all), user);
   scene.until(`${command[0]} is answered`, () => replies.length > 0);
   return replies[0];
 }

@@ -17,6 +17,7 @@ import { SimulatedServer, type Words } from "../connections/server.js";
 import { ALL_FAULTS } from "../faults.js";
 import type { Client, NodesMutant, Profile, Workload, World } from "../profile.js";
 import { Disturbance } from "../transactions/disturbance.js";
+import { sessionBesideWrongClock, userDeletedDuringPartition } from "./guarantee-scenarios.js";
 
 const WATCH_US = 5000;
 const EDITION = ["edition:0", "edition:1", "edition:2"];
@@ -233,7 +234,7 @@ const MUTANTS: readonly NodesMutant[] = [
   {
     name: "doubtful-time-keeps-values",
     rule: "P25",
-    plan: { ...CUT, thinkMs: 30, faults: ["wall-jump", "kill", "kill-all", "isolation"] },
+    scenario: sessionBesideWrongClock,
     apply: around(ClusterTime, "tell", (tell, [context]) => {
       tell(context);
       context.doubtMs = 0;
@@ -242,13 +243,13 @@ const MUTANTS: readonly NodesMutant[] = [
   {
     name: "lease-never-ends",
     rule: "C53",
-    plan: { ...CUT, faults: ["isolation", "pause", "kill"] },
+    scenario: userDeletedDuringPartition,
     apply: around(Lease, "isValid", () => true),
   },
   {
     name: "change-ignores-leases",
     rule: "C53",
-    plan: { ...CUT, faults: ["isolation", "partition"] },
+    scenario: userDeletedDuringPartition,
     apply: around(Users, "outlastLeases", function* () {
       yield* [];
       return [];
