@@ -9,6 +9,7 @@ import { printTable, requireLinux, root } from "./steps.mjs";
 /** The file of each benchmark, and its first words. @type {Readonly<Record<string, string>>} */
 const PROGRAMS = {
   applications: "bench/calls/applications.mjs",
+  backups: "bench/backups.mjs",
   cluster: "bench/cluster.mjs",
   copies: "bench/copies/copies.mjs",
   curve: "bench/curve/curve.mjs",
