@@ -57,6 +57,8 @@ export class ChangeReports {
   #clock = 0;
   /** Every moment from the end of `begin` up to this time is covered. */
   #covered = 0;
+  /** The times of the last two calls of `cover`. */
+  #calls: readonly [number, number] = [1, 1];
   #latest: string | null = null;
   #holder: string | null = null;
   #isEnded = false;
@@ -83,8 +85,14 @@ export class ChangeReports {
   /** Resolves when the keys of all changes before this call are reported. Throws ReportsLost or NotServed. */
   async cover(): Promise<void> {
     const now = ++this.#clock;
+    this.#calls = [this.#calls[1], now];
     await this.#pollAll(now, () => this.#covered < now);
     if (this.#covered < now) throw new ReportsLost();
+  }
+
+  /** False for a member that is dead or slow, by its place in the group. */
+  isReporting(member: number): boolean {
+    return (this.#members[member]?.until ?? 0) >= this.#calls[0];
   }
 
   /** The keys that were reported since the last call. The caller closes the set. */

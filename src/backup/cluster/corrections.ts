@@ -27,7 +27,8 @@ const POLL_MS = 500;
 const MOST_PAUSES = 30;
 /** Writes are held when a round has more than this share of the changes of the round before. */
 const SHRINKING = 0.7;
-const WORKERS = 8;
+/** With more reads at a time, the clients of a node would wait behind them. */
+const WORKERS_PER_MEMBER = 2;
 /** The pages of so many structures are read together by each worker. */
 const STRUCTURES_AT_ONCE = 4;
 /** A backup that begins again is quicker than one that saves more flushed keys as absent. */
@@ -38,6 +39,8 @@ interface Group {
   readonly nodes: MemberGroup;
   readonly reports: ChangeReports;
   readonly ask: AskGroup;
+  /** Each begins at another member. */
+  readonly askers: readonly AskGroup[];
   readonly copies: KeyCopies;
   /** The items that were read again, with their stamps as versions. */
   readonly items: SpooledMap;
@@ -68,8 +71,16 @@ export class Corrections {
     this.#pages = new Spool(directory);
     this.#groups = groups.map((group) => {
       const ask = askerOf(nodes, group, "corrections");
+      const askers = group.members.map((_, first) => askerOf(nodes, group, "corrections", first));
       const reports = new ChangeReports(nodes, group, directory);
-      return { nodes: group, reports, ask, copies: new KeyCopies(ask, this.#pages), items: new SpooledMap(directory) };
+      return {
+        nodes: group,
+        reports,
+        ask,
+        askers,
+        copies: new KeyCopies(ask, this.#pages),
+        items: new SpooledMap(directory),
+      };
     });
   }
 
@@ -167,14 +178,19 @@ export class Corrections {
     let changed = 0;
     const readAgain = async (group: Group): Promise<void> => {
       const reported = group.reports.take();
+      const askers = group.askers.filter((_, member) => group.reports.isReporting(member));
       try {
-        await shareWork(inLots(reported.keys(), MOST_NAMES), WORKERS, async (keys) => {
-          for await (const some of readKeys(group.ask, keys)) {
-            const news = some.filter((read) => this.#isNew(group, read));
-            changed += news.length;
-            await shareWork(news, STRUCTURES_AT_ONCE, (read) => this.#correct(group, read));
-          }
-        });
+        await shareWork(
+          inLots(reported.keys(), MOST_NAMES),
+          WORKERS_PER_MEMBER * Math.max(1, askers.length),
+          async (keys, worker) => {
+            for await (const some of readKeys(askers[worker % askers.length] ?? group.ask, keys)) {
+              const news = some.filter((read) => this.#isNew(group, read));
+              changed += news.length;
+              await shareWork(news, STRUCTURES_AT_ONCE, (read) => this.#correct(group, read));
+            }
+          },
+        );
       } finally {
         reported.close();
       }
