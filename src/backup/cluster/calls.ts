@@ -31,24 +31,24 @@ const namesOf = (test: (key: Key) => boolean) =>
 const session = z.string().max(64);
 
 /**
- * Asks for the order of the disk, which plogdb 0.3.0 ignores. For the first page, `buckets` has a digit for each bucket:
+ * Asks for the order of the disk. For the first page, `buckets` has a digit for each bucket:
  * 1 if it is wanted.
  */
 const order = z.object({ session, buckets: z.string().max(DIGEST_BUCKETS) });
 
 const buckets = z
   .object({
-    /** Releases with format 1 know no other call, and send neither `call` nor `format`. */
-    call: z.literal("buckets").default("buckets"),
-    format: whole.default(1),
+    call: z.literal("buckets"),
+    /** Nodes of 0.9.0 demand it before they send a structure. */
+    format: whole,
     group: z.int(),
     first: bucket,
     end: bucket,
-    /** Asks for the libraries of functions instead. A release before 0.4.0 ignores it, and has none. */
+    /** Asks for the libraries of functions instead. */
     withLibraries: z.boolean().optional(),
-    /** With the libraries. A release before 0.5.0 ignores it. */
+    /** With the libraries. */
     withUsers: z.boolean().optional(),
-    /** Asks for `flushes` instead. A release before 0.8.0 ignores it. */
+    /** Asks for `flushes` instead. */
     withFlushes: z.boolean().optional(),
     /** Asks for `needsLogin` instead. plogdb 0.9.0 ignores it. */
     withLogin: z.boolean().optional(),
@@ -70,9 +70,9 @@ export const requestShape = z.union([
     // The writes of all nodes wait for so long; 0 ends that.
     z.object({ call: z.literal("pause"), ms: whole.max(PAUSE_MS) }),
     z.object({ call: z.literal("end"), session }),
-    // A whole backup has ended, which began so long ago. A release before 0.7.0 does not know this call.
+    // A whole backup has ended, which began so long ago.
     z.object({ call: z.literal("done"), ageMs: whole }),
-    // No slots move for so long; 0 ends that. A release before 0.8.0 knows neither this call nor the next.
+    // No slots move for so long; 0 ends that.
     z.object({ call: z.literal("hold"), session, ms: whole.max(HOLD_MS), isPassedOn: z.boolean() }),
     // The bytes are items of different keys (codec/key-value.ts), each a structure of one part. The answer has an index of
     // WRITTEN for each.

@@ -12,7 +12,7 @@ const REST = { pollMs: 100, polls: 600 } as const;
 const MOST_ATTEMPTS = 3;
 
 export interface HoldOptions {
-  /** Resolves with the answer of any node. Rejects if none knows the call, or none answers. */
+  /** Resolves with the answer of any node. Rejects if none answers. */
   readonly ask: (request: RequestOf<"hold">) => Promise<BackupAnswer | null>;
   /** True for the error of a backup that has found slots moving or moved. */
   readonly isMoveError: (error: unknown) => boolean;

@@ -26,7 +26,7 @@ export const restoreRequestShape = z.object({
   releases: z.boolean(),
   /** Such a user does not prevent that. */
   isLenient: z.boolean().optional(),
-  /** For the log: what is about to be written. A release before 0.7.0 ignores it. */
+  /** For the log: what is about to be written. */
   begins: z.string().max(1000).optional(),
 });
 export type RestoreRequest = z.infer<typeof restoreRequestShape>;
@@ -43,7 +43,7 @@ export const restoreAnswerShape = z.object({
   /** Users of the request that are stored with other rules, and that the node's configuration hides. */
   different: z.array(z.string()),
   hidden: z.array(z.string()),
-  /** After the step "versions": the databases whose versions can be too low. Missing if the node lacks that step. */
+  /** After the step "versions": the databases whose versions can be too low. */
   lowDatabases: z.array(z.int()).readonly().optional(),
 });
 export type RestoreAnswer = z.infer<typeof restoreAnswerShape>;
