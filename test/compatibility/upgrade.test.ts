@@ -13,7 +13,7 @@ import { COMMAND } from "../support/built.mjs";
 import { Cluster, type ClusterNode, LONG, runCommand, SEED, startCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
-import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
+import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
 import { repliesTo, sharedReads, writeShared } from "./contents.mjs";
 import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
 import { PATIENT } from "../support/patience.mjs";
@@ -191,7 +191,8 @@ async function upgrade(cluster: Cluster, written: Map<string, string>): Promise<
   }
   await workload.readAll();
   console.log(`seed ${SEED}; ${written.size} writes; ${workload.summary()}`);
-  expect(describeFailures(checkHistory(workload.history))).toBe("");
+  // Both releases forget deleted keys from the start, so their versions can jump (F17).
+  expect(describeFailures(checkHistory(workload.history, MAX_CONFIGURATIONS, 0))).toBe("");
 }
 
 describe.runIf(hasProgram)(`a cluster of ${PREVIOUS}`, { tags: "slow", timeout: 900_000 }, () => {
