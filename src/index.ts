@@ -5,7 +5,12 @@
  * @module plogdb
  */
 export { type OpenErrorCode, PlogError, type PlogErrorCode, type WriteDoubt } from "./base/plog-error.js";
-export { type Bytes, MAX_KEY_BYTES, PlogNode, type SetOptions, type Versioned } from "./api/node.js";
+export { PlogNode } from "./api/node.js";
+export { PlogDatabase } from "./api/database.js";
+export type { KeyCalls } from "./api/calls/key-calls.js";
+export type { CallTrace } from "./api/calls/caller.js";
+export type { Bytes } from "./kv/bytes.js";
+export type { Versioned } from "./api/node/versioned.js";
 export { loadConfig } from "./api/config.js";
 export type { Logs } from "./api/logs/logs.js";
 export type * from "./api/logs/types.js";
@@ -14,7 +19,7 @@ export type { MemberStatus, NodeStatus, Problem } from "./api/node/status.js";
 export type { NodeHash } from "./api/node/structures/hash.js";
 export type { NodeList } from "./api/node/structures/list.js";
 export type { NodeSet } from "./api/node/structures/set.js";
-export type { NodeSortedSet, ScoredMember } from "./api/node/structures/sorted-set.js";
+export type { BetweenOptions, NodeSortedSet, ScoreBounds, ScoredMember } from "./api/node/structures/sorted-set.js";
 export type {
   Delivery,
   NodeStream,
@@ -23,17 +28,18 @@ export type {
   StreamReadOptions,
 } from "./api/node/structures/stream.js";
 export type { Fields, WaitOptions } from "./api/node/structures/common.js";
-export type { ExpiresAt, NodeExpiry } from "./api/node/arguments.js";
+export { type ExpiresAt, MAX_KEY_BYTES, type NodeExpiry, type SetOptions } from "./api/node/arguments.js";
 export type { Listing } from "./kv/listing.js";
 export type { NodeTransaction, NodeTransactionOptions } from "./api/node/transaction.js";
 export type { ShownKind as Kind } from "./values/content.js";
 export type { Leader, NodeElection } from "./api/locks/election.js";
 export type { NodeLock } from "./api/locks/lock.js";
 export type { LockOptions, LockWaitOptions } from "./api/locks/locks.js";
-export type { Fence, KeyOperation, NodeBatchOperation } from "./api/node/batch.js";
+export type { Fence, KeyOperation, NodeBatchOperation, PartOperation } from "./api/node/batch.js";
 export type { Encoding } from "./api/node/encodings.js";
 export type { NodeEntry, NodeRange, NodeRangeOptions } from "./api/node/range.js";
-export type { NodeView, ViewOptions, ViewState, ViewTransaction } from "./api/node/view.js";
+export type { NodeView, ViewOperation, ViewOptions, ViewState } from "./api/node/view.js";
+export type { ViewCalls, ViewTransaction } from "./api/calls/view-calls.js";
 export type { KeyState, KeysWatch, Watch, WatchOptions } from "./api/node/watch.js";
 export type { NodeBackupOptions, NodeBackupResult } from "./api/node/backup.js";
 export type { MoveOptions } from "./api/node/members.js";

@@ -50,6 +50,8 @@ function nameOf(key: Uint8Array): string {
 export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Buffer | Uint8Array, K, V> {
   readonly location: string;
   readonly #options: object;
+  /** It stays the same if the process changes its directory. */
+  readonly #path: string;
   #store: KvStore | null = null;
   #hasBegunToOpen = false;
   /** Calls that take several steps. Closing waits for them. */
@@ -78,6 +80,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     super(MANIFEST, Object.fromEntries(Object.entries(options).filter(([name]) => !(name in STORE_NAMES))));
     this.#options = options;
     this.location = location;
+    this.#path = resolve(location);
     // The base class opens the database in a microtask, which Jest's fake timers hold back.
     if (globalThis.queueMicrotask === queueMicrotask) return;
     setImmediate(() => {
@@ -106,7 +109,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   /** @internal */
   async _open(options: AbstractOpenOptions): Promise<void> {
     this.#hasBegunToOpen = true;
-    const path = this.location;
+    const path = this.#path;
     const exists = existsSync(path) && (!statSync(path).isDirectory() || existsSync(join(path, VOLUME_FILE)));
     if (!exists && hasLevelDb(path)) {
       const remedy = "name another directory, and copy the entries there with an iterator of the former package";
@@ -120,7 +123,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     const own = Object.fromEntries(
       Object.entries({ ...this.#options, ...options }).filter(([name]) => name in STORE_NAMES),
     );
-    const snapshotDirectory = exists && !statSync(path).isDirectory() ? tmpdir() : resolve(path);
+    const snapshotDirectory = exists && !statSync(path).isDirectory() ? tmpdir() : path;
     try {
       this.#store = await openStore({ size: "16GiB", maxTransaction: "1GiB", snapshotDirectory, ...own, path });
     } catch (error) {

@@ -20,7 +20,11 @@ import { SimulatedNode } from "./node/simulated.js";
 import { nextTurn } from "../storage/real-timers.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
-export type { Bytes, PlogNode, SetOptions, Versioned } from "./node.js";
+export type { PlogNode } from "./node.js";
+export type { PlogDatabase } from "./database.js";
+export type { Bytes } from "../kv/bytes.js";
+export type { SetOptions } from "./node/arguments.js";
+export type { Versioned } from "./node/versioned.js";
 export type { Logs } from "./logs/logs.js";
 export type * from "./logs/types.js";
 export type { KeyList, KeysOptions } from "./node/keys.js";
@@ -37,7 +41,8 @@ export type { LockOptions, LockWaitOptions } from "./locks/locks.js";
 export type { Fence, KeyOperation, NodeBatchOperation } from "./node/batch.js";
 export type { Encoding } from "./node/encodings.js";
 export type { NodeEntry, NodeRange, NodeRangeOptions } from "./node/range.js";
-export type { NodeView, ViewOptions, ViewState, ViewTransaction } from "./node/view.js";
+export type { NodeView, ViewOptions, ViewState } from "./node/view.js";
+export type { ViewTransaction } from "./calls/view-calls.js";
 export type { KeyState, KeysWatch, Watch, WatchOptions } from "./node/watch.js";
 export { WEATHER_KINDS, type WeatherKind };
 

@@ -49,6 +49,10 @@ export type PlogErrorCode =
   | "TOO_LARGE"
   /** The cluster cannot change its members as ordered, or take a restore. The message says what it needs. */
   | "REFUSED"
+  /** The node is no member of its cluster any more. */
+  | "REMOVED"
+  /** The nodes do not accept the login of a client, or its user lacks the right. */
+  | "DENIED"
   /** An argument is invalid. */
   | "INVALID"
   | OpenErrorCode;
@@ -75,6 +79,10 @@ export class PlogError extends Error {
   readonly code: PlogErrorCode;
   /** What became of a write. Undefined for everything else. */
   readonly outcome: WriteDoubt | undefined;
+  /** The call of a node or client that has failed, such as "hash.set". Of a batch, it is the type of the operation. */
+  declare readonly operation?: string;
+  /** The key of that call: text, or bytes if it is no UTF-8. */
+  declare readonly key?: string | Uint8Array;
 
   constructor(code: PlogErrorCode, message: string, outcome?: WriteDoubt, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause });

@@ -2,6 +2,7 @@
  * Writes and restores backups of a store in this process (docs/internals/backup-format.md). A backup has all keys with
  * their one or two records as they are at one moment.
  */
+import { resolve } from "node:path";
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
 import { BackupError } from "../backup/backup-error.js";
@@ -75,18 +76,24 @@ async function withStoreErrors<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
-export function backupStore(present: PresentView, path: string, options: BackupOptions): Promise<BackupResult> {
+export function backupStore(present: PresentView, given: string, options: BackupOptions): Promise<BackupResult> {
   return withStoreErrors(async () => {
+    const path = fixed(given);
     const [keep, allowMissing] = [keepOf(options.keep, options.since), options.allowMissing === true];
     const write = (to: string, since: string | undefined) => new StoreBackup(present).run(to, since ?? null);
     const { manifest, keysRead, directory } = await (keep === undefined
-      ? write(path, options.since)
+      ? write(path, options.since && fixed(options.since))
       : rotate(path, `store ${present.writer.store.facts.storageId}`, { keep, allowMissing }, write));
     const { keys, unreadable } = manifest;
     if (unreadable === 0 || allowMissing) return { keys, keysRead, unreadable };
     const text = `${directory} lacks keys that are damaged (${unreadable}), and has all others`;
     throw new StoreError("corrupt", `${text}; \`allowMissing: true\` accepts that`);
   });
+}
+
+/** The process may change its directory during the call. An empty path stays, and is refused later. */
+function fixed(path: string): string {
+  return path && resolve(path);
 }
 
 interface Listed {
@@ -274,7 +281,7 @@ export interface RestoreTarget {
 
 export function restoreStore(target: RestoreTarget, path: string, options: RestoreOptions): Promise<number> {
   return withStoreErrors(async () => {
-    const backup = openBackup(chooseBackup(path, timeOf(options.before)));
+    const backup = openBackup(chooseBackup(fixed(path), timeOf(options.before)));
     const refused = refusalOf(target, backup.manifest, backup.directory, options);
     if (refused !== null) throw refused;
     await verifyBackup(backup);

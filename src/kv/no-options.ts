@@ -8,22 +8,19 @@ import { isOptions, refuseUnknownOptions } from "../config/known-options.js";
 type Method = (this: unknown, ...values: unknown[]) => unknown;
 type MethodName<T> = { [K in keyof T]: T[K] extends (...values: never[]) => unknown ? K : never }[keyof T] & string;
 
+export type ArgumentCounts<T> = Readonly<Record<MethodName<T>, number>>;
+
 /**
  * `counts` has for every method the number of arguments that the method checks itself. Further ones cause a TypeError.
  * The type demands all methods, so a new one cannot be forgotten.
  */
-export function refuseSurplusArguments<T extends object>(
-  prototype: T,
-  counts: Readonly<Record<MethodName<T>, number>>,
-): void {
+export function refuseSurplusArguments<T extends object>(prototype: T, counts: ArgumentCounts<T>): void {
   for (const [name, count] of Object.entries<number>(counts)) {
     const method = Reflect.get(prototype, name) as Method; // the type of `counts` admits only methods
     const rejects = types.isAsyncFunction(method);
     const checked: Method = function (...values) {
-      if (values.length === 3 && (count <= 1 || count === Infinity) && isFromLoop(values))
-        values.length = Math.min(1, count);
       try {
-        refuseSurplus(name, values, count);
+        takenArguments(name, values, count);
       } catch (error) {
         if (rejects && error instanceof TypeError) return Promise.reject(error);
         throw error;
@@ -36,6 +33,14 @@ export function refuseSurplusArguments<T extends object>(
       Object.defineProperties(checked, { name: { value: name }, length: { value: method.length } }),
     );
   }
+}
+
+/** Drops from `values` what a loop passes besides its element. Throws a TypeError for other surplus arguments. */
+export function takenArguments(call: string, values: unknown[], count: number): unknown[] {
+  if (values.length === 3 && (count <= 1 || count === Infinity) && isFromLoop(values))
+    values.length = Math.min(1, count);
+  refuseSurplus(call, values, count);
+  return values;
 }
 
 /** Throws a TypeError. Undefined, null and empty options ask for nothing. */

@@ -2,6 +2,8 @@
  * The options of `openStore`, and their conversion to options of the engine. An invalid option causes a StoreError with
  * code "bad-options" that names the option.
  */
+import { DEFAULT_SIZE_BYTES } from "../config/schema.js";
+import { resolve } from "node:path";
 import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
 import { parseHours, type Parsed, parseSize } from "../config/units.js";
 import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
@@ -53,9 +55,9 @@ export interface StoreOptions {
   readonly path: string | readonly string[];
   /**
    * Upper bound for the size of the whole store, at least 8 MiB per volume. Files grow with their contents. A larger
-   * size at a later opening enlarges the store; a smaller one has no effect.
+   * size at a later opening enlarges the store; a smaller one has no effect. Default: 4 GiB, or the size that it has.
    */
-  readonly size: Size;
+  readonly size?: Size | undefined;
   /**
    * Allocates files completely when the store opens, instead of in steps: for mechanical disks, where a file in one
    * piece is faster, and for benchmarks. Default: false.
@@ -204,7 +206,7 @@ export function transactionBounds(options: StoreOptions): Omit<Bounds, "maxValue
       0,
       MAX_ENGINE_BATCH,
     ),
-    snapshotDirectory,
+    snapshotDirectory: snapshotDirectory && resolve(snapshotDirectory),
   };
 }
 
@@ -244,7 +246,8 @@ export function nativeOptions(
     volumes: volumesOf(path),
     [MEDIUM]: options[MEDIUM],
     [QUIET]: options[QUIET] === true,
-    sizeBytes: take("size", parseSize(options.size)),
+    sizeBytes: take("size", parseSize(options.size ?? DEFAULT_SIZE_BYTES)),
+    keepsSize: options.size === undefined,
     nodeId: nameOf(options.name ?? "kv"),
     acceptLoss: isOn(options, "acceptLoss"),
     merge: mergeOptions(options.merge ?? {}),

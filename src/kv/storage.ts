@@ -86,6 +86,8 @@ import { emitWarnings, placeWarningsOf } from "../storage/places/place.js";
 import { type Listing, listingOf } from "./listing.js";
 import { callersContext, copied } from "./callers.js";
 
+const READS_AT_ONCE = 64;
+
 export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.js";
 export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../storage/store.js";
 export { StoreError, type StoreErrorCode } from "../storage/errors.js";
@@ -201,6 +203,34 @@ export class KvStore {
   async get(key: Bytes): Promise<Uint8Array | null> {
     const found = this.peek(key);
     return found === undefined ? this.#present.get(keyOf(key)) : found;
+  }
+
+  /**
+   * The values of several keys, as they were at one moment. Null stands for an absent key.
+   *
+   * @example
+   * ```js
+   * await store.put("a", "1");
+   * (await store.getMany(["a", "b"])).map((value) => value && Buffer.from(value).toString()); // => ["1", null]
+   * ```
+   */
+  async getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]> {
+    const given: unknown = keys; // callers in JavaScript pass anything
+    if (!Array.isArray(given)) throw new TypeError("`keys` is an array");
+    const cached = Array.from(keys, (key) => this.peek(key));
+    if (cached.every((value) => value !== undefined)) return cached;
+    const [snapshot, names] = [this.snapshot(), keys.map(copied)];
+    try {
+      // One after the other in each lane, so that a long list does not exceed the limit of pending reads.
+      const lanes = Array.from({ length: READS_AT_ONCE }, async (_, first) => {
+        for (let at = first; at < names.length; at += READS_AT_ONCE)
+          if (cached[at] === undefined) cached[at] = await snapshot.get(names[at] ?? "");
+      });
+      await Promise.all(lanes);
+      return cached.map((value) => value ?? null);
+    } finally {
+      snapshot.close();
+    }
   }
 
   /**
@@ -749,6 +779,7 @@ export class KvStore {
 refuseSurplusArguments(KvStore.prototype, {
   peek: 1,
   get: 1,
+  getMany: 1,
   has: 1,
   expiresAt: 1,
   put: 3,

@@ -7,6 +7,7 @@ import { slotOfName } from "../base/hash-slot.js";
 import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
 import { openServices, type ServedNode, type Services, followLargestValue } from "../services/services.js";
 import { listedSlots } from "./state/cluster-view.js";
+import { slowCallsOf } from "./state/slow-log.js";
 import { watchShares } from "./state/share-watch.js";
 import { CommandTable } from "../redis/plans/command-table.js";
 import { guestCalls } from "./calls/program-call.js";
@@ -209,6 +210,7 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
   context.clusterClients.attach(services);
   context.tracking.attach(services);
   watchShares(context, services);
+  services.entrance.noteDuration = slowCallsOf(context);
   return services;
 }
 

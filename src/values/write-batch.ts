@@ -2,6 +2,7 @@
  * A write batch of the library: checks of versions, and writes that depend on no result. It is JSON data, so any node can run
  * it (H1). The form is part of the wire format. Bytes are text with one character per byte.
  */
+import { isInt64 } from "./int64.js";
 import type { Key } from "../base/key.js";
 import type { Keyspace } from "./keyspace.js";
 import { tokenAt } from "./lock-value.js";
@@ -27,6 +28,21 @@ export class RefusedWrite extends Error {
 function apply(keyspace: Keyspace, key: Key, step: Step): void {
   const answer = keyspace.apply(key, step);
   if (answer.kind === "write" && answer.refusal !== null) throw new RefusedWrite(answer.refusal);
+}
+
+/** The indexes of `Array.prototype.slice`, for a given size. */
+export function sliceOf(size: number, start: number, end: number): [from: number, to: number] {
+  const within = (index: number): number => (index < 0 ? Math.max(0, size + index) : Math.min(size, index));
+  return [within(start), Math.max(within(start), within(end))];
+}
+
+export function addToField(hash: Hash, field: string, delta: bigint): bigint {
+  const old = hash.get(field) ?? "0";
+  if (!isInt64(old)) throw new RefusedWrite("not-integer");
+  const sum = BigInt(old) + delta;
+  if (BigInt.asIntN(64, sum) !== sum) throw new RefusedWrite("overflow");
+  hash.set(field, String(sum));
+  return sum;
 }
 
 const SET = { kind: "set", condition: { kind: "none" }, returnOld: false } as const;
@@ -56,6 +72,37 @@ const WRITES = {
   // These two write nothing. They are types, because an older host would ignore a field.
   fence: () => undefined,
   version: () => undefined,
+  // A host of the previous release throws at the next ones, so their batch returns to its node, and runs there.
+  append: (keyspace, key, [value = ""]) =>
+    apply(keyspace, key, { kind: "append", value: toBytes(value), maxBytes: keyspace.maxValueBytes }),
+  expire: (keyspace, key, [expiryMs, ttlMs]) =>
+    keyspace.setExpiry(
+      key,
+      ttlMs === undefined
+        ? Number(expiryMs)
+        : Math.min(Number.MAX_SAFE_INTEGER, Math.max(Number(expiryMs), Math.ceil(keyspace.nowMs + Number(ttlMs)))),
+    ),
+  "hash.increment": (keyspace, key, [field = "", delta = ""]) =>
+    addToField(new Hash(keyspace.tree(key, "hash")), field, BigInt(delta)),
+  "list.unshift": (keyspace, key, [value = ""]) => new List(keyspace.tree(key, "list")).push("left", value),
+  "list.trim": (keyspace, key, [start, end]) => {
+    const list = new List(keyspace.tree(key, "list"));
+    list.trim(...sliceOf(list.size, Number(start), Number(end)));
+  },
+  "sortedSet.increment": (keyspace, key, [member = "", by]) => {
+    const sorted = new SortedSet(keyspace.tree(key, "zset"));
+    const sum = (sorted.score(member) ?? 0) + Number(by);
+    if (Number.isNaN(sum)) throw new RefusedWrite("not-finite");
+    sorted.set(member, sum);
+  },
+  "sortedSet.trim": (keyspace, key, [start, end]) => {
+    const sorted = new SortedSet(keyspace.tree(key, "zset"));
+    sorted.trim(...sliceOf(sorted.size, Number(start), Number(end)));
+  },
+  "stream.trim": (keyspace, key, [maxLength]) => {
+    const stream = new Stream(keyspace.tree(key, "stream"));
+    if (stream.length > Number(maxLength)) stream.trim(stream.length - Number(maxLength));
+  },
 } satisfies Record<string, (keyspace: Keyspace, key: Key, words: readonly string[]) => unknown>;
 
 export type WriteType = keyof typeof WRITES;
@@ -76,7 +123,11 @@ export function isWriteBatch(packed: unknown): packed is WriteBatch {
 export type BatchVersions = readonly number[];
 
 /** False: a check does not hold. It shows new versions only on request, because that ends its group commit (C10). */
-export function runWriteBatch({ checks, writes }: WriteBatch, keyspace: Keyspace): boolean | BatchVersions {
+export function runWriteBatch(
+  { checks, writes }: WriteBatch,
+  keyspace: Keyspace,
+  onThrown?: (type: WriteType, key: Key) => void,
+): boolean | BatchVersions {
   for (const [key, version] of checks) {
     const holds = keyspace.kindOf(key) === null ? version === 0 : keyspace.isUnchanged(key, version);
     if (!holds) return false;
@@ -88,7 +139,10 @@ export function runWriteBatch({ checks, writes }: WriteBatch, keyspace: Keyspace
       WRITES[type](keyspace, key, words);
     } catch (error) {
       // The run is void. The other writes still run, so that the next run has their pages too (C8).
-      if (error !== PAGE_MISS) throw error;
+      if (error !== PAGE_MISS) {
+        onThrown?.(type, key);
+        throw error;
+      }
     }
     keyspace.endCommand();
   }

@@ -164,7 +164,7 @@ describe("a transaction", () => {
             .then(() => node.list("l").push("out")),
         { timeoutMs: 2000 },
       );
-      await expect(spoiled).rejects.toMatchObject({ code: "BUSY", outcome: "not-applied" });
+      await expect(spoiled).rejects.toMatchObject({ code: "BUSY", outcome: "not-applied", retryable: false, key: "l" });
     }),
   );
 

@@ -3,10 +3,13 @@ import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import { refuseSurplusArguments } from "../../kv/no-options.js";
 import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.js";
+import { tracedCall } from "../calls/caller.js";
+import { shownName } from "../errors.js";
 import { checkOptions, signalOf } from "../node/arguments.js";
 import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../node/watch.js";
 import type { NodeLock } from "./lock.js";
-import { lockIn, type Locks, type LockWaitOptions } from "./locks.js";
+import type { Locks, LockWaitOptions } from "./locks.js";
+import { lockIn } from "./steps.js";
 
 export interface Leader {
   /** What the leader has given to `campaign`. */
@@ -15,7 +18,7 @@ export interface Leader {
   readonly token: number;
 }
 
-/** The result of {@link PlogNode.election}. Its calls reject with WRONG_TYPE if the key holds something else. */
+/** The result of {@link PlogDatabase.election}. Its calls reject with WRONG_TYPE if the key holds something else. */
 export class NodeElection {
   readonly #locks: Locks;
   readonly #watches: WatchHost;
@@ -29,7 +32,7 @@ export class NodeElection {
   }
 
   /**
-   * Waits until this caller leads, like {@link PlogNode.lock}. It leads until the signal of the lock is aborted, and
+   * Waits until this caller leads, like {@link PlogDatabase.lock}. It leads until the signal of the lock is aborted, and
    * resigns by `release`. Others see `value`, such as an address. It has at most 1,024 bytes.
    *
    * @example
@@ -47,7 +50,8 @@ export class NodeElection {
         `the value of a leader has at most ${MAX_LOCK_VALUE_BYTES} bytes`,
         "not-applied",
       );
-    return this.#locks.wait("campaign", this.#key, Buffer.from(value).toString("latin1"), options);
+    const text = Buffer.from(value).toString("latin1");
+    return tracedCall("campaign", shownName(this.#key), () => this.#locks.wait("campaign", this.#key, text, options));
   }
 
   /**
@@ -61,7 +65,8 @@ export class NodeElection {
    * ```
    */
   async leader(): Promise<Leader | null> {
-    return leaderIn((await this.#watches.read(this.#key))?.value ?? null);
+    const read = async (): Promise<Leader | null> => leaderIn((await this.#watches.read(this.#key))?.value ?? null);
+    return tracedCall("leader", shownName(this.#key), read);
   }
 
   /**

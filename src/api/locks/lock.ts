@@ -5,8 +5,9 @@
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import { refuseSurplusArguments } from "../../kv/no-options.js";
-import type { Operation, WriteOutcome } from "../../values/operation.js";
-import { writeError } from "../errors.js";
+import type { Ask } from "../calls/backend.js";
+import { tracedCall } from "../calls/caller.js";
+import { shownName } from "../errors.js";
 import type { Fence } from "../node/batch.js";
 import { nameOf } from "../node/keys.js";
 
@@ -16,15 +17,12 @@ const TRUST_SHARE = 4 / 5;
 /** The timers of a node pause while its event loop is blocked. So the lock compares the real time this often. */
 const CHECK_SHARE = 1 / 10;
 const MOST_CHECK_MS = 250;
-/** For the answer of a renewal, and the bytes that it compares. */
-const RENEWAL_BYTES = 4096;
 
 export interface LockHost {
   readonly clock: Clock;
-  /** The time of the cluster. Null: it is unknown. */
-  wallMs(): number | null;
-  /** Passes the calls that wait, so that a burst of them costs no lock. */
-  write(key: Key, operation: Operation): Promise<WriteOutcome>;
+  readonly ask: Ask;
+  /** While its node or client closes: resolves when the earlier calls have ended. */
+  earlierWork(): Promise<void> | null;
   onEnded(lock: NodeLock): void;
 }
 
@@ -43,11 +41,11 @@ function isFresh(clock: Clock, { sinceUs, ttlMs }: Pick<Taken, "sinceUs" | "ttlM
   return clock.microseconds() - sinceUs < ttlMs * 1000 * TRUST_SHARE;
 }
 
-/** A lock that {@link PlogNode.lock} has taken. It renews itself until it is released or lost. */
+/** A lock that {@link PlogDatabase.lock} has taken. It renews itself until it is released or lost. */
 export class NodeLock {
   /** The fencing token. It never changes, and each later holder of this lock has a higher one. */
   readonly token: number;
-  /** An operation for {@link PlogNode.batch}, which then writes only while this lock is held. */
+  /** An operation for {@link PlogDatabase.batch}, which then writes only while this lock is held. */
   readonly fence: Fence;
   readonly #host: LockHost;
   readonly #taken: Taken;
@@ -55,6 +53,7 @@ export class NodeLock {
   /** When the last successful renewal began. */
   #sinceUs: number;
   #isRenewing = false;
+  #hasEnded = false;
   #timer: TimerHandle | null = null;
 
   /** @internal */
@@ -93,11 +92,10 @@ export class NodeLock {
    */
   async release(): Promise<boolean> {
     const { key, bytes } = this.#taken;
-    this.#end("was released");
-    const condition = { kind: "equal", value: bytes } as const;
-    const outcome = await this.#host.write(key, { kind: "remove", condition, returnOld: false });
-    if (outcome.status === "ok" || outcome.status === "failed") return outcome.status === "ok";
-    throw writeError(outcome);
+    const earlierWork = this.#host.earlierWork();
+    if (earlierWork !== null) await earlierWork;
+    this.end("was released");
+    return tracedCall("release", shownName(key), () => this.#host.ask("lock.release", key, bytes));
   }
 
   /**
@@ -113,8 +111,15 @@ export class NodeLock {
     await this.release().catch(() => false);
   }
 
-  #end(why: string): void {
-    if (this.#lost.signal.aborted) return;
+  /** Tells the holder to stop. The lock is still renewed. @internal */
+  warn(): void {
+    this.#lost.abort(new DOMException("the lock is being released", "AbortError"));
+  }
+
+  /** Ends the renewals. @internal */
+  end(why: string): void {
+    if (this.#hasEnded) return;
+    this.#hasEnded = true;
     this.#timer?.cancel();
     this.#host.onEnded(this);
     this.#lost.abort(new DOMException(`the lock ${why}`, "AbortError"));
@@ -123,13 +128,14 @@ export class NodeLock {
   #checkTime(): void {
     const { ttlMs } = this.#taken;
     if (!isFresh(this.#host.clock, { sinceUs: this.#sinceUs, ttlMs }))
-      this.#end("was not renewed in time, and may be lost");
+      this.end("was not renewed in time, and may be lost");
   }
 
   readonly #step = (): void => {
     const { clock } = this.#host;
     const { ttlMs } = this.#taken;
-    if (this.signal.aborted) return;
+    this.#checkTime();
+    if (this.#hasEnded) return;
     this.#timer = clock.after(Math.ceil(Math.min(MOST_CHECK_MS, ttlMs * CHECK_SHARE)), this.#step);
     if (!this.#isRenewing && clock.microseconds() - this.#sinceUs >= ttlMs * 1000 * RENEW_SHARE) void this.#renew();
   };
@@ -138,18 +144,12 @@ export class NodeLock {
   async #renew(): Promise<void> {
     const { key, bytes, ttlMs } = this.#taken;
     const sinceUs = this.#host.clock.microseconds();
-    const wallMs = this.#host.wallMs();
-    if (wallMs === null) return;
-    // An earlier renewal can arrive after this one, and must not shorten the life.
-    const step = { kind: "expire-if", rule: "later", expiryMs: Math.ceil(wallMs + ttlMs), ttlMs } as const;
-    const condition = { kind: "equal", value: bytes } as const;
     this.#isRenewing = true;
-    const outcome = await this.#host.write(key, { kind: "steps", condition, steps: [step], maxBytes: RENEWAL_BYTES });
+    const isHeld = await this.#host.ask("lock.renew", key, bytes, ttlMs).catch(() => null);
     this.#isRenewing = false;
-    if (outcome.status === "ok" || (outcome.status === "failed" && outcome.reason === "unchanged"))
-      this.#sinceUs = sinceUs;
-    else if (outcome.status === "failed") this.#end("is lost: its key has expired, or was changed");
+    if (isHeld === true) this.#sinceUs = sinceUs;
+    else if (isHeld === false) this.end("is lost: its key has expired, or was changed");
   }
 }
 
-refuseSurplusArguments(NodeLock.prototype, { release: 0 });
+refuseSurplusArguments(NodeLock.prototype, { release: 0, warn: 0, end: 1 });

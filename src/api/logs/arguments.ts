@@ -5,8 +5,11 @@ import { type Bytes, bytesOf } from "../../kv/bytes.js";
 import { MAX_KEY_BYTES } from "../node/arguments.js";
 
 /** Indexes and ids have 48 bits. */
-const MAX_NUMBER = 2 ** 48 - 1;
-const MAX_SNAPSHOT_BYTES = 256 << 20;
+export const MAX_NUMBER = 2 ** 48 - 1;
+export const MAX_SNAPSHOT_BYTES = 256 << 20;
+export const MAX_REQUEST_ID_BYTES = 256;
+/** Of one call of the executor, so that a long read does not hold up the node. */
+export const MAX_PAGE_ENTRIES = 4096;
 
 export function wholeOf(name: string, given: unknown, least: number, most = MAX_NUMBER): number {
   if (typeof given !== "number") throw new TypeError(`\`${name}\` is a number, not ${typeof given}`);
@@ -16,7 +19,12 @@ export function wholeOf(name: string, given: unknown, least: number, most = MAX_
 
 export function byteStringOf(name: string, given: Bytes, maxBytes: number): string {
   const { buffer, byteOffset, length } = bytesOf(given, "value");
-  if (length <= maxBytes) return Buffer.from(buffer, byteOffset, length).toString("latin1");
+  checkLength(name, length, maxBytes);
+  return Buffer.from(buffer, byteOffset, length).toString("latin1");
+}
+
+export function checkLength(name: string, length: number, maxBytes: number): void {
+  if (length <= maxBytes) return;
   throw new PlogError("TOO_LARGE", `\`${name}\` has at most ${maxBytes} bytes, not ${length}`, "not-applied");
 }
 

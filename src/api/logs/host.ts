@@ -1,17 +1,19 @@
-/** What the logs need of their node, real or simulated. */
+/** What the logs need of their node or client. */
 import type { Clock } from "../../base/clock.js";
-import type { Done, Submit } from "../../executor/logs/log-calls.js";
-import type { ChangeFeed } from "../../services/notifications/change-feed.js";
+import type { Done } from "../../executor/logs/log-calls.js";
+import type { Key } from "../../base/key.js";
+import type { Ask } from "../calls/backend.js";
 import { callError } from "../errors.js";
 import type { Pages } from "../node/keys.js";
 
 export interface LogHost {
-  readonly submit: Submit;
+  readonly ask: Ask;
   readonly clock: Clock;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
   maxValueBytes(): number;
-  changes(): ChangeFeed;
+  /** Reports changed keys, at least those under the prefix. Returns the function that ends this. */
+  hint(prefix: Key, onKey: (key: Key) => void): () => void;
   /** Begins a listing. */
   pages(prefix: string): Pages;
 }

@@ -1,13 +1,20 @@
 /** `node.logs`: a replicated log for each entity, with promises. docs/use/log.md is the manual. */
 import { PlogError } from "../../base/plog-error.js";
-import { type Checkpointed, LogCalls, type LogPage, type Snapshot } from "../../executor/logs/log-calls.js";
-import type { Appended } from "../../values/structures/log.js";
+import type { LogPage } from "../../executor/logs/log-calls.js";
 import type { Bytes } from "../../kv/bytes.js";
-import { refuseSurplusArguments } from "../../kv/no-options.js";
+import { asCalls, tracedCall } from "../calls/caller.js";
 import { checkOptions, invalid, signalOf } from "../node/arguments.js";
-import { bufferOf, byteStringOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
+import {
+  bufferOf,
+  byteStringOf,
+  keyOf,
+  MAX_PAGE_ENTRIES,
+  MAX_REQUEST_ID_BYTES,
+  snapshotOf,
+  wholeOf,
+} from "./arguments.js";
 import { follow } from "./follow.js";
-import { type LogHost, resultOf } from "./host.js";
+import type { LogHost } from "./host.js";
 import { startMachine } from "./state-machine.js";
 import type {
   AppendOptions,
@@ -22,19 +29,13 @@ import type {
 } from "./types.js";
 import { callersContext } from "../../kv/callers.js";
 
-const MAX_REQUEST_ID_BYTES = 256;
-/** Of one call of the executor, so that a long read does not hold up the node. */
-const MAX_PAGE_ENTRIES = 4096;
-
 /** The logs of a cluster. The name of an entity is the key of its log, so `node.delete` removes a log. */
 export class Logs {
   readonly #host: LogHost;
-  readonly #calls: LogCalls;
 
   /** @internal */
   constructor(host: LogHost) {
     this.#host = host;
-    this.#calls = new LogCalls(host.submit);
   }
 
   /**
@@ -59,7 +60,7 @@ export class Logs {
       requestId: requestId === undefined ? undefined : byteStringOf("requestId", requestId, MAX_REQUEST_ID_BYTES),
       after: after === undefined ? undefined : wholeOf("after", after, 0),
     };
-    const result = await resultOf<Appended>("write", (done) => this.#calls.append(keyOf(entity), append, done));
+    const result = await this.#host.ask("logs.append", keyOf(entity), append);
     if (result === "reused")
       throw invalid("the log has another entry with this `requestId`; give each request its own");
     if (result !== "forgotten") return result === "conflict" ? null : result;
@@ -122,9 +123,7 @@ export class Logs {
     checkOptions("checkpoint", options, { keep: true, logId: true });
     const [keep, logId] = [wholeOf("keep", options.keep ?? 0, 0), wholeOf("logId", options.logId ?? 0, 0)];
     const state = { logId, index: wholeOf("index", index, 1), bytes: snapshotOf(snapshot) };
-    const result = await resultOf<Checkpointed>("write", (done) =>
-      this.#calls.checkpoint(keyOf(entity), state, keep, done),
-    );
+    const result = await this.#host.ask("logs.checkpoint", keyOf(entity), state, keep);
     if (result !== "foreign") return result === "stored";
     throw new PlogError("FOREIGN", `the log has no entry ${index}, or has another id`, "not-applied");
   }
@@ -139,7 +138,7 @@ export class Logs {
    * ```
    */
   async snapshot(entity: string): Promise<LogEntry | null> {
-    const found = await resultOf<Snapshot | null>("read", (done) => this.#calls.loadSnapshot(keyOf(entity), done));
+    const found = await this.#host.ask("logs.snapshot", keyOf(entity));
     return found === null ? null : { index: found.index, value: bufferOf(found.bytes) };
   }
 
@@ -191,16 +190,21 @@ export class Logs {
   }
 
   #page(entity: string, from: number, count: number): Promise<LogPage> {
-    return resultOf("read", (done) => this.#calls.read(keyOf(entity), from, count, done));
+    return this.#host.ask("logs.read", keyOf(entity), from, count);
   }
 }
 
-refuseSurplusArguments(Logs.prototype, {
-  append: 3,
-  read: 2,
-  info: 1,
-  checkpoint: 4,
-  snapshot: 1,
-  follow: 2,
-  stateMachine: 1,
-});
+asCalls(
+  Logs.prototype,
+  () => ({ call: tracedCall }),
+  {
+    append: 3,
+    read: 2,
+    info: 1,
+    checkpoint: 4,
+    snapshot: 1,
+    follow: 2,
+    stateMachine: 1,
+  },
+  "logs.",
+);

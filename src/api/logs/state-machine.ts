@@ -1,4 +1,5 @@
 /** Connects an application, whose functions return promises, and a node with a Follower, which uses callbacks. */
+import { followerCalls } from "./answers.js";
 import { isUtf8 } from "node:buffer";
 import { clientBytes, type Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -6,7 +7,7 @@ import type { OptionNames } from "../../config/known-options.js";
 import type { CallFailure } from "../../executor/call.js";
 import type { Database } from "../../executor/logs/delivery.js";
 import { Follower, type FollowerParts } from "../../executor/logs/follower.js";
-import { type Done, LogCalls, type LogPosition, ok } from "../../executor/logs/log-calls.js";
+import { type Done, type LogPosition, ok } from "../../executor/logs/log-calls.js";
 import { WrongKind } from "../../values/errors.js";
 import { callError } from "../errors.js";
 import { checkOptions } from "../node/arguments.js";
@@ -52,7 +53,7 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
   const { clock } = host;
   const follower = new Follower({
     ...pace,
-    calls: new LogCalls(host.submit),
+    calls: followerCalls(host.ask),
     database: application.database(),
     clock,
     list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0 }) : listing(host, prefix, isFollowed),
@@ -61,7 +62,7 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
       if (logs === "one" || !isNoLog) application.report(key, failure);
     },
   });
-  const stopHints = host.changes().follow((key) => {
+  const stopHints = host.hint(prefix, (key) => {
     if (isFollowed(key)) follower.hint(key);
   });
   ended.signal.addEventListener("abort", () => {

@@ -1,23 +1,25 @@
 /** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
+import { PlogError } from "../../base/plog-error.js";
+import { describeCall, namedError, shownName } from "../errors.js";
 import type { Key } from "../../base/key.js";
 import { isOptions, refuseUnknownOptions } from "../../config/known-options.js";
 import type { Bytes } from "../../kv/bytes.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { type BatchVersions, runWriteBatch, type WriteType } from "../../values/write-batch.js";
 import {
-  checkArray,
   deltaOf,
   type Expiry,
   expiryOf,
   flagOf,
   invalid,
   keyOf,
+  newExpiryOf,
   type NodeExpiry,
   valueOf,
   versionOf,
 } from "./arguments.js";
 import type { ExecutorCalls } from "./calls.js";
-import { type Fields, pairsOf, textOf } from "./structures/common.js";
+import { type Fields, pairsOf, spanOf, textOf } from "./structures/common.js";
 import { checkScore } from "./structures/sorted-set.js";
 
 /** An operation on a whole key. A `check` holds if the key has this version before the batch; 0 = the key is absent. */
@@ -27,45 +29,69 @@ export type KeyOperation<Name = Bytes, Value = Bytes> = { readonly key: Name } &
   | { readonly type: "delete" }
 );
 
-/** Holds if the lock of this key is held with this token. See {@link PlogNode.lock}. */
+/** Holds if the lock of this key is held with this token. See {@link PlogDatabase.lock}. */
 export interface Fence {
   readonly type: "fence";
   readonly key: Bytes;
   readonly token: number;
 }
 
-/** One operation of {@link PlogNode.batch}. Those on structures do what the methods of their names do. */
-export type NodeBatchOperation =
-  | KeyOperation
-  | Fence
-  | ({ readonly key: Bytes } & (
-      | { readonly type: "increment"; readonly by?: bigint | number | undefined }
-      | { readonly type: "hash.set"; readonly field: Bytes; readonly value: Bytes }
-      | { readonly type: "hash.delete"; readonly field: Bytes }
-      | { readonly type: "list.push"; readonly value: Bytes }
-      | { readonly type: "memberSet.add" | "memberSet.delete" | "sortedSet.delete"; readonly member: Bytes }
-      | { readonly type: "sortedSet.set"; readonly member: Bytes; readonly score: number }
-      | { readonly type: "stream.add"; readonly fields: Fields }
-    ));
+/** An operation on a counter, an expiry time or a structure. It does what the method of its name does. */
+export type PartOperation<Name = Bytes> = { readonly key: Name } & (
+  | { readonly type: "increment"; readonly by?: bigint | number | undefined }
+  | { readonly type: "append" | "list.push" | "list.unshift"; readonly value: Bytes }
+  /** `ttlMs: Infinity` removes the expiry time. */
+  | ({ readonly type: "expire" } & ({ readonly ttlMs: number } | { readonly expiresAtMs: number }))
+  | { readonly type: "hash.set"; readonly field: Bytes; readonly value: Bytes }
+  | { readonly type: "hash.increment"; readonly field: Bytes; readonly by?: bigint | number | undefined }
+  | { readonly type: "hash.delete"; readonly field: Bytes }
+  | { readonly type: "list.trim" | "sortedSet.trim"; readonly start: number; readonly end?: number | undefined }
+  | { readonly type: "memberSet.add" | "memberSet.delete" | "sortedSet.delete"; readonly member: Bytes }
+  | { readonly type: "sortedSet.set"; readonly member: Bytes; readonly score: number }
+  | { readonly type: "sortedSet.increment"; readonly member: Bytes; readonly by?: number | undefined }
+  | { readonly type: "stream.add"; readonly fields: Fields }
+  | { readonly type: "stream.trim"; readonly maxLength: number }
+);
 
-const FIELDS: Readonly<Record<NodeBatchOperation["type"], readonly string[]>> = {
-  check: ["version"],
-  fence: ["token"],
-  put: ["value", "ttlMs", "expiresAtMs"],
-  delete: [],
-  increment: ["by"],
-  "hash.set": ["field", "value"],
-  "hash.delete": ["field"],
-  "list.push": ["value"],
-  "memberSet.add": ["member"],
-  "memberSet.delete": ["member"],
-  "sortedSet.set": ["member", "score"],
-  "sortedSet.delete": ["member"],
-  "stream.add": ["fields"],
+/** One operation of {@link PlogDatabase.batch}. */
+export type NodeBatchOperation = KeyOperation | Fence | PartOperation;
+
+export interface WrittenBatch {
+  /** Empty unless they are wanted. */
+  readonly versions: number[];
+  /** The keys to which it has written a string. */
+  readonly strings: readonly Key[];
+}
+
+/** `command`: the Redis command whose right a user needs. */
+const TYPES: Readonly<
+  Record<NodeBatchOperation["type"], { readonly command: string; readonly fields: readonly string[] }>
+> = {
+  check: { command: "exists", fields: ["version"] },
+  fence: { command: "get", fields: ["token"] },
+  put: { command: "set", fields: ["value", "ttlMs", "expiresAtMs"] },
+  delete: { command: "del", fields: [] },
+  increment: { command: "incrby", fields: ["by"] },
+  append: { command: "append", fields: ["value"] },
+  expire: { command: "pexpire", fields: ["ttlMs", "expiresAtMs"] },
+  "hash.set": { command: "hset", fields: ["field", "value"] },
+  "hash.increment": { command: "hincrby", fields: ["field", "by"] },
+  "hash.delete": { command: "hdel", fields: ["field"] },
+  "list.push": { command: "rpush", fields: ["value"] },
+  "list.unshift": { command: "lpush", fields: ["value"] },
+  "list.trim": { command: "ltrim", fields: ["start", "end"] },
+  "memberSet.add": { command: "sadd", fields: ["member"] },
+  "memberSet.delete": { command: "srem", fields: ["member"] },
+  "sortedSet.set": { command: "zadd", fields: ["member", "score"] },
+  "sortedSet.increment": { command: "zincrby", fields: ["member", "by"] },
+  "sortedSet.delete": { command: "zrem", fields: ["member"] },
+  "sortedSet.trim": { command: "zremrangebyrank", fields: ["start", "end"] },
+  "stream.add": { command: "xadd", fields: ["fields"] },
+  "stream.trim": { command: "xtrim", fields: ["maxLength"] },
 };
 
 /** After these writes, the key holds a string. */
-const STORING: readonly WriteType[] = ["put", "put-for", "increment"];
+const STORING: readonly WriteType[] = ["put", "put-for", "increment", "append"];
 
 export interface VersionsOptions {
   /** Returns the versions of the keys. */
@@ -77,18 +103,17 @@ export function wantsVersions(call: string, options: VersionsOptions | undefined
   return flagOf("versions", options?.versions);
 }
 
-/** Null: a check did not hold. The result is empty unless versions are wanted. */
+/** Null: a check did not hold. */
 export async function writeBatch(
   calls: ExecutorCalls,
   operations: readonly NodeBatchOperation[],
   { versions }: { readonly versions: boolean },
-): Promise<number[] | null> {
-  checkArray("operations", operations);
+): Promise<WrittenBatch | null> {
   const batch = { checks: [] as [Key, number][], writes: [] as [WriteType, Key, string[]][] };
   const timed: [words: string[], expiry: Expiry][] = [];
   const keys = new Set<Key>();
   let bytes = 0;
-  for (const operation of operations) {
+  const add = (operation: NodeBatchOperation): void => {
     checkFields(operation);
     const [key, words] = [keyOf(operation.key), wordsOf(operation, calls.host.maxValueBytes())];
     keys.add(key);
@@ -99,7 +124,17 @@ export async function writeBatch(
       batch.writes.push([expiry.ttlMs === undefined ? "put" : "put-for", key, words]);
       timed.push([words, expiry]);
     } else batch.writes.push([operation.type, key, words]);
+    if (operation.type === "expire") timed.push([words, expiryIn(operation)]);
     if (versions) batch.writes.push(["version", key, []]);
+  };
+  let at = 0;
+  try {
+    for (const operation of operations) {
+      add(operation);
+      at++;
+    }
+  } catch (error) {
+    throw wrongOperation(error, operations, at);
   }
   const addTimes = (): void => {
     for (const [words, expiry] of timed) {
@@ -113,17 +148,45 @@ export async function writeBatch(
     access: "write",
     bytes: versions ? 2 * bytes : bytes,
   } as const;
-  const run = (keyspace: Keyspace): boolean | BatchVersions => runWriteBatch(batch, keyspace);
-  const result = await calls.run({ ...header, run, pack: () => batch }, addTimes);
-  if (result === false) return null;
-  for (const [type, key] of batch.writes) if (STORING.includes(type)) calls.host.shown.note(key);
-  return result === true ? [] : [...result];
+  let thrownAt: readonly [type: string, key: Key] | undefined;
+  const run = (keyspace: Keyspace): boolean | BatchVersions => {
+    thrownAt = undefined;
+    return runWriteBatch(batch, keyspace, (type, key) => (thrownAt = [type === "put-for" ? "put" : type, key]));
+  };
+  try {
+    const result = await calls.run({ ...header, run, pack: () => batch }, addTimes);
+    if (result === false) return null;
+    const strings = batch.writes.filter(([type]) => STORING.includes(type)).map(([, key]) => key);
+    return { versions: result === true ? [] : [...result], strings };
+  } catch (error) {
+    const isOfCluster = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
+    throw thrownAt === undefined || isOfCluster ? error : namedError(error, thrownAt[0], shownName(thrownAt[1]));
+  }
+}
+
+function expiryIn({ type: _type, key: _key, ...when }: Extract<PartOperation, { type: "expire" }>): Expiry {
+  return newExpiryOf(when);
+}
+
+/** Names the operation whose check has thrown `error`. */
+function wrongOperation(error: unknown, operations: readonly NodeBatchOperation[], at: number): unknown {
+  const { type, key }: { type?: unknown; key?: unknown } = operations[at] ?? {};
+  const name = typeof key === "string" || key instanceof Uint8Array ? key : undefined;
+  if (error instanceof PlogError) return namedError(error, String(type), name);
+  if (error instanceof Error) error.message += ` (${describeCall(`operations[${at}]`, name)})`;
+  return error;
+}
+
+/** Throws a TypeError for a wrong operation. */
+export function commandOfOperation(operation: NodeBatchOperation): string {
+  checkFields(operation);
+  return TYPES[operation.type].command;
 }
 
 function checkFields(operation: NodeBatchOperation): void {
-  if (!isOptions(operation) || !Object.hasOwn(FIELDS, operation.type))
-    throw new TypeError(`the \`type\` of an operation is one of ${Object.keys(FIELDS).join(", ")}`);
-  const known = FIELDS[operation.type];
+  if (!isOptions(operation) || !Object.hasOwn(TYPES, operation.type))
+    throw new TypeError(`the \`type\` of an operation is one of ${Object.keys(TYPES).join(", ")}`);
+  const known = TYPES[operation.type].fields;
   const other = Object.keys(operation).find((name) => name !== "type" && name !== "key" && !known.includes(name));
   if (other !== undefined)
     throw new TypeError(
@@ -135,21 +198,41 @@ function wordsOf(operation: NodeBatchOperation, maxValueBytes: number): string[]
   switch (operation.type) {
     case "check":
     case "delete":
+    case "expire":
       return [];
     case "fence":
       if (!Number.isSafeInteger(operation.token) || operation.token < 1)
         throw invalid("a token is a whole number from 1");
       return [String(operation.token)];
     case "put":
+    case "append":
       return [textOf(valueOf(operation.value, maxValueBytes))];
     case "increment":
       return [String(deltaOf(operation.by === undefined ? 1 : operation.by))];
     case "hash.set":
       return [textOf(operation.field), textOf(operation.value)];
+    case "hash.increment":
+      return [textOf(operation.field), String(deltaOf(operation.by === undefined ? 1 : operation.by))];
     case "hash.delete":
       return [textOf(operation.field)];
     case "list.push":
+    case "list.unshift":
       return [textOf(operation.value)];
+    case "list.trim":
+    case "sortedSet.trim": {
+      const { start, end = Infinity } = operation;
+      spanOf(start ?? Number.NaN, end);
+      return [String(start), String(end)];
+    }
+    case "sortedSet.increment": {
+      const { member, by = 1 } = operation;
+      checkScore(by);
+      return [textOf(member), String(by)];
+    }
+    case "stream.trim":
+      if (!Number.isInteger(operation.maxLength) || operation.maxLength < 0)
+        throw new RangeError("`maxLength` is a whole number from 0");
+      return [String(operation.maxLength)];
     case "memberSet.add":
     case "memberSet.delete":
     case "sortedSet.delete":

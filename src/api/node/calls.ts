@@ -6,8 +6,7 @@ import type { Reach, ReachedParts } from "../../executor/reach.js";
 import type { EnteringCall } from "../../services/monitoring/entrance.js";
 import { callError } from "../errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import { KeyTurns } from "./key-turns.js";
-import type { PrefixWatches } from "./prefix-watches.js";
+import type { KeyTurns } from "./key-turns.js";
 import type { RunOnKey, Waiting } from "./structures/common.js";
 import { abortedBy } from "./watch.js";
 
@@ -26,14 +25,13 @@ export interface CallsHost {
   readonly closed: AbortSignal;
   /** The time of the cluster. Throws a PlogError if it is unknown. */
   readonly nowMs: () => number;
-  readonly shown: Pick<PrefixWatches, "note">;
 }
 
 export class ExecutorCalls {
   readonly host: CallsHost;
   readonly turns: KeyTurns;
 
-  constructor(host: CallsHost, turns = new KeyTurns(host.clock)) {
+  constructor(host: CallsHost, turns: KeyTurns) {
     this.host = host;
     this.turns = turns;
   }

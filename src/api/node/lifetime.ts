@@ -1,4 +1,4 @@
-/** Which calls a node takes between its start and its end. It counts them, so that `close` can wait for their answers. */
+/** Which calls a node takes from one caller, between their start and their end. It counts them, so that `close` can wait for their answers. */
 import { setMaxListeners } from "node:events";
 import { PlogError } from "../../base/plog-error.js";
 import { sleep, waitUntil } from "../../services/common/timers.js";
@@ -8,7 +8,8 @@ import { closedError } from "../errors.js";
 import { Backlog } from "./backlog.js";
 import type { CallsHost } from "./calls.js";
 import type { ServingNode } from "./serving.js";
-import { StartGate } from "./start-gate.js";
+import type { OpenNode } from "./open-node.js";
+import type { StartGate } from "./start-gate.js";
 import { abortedBy } from "./watch.js";
 
 /** What the error of a refused call says about its outcome. A read has none. */
@@ -18,6 +19,7 @@ const RESTORING = "a restore of these keys has not ended; `endRestore()` lets ca
 
 export class Lifetime {
   readonly gate: StartGate;
+  readonly #open: OpenNode;
   readonly #node: ServingNode;
   readonly #backlog: Backlog;
   readonly #closed = new AbortController();
@@ -29,25 +31,15 @@ export class Lifetime {
   #transactions = 0;
   #endsTransactions = false;
   #hasEnded = false;
-  #failure: PlogError | null = null;
   #closing: Promise<void> | null = null;
 
-  constructor(node: ServingNode) {
+  constructor(open: OpenNode) {
+    const { node } = open;
+    this.#open = open;
     this.#node = node;
     this.#backlog = new Backlog(node.entrance, node.requestMs);
-    this.gate = new StartGate(node);
+    this.gate = open.gate;
     setMaxListeners(0, this.closed);
-    void this.failed.then((failure) => {
-      this.#failure = failure;
-    });
-  }
-
-  get failed(): Promise<PlogError> {
-    return this.#node.failed.then((error) => new PlogError(error.code, error.message, undefined, error));
-  }
-
-  get failure(): PlogError | null {
-    return this.#failure;
   }
 
   /** True when `close` no longer waits for calls. */
@@ -59,7 +51,7 @@ export class Lifetime {
   async until(holds: () => boolean, pollMs: number): Promise<void> {
     for (;;) {
       this.closed.throwIfAborted();
-      if (this.#failure !== null) throw this.#failure;
+      if (this.#open.failure !== null) throw this.#open.failure;
       if (holds()) return;
       await sleep(this.#node.clock, pollMs);
     }
@@ -127,22 +119,23 @@ export class Lifetime {
     }
   }
 
-  close(): Promise<void> {
+  /** `last` runs when all calls have ended. It can still use `count`. */
+  close(last: () => Promise<void>): Promise<void> {
     if (this.#closing === null) {
-      this.#closing = this.#end();
+      this.#closing = this.#end(last);
       this.#closed.abort(closedError());
-      this.#node.feed.close();
     }
     return this.#closing;
   }
 
-  async #end(): Promise<void> {
+  async #end(last: () => Promise<void>): Promise<void> {
     const { clock, requestMs } = this.#node;
     await waitUntil(clock, clock.tick() + requestMs, () => this.#transactions === 0);
     this.#endsTransactions = true;
     await this.#idle();
+    await last();
+    await this.#idle();
     this.#hasEnded = true;
-    await this.#node.close();
   }
 
   readonly #onEnded = (): void => {

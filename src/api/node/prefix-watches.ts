@@ -1,22 +1,15 @@
-/** All watches of prefixes at one node. A key costs only those that it concerns, and an idle one has no timer or listener. */
-import type { Clock, TimerHandle } from "../../base/clock.js";
+/** All watches of prefixes of one node or client. A key costs only those that it concerns, and an idle one has no timer or listener. */
+import type { TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { PlogError } from "../../base/plog-error.js";
 import { PrefixTree } from "../../services/keys/prefix-tree.js";
 import type { PrefixWatch } from "../../services/keys/prefix-watch.js";
-import type { ChangeFeed } from "../../services/notifications/change-feed.js";
+import type { Backend } from "../calls/backend.js";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
 
 const CHECK_MS = 500;
 
-export interface PrefixWatchesHost {
-  readonly feed: ChangeFeed;
-  readonly clock: Clock;
-  /** Aborted when the node is closed. */
-  readonly closed: AbortSignal;
-  /** Why the node learns of no changes now, or null. */
-  whyUninformed(): PlogError | null;
-}
+type PrefixWatchesHost = Pick<Backend, "clock" | "closed" | "follow" | "want" | "whyUninformed">;
 
 /** Without a failure, the node was closed. It must lead to `delete`. */
 type End = (failure?: PlogError) => void;
@@ -24,27 +17,28 @@ type End = (failure?: PlogError) => void;
 export class PrefixWatches implements ChangeReceiver {
   readonly #host: PrefixWatchesHost;
   readonly #byPrefix = new PrefixTree<PrefixWatch>();
-  readonly #all = new Map<PrefixWatch, End>();
+  readonly #all = new Map<PrefixWatch, { readonly end: End; readonly unwant: () => void }>();
   #following: { timer: TimerHandle; readonly unwatch: () => void } | null = null;
 
   constructor(host: PrefixWatchesHost) {
     this.#host = host;
     host.closed.addEventListener("abort", () => {
-      for (const end of this.#all.values()) end();
+      for (const { end } of this.#all.values()) end();
     });
   }
 
   add(prefix: Key, watch: PrefixWatch, end: End): void {
-    const { feed, clock } = this.#host;
+    const { clock } = this.#host;
     this.#byPrefix.add(prefix, watch);
-    this.#all.set(watch, end);
-    this.#following ??= { timer: clock.after(CHECK_MS, this.#check), unwatch: feed.watch(this) };
+    this.#all.set(watch, { end, unwant: this.#host.want(prefix) });
+    this.#following ??= { timer: clock.after(CHECK_MS, this.#check), unwatch: this.#host.follow(this) };
     const failure = this.#host.whyUninformed();
     if (failure !== null) end(failure);
   }
 
   delete(prefix: Key, watch: PrefixWatch): void {
     this.#byPrefix.delete(prefix, watch);
+    this.#all.get(watch)?.unwant();
     if (!this.#all.delete(watch) || this.#all.size > 0) return;
     this.#following?.timer.cancel();
     this.#following?.unwatch();
@@ -69,7 +63,7 @@ export class PrefixWatches implements ChangeReceiver {
 
   readonly #check = (): void => {
     const failure = this.#host.whyUninformed();
-    if (failure !== null) for (const end of this.#all.values()) end(failure);
+    if (failure !== null) for (const { end } of this.#all.values()) end(failure);
     if (this.#following !== null) this.#following.timer = this.#host.clock.after(CHECK_MS, this.#check);
   };
 }

@@ -49,6 +49,8 @@ export interface ServingNode {
   /** True once it can do the work of another node. */
   isSettled(): boolean;
   holdsKeys(): boolean;
+  /** Calls `listener` now, and after each change of the members. */
+  followRemoval(listener: (isRemoved: boolean) => void): void;
   /** Runs the method `call` of PlogNode on the services of the node's present process. */
   withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T>;
   close(): Promise<void>;
@@ -138,8 +140,20 @@ export function serveHosted(hosted: HostedNode): ServingNode {
     isReady: () => isReady(services) && service.now().refusal === null && haveAnswered(),
     isSettled: () => settledCheck(services).ok,
     holdsKeys: () => layout.isMember(config.nodeId),
+    followRemoval: (listener) => {
+      let wasMember = config.join === undefined;
+      const check = (): void => {
+        wasMember ||= layout.hasReplica(config.nodeId);
+        listener(wasMember && !layout.hasReplica(config.nodeId));
+      };
+      layout.listen(check);
+      check();
+    },
     withServices: (_call, run) => run(services),
-    close: () => hosted.close(),
+    close: () => {
+      feed.close();
+      return hosted.close();
+    },
   };
 }
 

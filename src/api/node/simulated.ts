@@ -109,6 +109,10 @@ export class SimulatedNode implements ServingNode {
     return this.service.groupKeys(0) !== null;
   }
 
+  followRemoval(): void {
+    // The members of a simulation never change.
+  }
+
   async withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T> {
     if (call !== "keys" && call !== "status") throw new PlogError("INVALID", `a simulated node has no ${call}`);
     // A listing waits for a node that starts.

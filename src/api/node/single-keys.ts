@@ -1,4 +1,5 @@
 /** Reads, writes and waits of one string. They go to the replicas of its key, and to the executor only for pages. */
+import { abortedBy } from "./watch.js";
 import { endLoan } from "../../base/byte-pool.js";
 import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -15,15 +16,12 @@ import {
 } from "../../values/operation.js";
 import { writeOutcomeOf } from "../../values/steps.js";
 import { closedError, failureError, readError, writeError } from "../errors.js";
-import { type Expiry, keyOf, valueOf } from "./arguments.js";
+import { type Expiry, valueOf } from "./arguments.js";
 import type { ExecutorCalls } from "./calls.js";
 import type { Lifetime } from "./lifetime.js";
 import type { ServingNode } from "./serving.js";
 import { ShortLives } from "./short-lives.js";
 import { readPaged, type Versioned, versionedOf } from "./versioned.js";
-
-/** After these operations, the key holds a string. */
-const STORING: readonly Operation["kind"][] = ["set", "add", "append"];
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
@@ -45,14 +43,14 @@ export class SingleKeys {
     return this.#versionedOf(key, await this.#read(key));
   }
 
-  async has(key: Key): Promise<boolean> {
-    const { found } = await this.#read(key);
-    if (found) this.#calls.host.shown.note(key, 0);
-    return found;
+  /** 0: the key is absent. */
+  async version(key: Key): Promise<number> {
+    const { found, version } = await this.#read(key);
+    return found ? version : 0;
   }
 
   /** Returns the new version. Null: the condition did not hold. */
-  async set(key: Bytes, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {
+  async set(key: Key, value: Bytes, condition: Condition, expiry: Expiry): Promise<number | null> {
     const bytes = valueOf(value, this.#node.maxValueBytes());
     const operation = (): Operation & Step => ({
       kind: "set",
@@ -68,24 +66,20 @@ export class SingleKeys {
 
   /** An operation that needs the cluster's time is made when the node has started. */
   async write(
-    key: Bytes,
+    key: Key,
     given: (Operation & Step) | (() => Operation & Step),
     bytes = typeof given === "function" ? 0 : valueBytes(given),
   ): Promise<WriteAnswer> {
-    const inner = keyOf(key);
-    let stores = false;
-    let outcome = await this.#life.run({ access: "write", keys: [inner], bytes }, async () => {
+    let outcome = await this.#life.run({ access: "write", keys: [key], bytes }, async () => {
       const operation = typeof given === "function" ? given() : given;
-      stores = STORING.includes(operation.kind);
-      return answerOf(await this.#send(inner, operation));
+      return answerOf(await this.#send(key, operation));
     });
     if (typeof given !== "function" && needsPages(given, outcome))
       outcome = answerOf(
-        await this.#calls.onKey(inner, "write", (keyspace) => writeOutcomeOf(keyspace.apply(inner, given), 0)),
+        await this.#calls.onKey(key, "write", (keyspace) => writeOutcomeOf(keyspace.apply(key, given), 0)),
       );
     const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
     if (error !== null) throw error;
-    if (stores && outcome.status === "ok") this.#calls.host.shown.note(inner, outcome.version);
     return outcome;
   }
 
@@ -101,11 +95,15 @@ export class SingleKeys {
     const { waits } = this.#node.feed;
     if (waits === null) throw closedError();
     for (;;) {
+      life.admit();
       if (signal?.aborted === true)
         throw new PlogError("INVALID", "the wait was aborted", "not-applied", signal.reason);
       if (waits.isFull) throw new PlogError("BUSY", "too many calls wait for changes");
-      const outcome = await waits.changed(key, version, signal);
+      const ended = abortedBy(life.closed, signal);
+      const outcome = await waits.changed(key, version, ended.signal);
+      ended.abort(null);
       life.admit();
+      if (outcome === null && this.#node.feed.waits === null) throw closedError();
       if (outcome === null) continue;
       if (outcome.status === "refused") throw readError(outcome);
       return this.#versionedOf(key, outcome);
@@ -114,7 +112,6 @@ export class SingleKeys {
 
   #versionedOf(key: Key, read: ReadAnswer): Promise<Versioned | null> | Versioned | null {
     const copy = read.found && read.kind !== "paged" ? versionedOf(read, read.version) : null;
-    if (read.found) this.#calls.host.shown.note(key, read.version);
     if (read.kind === "paged") return readPaged(this.#calls.onKey, key);
     endLoan(read);
     return copy;

@@ -10,7 +10,8 @@ import { thrownError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
 import { KeyDraft, type RunState } from "./key-draft.js";
 import type { RunOnKey, Step } from "./structures/common.js";
-import { NodeTransaction } from "./transaction.js";
+import { draftAnswers } from "./key-answers.js";
+import { askOf, type Committed, type RunBody as Body } from "../calls/backend.js";
 import { invalid } from "./arguments.js";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
@@ -19,8 +20,7 @@ const MOST_CLAIM_MS = 250;
 /** A claim gives up when its age reaches the time limit of a request. */
 const MOST_AGE_MS = 1000;
 
-type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
-type Ending<Result> = { readonly result: Result } | { readonly lost: readonly Key[] };
+type Ending<Result> = Committed<Result> | { readonly lost: readonly Key[] };
 
 /** The ways of a first run, and of one that has reserved its keys. They share their turns. */
 export interface TransactionCalls {
@@ -28,7 +28,17 @@ export interface TransactionCalls {
   readonly reserved: ExecutorCalls;
 }
 
-export async function transact<Result>(ways: TransactionCalls, body: Body<Result>, givenMs?: number): Promise<Result> {
+interface TransactOptions {
+  readonly timeoutMs: number | undefined;
+  /** Gets a function that lists the keys which the new run has used. */
+  readonly onRun: (keys: () => readonly Key[]) => void;
+}
+
+export async function transact<Result>(
+  ways: TransactionCalls,
+  body: Body<Result>,
+  { timeoutMs: givenMs, onRun }: TransactOptions,
+): Promise<Committed<Result>> {
   const calls = ways.reserved;
   const { clock } = calls.host;
   const timeoutMs = givenMs ?? DEFAULT_TIMEOUT_MS;
@@ -37,7 +47,9 @@ export async function transact<Result>(ways: TransactionCalls, body: Body<Result
   let claimMs = LEAST_CLAIM_MS;
   const attempt = async (): Promise<Ending<Result>> => {
     const sinceMs = clock.tick();
-    const ending = await new Run(contested.size === 0 ? ways.first : calls, contested).end(body);
+    const run = new Run(contested.size === 0 ? ways.first : calls, contested);
+    onRun(run.keys);
+    const ending = await run.end(body);
     claimMs = Math.min(MOST_CLAIM_MS, 2 * Math.max(claimMs, Math.ceil(clock.tick() - sinceMs)));
     return ending;
   };
@@ -66,7 +78,7 @@ export async function transact<Result>(ways: TransactionCalls, body: Body<Result
   let ending = await attempt();
   if (givenMs === undefined) beganMs = clock.tick(); // in a burst, the first run mostly waits
   for (;;) {
-    if ("result" in ending) return ending.result;
+    if ("result" in ending) return ending;
     if (contested.size + ending.lost.length > MAX_CALL_KEYS) contested.clear();
     for (const key of ending.lost) contested.add(key);
     const [keys, queuedMs] = [[...contested], clock.tick()];
@@ -88,7 +100,6 @@ class Run implements RunState {
   /** The reserved keys whose claims no commit has ended. */
   readonly #claimed: Set<Key>;
   readonly #drafts = new Map<Key, KeyDraft>();
-  readonly #pending = new Set<Promise<unknown>>();
   #isOver = false;
 
   constructor(calls: ExecutorCalls, reserved: ReadonlySet<Key>) {
@@ -97,14 +108,16 @@ class Run implements RunState {
     this.#claimed = new Set(reserved);
   }
 
+  readonly keys = (): readonly Key[] => [...this.#drafts.keys()];
+
   async end<Result>(body: Body<Result>): Promise<Ending<Result>> {
     const [settled] = await Promise.allSettled([this.#run(body)]);
     this.#isOver = true;
     try {
       const lost = await this.#confirm(settled.status === "fulfilled" && this.failure === null);
       if (lost.length > 0) return { lost };
-      for (const draft of this.#drafts.values()) if (draft.hasHeldString) this.calls.host.shown.note(draft.key);
-      if (this.failure === null && settled.status === "fulfilled") return { result: settled.value };
+      const strings = [...this.#drafts.values()].filter((draft) => draft.hasHeldString).map(({ key }) => key);
+      if (this.failure === null && settled.status === "fulfilled") return { result: settled.value, strings };
       const error: unknown = this.failure ?? (settled.status === "rejected" ? settled.reason : null);
       throw error;
     } finally {
@@ -118,11 +131,7 @@ class Run implements RunState {
       if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
       return this.#step(key, step);
     };
-    const versionOf = (key: Key): Promise<number> => this.#step(key, () => this.#drafts.get(key)?.version ?? 0);
-    const result = await body(new NodeTransaction(run, maxValueBytes, versionOf));
-    // Calls that the function has not awaited belong to the transaction too.
-    while (this.#pending.size > 0) await Promise.all(this.#pending);
-    return result;
+    return body(askOf(draftAnswers(run, maxValueBytes, (key) => this.#drafts.get(key)?.version ?? 0)));
   }
 
   #step<Result>(key: Key, step: Step<Keyspace, Result>): Promise<Result> {
@@ -130,9 +139,7 @@ class Run implements RunState {
     if (this.#drafts.size === MAX_CALL_KEYS && !this.#drafts.has(key)) throw thrownError(tooManyKeys(), "not-applied");
     const draft = this.#drafts.get(key) ?? new KeyDraft(key, this);
     this.#drafts.set(key, draft);
-    const result: Promise<Result> = draft.step(step).finally(() => this.#pending.delete(result));
-    this.#pending.add(result);
-    return result;
+    return draft.step(step);
   }
 
   /** Returns the keys that have changed. If there are none, the run is confirmed, and with `commits` also applied. */

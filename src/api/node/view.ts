@@ -1,14 +1,29 @@
-/** `node.view`: the calls on strings, for the keys under one prefix and values of one type. */
+/** `node.view`: the calls of a node or client, for the keys under one prefix and values of one type. */
 import { PlogError } from "../../base/plog-error.js";
 import type { OnlyKnown } from "../../config/known-options.js";
-import { callersContext, copied } from "../../kv/callers.js";
 import type { Bytes } from "../../kv/bytes.js";
+import { callersContext, copied } from "../../kv/callers.js";
 import { refuseSurplusArguments } from "../../kv/no-options.js";
-import { checkArray, checkOptions, keyOf, type NodeExpiry, type SetOptions } from "./arguments.js";
-import { type KeyOperation, type VersionsOptions, wantsVersions } from "./batch.js";
-import { type Encoding, encodingOf, TEXT } from "./encodings.js";
+import type { KeyCalls } from "../calls/key-calls.js";
+import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.js";
+import type { NodeElection } from "../locks/election.js";
+import type { NodeLock } from "../locks/lock.js";
+import type { LockOptions, LockWaitOptions } from "../locks/locks.js";
+import { checkArray, checkOptions, keyOf } from "./arguments.js";
+import {
+  commandOfOperation,
+  type Fence,
+  type KeyOperation,
+  type NodeBatchOperation,
+  type PartOperation,
+  type VersionsOptions,
+  wantsVersions,
+} from "./batch.js";
+import { type Encoding, encodingOf } from "./encodings.js";
+import type { KeyList, KeysOptions } from "./keys.js";
+import { type Listing, listingOf } from "../../kv/listing.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
-import type { NodeTransaction } from "./transaction.js";
+import type { NodeTransaction, NodeTransactionOptions } from "./transaction.js";
 import type { Versioned } from "./versioned.js";
 import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "./watch.js";
 
@@ -24,158 +39,47 @@ export interface ViewState<Value> extends KeyState<string, Value> {
   readonly error?: PlogError;
 }
 
-/** The calls of a transaction on the keys of a view. */
-export interface ViewTransaction<Value> {
-  readonly get: (key: string) => Promise<Value | null>;
-  readonly version: (key: string) => Promise<number>;
-  readonly set: (key: string, value: Value, options?: SetOptions) => Promise<boolean>;
-  readonly delete: (key: string) => Promise<boolean>;
-}
+/** An operation of a batch, on a key of a view. The `fence` of a lock has its whole key as bytes, and is passed on as it is. */
+export type ViewOperation<Value> = KeyOperation<string, Value> | PartOperation<string> | Fence;
 
-interface Viewed {
-  getWithVersion(key: Bytes): Promise<Versioned | null>;
-  getMany(keys: readonly Bytes[]): Promise<(Uint8Array | null)[]>;
-  getMany(keys: readonly Bytes[], options: { readonly versions: true }): Promise<(Versioned | null)[]>;
+interface Viewed extends KeyCalls<number | null> {
   deletePrefix(prefix: Bytes): Promise<number>;
-  has(key: Bytes): Promise<boolean>;
-  set(key: Bytes, value: Bytes, options?: SetOptions): Promise<number | null>;
-  compareAndSet(key: Bytes, value: Bytes, version: number, options?: NodeExpiry): Promise<number | null>;
-  delete(key: Bytes): Promise<boolean>;
+  batch(operations: readonly NodeBatchOperation[], options: { readonly versions: true }): Promise<number[] | null>;
+  batch(operations: readonly NodeBatchOperation[]): Promise<boolean>;
+  transaction<Result>(
+    body: (tx: NodeTransaction) => Promise<Result> | Result,
+    options?: NodeTransactionOptions,
+  ): Promise<Result>;
+  lock(key: Bytes, options?: LockWaitOptions): Promise<NodeLock>;
+  tryLock(key: Bytes, options?: LockOptions): Promise<NodeLock | null>;
+  election(key: Bytes): NodeElection;
+  waitForChange(key: Bytes, version: number, options?: Pick<WatchOptions, "signal">): Promise<Versioned | null>;
+  keys(options?: KeysOptions): KeyList;
   watch(key: Bytes, options?: Pick<WatchOptions, "signal">): Watch;
   watch(options: WatchOptions): KeysWatch;
 }
 
 type PrefixOptions = WatchOptions & { readonly prefix?: string | undefined };
 
-/**
- * Its calls do what those of {@link PlogNode} do. Keys are text without the prefix. A call that meets a value which the
- * encoding cannot read rejects with WRONG_TYPE, and names the key. A watch throws when you take such a `value`.
- */
-export class NodeView<Value> {
+/** The calls of the node or client trace and name themselves. */
+const DIRECT = { call: <Result>(_operation: string, _key: unknown, run: () => Promise<Result>) => run() };
+
+/** Its calls do what those of {@link PlogDatabase} do. A watch throws when you take a `value` that the encoding cannot read. */
+export class NodeView<Value> extends ViewCalls<Value, number | null> {
   readonly #node: Viewed;
   readonly #source: RangeSource;
-  readonly #prefix: string;
-  readonly #encoding: Encoding<Value>;
+  readonly #names: ViewNames<Value>;
 
   /** @internal */
-  constructor(node: Viewed, source: RangeSource, options: ViewOptions<"text" | "json" | Encoding<Value>>) {
+  constructor(node: Viewed, source: RangeSource, options: ViewOptions<"text" | "json" | Encoding<Value>>, outer = "") {
     checkOptions<ViewOptions<string>>("view", options as ViewOptions<string>, { prefix: true, encoding: true });
     const { prefix = "", encoding } = options;
     if (typeof prefix !== "string" || !prefix.isWellFormed()) throw new TypeError("`prefix` is well-formed text");
+    const names = new ViewNames(outer + prefix, encodingOf(encoding));
+    super(node, names, DIRECT);
     this.#node = node;
     this.#source = source;
-    this.#prefix = prefix;
-    this.#encoding = encodingOf(encoding);
-  }
-
-  /**
-   * The newest value, or null.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.get("7"); // => null
-   * ```
-   */
-  async get(key: string): Promise<Value | null> {
-    return (await this.getWithVersion(key))?.value ?? null;
-  }
-
-  /**
-   * The newest value and its version, or null.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.getWithVersion("7"); // => null
-   * ```
-   */
-  async getWithVersion(key: string): Promise<Versioned<Value> | null> {
-    const found = await this.#node.getWithVersion(this.#whole(key));
-    return found && { ...found, value: this.#decode(key, found.value) };
-  }
-
-  /**
-   * Reads several keys at one moment, with versions and expiry times.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.getMany(["7"], { versions: true }); // => [null]
-   * ```
-   */
-  getMany(keys: readonly string[], options: { readonly versions: true }): Promise<(Versioned<Value> | null)[]>;
-  /**
-   * The values of several keys at one moment.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.getMany(["7", "8"]); // => [null, null]
-   * ```
-   */
-  getMany(keys: readonly string[]): Promise<(Value | null)[]>;
-  async getMany(keys: readonly string[], options?: VersionsOptions): Promise<(Versioned<Value> | Value | null)[]> {
-    checkArray("keys", keys);
-    const names = [...keys];
-    const wholes = names.map((key) => this.#whole(key));
-    const decode = (at: number, bytes: Uint8Array): Value => this.#decode(names[at] ?? "", bytes);
-    if (!wantsVersions("getMany", options))
-      return (await this.#node.getMany(wholes)).map((bytes, at) => bytes && decode(at, bytes));
-    const found = await this.#node.getMany(wholes, { versions: true });
-    return found.map((one, at) => one && { ...one, value: decode(at, one.value) });
-  }
-
-  /**
-   * Whether the key exists.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.has("7"); // => false
-   * ```
-   */
-  async has(key: string): Promise<boolean> {
-    return this.#node.has(this.#whole(key));
-  }
-
-  /**
-   * Returns the new version. Null: the condition did not hold.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.set("7", { name: "ann" }, { when: "absent" }); // => 1
-   * ```
-   */
-  async set(key: string, value: Value, options?: SetOptions): Promise<number | null> {
-    return this.#node.set(this.#whole(key), this.#encoding.encode(value), options);
-  }
-
-  /**
-   * Sets the value if the key still has this version. Returns the new version, or null.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.compareAndSet("7", { name: "ann" }, 0); // => 1
-   * ```
-   */
-  async compareAndSet(key: string, value: Value, version: number, options?: NodeExpiry): Promise<number | null> {
-    return this.#node.compareAndSet(this.#whole(key), this.#encoding.encode(value), version, options);
-  }
-
-  /**
-   * True if the key existed.
-   *
-   * @example
-   * ```js
-   * const users = node.view({ prefix: "user/", encoding: "json" });
-   * await users.delete("7"); // => false
-   * ```
-   */
-  async delete(key: string): Promise<boolean> {
-    return this.#node.delete(this.#whole(key));
+    this.#names = names;
   }
 
   /**
@@ -188,7 +92,7 @@ export class NodeView<Value> {
    * ```
    */
   async deletePrefix(prefix: string): Promise<number> {
-    return this.#node.deletePrefix(this.#whole(prefix));
+    return this.#node.deletePrefix(this.#names.whole(prefix));
   }
 
   /**
@@ -206,10 +110,10 @@ export class NodeView<Value> {
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
     const inContext = callersContext();
     const show = (bytes: Uint8Array, found: Versioned | undefined): unknown => {
-      const key = this.#nameOf(bytes);
-      return { key, ...found, value: found && inContext(() => this.#decode(key, found.value)) };
+      const key = this.#names.nameOf(bytes);
+      return { key, ...found, value: found && inContext(() => this.#names.decode(key, found.value)) };
     };
-    return rangeOf(this.#source, options, show, keyOf(this.#prefix));
+    return rangeOf(this.#source, options, show, keyOf(this.#names.prefix));
   }
 
   /**
@@ -237,8 +141,8 @@ export class NodeView<Value> {
     if (typeof target !== "string") checkOptions("watch", target, WATCH_NAMES);
     const inner =
       typeof target === "string"
-        ? this.#node.watch(this.#whole(target), options)
-        : this.#node.watch({ ...options, ...target, prefix: this.#whole(target.prefix ?? "") });
+        ? this.#node.watch(this.#names.whole(target), options)
+        : this.#node.watch({ ...options, ...target, prefix: this.#names.whole(target.prefix ?? "") });
     return mapWatch(inner, (state) => this.#stateOf(state));
   }
 
@@ -246,8 +150,8 @@ export class NodeView<Value> {
   #stateOf(state: KeyState): ViewState<Value> {
     let key: string | undefined;
     try {
-      key = this.#nameOf(state.key);
-      return { ...state, key, value: state.value && this.#decode(key, state.value) };
+      key = this.#names.nameOf(state.key);
+      return { ...state, key, value: state.value && this.#names.decode(key, state.value) };
     } catch (error) {
       if (!(error instanceof PlogError)) throw error;
       const fail = (): never => {
@@ -267,7 +171,7 @@ export class NodeView<Value> {
   }
 
   /**
-   * Adds the prefix to an operation and encodes its value, for {@link PlogNode.batch}.
+   * Adds the prefix to an operation and encodes its value, for {@link PlogDatabase.batch}.
    *
    * @example
    * ```js
@@ -275,11 +179,162 @@ export class NodeView<Value> {
    * await node.batch([users.operation({ type: "put", key: "7", value: { name: "ann" } })]);
    * ```
    */
-  operation(operation: KeyOperation<string, Value>): KeyOperation {
-    const key = this.#whole(operation.key);
-    if (operation.type === "put") return { ...operation, key, value: copied(this.#encoding.encode(operation.value)) };
-    if (["check", "delete"].includes(operation.type)) return { ...operation, key };
-    throw new TypeError("the `type` of a view's operation is check, put or delete");
+  operation(operation: ViewOperation<Value>): NodeBatchOperation {
+    commandOfOperation(operation as NodeBatchOperation); // it checks only the names of the fields
+    if (operation.type === "fence" && typeof operation.key !== "string") return operation;
+    const key = this.#names.whole(operation.key as string); // bytes were handled above
+    return operation.type === "put"
+      ? { ...operation, key, value: copied(this.#names.encode(operation.value)) }
+      : { ...operation, key };
+  }
+
+  /**
+   * Applies a batch, and returns the versions of its keys afterwards.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.batch([{ type: "put", key: "7", value: {} }], { versions: true }); // => [1]
+   * ```
+   */
+  batch(operations: readonly ViewOperation<Value>[], options: { readonly versions: true }): Promise<number[] | null>;
+  /**
+   * Applies operations on keys of the view at one moment.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.batch([{ type: "put", key: "7", value: {} }, { type: "increment", key: "count" }]); // => true
+   * ```
+   */
+  batch(operations: readonly ViewOperation<Value>[]): Promise<boolean>;
+  async batch(
+    operations: readonly ViewOperation<Value>[],
+    options?: VersionsOptions,
+  ): Promise<boolean | number[] | null> {
+    checkArray("operations", operations);
+    const all = Array.from(operations, (operation) => this.operation(operation));
+    return wantsVersions("batch", options) ? this.#node.batch(all, { versions: true }) : this.#node.batch(all);
+  }
+
+  /**
+   * A transaction on keys of the view.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.transaction(async (tx) => tx.set("7", { ...(await tx.get("7")), age: 30 })); // => true
+   * ```
+   */
+  async transaction<Result>(
+    body: (tx: ViewTransaction<Value>) => Promise<Result> | Result,
+    options?: NodeTransactionOptions,
+  ): Promise<Result> {
+    if (typeof body !== "function") throw new TypeError("a transaction is a function: async (tx) => ...");
+    return this.#node.transaction((tx) => body(this.in(tx)), options);
+  }
+
+  /**
+   * Takes the lock of a key.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await (await users.lock("7/lock")).release(); // => true
+   * ```
+   */
+  async lock(key: string, options?: LockWaitOptions): Promise<NodeLock> {
+    return this.#node.lock(this.#names.whole(key), options);
+  }
+
+  /**
+   * Takes the lock of a key, or returns null.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await (await users.tryLock("7/lock")).release(); // => true
+   * ```
+   */
+  async tryLock(key: string, options?: LockOptions): Promise<NodeLock | null> {
+    return this.#node.tryLock(this.#names.whole(key), options);
+  }
+
+  /**
+   * The election of a key.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.election("leader").leader(); // => null
+   * ```
+   */
+  election(key: string): NodeElection {
+    return this.#node.election(this.#names.whole(key));
+  }
+
+  /**
+   * Resolves when the version of the key differs from `version`.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.waitForChange("7", 1); // => null
+   * ```
+   */
+  async waitForChange(
+    key: string,
+    version: number,
+    options?: Pick<WatchOptions, "signal">,
+  ): Promise<Versioned<Value> | null> {
+    const found = await this.#node.waitForChange(this.#names.whole(key), version, options);
+    return found && { ...found, value: this.#names.decode(key, found.value) };
+  }
+
+  /**
+   * The keys of all types, in no particular order.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.keys({ prefix: "7/" }).toArray(); // => []
+   * ```
+   */
+  keys(options: KeysOptions & { readonly prefix?: string | undefined } = {}): Listing<string> {
+    checkOptions<KeysOptions>("keys", options, { prefix: true, limit: true });
+    const [names, keys] = [
+      this.#names,
+      this.#node.keys({ ...options, prefix: this.#names.whole(options.prefix ?? "") }),
+    ];
+    async function* generate(): AsyncGenerator<string> {
+      for await (const key of keys) yield names.nameOf(key);
+    }
+    return listingOf(generate());
+  }
+
+  /**
+   * A view of the keys with a further prefix, with text as their values.
+   *
+   * @example
+   * ```js
+   * const tenant = node.view({ prefix: "tenant/7/", encoding: "json" });
+   * await tenant.view({ prefix: "name/", encoding: "text" }).set("1", "ann");
+   * await node.has("tenant/7/name/1"); // => true
+   * ```
+   */
+  view(options: ViewOptions<"text">): NodeView<string>;
+  /**
+   * The same with values of any type.
+   *
+   * @example
+   * ```js
+   * const tenant = node.view({ prefix: "tenant/7/", encoding: "text" });
+   * await tenant.view({ prefix: "user/", encoding: "json" }).get("1"); // => null
+   * ```
+   */
+  view<Inner = unknown>(options: ViewOptions<"json" | Encoding<Inner>>): NodeView<Inner>;
+  view<Inner>(options: ViewOptions<"text" | "json" | Encoding<Inner>>): NodeView<Inner> {
+    return new NodeView(this.#node, this.#source, options, this.#names.prefix);
   }
 
   /**
@@ -292,55 +347,22 @@ export class NodeView<Value> {
    * ```
    */
   in(tx: NodeTransaction): ViewTransaction<Value> {
-    return {
-      get: async (key) => tx.get(this.#whole(key)).then((bytes) => bytes && this.#decode(key, bytes)),
-      version: async (key) => tx.version(this.#whole(key)),
-      // These throw at once, so that the transaction fails also if its function does not await them.
-      set: (key, value, options) => tx.set(this.#whole(key), this.#encoding.encode(value), options),
-      delete: (key) => tx.delete(this.#whole(key)),
-    };
-  }
-
-  #whole(key: string): string {
-    if (typeof key === "string") return this.#prefix + key;
-    throw new TypeError(`a key of a view is text, not ${typeof key}`);
-  }
-
-  #nameOf(bytes: Uint8Array): string {
-    try {
-      return TEXT.decode(bytes).slice(this.#prefix.length);
-    } catch (error) {
-      const name = Buffer.from(bytes).toString("hex", 0, 100);
-      throw new PlogError(
-        "WRONG_TYPE",
-        `the key with the bytes ${name} lies in a view, and is no text`,
-        undefined,
-        error,
-      );
-    }
-  }
-
-  #decode(key: string, bytes: Uint8Array): Value {
-    try {
-      return this.#encoding.decode(bytes);
-    } catch (error) {
-      const name = JSON.stringify(this.#whole(key).slice(0, 200));
-      throw new PlogError("WRONG_TYPE", `the encoding of the view cannot read the value of ${name}`, undefined, error);
-    }
+    return ViewCalls.within(tx, this.#names);
   }
 }
 
-refuseSurplusArguments(NodeView.prototype, {
-  get: 1,
-  getWithVersion: 1,
-  getMany: 2,
+refuseSurplusArguments<Omit<NodeView<unknown>, keyof ViewCalls<unknown, unknown>>>(NodeView.prototype, {
   deletePrefix: 1,
-  has: 1,
-  set: 3,
-  compareAndSet: 4,
-  delete: 1,
   range: 1,
   watch: 2,
   operation: 1,
+  batch: 2,
+  transaction: 2,
+  lock: 2,
+  tryLock: 2,
+  election: 1,
+  waitForChange: 3,
+  keys: 1,
+  view: 1,
   in: 1,
 });

@@ -29,7 +29,7 @@ export interface Database {
 }
 
 export interface DeliveryParts {
-  readonly calls: LogCalls;
+  readonly calls: Pick<LogCalls, "read" | "checkpoint" | "loadSnapshot">;
   readonly database: Database;
   readonly clock: Pick<Clock, "tick" | "after">;
   /** The least number of entries between two checkpoints. As many stay below one, for followers that lag a little. */

@@ -4,6 +4,7 @@
 import { clientBytes, type Key } from "../../base/key.js";
 import { MAX_SLOW_ENTRIES } from "../../config/parameters.js";
 import type { Command } from "../../redis/plans/command-table.js";
+import type { Entrance } from "../../services/monitoring/entrance.js";
 import type { ClientFacts } from "./client.js";
 import type { Settings } from "./settings.js";
 import type { LatencyEvents } from "./latency-events.js";
@@ -119,6 +120,18 @@ export function noteSlow(
     { atSeconds, durationUs, words, address: client.remoteAddress, clientName, user: client.user?.name },
     settings.slowLogEntries,
   );
+}
+
+/** The same log for the calls of the library, in this process and at clients. */
+export function slowCallsOf({ settings, slowLog }: SlowObservers): NonNullable<Entrance["noteDuration"]> {
+  return {
+    isSlow: (durationUs) => durationUs >= settings.slowerThanUs && settings.slowLogEntries > 0,
+    note: ({ name, keys, durationUs, address, user }) => {
+      const [words, atSeconds] = [[`plogdb.${name}`], Math.floor(Date.now() / 1000)];
+      addKeys(words, keys);
+      slowLog.add({ atSeconds, durationUs, words, address, clientName: "", user }, settings.slowLogEntries);
+    },
+  };
 }
 
 /** The first characters of a text, as a copy: a slice would keep all of it in memory, for example a large key. */

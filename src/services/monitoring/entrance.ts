@@ -3,7 +3,7 @@
  * connections of the Redis port (C52).
  */
 import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
+import { isUserKey, type Key } from "../../base/key.js";
 import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
 import type { Admission } from "../common/admission.js";
 import { inTurn, runCounted } from "../common/run-admitted.js";
@@ -18,11 +18,21 @@ export interface EnteringCall {
   readonly isInspection?: boolean;
 }
 
+export interface TimedCall {
+  readonly name: string;
+  readonly keys: readonly Key[];
+  readonly durationUs: number;
+  readonly address: string;
+  readonly user?: string | undefined;
+}
+
 export class Entrance {
   readonly admission: Admission;
   readonly clock: Clock;
   /** False where nothing lets the counts of hot keys fade. */
   notesKeys = true;
+  /** The slow log, for the calls of the library. Null: the node has none. */
+  noteDuration: { isSlow(durationUs: number): boolean; note(call: TimedCall): void } | null = null;
   /** The errors of the library. The ports count theirs when they reply. */
   readonly failures = { busy: 0, refused: 0, unknown: 0 };
   readonly #vitals: Vitals | null;
@@ -54,7 +64,7 @@ export class Entrance {
   /** For a call that has its turn, or for which other calls wait. */
   async begin<T>(call: EnteringCall, run: () => Promise<T>, sinceUs = this.clock.microseconds()): Promise<T> {
     const vitals = this.#vitals;
-    if (this.notesKeys && call.isInspection !== true) for (const key of call.keys) vitals?.hotKeys.note(key);
+    if (call.isInspection !== true) for (const key of call.keys) this.noteKey(key);
     try {
       return await runCounted(this.admission, call.bytes ?? 0, run);
     } catch (error) {
@@ -63,6 +73,11 @@ export class Entrance {
     } finally {
       vitals?.[call.access === "read" ? "readLatency" : "writeLatency"].record(this.clock.microseconds() - sinceUs);
     }
+  }
+
+  /** Counts a use for the hot keys. */
+  noteKey(key: Key): void {
+    if (this.notesKeys && isUserKey(key)) this.#vitals?.hotKeys.note(key);
   }
 
   count({ code }: PlogError): void {

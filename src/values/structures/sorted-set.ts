@@ -129,6 +129,11 @@ export class SortedSet {
     return this.#tree.rank(BY_SCORE + scoreText(score, side)) - this.size;
   }
 
+  /** The same for a member with this score, which need not exist. */
+  rankOfScored([member, score]: Scored, side: Side): number {
+    return this.#tree.rank(BY_SCORE + scoreText(score) + member + (side === "after" ? "\0" : "")) - this.size;
+  }
+
   /** The same for a name. It has a meaning only if the names ascend with the ranks, as they do with equal scores. */
   rankOfName(name: string, side: Side): number {
     const bound = side === "after" ? `${name}\0` : name;
@@ -157,6 +162,11 @@ export class SortedSet {
     if (removed.length > 0) this.#tree.deleteRange(first, first + removed.length);
     for (const element of removed) this.#tree.remove(twinOf(element));
     return removed.map(scoredOf);
+  }
+
+  /** Keeps only the members from rank `from` to below `to`. Returns the number of the others. */
+  trim(from: number, to: number): number {
+    return this.deleteRange(to, this.size).length + this.deleteRange(0, from).length;
   }
 
   /** About `count` members, at least 1. */

@@ -1,4 +1,5 @@
 /** What the calls on all types share. They run alike on a node and in a transaction. */
+import { sliceOf } from "../../../values/write-batch.js";
 import type { Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import type { StructureKind } from "../../../values/content.js";
@@ -43,6 +44,24 @@ export type Use<Structure> = <Result>(
   use: Step<Structure, Result>,
   waiting?: Waiting<Result>,
 ) => Promise<Result>;
+
+/** What is known of a method before it runs. */
+export interface StructureCall {
+  /** Of its arguments. */
+  readonly count: number;
+  readonly access: Access;
+  /** The Redis command whose right a user needs. */
+  readonly command: string;
+  /** Its last argument can have WaitOptions. */
+  readonly mayWait?: true;
+}
+
+/** The type demands all methods that make one request, so a new one cannot be forgotten. */
+export type StructureCalls<T> = Readonly<Record<Exclude<keyof T, "scan">, StructureCall>>;
+
+export const reads = (count: number, command: string): StructureCall => ({ count, access: "read", command });
+export const writes = (count: number, command: string): StructureCall => ({ count, access: "write", command });
+export const waiting = (call: StructureCall): StructureCall => ({ ...call, mayWait: true });
 
 export const WAIT_NAMES = { timeoutMs: true, signal: true } as const;
 const SCAN_COUNT = 50;
@@ -110,19 +129,24 @@ export function countEach(
 /** The indexes of `Array.prototype.slice`, for a given size. */
 export function spanOf(start = 0, end = Infinity): (size: number) => [from: number, to: number] {
   if (Math.trunc(start) !== start || Math.trunc(end) !== end) throw new RangeError("an index is a whole number");
-  return (size) => {
-    const within = (index: number): number => (index < 0 ? Math.max(0, size + index) : Math.min(size, index));
-    return [within(start), Math.max(within(start), within(end))];
-  };
+  return (size) => sliceOf(size, start, end);
+}
+
+export function scanStep<Item>(
+  use: Use<{ scan(cursor: number, count: number): ScanStep<Item> }>,
+  cursor: number,
+): Promise<ScanStep<Item>> {
+  if (!Number.isSafeInteger(cursor) || cursor < 0) throw new RangeError("a cursor is a whole number from 0");
+  return use("read", (structure) => structure.scan(cursor, SCAN_COUNT));
 }
 
 export async function* scanned<Item, Shown>(
-  use: Use<{ scan(cursor: number, count: number): ScanStep<Item> }>,
+  stepAt: (cursor: number) => Promise<ScanStep<Item>>,
   show: (item: Item) => Shown,
 ): AsyncGenerator<Shown> {
   let cursor = 0;
   do {
-    const step = await use("read", (structure) => structure.scan(cursor, SCAN_COUNT));
+    const step = await stepAt(cursor);
     yield* step.items.map(show);
     cursor = step.cursor;
   } while (cursor !== 0);

@@ -1,4 +1,5 @@
 /** The calls of the library on a hash. */
+import type { ScanStep } from "../../../values/structures/member-hash.js";
 import type { Key } from "../../../base/key.js";
 import { Hash } from "../../../values/structures/hash.js";
 import type { Bytes } from "../../../kv/bytes.js";
@@ -12,12 +13,15 @@ import {
   scanned,
   textOf,
   textsOf,
+  reads,
+  writes,
+  type StructureCalls,
+  scanStep,
   type Use,
   useOf,
 } from "./common.js";
-import { isInt64 } from "../../../values/int64.js";
+import { addToField } from "../../../values/write-batch.js";
 import { deltaOf } from "../arguments.js";
-import { notIntegerError, overflowError } from "../../errors.js";
 import { type Listing, listingOf } from "../../../kv/listing.js";
 
 /** Fields with values, under one key. The key exists while it has a field. */
@@ -106,14 +110,7 @@ export class NodeHash {
    */
   async increment(field: Bytes, by: bigint | number = 1n): Promise<bigint> {
     const [name, delta] = [textOf(field), deltaOf(by)];
-    return this.#use("write", (hash) => {
-      const old = hash.get(name) ?? "0";
-      if (!isInt64(old)) throw notIntegerError();
-      const sum = BigInt(old) + delta;
-      if (BigInt.asIntN(64, sum) !== sum) throw overflowError();
-      hash.set(name, String(sum));
-      return sum;
-    });
+    return this.#use("write", (hash) => addToField(hash, name, delta));
   }
 
   /**
@@ -142,18 +139,29 @@ export class NodeHash {
    */
   scan(): Listing<[field: Uint8Array, value: Uint8Array]> {
     return listingOf(
-      scanned(this.#use, ([field, value]): [Uint8Array, Uint8Array] => [bufferOf(field), bufferOf(value)]),
+      scanned(
+        (cursor) => this.scanStep(cursor),
+        ([field, value]): [Uint8Array, Uint8Array] => [bufferOf(field), bufferOf(value)],
+      ),
     );
+  }
+
+  /** @internal */
+  scanStep(cursor: number): Promise<ScanStep<readonly [field: string, value: string]>> {
+    return scanStep(this.#use, cursor);
   }
 }
 
-refuseSurplusArguments(NodeHash.prototype, {
-  size: 0,
-  get: 1,
-  set: 2,
-  setMany: 1,
-  delete: Infinity,
-  increment: 2,
-  entries: 0,
-  scan: 0,
-});
+refuseSurplusArguments<Pick<NodeHash, "scan">>(NodeHash.prototype, { scan: 0 });
+
+/** @internal */
+export const HASH_CALLS: StructureCalls<NodeHash> = {
+  size: reads(0, "hlen"),
+  get: reads(1, "hget"),
+  set: writes(2, "hset"),
+  setMany: writes(1, "hset"),
+  delete: writes(Infinity, "hdel"),
+  increment: writes(2, "hincrby"),
+  entries: reads(0, "hgetall"),
+  scanStep: reads(1, "hscan"),
+};

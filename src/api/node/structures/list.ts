@@ -2,12 +2,15 @@
 import type { Key } from "../../../base/key.js";
 import { type End, List } from "../../../values/structures/list.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import {
   bufferOf,
   type RunOnKey,
   spanOf,
   textsOf,
+  reads,
+  writes,
+  type StructureCalls,
+  waiting,
   type Use,
   useOf,
   WAIT_NAMES,
@@ -128,12 +131,13 @@ export class NodeList {
   }
 }
 
-refuseSurplusArguments(NodeList.prototype, {
-  size: 0,
-  push: Infinity,
-  unshift: Infinity,
-  pop: 1,
-  shift: 1,
-  slice: 2,
-  trim: 2,
-});
+/** @internal */
+export const LIST_CALLS: StructureCalls<NodeList> = {
+  size: reads(0, "llen"),
+  push: writes(Infinity, "rpush"),
+  unshift: writes(Infinity, "lpush"),
+  pop: waiting(writes(1, "rpop")),
+  shift: waiting(writes(1, "lpop")),
+  slice: reads(2, "lrange"),
+  trim: writes(2, "ltrim"),
+};

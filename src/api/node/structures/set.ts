@@ -1,9 +1,23 @@
 /** The calls of the library on a set. */
+import type { ScanStep } from "../../../values/structures/member-hash.js";
 import type { Key } from "../../../base/key.js";
 import { MemberSet } from "../../../values/structures/set.js";
 import type { Bytes } from "../../../kv/bytes.js";
 import { refuseSurplusArguments } from "../../../kv/no-options.js";
-import { bufferOf, countEach, type RunOnKey, scanned, textOf, textsOf, type Use, useOf } from "./common.js";
+import {
+  bufferOf,
+  countEach,
+  type RunOnKey,
+  scanned,
+  textOf,
+  textsOf,
+  reads,
+  writes,
+  type StructureCalls,
+  scanStep,
+  type Use,
+  useOf,
+} from "./common.js";
 import { type Listing, listingOf } from "../../../kv/listing.js";
 
 /** Members without an order, under one key. The key exists while it has a member. */
@@ -88,8 +102,23 @@ export class NodeSet {
    * ```
    */
   scan(): Listing<Uint8Array> {
-    return listingOf(scanned(this.#use, bufferOf));
+    return listingOf(scanned((cursor) => this.scanStep(cursor), bufferOf));
+  }
+
+  /** @internal */
+  scanStep(cursor: number): Promise<ScanStep<string>> {
+    return scanStep(this.#use, cursor);
   }
 }
 
-refuseSurplusArguments(NodeSet.prototype, { size: 0, add: Infinity, delete: Infinity, has: 1, members: 0, scan: 0 });
+refuseSurplusArguments<Pick<NodeSet, "scan">>(NodeSet.prototype, { scan: 0 });
+
+/** @internal */
+export const SET_CALLS: StructureCalls<NodeSet> = {
+  size: reads(0, "scard"),
+  add: writes(Infinity, "sadd"),
+  delete: writes(Infinity, "srem"),
+  has: reads(1, "sismember"),
+  members: reads(0, "smembers"),
+  scanStep: reads(1, "sscan"),
+};

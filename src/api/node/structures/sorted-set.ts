@@ -2,13 +2,48 @@
 import type { Key } from "../../../base/key.js";
 import { type Scored, SortedSet } from "../../../values/structures/sorted-set.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { refuseSurplusArguments } from "../../../kv/no-options.js";
-import { bufferOf, type RunOnKey, spanOf, textOf, textsOf, type Use, useOf } from "./common.js";
-import { checkOptions, limitOf } from "../arguments.js";
+import {
+  bufferOf,
+  type RunOnKey,
+  spanOf,
+  textOf,
+  textsOf,
+  reads,
+  writes,
+  type StructureCalls,
+  type Use,
+  useOf,
+} from "./common.js";
+import { checkOptions, flagOf, limitOf } from "../arguments.js";
 
 export interface ScoredMember {
   readonly member: Uint8Array;
   readonly score: number;
+}
+
+export interface ScoreBounds {
+  /** Leaves out the members that have exactly this score. */
+  readonly excludeMin?: boolean | undefined;
+  readonly excludeMax?: boolean | undefined;
+}
+
+export interface BetweenOptions extends ScoreBounds {
+  readonly limit?: number | undefined;
+  /** Begins with the highest score. */
+  readonly reverse?: boolean | undefined;
+  /** The last member of the previous page. The next one begins behind it, also if it is gone, or others have its score. */
+  readonly after?: { readonly member: Bytes; readonly score: number } | undefined;
+}
+
+const BOUND_NAMES = { excludeMin: true, excludeMax: true } as const;
+
+/** The ranks of the members within the bounds. */
+function ranksOf(min: number, max: number, bounds: ScoreBounds): (sorted: SortedSet) => [from: number, to: number] {
+  checkScore(min);
+  checkScore(max);
+  const low = flagOf("excludeMin", bounds.excludeMin) ? "after" : "before";
+  const high = flagOf("excludeMax", bounds.excludeMax) ? "before" : "after";
+  return (sorted) => [sorted.rankOfScore(min, low), sorted.rankOfScore(max, high)];
 }
 
 const scoredOf = ([member, score]: Scored): ScoredMember => ({ member: bufferOf(member), score });
@@ -128,37 +163,79 @@ export class NodeSortedSet {
   }
 
   /**
-   * The members with scores from `min` to `max`, both included; with `limit`, only the first ones.
+   * The members with scores from `min` to `max`; with `limit`, only the first ones.
    *
    * @example
    * ```js
    * const due = await node.sortedSet("timers").between(-Infinity, node.now(), { limit: 10 });
+   * const feed = node.sortedSet("feed");
+   * const newest = await feed.between(-Infinity, Infinity, { reverse: true, limit: 20 });
+   * const older = await feed.between(-Infinity, Infinity, { reverse: true, limit: 20, after: newest.at(-1) });
    * ```
    */
-  async between(
-    min: number,
-    max: number,
-    options: { readonly limit?: number | undefined } = {},
-  ): Promise<ScoredMember[]> {
-    checkOptions("between", options, { limit: true });
-    checkScore(min);
-    checkScore(max);
-    const limit = limitOf(options.limit);
+  async between(min: number, max: number, options: BetweenOptions = {}): Promise<ScoredMember[]> {
+    checkOptions("between", options, {
+      ...BOUND_NAMES,
+      limit: true,
+      reverse: true,
+      after: { member: true, score: true },
+    });
+    const [ranks, limit, reverse] = [
+      ranksOf(min, max, options),
+      limitOf(options.limit),
+      flagOf("reverse", options.reverse),
+    ];
+    const after: Scored | undefined = options.after && [textOf(options.after.member), options.after.score];
+    if (after) checkScore(after[1]);
     const found = await this.#use("read", (sorted) => {
-      const from = sorted.rankOfScore(min, "before");
-      return sorted.range(from, Math.min(from + limit, sorted.rankOfScore(max, "after")));
+      let [from, to] = ranks(sorted);
+      if (after && reverse) to = Math.min(to, sorted.rankOfScored(after, "before"));
+      else if (after) from = Math.max(from, sorted.rankOfScored(after, "after"));
+      return reverse
+        ? sorted.range(Math.max(from, to - limit), to).reverse()
+        : sorted.range(from, Math.min(from + limit, to));
     });
     return found.map(scoredOf);
   }
+
+  /**
+   * Removes the members with scores from `min` to `max`, and returns their number.
+   *
+   * @example
+   * ```js
+   * await node.sortedSet("feed").deleteBetween(-Infinity, node.now() - 86_400_000); // => 0
+   * ```
+   */
+  async deleteBetween(min: number, max: number, options: ScoreBounds = {}): Promise<number> {
+    checkOptions("deleteBetween", options, BOUND_NAMES);
+    const ranks = ranksOf(min, max, options);
+    return this.#use("write", (sorted) => sorted.deleteRange(...ranks(sorted)).length);
+  }
+
+  /**
+   * Keeps only the members that `slice` would return, and returns the number of the others.
+   *
+   * @example
+   * ```js
+   * await node.sortedSet("feed").trim(-1000); // => 0
+   * ```
+   */
+  async trim(start: number, end?: number): Promise<number> {
+    const span = spanOf(start, end);
+    return this.#use("write", (sorted) => sorted.trim(...span(sorted.size)));
+  }
 }
 
-refuseSurplusArguments(NodeSortedSet.prototype, {
-  size: 0,
-  set: 2,
-  increment: 2,
-  delete: Infinity,
-  score: 1,
-  rank: 1,
-  slice: 2,
-  between: 3,
-});
+/** @internal */
+export const SORTED_SET_CALLS: StructureCalls<NodeSortedSet> = {
+  size: reads(0, "zcard"),
+  set: writes(2, "zadd"),
+  increment: writes(2, "zincrby"),
+  delete: writes(Infinity, "zrem"),
+  score: reads(1, "zscore"),
+  rank: reads(1, "zrank"),
+  slice: reads(2, "zrange"),
+  between: reads(3, "zrange"),
+  deleteBetween: writes(3, "zremrangebyscore"),
+  trim: writes(2, "zremrangebyrank"),
+};

@@ -2,7 +2,6 @@
 import type { Key } from "../../../base/key.js";
 import { PlogError } from "../../../base/plog-error.js";
 import type { Bytes } from "../../../kv/bytes.js";
-import { refuseSurplusArguments } from "../../../kv/no-options.js";
 import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
 import { idText, MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.js";
 import { Stream, type StreamEntry } from "../../../values/structures/stream.js";
@@ -13,6 +12,10 @@ import {
   pairsOf,
   type RunOnKey,
   textOf,
+  reads,
+  writes,
+  type StructureCalls,
+  waiting,
   type Use,
   useOf,
   WAIT_NAMES,
@@ -354,18 +357,19 @@ export class NodeStream {
   }
 }
 
-refuseSurplusArguments(NodeStream.prototype, {
-  size: 0,
-  lastId: 0,
-  add: 2,
-  range: 1,
-  read: 2,
-  delete: Infinity,
-  trim: 1,
-  createGroup: 2,
-  deleteGroup: 1,
-  readGroup: 3,
-  acknowledge: Infinity,
-  pending: 2,
-  claim: 3,
-});
+/** @internal */
+export const STREAM_CALLS: StructureCalls<NodeStream> = {
+  size: reads(0, "xlen"),
+  lastId: reads(0, "xrevrange"),
+  add: writes(2, "xadd"),
+  range: reads(1, "xrange"),
+  read: waiting(reads(2, "xrange")),
+  delete: writes(Infinity, "xdel"),
+  trim: writes(1, "xtrim"),
+  createGroup: writes(2, "xgroup create"),
+  deleteGroup: writes(1, "xgroup destroy"),
+  readGroup: waiting(writes(3, "xreadgroup group g c streams")),
+  acknowledge: writes(Infinity, "xack"),
+  pending: reads(2, "xpending"),
+  claim: writes(3, "xautoclaim"),
+};

@@ -1,0 +1,142 @@
+/** The caller's side of listings, ranges and watches: it asks for their pages, and tells its watches what they have shown. */
+import type { RefuseCode } from "../../values/operation.js";
+import { getHeapStatistics } from "node:v8";
+import type { TimerHandle } from "../../base/clock.js";
+import { type Key, rawKey, userKey } from "../../base/key.js";
+import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
+import type { ListProblem } from "../../executor/lists/list-loads.js";
+import type { Loaded } from "../../executor/transactions/commits.js";
+import type { NameSpan } from "../../replica/group-names.js";
+import type { PrefixWatchHost } from "../../services/keys/prefix-watch.js";
+import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.js";
+import { shownName } from "../errors.js";
+import type { Pages } from "../node/keys.js";
+import { PrefixWatches } from "../node/prefix-watches.js";
+import type { RangeSource } from "../node/range.js";
+import { type Versioned, versionedOf } from "../node/versioned.js";
+import type { WatchHost } from "../node/watch.js";
+import type { Backend } from "./backend.js";
+import { tracedCall } from "./caller.js";
+
+/** For how long a new watch can hold listings back. */
+const WATCH_WAIT_MS = 1000;
+/** After a gap, all watches list their keys. Further ones wait. */
+const MOST_WATCH_LISTINGS = 256;
+/** For all watches of the thread. */
+const WATCH_MEMORY = { freeBytes: getHeapStatistics().heap_size_limit / 4 };
+
+export class Listings implements RangeSource, WatchHost {
+  readonly closed: AbortSignal;
+  readonly prefixWatches: PrefixWatches;
+  readonly #backend: Backend;
+  /** The spans of the watches that have not begun, and how to wait for each. */
+  readonly #starting = new Map<NameSpan, () => Promise<void>>();
+  readonly #waitingListings: (() => void)[] = [];
+  #listings = 0;
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+    this.closed = backend.closed;
+    this.prefixWatches = new PrefixWatches(backend);
+  }
+
+  /** Begins a listing without an order. */
+  pages(prefix: string): Pages {
+    const start = userKey(prefix);
+    return async (cursor) => {
+      const page = await this.#behindWatches("keys", spanOfPrefix(start), () =>
+        this.#backend.ask("keys", start, cursor),
+      );
+      for (const key of page.keys) this.prefixWatches.note(key, 0);
+      return page;
+    };
+  }
+
+  async page(query: PageQuery): Promise<RangePage> {
+    const page = await this.#behindWatches("range", query.span, () => this.#backend.ask("range", query));
+    for (const { key, version } of page.entries) this.prefixWatches.note(key, query.wants === "names" ? 0 : version);
+    return page;
+  }
+
+  complete({ key, version, content }: KeyVersion): Promise<Versioned | null> | Versioned | null {
+    if (content?.kind !== "paged") return content && versionedOf(content, version);
+    return this.#backend.ask("get", key).catch((error: unknown) => {
+      if (error instanceof PlogError && error.code === "WRONG_TYPE") return null;
+      throw error;
+    });
+  }
+
+  async read(key: Key): Promise<Versioned | null> {
+    return this.#noted(key, await this.#backend.ask("get", key));
+  }
+
+  async waitForChange(key: Key, version: number, signal: AbortSignal | undefined): Promise<Versioned | null> {
+    return this.#noted(key, await this.#backend.ask("waitForChange", key, version, signal));
+  }
+
+  #noted(key: Key, found: Versioned | null): Versioned | null {
+    if (found !== null) this.prefixWatches.note(key, found.version);
+    return found;
+  }
+
+  /** Later listings of these keys wait a while for `onBegun`, so that the watch reports each change of what they return. */
+  partsOf(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed"> {
+    const [{ clock }, span] = [this.#backend, spanOfPrefix(prefix)];
+    let begin = (): void => undefined;
+    const begun = new Promise<void>((resolve) => (begin = resolve));
+    let timer: TimerHandle | undefined;
+    let isOvertaken = false;
+    const onBegun = (): void => {
+      if (this.#starting.delete(span)) timer?.cancel();
+      begin();
+    };
+    const overtake = (): void => {
+      isOvertaken = true;
+      this.#starting.delete(span);
+      begin();
+    };
+    this.#starting.set(span, () => {
+      if (this.#starting.has(span)) timer ??= clock.after(WATCH_WAIT_MS, overtake);
+      return begun;
+    });
+    return {
+      clock,
+      wallMs: () => this.#backend.wallMs(),
+      memory: WATCH_MEMORY,
+      list: (query, done) => void this.#listForWatch(query).then(done),
+      read: (keys, done) => void this.#readForWatch(keys, false).then(done),
+      readExpiring: (keys, done) => void this.#readForWatch(keys, true).then(done),
+      isOvertaken: () => isOvertaken,
+      onBegun,
+    };
+  }
+
+  async #listForWatch(query: PageQuery): Promise<RangePage | ListProblem> {
+    if (++this.#listings > MOST_WATCH_LISTINGS) await new Promise<void>((resume) => this.#waitingListings.push(resume));
+    const page = await this.#backend.ask("watch.list", query).catch(problemOf);
+    this.#listings--;
+    this.#waitingListings.shift()?.();
+    return page;
+  }
+
+  #readForWatch(keys: readonly Key[], mayHaveExpired: boolean): Promise<readonly Loaded[]> {
+    return this.#backend
+      .ask("watch.read", keys, mayHaveExpired)
+      .catch((error: unknown) => [{ status: "refused", ...problemOf(error) }]);
+  }
+
+  #behindWatches<Page>(operation: string, { low, high }: NameSpan, ask: () => Promise<Page>): Promise<Page> {
+    return tracedCall(operation, shownName(rawKey(low)), async () => {
+      const watches = [...this.#starting].filter(([span]) => span.low < high && low < span.high);
+      if (watches.length > 0) await this.#backend.started().then(() => Promise.all(watches.map(([, wait]) => wait())));
+      return ask();
+    });
+  }
+}
+
+/** A watch ends with FAILED for an error that is no refusal of the cluster. */
+function problemOf(error: unknown): ListProblem & { readonly code: RefuseCode } {
+  if (!(error instanceof Error)) throw error;
+  const code = PROBLEM_CODES.find((one) => error instanceof PlogError && one === error.code) ?? "FAILED";
+  return { code, message: error.message };
+}

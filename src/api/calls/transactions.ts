@@ -1,0 +1,190 @@
+/**
+ * The caller's side of a transaction. It runs the function as often as the backend asks, and lets a run commit only if none of its
+ * calls has failed unnoticed. It also ends a transaction whose function conflicts with itself.
+ */
+import { AsyncLocalStorage } from "node:async_hooks";
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import type { Bytes } from "../../kv/bytes.js";
+import { nextTurn } from "../../services/common/timers.js";
+import { describeCall, namedError, ownError, shownName } from "../errors.js";
+import { invalid } from "../node/arguments.js";
+import { NodeTransaction } from "../node/transaction.js";
+import type { Ask, Backend, Committed, KeyRequests } from "./backend.js";
+import type { Caller } from "./caller.js";
+import { keysOf, type RequestName, ruleOf } from "./rules.js";
+
+export type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
+
+/** Following the async context slows all promises of the process. Claims (C11) make a third run rare. */
+const FIRST_WATCHED_RUN = 3;
+const MOST_SPOILED_RUNS = 8;
+
+/** Has the keys that the function of a watched run writes outside of its transaction. */
+const outsideWrites = new AsyncLocalStorage<Set<Key>>();
+let watchedRuns = 0;
+
+/** For each request of the program itself. */
+export function noteOutside(name: RequestName, values: readonly unknown[]): void {
+  if (watchedRuns > 0) note(outsideWrites.getStore(), name, values);
+}
+
+function note(written: Set<Key> | undefined, name: RequestName, values: readonly unknown[]): void {
+  try {
+    if (written !== undefined && ruleOf(name).writes(values)) for (const key of keysOf(name, values)) written.add(key);
+  } catch {
+    // The request is wrong, so it writes nothing, and its answer says why.
+  }
+}
+
+export async function runTransaction<Result>(
+  backend: Backend,
+  body: Body<Result>,
+  timeoutMs: number | undefined,
+): Promise<Committed<Result>> {
+  const outer = watchedRuns > 0 ? outsideWrites.getStore() : undefined;
+  let runs = 0;
+  let mistake: PlogError | null = null;
+  const runOnce = async (ask: Ask<KeyRequests>): Promise<Result> => {
+    if (mistake !== null && runs >= MOST_SPOILED_RUNS) throw mistake;
+    const run = new Run(backend, ask, outer);
+    if (++runs < FIRST_WATCHED_RUN) return run.end(body);
+    const written = new Set<Key>();
+    watchedRuns++;
+    try {
+      return await outsideWrites.run(written, () => run.end(body));
+    } finally {
+      if (--watchedRuns === 0) outsideWrites.disable();
+      const key = run.used.find((one) => written.has(one));
+      mistake = key === undefined ? null : selfConflict(key, runs);
+    }
+  };
+  return backend.transaction(runOnce, timeoutMs).catch((error: unknown) => {
+    throw error instanceof PlogError && error.retryable ? (mistake ?? error) : error;
+  });
+}
+
+/** A repetition would apply the writes outside of the transaction again. */
+class SelfConflict extends PlogError {
+  override get retryable(): boolean {
+    return false;
+  }
+}
+
+function selfConflict(key: Key, runs: number): PlogError {
+  const [operation, name] = ["transaction", shownName(key)];
+  const text =
+    `the function of the ${describeCall(operation, name)} also changes this key through the node or a second transaction, ` +
+    `and not through \`tx\`. So it conflicts with itself. It has run ${runs} times, and those writes were applied each time`;
+  return Object.assign(new SelfConflict("BUSY", text, "not-applied"), { operation, key: name });
+}
+
+interface Outcome {
+  /** The function has given it a handler for errors, as `await` does. */
+  isHandled: boolean;
+}
+
+/** The result of a call in a transaction. It knows whether its error can reach the function. */
+class CallPromise<T> extends Promise<T> {
+  #outcome: Outcome = { isHandled: false };
+
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise;
+  }
+
+  /** Its rejection is no unhandled one, because the transaction reports it. */
+  static of<T>(result: Promise<T>, outcome: Outcome): CallPromise<T> {
+    const promise = new CallPromise<T>((resolve, reject) => void result.then(resolve, reject));
+    promise.#outcome = outcome;
+    void Promise.prototype.then.call(promise, undefined, () => undefined);
+    return promise;
+  }
+
+  // biome-ignore lint/suspicious/noThenProperty: it is a promise
+  override then<Fulfilled = T, Rejected = never>(
+    onFulfilled?: ((value: T) => Fulfilled | PromiseLike<Fulfilled>) | null,
+    onRejected?: ((reason: unknown) => Rejected | PromiseLike<Rejected>) | null,
+  ): Promise<Fulfilled | Rejected> {
+    this.#outcome.isHandled ||= typeof onRejected === "function";
+    return this.#passOn(super.then(onFulfilled, onRejected));
+  }
+
+  override finally(onFinally?: (() => void) | null): Promise<T> {
+    return this.#passOn(super.then((value) => value).finally(onFinally));
+  }
+
+  /** The error of the call continues in `next`. Errors of the function's own handlers stay its own. */
+  #passOn<Next>(next: Promise<Next>): Promise<Next> {
+    if (this.#outcome.isHandled) return next;
+    const derived = new CallPromise<Next>((resolve, reject) => void next.then(resolve, reject));
+    derived.#outcome = this.#outcome;
+    void super.then(undefined, () => void Promise.prototype.then.call(derived, undefined, () => undefined));
+    return derived;
+  }
+}
+
+class Run implements Caller {
+  readonly #backend: Backend;
+  readonly #ask: Ask<KeyRequests>;
+  readonly #outer: Set<Key> | undefined;
+  readonly used: Key[] = [];
+  readonly #pending = new Set<Promise<unknown>>();
+  readonly #failures: { readonly error: unknown; readonly outcome: Outcome }[] = [];
+  #state: "running" | "returned" | "over" = "running";
+
+  constructor(backend: Backend, ask: Ask<KeyRequests>, outer: Set<Key> | undefined) {
+    this.#backend = backend;
+    this.#ask = ask;
+    this.#outer = outer;
+  }
+
+  readonly ask: Ask<KeyRequests> = (name, ...values) => {
+    if (this.#state === "over") return Promise.reject(invalid("the transaction has ended"));
+    if (watchedRuns > 0) {
+      for (const key of keysOf(name, values)) this.used.push(key);
+      note(this.#outer, name, values);
+    }
+    return this.#ask(name, ...values);
+  };
+
+  call<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result> {
+    const result = run().catch((error: unknown) => {
+      throw namedError(error, operation, key);
+    });
+    if (this.#state === "over") return result;
+    const outcome = { isHandled: false };
+    const ended: Promise<unknown> = result.then(
+      () => this.#pending.delete(ended),
+      (error: unknown) => {
+        this.#pending.delete(ended);
+        // The result of the function cannot depend on an error that comes after it.
+        this.#failures.push({ error, outcome: this.#state === "running" ? outcome : { isHandled: false } });
+      },
+    );
+    this.#pending.add(ended);
+    return CallPromise.of(result, outcome);
+  }
+
+  shown(): void {
+    // The commit reports the keys of the run that counts.
+  }
+
+  async end<Result>(body: Body<Result>): Promise<Result> {
+    try {
+      const result = await body(new NodeTransaction(this));
+      this.#state = "returned";
+      // Calls that the function has not awaited belong to the transaction too, and so do those that follow from them.
+      while (this.#pending.size > 0) {
+        await Promise.all(this.#pending);
+        await nextTurn(this.#backend.clock);
+      }
+      const unnoticed = this.#failures.find(({ outcome }) => !outcome.isHandled);
+      if (unnoticed !== undefined) throw unnoticed.error;
+      return result;
+    } catch (error) {
+      return ownError(error);
+    } finally {
+      this.#state = "over";
+    }
+  }
+}

@@ -1,0 +1,359 @@
+/** The calls on keys under one prefix, with values of one type. A view has them on its node or client, and in a transaction. */
+import { PlogError } from "../../base/plog-error.js";
+import type { Bytes } from "../../kv/bytes.js";
+import type { ShownKind as Kind } from "../../values/content.js";
+import { checkArray, type ExpiresAt, type NodeExpiry, type SetOptions } from "../node/arguments.js";
+import { type VersionsOptions, wantsVersions } from "../node/batch.js";
+import { type Encoding, TEXT } from "../node/encodings.js";
+import type { NodeHash } from "../node/structures/hash.js";
+import type { NodeList } from "../node/structures/list.js";
+import type { NodeSet } from "../node/structures/set.js";
+import type { NodeSortedSet } from "../node/structures/sorted-set.js";
+import type { NodeStream } from "../node/structures/stream.js";
+import type { Versioned } from "../node/versioned.js";
+import { asCalls, type Caller } from "./caller.js";
+import { KEY_CALLS, KeyCalls } from "./key-calls.js";
+
+/** Converts between the keys and values of a view and those of the cluster. @internal */
+export class ViewNames<Value> {
+  readonly prefix: string;
+  readonly #encoding: Encoding<Value>;
+
+  constructor(prefix: string, encoding: Encoding<Value>) {
+    this.prefix = prefix;
+    this.#encoding = encoding;
+  }
+
+  encode(value: Value): Bytes {
+    return this.#encoding.encode(value);
+  }
+
+  whole(key: string): string {
+    if (typeof key === "string") return this.prefix + key;
+    throw new TypeError(`a key of a view is text, not ${typeof key}`);
+  }
+
+  nameOf(bytes: Uint8Array): string {
+    try {
+      return TEXT.decode(bytes).slice(this.prefix.length);
+    } catch (error) {
+      const name = Buffer.from(bytes).toString("hex", 0, 100);
+      throw new PlogError(
+        "WRONG_TYPE",
+        `the key with the bytes ${name} lies in a view, and is no text`,
+        undefined,
+        error,
+      );
+    }
+  }
+
+  decode(key: string, bytes: Uint8Array): Value {
+    try {
+      return this.#encoding.decode(bytes);
+    } catch (error) {
+      const name = JSON.stringify(this.whole(key).slice(0, 200));
+      throw new PlogError("WRONG_TYPE", `the encoding of the view cannot read the value of ${name}`, undefined, error);
+    }
+  }
+}
+
+/** The calls of a transaction on the keys of a view. */
+export type ViewTransaction<Value> = ViewCalls<Value, boolean>;
+
+/**
+ * Its calls do what those of {@link KeyCalls} do. Keys are text without the prefix. A call that meets a value which the encoding
+ * cannot read rejects with WRONG_TYPE, and names the key.
+ */
+export class ViewCalls<Value, Written> {
+  readonly #keys: KeyCalls<Written>;
+  readonly #names: ViewNames<Value>;
+  readonly #caller: Pick<Caller, "call">;
+
+  /** @internal */
+  constructor(keys: KeyCalls<Written>, names: ViewNames<Value>, caller: Pick<Caller, "call">) {
+    this.#keys = keys;
+    this.#names = names;
+    this.#caller = caller;
+  }
+
+  /** Its calls count for the transaction, also if they fail before they reach it. Its methods need no `this`. @internal */
+  static within<Value>(tx: KeyCalls<boolean>, names: ViewNames<Value>): ViewTransaction<Value> {
+    const view = new ViewCalls(tx, names, KeyCalls.callerOf(tx));
+    for (const name of Object.keys(KEY_CALLS))
+      Reflect.set(view, name, (Reflect.get(view, name) as () => unknown).bind(view)); // these are its methods
+    return view;
+  }
+
+  /** @internal */
+  static callerOf(this: void, view: ViewCalls<unknown, unknown>): Pick<Caller, "call"> {
+    return view.#caller;
+  }
+
+  /**
+   * The newest value, or null.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.get("7"); // => null
+   * ```
+   */
+  async get(key: string): Promise<Value | null> {
+    return (await this.getWithVersion(key))?.value ?? null;
+  }
+
+  /**
+   * The newest value and its version, or null.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.getWithVersion("7"); // => null
+   * ```
+   */
+  async getWithVersion(key: string): Promise<Versioned<Value> | null> {
+    const found = await this.#keys.getWithVersion(this.#names.whole(key));
+    return found && { ...found, value: this.#names.decode(key, found.value) };
+  }
+
+  /**
+   * Reads several keys at one moment, with versions and expiry times.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.getMany(["7"], { versions: true }); // => [null]
+   * ```
+   */
+  getMany(keys: readonly string[], options: { readonly versions: true }): Promise<(Versioned<Value> | null)[]>;
+  /**
+   * The values of several keys at one moment.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.getMany(["7", "8"]); // => [null, null]
+   * ```
+   */
+  getMany(keys: readonly string[]): Promise<(Value | null)[]>;
+  async getMany(keys: readonly string[], options?: VersionsOptions): Promise<(Versioned<Value> | Value | null)[]> {
+    checkArray("keys", keys);
+    const names = [...keys];
+    const wholes = names.map((key) => this.#names.whole(key));
+    const decode = (at: number, bytes: Uint8Array): Value => this.#names.decode(names[at] ?? "", bytes);
+    if (!wantsVersions("getMany", options))
+      return (await this.#keys.getMany(wholes)).map((bytes, at) => bytes && decode(at, bytes));
+    const found = await this.#keys.getMany(wholes, { versions: true });
+    return found.map((one, at) => one && { ...one, value: decode(at, one.value) });
+  }
+
+  /**
+   * Whether the key exists.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.has("7"); // => false
+   * ```
+   */
+  async has(key: string): Promise<boolean> {
+    return this.#keys.has(this.#names.whole(key));
+  }
+
+  /**
+   * Returns the new version. Null: the condition did not hold.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.set("7", { name: "ann" }, { when: "absent" }); // => 1
+   * ```
+   */
+  async set(key: string, value: Value, options?: SetOptions): Promise<Written> {
+    return this.#keys.set(this.#names.whole(key), this.#names.encode(value), options);
+  }
+
+  /**
+   * Sets the value if the key still has this version. Returns the new version, or null.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.compareAndSet("7", { name: "ann" }, 0); // => 1
+   * ```
+   */
+  async compareAndSet(key: string, value: Value, version: number, options?: NodeExpiry): Promise<Written> {
+    return this.#keys.compareAndSet(this.#names.whole(key), this.#names.encode(value), version, options);
+  }
+
+  /**
+   * True if the key existed.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.delete("7"); // => false
+   * ```
+   */
+  async delete(key: string): Promise<boolean> {
+    return this.#keys.delete(this.#names.whole(key));
+  }
+
+  /**
+   * The type of a key's value, or null.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.type("7"); // => null
+   * ```
+   */
+  async type(key: string): Promise<Kind | null> {
+    return this.#keys.type(this.#names.whole(key));
+  }
+
+  /**
+   * The version of a key; 0 = absent.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.version("7"); // => 0
+   * ```
+   */
+  async version(key: string): Promise<number> {
+    return this.#keys.version(this.#names.whole(key));
+  }
+
+  /**
+   * The token of the lock of a key; 0 = free.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.token("7/lock"); // => 0
+   * ```
+   */
+  async token(key: string): Promise<number> {
+    return this.#keys.token(this.#names.whole(key));
+  }
+
+  /**
+   * When a key expires. Undefined: never. Null: it is absent.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.expiresAt("7"); // => null
+   * ```
+   */
+  async expiresAt(key: string): Promise<number | undefined | null> {
+    return this.#keys.expiresAt(this.#names.whole(key));
+  }
+
+  /**
+   * Sets the expiry time; null removes it.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.expire("7", { ttlMs: 60_000 }); // => false
+   * ```
+   */
+  async expire(key: string, when: ExpiresAt): Promise<boolean> {
+    return this.#keys.expire(this.#names.whole(key), when);
+  }
+
+  /**
+   * Adds to a counter, which is stored as decimal text in any encoding.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.increment("7/visits"); // => 1n
+   * ```
+   */
+  async increment(key: string, by?: bigint | number): Promise<bigint> {
+    return this.#keys.increment(this.#names.whole(key), by);
+  }
+
+  /**
+   * Appends bytes as they are, without the encoding, and returns the new length.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.append("7/log", "1"); // => 1
+   * ```
+   */
+  async append(key: string, value: Bytes): Promise<number> {
+    return this.#keys.append(this.#names.whole(key), value);
+  }
+
+  /**
+   * The hash of a key. It takes and returns bytes, without the encoding.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.hash("7/hash").size(); // => 0
+   * ```
+   */
+  hash(key: string): NodeHash {
+    return this.#keys.hash(this.#names.whole(key));
+  }
+
+  /**
+   * The list of a key. It takes and returns bytes, without the encoding.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.list("7/list").size(); // => 0
+   * ```
+   */
+  list(key: string): NodeList {
+    return this.#keys.list(this.#names.whole(key));
+  }
+
+  /**
+   * The set of a key. It takes and returns bytes, without the encoding.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.memberSet("7/memberSet").size(); // => 0
+   * ```
+   */
+  memberSet(key: string): NodeSet {
+    return this.#keys.memberSet(this.#names.whole(key));
+  }
+
+  /**
+   * The sorted set of a key. It takes and returns bytes, without the encoding.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.sortedSet("7/sortedSet").size(); // => 0
+   * ```
+   */
+  sortedSet(key: string): NodeSortedSet {
+    return this.#keys.sortedSet(this.#names.whole(key));
+  }
+
+  /**
+   * The stream of a key. It takes and returns bytes, without the encoding.
+   *
+   * @example
+   * ```js
+   * const users = node.view({ prefix: "user/", encoding: "json" });
+   * await users.stream("7/stream").size(); // => 0
+   * ```
+   */
+  stream(key: string): NodeStream {
+    return this.#keys.stream(this.#names.whole(key));
+  }
+}
+
+asCalls<ViewCalls<unknown, unknown>>(ViewCalls.prototype, ViewCalls.callerOf, KEY_CALLS);

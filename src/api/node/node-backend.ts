@@ -1,0 +1,216 @@
+/**
+ * A node as the backend of one caller: its own program, or one client. It answers each request, and checks the arguments that
+ * a user has given. Each caller has its own queue, so callers take turns (C52).
+ */
+import type { Clock } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { LogCalls } from "../../executor/logs/log-calls.js";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
+import type { Keyspace } from "../../values/keyspace.js";
+import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.js";
+import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.js";
+import { keysOf, operationOf, type RequestName, ruleOf } from "../calls/rules.js";
+import { lockAnswers } from "../locks/answers.js";
+import { logAnswers } from "../logs/answers.js";
+import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "./arguments.js";
+import { writeBatch } from "./batch.js";
+import { ExecutorCalls } from "./calls.js";
+import { comparedExpiry, sharedAnswers } from "./key-answers.js";
+import { Lifetime } from "./lifetime.js";
+import { ManyKeys } from "./many-keys.js";
+import type { OpenNode } from "./open-node.js";
+import type { ServingNode } from "./serving.js";
+import { SingleKeys } from "./single-keys.js";
+import { READY_POLL_MS } from "./start-gate.js";
+import { statusOfCluster } from "./status.js";
+import { transact, type TransactionCalls } from "./transact.js";
+import { versionedIn } from "./versioned.js";
+
+/** Who makes the calls, as the slow log shows it. */
+export interface CallerFacts {
+  readonly address: string;
+  readonly user?: string | undefined;
+}
+
+export class NodeBackend implements Backend {
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly closed: AbortSignal;
+  readonly life: Lifetime;
+  readonly #open: OpenNode;
+  readonly #node: ServingNode;
+  readonly #facts: CallerFacts;
+  readonly #answer: Ask;
+  /** Those of running transactions, which go on for a while after `close`. */
+  readonly #transactionCalls: TransactionCalls;
+
+  constructor(open: OpenNode, facts: CallerFacts) {
+    const { node, turns } = open;
+    const { reach, clock, maxValueBytes } = node;
+    this.#open = open;
+    this.#node = node;
+    this.#facts = facts;
+    this.clock = clock;
+    this.random = node.random;
+    const life = (this.life = new Lifetime(open));
+    this.closed = life.closed;
+    const host = { reach, clock, maxValueBytes, nowMs: () => this.nowMs() };
+    const callsOf = (users: Parameters<Lifetime["entranceOf"]>[0]): ExecutorCalls =>
+      new ExecutorCalls({ ...host, ...life.entranceOf(users) }, turns);
+    this.#transactionCalls = { first: callsOf("transactions"), reserved: callsOf("reservations") };
+    this.#answer = askOf(answersOf(node, life, callsOf("calls")));
+  }
+
+  readonly ask: Ask = (name, ...values) => {
+    const { removal } = this.#open;
+    if (removal !== null && name !== "status") return Promise.reject(this.#refusal(removal, name, values));
+    const { noteDuration } = this.#node.entrance;
+    if (noteDuration === null || name === "waitForChange") return this.#answer(name, ...values);
+    const sinceUs = this.clock.microseconds();
+    const onEnded = (): void => {
+      const durationUs = this.clock.microseconds() - sinceUs;
+      if (noteDuration.isSlow(durationUs)) this.#noteSlow(name, values, durationUs);
+    };
+    const answer = this.#answer(name, ...values);
+    answer.then(onEnded, onEnded);
+    return answer;
+  };
+
+  #refusal({ code, message }: PlogError, name: RequestName, values: readonly unknown[]): PlogError {
+    return new PlogError(code, message, ruleOf(name).writes(values) ? "not-applied" : undefined);
+  }
+
+  #noteSlow(name: RequestName, values: readonly unknown[], durationUs: number): void {
+    try {
+      if (ruleOf(name).waits?.(values) === true) return;
+      const spans = ruleOf(name)
+        .needs(values)
+        .flatMap(([, on]) => (typeof on === "object" && on !== null ? [on.low as Key] : [])); // a bound begins like a key
+      const keys = [...new Set([...keysOf(name, values), ...spans])];
+      this.#node.entrance.noteDuration?.note({ ...this.#facts, name: operationOf(name, values), keys, durationUs });
+    } catch {
+      // Its arguments are wrong, so it has done nothing.
+    }
+  }
+
+  transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
+    const { removal } = this.#open;
+    if (removal !== null) throw new PlogError(removal.code, removal.message, "not-applied");
+    const sinceUs = this.clock.microseconds();
+    let keys = (): readonly Key[] => [];
+    const run = (): Promise<Committed<Result>> =>
+      transact(this.#transactionCalls, body, { timeoutMs, onRun: (keysOfRun) => (keys = keysOfRun) });
+    return this.life.runTransaction(run).finally(() => {
+      const [{ noteDuration }, durationUs] = [this.#node.entrance, this.clock.microseconds() - sinceUs];
+      if (noteDuration?.isSlow(durationUs) === true)
+        noteDuration.note({ ...this.#facts, name: "transaction", keys: keys(), durationUs });
+    });
+  }
+
+  get failed(): Promise<PlogError> {
+    return this.#open.failed;
+  }
+
+  started(): Promise<void> {
+    return this.#open.gate.pass(() => Promise.resolve());
+  }
+
+  ready(): Promise<void> {
+    return this.life.until(() => this.#node.isReady(), READY_POLL_MS);
+  }
+
+  nowMs(): number {
+    const { wallMs, refusal } = this.#node.service.now();
+    if (refusal !== null) throw this.#open.removal ?? new PlogError("NOQUORUM", refusal, "not-applied");
+    return wallMs;
+  }
+
+  wallMs(): number {
+    return this.#node.service.now().wallMs;
+  }
+
+  maxValueBytes(): number {
+    return this.#node.maxValueBytes();
+  }
+
+  follow(receiver: ChangeReceiver): () => void {
+    return this.#node.feed.watch(receiver);
+  }
+
+  hint(onKey: (key: Key) => void): () => void {
+    return this.#node.feed.follow(onKey);
+  }
+
+  /** A node learns of the changes of all keys. */
+  want(): () => void {
+    return () => undefined;
+  }
+
+  whyUninformed(): PlogError | null {
+    const { failure, gate } = this.#open;
+    if (failure !== null || !gate.isOpen) return failure;
+    if (this.#node.service.isCutOff) return new PlogError("NOQUORUM", "the node is cut off from the majority");
+    return this.#node.holdsKeys()
+      ? null
+      : new PlogError("LOADING", "the node serves no keys, so it learns of no changes");
+  }
+
+  close(last: () => Promise<void>): Promise<void> {
+    return this.life.close(last);
+  }
+}
+
+function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls): Answers {
+  const [single, many] = [new SingleKeys(node, life, calls), new ManyKeys(node, calls, life.gate)];
+  return {
+    ...sharedAnswers(calls.onKey),
+    ...lockAnswers(node, life, calls),
+    ...logAnswers(new LogCalls(calls.submit), node.maxValueBytes),
+    get: (key) => single.get(key),
+    getMany: async (keys, withVersions) => {
+      const read = withVersions ? versionedIn : (all: Keyspace, key: Key) => all.string(key);
+      const found = await calls.run({ keys, access: "read", run: (all) => keys.map((key) => read(all, key)) });
+      return found.map((one) => (one instanceof Uint8Array ? new Uint8Array(one) : one));
+    },
+    has: async (key) => (await single.version(key)) > 0,
+    version: (key) => single.version(key),
+    set: (key, value, options = {}) => {
+      const { condition, expiry } = setOptionsOf(options);
+      return single.set(key, value, condition, expiry);
+    },
+    compareAndSet: (key, value, version, options) => {
+      const expiry = comparedExpiry(options);
+      return single.set(key, value, { kind: "version", version: versionOf(version) }, expiry);
+    },
+    delete: async (key) => (await single.write(key, { kind: "delete" })).status === "ok",
+    increment: async (key, by) => {
+      const outcome = await single.write(key, { kind: "add", delta: String(deltaOf(by)) });
+      return { sum: BigInt(typeof outcome.result === "string" ? outcome.result : 0), version: outcome.version };
+    },
+    append: async (key, value) => {
+      const maxBytes = node.maxValueBytes();
+      const { result, version } = await single.write(key, {
+        kind: "append",
+        value: valueOf(value, maxBytes),
+        maxBytes,
+      });
+      return { length: Number(result), version };
+    },
+    expire: async (key, when) => {
+      const expiry = newExpiryOf(when);
+      const operation = (): Operation & Step => {
+        const expiryMs = expiry(calls.host.nowMs);
+        return expiryMs === NO_EXPIRY ? { kind: "persist" } : { kind: "expire", expiryMs, ttlMs: expiry.ttlMs };
+      };
+      return (await single.write(key, operation)).status === "ok";
+    },
+    batch: (operations, versions) => writeBatch(calls, operations, { versions }),
+    waitForChange: (key, version, signal) => single.waitForChange(key, versionOf(version), signalOf(signal)),
+    keys: (prefix, cursor) => many.keys(prefix, cursor),
+    range: (query) => many.page(query),
+    "watch.list": (query) => many.listForWatch(query),
+    "watch.read": (keys, mayHaveExpired) => many.readForWatch(keys, mayHaveExpired),
+    status: () => life.runLong("status", undefined, statusOfCluster),
+  };
+}

@@ -1,0 +1,37 @@
+/** What all callers at one node share: its start, the turns on contested keys, and the reasons for which it serves no more. */
+import { PlogError } from "../../base/plog-error.js";
+import { KeyTurns } from "./key-turns.js";
+import type { ServingNode } from "./serving.js";
+import { StartGate } from "./start-gate.js";
+
+const REMOVED = "this node was removed from its cluster, or replaced: close it, and use another node or `connect`";
+
+export class OpenNode {
+  readonly node: ServingNode;
+  readonly gate: StartGate;
+  readonly turns: KeyTurns;
+  /** Resolves if the node stops because of an error, or is removed. */
+  readonly failed: Promise<PlogError>;
+  /** Null while the node is a member, or waits to become one. It can be added again. */
+  removal: PlogError | null = null;
+  #stop: PlogError | null = null;
+
+  constructor(node: ServingNode) {
+    this.node = node;
+    this.gate = new StartGate(node);
+    this.turns = new KeyTurns(node.clock);
+    this.failed = new Promise((resolve) => {
+      void node.failed.then((error) =>
+        resolve((this.#stop = new PlogError(error.code, error.message, undefined, error))),
+      );
+      node.followRemoval((isRemoved) => {
+        this.removal = isRemoved ? (this.removal ?? new PlogError("REMOVED", REMOVED, "not-applied")) : null;
+        if (this.removal !== null) resolve(this.removal);
+      });
+    });
+  }
+
+  get failure(): PlogError | null {
+    return this.#stop ?? this.removal;
+  }
+}
