@@ -11,13 +11,9 @@ import { savedUsersShape } from "./saved-users.js";
 
 export const MANIFEST = "manifest.json";
 export const TABLE = "buckets.gz";
-/** Increased with each change that an older release would misread. */
-export const FORMAT = 2;
-/** Only for a backup with libraries, which an older release would leave out in silence, or with strings in pages. */
-const LIBRARIES_FORMAT = 3;
-/** Only for a backup with users, for the same reason. */
-const USERS_FORMAT = 4;
-/** Only for the backup of a store with corrections, which an older release would ignore. */
+/** Of the backup of a cluster. Increased with each change that an older release would misread. */
+export const FORMAT = 4;
+/** Only for the backup of a store with corrections, which the previous release would ignore. */
 const NEWEST_FORMAT = 5;
 const STORE_FORMAT = 1;
 const MAX_GROUPS = 4096;
@@ -57,7 +53,6 @@ const manifest = z.object({
   files: z.array(file),
   /** Keys that take the place of those in `files`. Its `items` do not count absent keys. */
   corrections: file.optional(),
-  hasPagedStrings: z.literal(true).optional(),
   /** The code of each library of functions, with one character per byte. */
   libraries: z.array(z.string()).readonly().optional(),
   /** Absent: they could not be read, or the release did not save them. */
@@ -80,10 +75,9 @@ export function sha256Of(bytes: Uint8Array): string {
   return createHash("sha256").update(bytes).digest("hex");
 }
 
-function formatOf({ kind, users = [], libraries, hasPagedStrings, corrections }: Omit<Manifest, "format">): number {
-  if (kind === "store") return corrections === undefined ? STORE_FORMAT : NEWEST_FORMAT;
-  if (users.length > 0) return USERS_FORMAT;
-  return libraries || hasPagedStrings ? LIBRARIES_FORMAT : FORMAT;
+function formatOf({ kind, corrections }: Omit<Manifest, "format">): number {
+  if (kind === "cluster") return FORMAT;
+  return corrections === undefined ? STORE_FORMAT : NEWEST_FORMAT;
 }
 
 export function encodeManifest(content: Omit<Manifest, "format">): string {

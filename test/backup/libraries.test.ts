@@ -31,7 +31,7 @@ it("restores them, and replaces another library of the same name only on request
   const [from, into] = [source.connect(0), target.connect(0)];
   for (const name of ["a", "b"]) await load(from, name);
   await backup(source, to);
-  expect(readManifest(to)).toMatchObject({ format: 3, keys: 0 });
+  expect(readManifest(to)).toMatchObject({ format: 4, keys: 0 });
   await load(into, "a", "newer");
   expect([(await restore(target, to)).code, (await restore(target, to, { policy: "keep" })).code]).toEqual([1, 0]);
   expect([await into.must("FCALL", "a", "0"), await into.must("FCALL", "b", "0")]).toEqual(["newer", "b"]);

@@ -30,10 +30,6 @@ async function backupAfter(...commands: (readonly string[])[]): Promise<[TestClu
   return [source, to];
 }
 
-function formatOf(directory: string): unknown {
-  return /"format": (\d+)/.exec(readFileSync(join(directory, "manifest.json"), "utf8"))?.[1];
-}
-
 it("users return with their rules, and one that exists is treated like a key", async () => {
   const [source, from] = await backupAfter(["ACL", "SETUSER", ...SHOP], ["SET", "shop:1", "paid"]);
   const target = await TestCluster.start(1);
@@ -54,11 +50,6 @@ it("users return with their rules, and one that exists is treated like a key", a
   expect(await target.ask(0, "AUTH", "shop", "newer")).toEqual(OK);
   expect((await restore(target, from, { policy: "replace" })).code).toBe(0);
   expect(await target.ask(0, "AUTH", "shop", "newer")).toEqual(refused("WRONGPASS"));
-});
-
-it("only a backup with users has a format that older releases refuse", async () => {
-  const [[, plain], [, withUser]] = [await backupAfter(), await backupAfter(["ACL", "SETUSER", ...SHOP])];
-  expect([plain, withUser].map(formatOf)).toEqual(["2", "4"]);
 });
 
 it("a login without ACL commands neither reads nor writes users, and both commands say so", async () => {

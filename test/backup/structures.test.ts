@@ -45,7 +45,7 @@ describe("structures", () => {
     await client.must("LPOP", "large list");
     await client.must("DEL", "small set");
     expect(await backup(source, next, full)).toMatchObject({ keys: 15 });
-    expect([full, next].map((path) => readManifest(path).format)).toEqual([3, 3]);
+    expect([full, next].map((path) => readManifest(path).format)).toEqual([4, 4]);
     const copy = (await restored(next)).client;
     for (const one of [client, copy]) await one.must("RPUSH", "large list", "after");
     expect(await contentsOf(copy)).toEqual(await contentsOf(client));

@@ -58,7 +58,6 @@ export class ClusterBackup {
   readonly #nodes: BackupSource;
   readonly #options: Options;
   readonly #rate: Rate;
-  #hasPagedStrings = false;
   #unreadable = 0;
 
   private constructor(nodes: BackupSource, writer: BackupWriter, options: Options) {
@@ -108,7 +107,6 @@ export class ClusterBackup {
       if (corrections.size > 0) await this.#saveCorrections(corrections);
       return await this.writer.finish({
         ...shared,
-        ...(this.#hasPagedStrings || this.writer.earlier?.manifest.hasPagedStrings ? { hasPagedStrings: true } : {}),
         kind: "cluster",
         id: randomBytes(16).toString("hex"),
         cluster: clusterId,
@@ -227,7 +225,6 @@ export class ClusterBackup {
   }
 
   async #save(file: ItemFile, item: KeyValue, copies: KeyCopies): Promise<void> {
-    this.#hasPagedStrings ||= item.kind === "paged";
     let largest = isStructure(item) ? 0 : item.value.length;
     const onValue = (bytes: number): void => {
       largest = Math.max(largest, bytes);
