@@ -46,7 +46,7 @@ it("refuses unknown options in calls that need no bound", async () => {
   expect(() => node.view({ encoding: "text", ...{ prefx: "bob/" } })).toThrow("did you mean prefix?");
   await expect(node.logs.read("l", { form: 5 } as object)).rejects.toThrow("did you mean from?");
   expect(() => node.logs.follow("l", { start: 5 } as object)).toThrow(/has no option/);
-  await expect(node.restore("backup", { prefix: "bob/" } as object)).rejects.toThrow(/has no option/);
+  await expect(node.restore("backup", { pattern: "bob/*" } as object)).rejects.toThrow(/has no option/);
   expect(() => store.restore("backup", { prefix: "bob/" } as object)).toThrow(/has no option/);
 });
 
