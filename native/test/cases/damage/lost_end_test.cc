@@ -1,4 +1,5 @@
 // Volumes that have lost their last runs (D45), and the acceptance of a loss (D46).
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -81,6 +82,32 @@ CASE("damage: the runs that a crash has left unmarked are marked after the next 
   fixture.Crash(2);
   LoseEndFrom(&fixture, "the last value");
   CHECK(OpenWith(&fixture, OnLoss::kRefuse) == StatusCode::kLostWrites);
+}
+
+CASE("damage: a power loss at any call of the opening that accepts a loss hides no loss (D45, D46)") {
+  Opened<Fixture> damaged;
+  REQUIRE(damaged.Put("key", 1, 1, "the first value") == StatusCode::kOk);
+  REQUIRE(damaged.Put("key", 2, 2, "the second value") == StatusCode::kOk);
+  damaged.Close();
+  LoseEndFrom(&damaged, "the second value");
+  uint64_t refusals = 0;
+  for (uint64_t number = 3, cuts = 1; cuts > 0; ++number) {
+    Fixture fixture;
+    fixture.CopyDisks(damaged);
+    const auto power = std::make_shared<SimPower>();
+    fixture.disk()->SetPower(power);
+    power->Arm(number / 3, static_cast<SimPower::Cut>(1 + number % 3));
+    const bool is_accepted = OpenWith(&fixture, OnLoss::kAccept) == StatusCode::kOk;
+    fixture.Close();
+    cuts = power->cuts();
+    fixture.Crash(number);
+    const bool is_refused = OpenWith(&fixture, OnLoss::kRefuse) == StatusCode::kLostWrites;
+    refusals += is_refused ? 1 : 0;
+    CHECK(!is_refused || !is_accepted);
+    REQUIRE(OpenWith(&fixture, OnLoss::kReport) == StatusCode::kOk);
+    CHECK(fixture.report.unknown_losses == 1 && fixture.Holds("key", 1, "the first value"));
+  }
+  CHECK(refusals > 0);
 }
 
 CASE("damage: a refusal changes nothing, and an acceptance lasts, but covers no later loss (D46)") {
