@@ -1,5 +1,6 @@
 // A seek is the exception (D29 to D31): a store on the model of a mechanical disk, in virtual time.
 #include <algorithm>
+#include <cstdio>
 #include <string>
 #include <utility>
 #include <vector>
@@ -168,32 +169,48 @@ CASE("most small reads at distant places decide whether a disk rotates (D30)") {
   CHECK(!arm.rotates());
 }
 
-// Keeps 32 values of 1 MiB under way until 96 are durable. Returns the most that one run had.
-uint64_t MostLargeValuesInRun(bool has_small) {
+struct LargeWrites {
+  uint64_t most_in_run = 0;  // values
+  double share = 0;          // of the rate of the disk's medium
+};
+
+// 32 callers write values, 192 MiB in all, to extents of 64 MiB.
+LargeWrites WriteLargeValues(uint64_t value_bytes, bool has_small) {
+  constexpr uint64_t kCallers = 32;
   LargeDisk disk({});
-  UncachedFixture fixture(1, uint64_t{2} << 30);
+  UncachedFixture fixture(1, uint64_t{4} << 30);
   fixture.options.device_factory = &disk;
   fixture.clock = &disk.model();
   CHECK(fixture.Open().ok());
-  const std::string value(1 << 20, 'v');
-  uint64_t most = 0;
-  for (uint64_t sent = 0, done = 0; done < 96;) {
-    for (; sent < done + 32; ++sent)
-      fixture.Submit({{OpKind::kPut, "key" + std::to_string(sent % 32), 0, 0, 1, value}});
+  const std::string value(value_bytes, 'v');
+  const uint64_t began_ns = disk.model().now_ns();
+  LargeWrites result;
+  uint64_t done = 0;
+  for (uint64_t sent = 0; done * value_bytes < (has_small ? 32u : 192u) << 20;) {
+    for (; sent < done + kCallers; ++sent) fixture.Submit({{OpKind::kPut, std::to_string(sent), 0, 0, 1, value}});
     if (has_small) fixture.Submit({{OpKind::kPut, "small", 0, 0, 1, "v"}});
-    const uint64_t before = fixture.Stats().bytes_written;
+    const uint64_t before = fixture.Stats().live_bytes;
     fixture.store->Step(nullptr);
-    const uint64_t values = (fixture.Stats().bytes_written - before) >> 20;
-    most = std::max(most, values);
+    const uint64_t values = (fixture.Stats().live_bytes - before) / value_bytes;
+    result.most_in_run = std::max(result.most_in_run, values);
     done += values;
   }
-  fixture.Close();
-  return most;
+  const double seconds = static_cast<double>(disk.model().now_ns() - began_ns) / 1e9;
+  result.share =
+      static_cast<double>(done * value_bytes) / seconds / static_cast<double>(DiskModelOptions{}.bytes_per_second);
+  return result;
 }
 
-CASE("large values share long runs on a rotating disk, unless small batches would wait for them (D14)") {
-  CHECK(MostLargeValuesInRun(false) == 15);
-  CHECK(MostLargeValuesInRun(true) == 3);
+SLOW_CASE("large values get most of the rate of a rotating disk (D14)") {
+  for (const uint64_t kib : {256u, 1024u, 3072u}) {
+    const double share = WriteLargeValues(kib << 10, false).share;
+    std::printf("     values of %d KiB: %.2f of the medium's rate\n", static_cast<int>(kib), share);
+    CHECK(share >= 0.7);
+  }
+}
+
+CASE("runs of large values stay short while small batches would wait for them (D14)") {
+  CHECK(WriteLargeValues(1 << 20, true).most_in_run == 3);
 }
 
 CASE("a file is not filled with zeros between large runs, and is again when they have ended (D1)") {
