@@ -206,6 +206,8 @@ export class DiskCheck {
     if (slots.voterOf(key) === undefined || mayHaveLost()) return true;
     if (held.head === null) return successor !== undefined || this.#isSettled(key, held);
     if (isVoid(held, successor) || successor?.head?.learner === true) return true;
+    // An import replaces records in this way. It can begin anew although the note of an earlier try is durable.
+    if (successor !== undefined && keeps(successor, held)) return true;
     const namespace = namespaceOf(key);
     const name = keyInNamespace(key);
     const noteOf = (note: Key): Recorded | undefined => this.#durable.get(inStore(namespace, note));
