@@ -99,13 +99,24 @@ export function compare(own: OwnState | null, peers: readonly PeerState[], stand
     );
     if (other !== undefined) return { kind: "diverged", from: other.replica, position: ownPosition };
   }
-  if (own !== null && !own.votes) {
-    const voter = peers.find(({ state }) => state?.votes === true && state.chosenPosition === ownPosition);
-    if (voter !== undefined) return { kind: "recover", from: voter.replica, position: ownPosition + 1 };
-  }
+  const recovery = own === null || own.votes ? null : recoveryFor(own, peers);
+  if (recovery !== null) return recovery;
   const isUndecided = (own?.acceptedHash ?? 0) > 0;
   const isUndecidedThere = peers.some(
     ({ state }) => state !== null && state.acceptedHash > 0 && state.top > ownPosition,
   );
   return isUndecided || isUndecidedThere ? { kind: "open-instance" } : NONE;
+}
+
+/** This replica has no vote above its chosen entry, so a peer has to decide that position. Null: none can yet (P31). */
+function recoveryFor({ chosenPosition, chosenHash }: OwnState, peers: readonly PeerState[]): Action | null {
+  const hasSameEntry = ({ state, open }: PeerState): boolean =>
+    state === null ? !open && chosenHash === ABSENT_HASH : state.votes && state.chosenPosition === chosenPosition;
+  const voter = peers.find(hasSameEntry);
+  if (voter !== undefined) return { kind: "recover", from: voter.replica, position: chosenPosition + 1 };
+  // A peer that lacks only the commit notice would never ask for it (P13).
+  const unaware = peers.find(
+    ({ state }) => state?.votes === true && state.top === chosenPosition && state.acceptedHash > 0,
+  );
+  return unaware === undefined ? null : { kind: "recover", from: unaware.replica, position: chosenPosition };
 }

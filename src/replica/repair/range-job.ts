@@ -258,7 +258,7 @@ export class RangeJob {
       const action: Action = isGone ? { kind: "drop", position: held?.top ?? 0 } : found;
       if (action.kind !== "none") steps.push({ key, action, isMissed: isMissed(held, peers) });
     }
-    this.#awaitsVotes = steps.some(({ key }) => own.get(key)?.votes === false);
+    this.#awaitsVotes = [...own.values()].some(({ votes }) => !votes);
     return steps;
   }
 

@@ -168,6 +168,20 @@ it.each<[string, OwnState | null, PeerState[], Standing, Action]>([
     { kind: "recover", from: 2, position: 5 },
   ],
   [
+    "first has a peer find out that the entry below it is chosen (P31)",
+    held(4, 9, { votes: false }),
+    peers(undecided(3, 8, 9), null),
+    whole,
+    { kind: "recover", from: 1, position: 4 },
+  ],
+  [
+    "has a peer without a record recover the first position of a key (P31)",
+    held(0, ABSENT_HASH, { votes: false, top: 1 }),
+    peers(null, null),
+    whole,
+    { kind: "recover", from: 1, position: 1 },
+  ],
+  [
     "leaves that position alone while no voter holds the entry below it (P31)",
     held(4, 9, { votes: false }),
     peers(held(3, 8), held(4, 9, { votes: false })),
