@@ -28,8 +28,8 @@ import {
   doubtOf,
   isTemporary,
   mistakeAt,
+  refusalAt,
 } from "../../storage/places/place.js";
-import { slipIn } from "../../storage/places/slips.js";
 
 const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;
@@ -90,11 +90,7 @@ function mistakeOfPath(path: string): string | null {
   const facts = statSync(existing);
   if (existing !== path && !facts.isDirectory()) return `${existing} is no directory`;
   if (facts.isBlockDevice()) return null;
-  return (
-    slipIn(path) ??
-    mistakeAt(path) ??
-    (facts.isDirectory() || facts.isFile() ? null : "is no directory, file or block device")
-  );
+  return refusalAt(path) ?? (facts.isDirectory() || facts.isFile() ? null : "is no directory, file or block device");
 }
 
 function fileSystemAt(path: string): string {

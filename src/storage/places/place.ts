@@ -62,9 +62,14 @@ export function mistakeAt(path: string): string | null {
   return brokenLinkIn(resolve(path)) ?? mistakeOf(place, mountOf(place), configuredPoints());
 }
 
+/** Like `mistakeAt`, for a directory that may have to be created. */
+export function refusalAt(path: string): string | null {
+  return slipIn(path) ?? mistakeAt(path);
+}
+
 /** Throws a StoreOpenError. */
 export function checkNewPlace(path: string): void {
-  const mistake = slipIn(path) ?? mistakeAt(path);
+  const mistake = refusalAt(path);
   if (mistake === null) return;
   throw new StoreOpenError("bad-path", path, `${mistake}. Nothing was written; check ${path} and its disk`);
 }
