@@ -14,11 +14,11 @@ import { isBlind, isOutline } from "./outline.js";
 
 const NOTHING_DUE: WriteOutcome = { status: "failed", reason: "not-due", version: 0, result: null };
 const LATER = refusal("BUSY", "other writes to the key are under way, or the store is low on space");
-const NOT_REMOVED: ReadOutcome = {
+export const NOT_REMOVED = {
   status: "refused",
   code: "NOQUORUM",
   message: "the key has expired, but no majority has space to store that; start the missing nodes, or delete keys",
-};
+} as const satisfies ReadOutcome;
 
 /**
  * Answers the operation "expire-due" if there is no tombstone to propose now, else returns null. The node also issues

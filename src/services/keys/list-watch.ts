@@ -122,7 +122,9 @@ export class ListWatch {
   /** Returns the keys whose stamps differ from the last read. */
   *#readAgain(keys: readonly Key[]): Task<readonly Key[] | ListProblem> {
     if (keys.length === 0) return [];
-    const all = yield* waitFor<ReadonlyMap<Key, Found> | ListProblem>((done) => readKeys(this.#host, keys, done));
+    const all = yield* waitFor<ReadonlyMap<Key, Found> | ListProblem>((done) =>
+      readKeys(this.#host, keys, "list", done),
+    );
     if ("code" in all) return all;
     const changed = keys.filter((key) => stampOf(this.#read.get(key)) !== stampOf(all.get(key)));
     for (const [key, found] of all) this.#read.set(key, found);

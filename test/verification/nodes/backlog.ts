@@ -1,7 +1,7 @@
 /**
  * A workload of the profiles "filling" and "memory": a queue in a large structure fills the nodes. Consumers then drain it
  * while a producer keeps trying, and must get each acknowledged job once. If only one node is full, another one dies first:
- * each deletion must then be applied or refused, expired keys must be readable, and consumers must get jobs. At last
+ * each deletion must then be applied or refused, expired keys must be absent or refused, and consumers must get jobs. At last
  * every node takes writes and has all keys, without an operator.
  */
 import { clientBytes, type Key } from "../../../src/base/key.js";
@@ -75,7 +75,8 @@ export class BacklogWorkload implements Workload {
   readonly #freedBytes = new Map<Host, number>();
   #numbers = 0;
   /** The full node then finds no majority for a deletion that it cannot store itself. */
-  #deletesBesideDead = false;
+  /** The refusal that is right for now, because a node is dead and another one is full. */
+  #besideDead: RegExp | null = null;
   #waitsFor: string | null = "the nodes do not fill up";
 
   constructor(world: World) {
@@ -142,7 +143,7 @@ export class BacklogWorkload implements Workload {
   *#ask(commands: readonly Words[], host = oneOf(this.#world.random, this.#world.cluster.hosts)): Task<RespValue> {
     const replies = yield* waitFor<readonly RespValue[]>((done) => this.#servers.get(host)?.talk([commands], done));
     const reply = replies.at(-1) ?? null;
-    const isUnstored = this.#deletesBesideDead && /"NOQUORUM .* never will be/.test(JSON.stringify(reply));
+    const isUnstored = this.#besideDead?.test(JSON.stringify(reply)) === true;
     if (isError(reply) && !isFull(reply) && !isUnstored && !JSON.stringify(reply).includes("waited for space"))
       this.#world.report("backlog", `${commands[0]?.[0]} at ${host.id}: ${JSON.stringify(reply)}`);
     return reply;
@@ -236,7 +237,7 @@ export class BacklogWorkload implements Workload {
   *#deleteAt(living: readonly Host[], keys: readonly string[]): Task<void> {
     const { random } = this.#world;
     for (const key of keys) {
-      this.#deletesBesideDead = true;
+      this.#besideDead = /"NOQUORUM .* never will be/;
       const isRefused = isError(
         yield* this.#ask(
           [
@@ -248,7 +249,7 @@ export class BacklogWorkload implements Workload {
           oneOf(random, living),
         ),
       );
-      this.#deletesBesideDead = false;
+      this.#besideDead = null;
       this.#world.count("deletion beside a dead node");
       if (isRefused) this.#world.count("refusal beside a dead node");
       if ((yield* this.#ask([["EXISTS", key]], oneOf(random, living))) !== Number(isRefused))
@@ -256,8 +257,9 @@ export class BacklogWorkload implements Workload {
     }
   }
 
-  /** A value may outlive its time, but it must not return. */
+  /** A read fails if no majority can store the tombstone. */
   *#readExpired(living: readonly Host[]): Task<void> {
+    this.#besideDead = /"NOQUORUM the key has expired/;
     for (const key of EXPIRING.slice(-READ_EXPIRED)) {
       const replies: RespValue[] = [];
       for (const host of living)
@@ -265,13 +267,12 @@ export class BacklogWorkload implements Workload {
           yield* this.#ask([["MULTI"], ["EXISTS", key], ["EXEC"]], host),
           yield* this.#ask([["EXISTS", key]], host),
         );
-      const seen = replies
-        .flat()
-        .map((reply) => JSON.stringify(reply))
-        .join("");
-      if (!/^1*0*$/.test(seen)) this.#world.report("backlog", `the expired ${key.slice(0, 10)} is read as ${seen}`);
-      if (seen.startsWith("1")) this.#world.count("expired key beside a dead node");
+      const seen = replies.flat().map((reply) => (isError(reply) ? "-" : JSON.stringify(reply)));
+      if (seen.some((one) => one !== "-" && one !== "0"))
+        this.#world.report("backlog", `the expired ${key.slice(0, 10)} is read as ${seen.join("")}`);
+      if (seen.includes("-")) this.#world.count("expired key beside a dead node");
     }
+    this.#besideDead = null;
   }
 
   /** The full node lacks some of these keys, and becomes part of every majority. */

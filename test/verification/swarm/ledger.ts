@@ -64,8 +64,6 @@ export class Ledger {
   readonly #keys = new Map<Key, KeyLedger>();
   /** False if the network reorders frames. TCP does not, so writes through one node keep their order (P15). */
   checksCallOrder = true;
-  /** True if disks fill up. A value then outlives its time while no majority can store its tombstone (P25). */
-  mayOutliveExpiry = false;
 
   constructor(report: Report, oracle: Oracle, clocks: WallClocks) {
     this.#report = report;
@@ -217,7 +215,7 @@ export class Ledger {
       (!outcome.found ||
         (returned === textOf(entry) && outcome.version === entry.version && outcome.expiryMs === entry.expiryMs));
     if (!isEntry) this.#report("reads", `${what} returned something else than the entry at ${position}`);
-    const mustEnd = outcome.found && outcome.expiryMs > 0 && !this.mayOutliveExpiry;
+    const mustEnd = outcome.found && outcome.expiryMs > 0;
     if (mustEnd && outcome.expiryMs <= this.#clocks.expiredWallMs(operation.startUs)) {
       this.#report("expiry", `${what} returned a value that had expired on all nodes before the read began`);
     }

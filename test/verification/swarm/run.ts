@@ -90,7 +90,6 @@ class Run {
     this.#ledger = new Ledger(report, this.#oracle, this.#cluster.clocks);
     // A duplicate of a lost frame is late, too.
     this.#ledger.checksCallOrder = !plan.kinds.has("reorder") && !plan.kinds.has("duplicate");
-    this.#ledger.mayOutliveExpiry = plan.kinds.has("disk-full");
     this.#workload = new Workload(this.#cluster, plan, this.#ledger, new Random(plan.seed ^ WORKLOAD_STREAM));
     this.#nemesis = new Nemesis(this.#cluster, plan, new Random(plan.seed ^ NEMESIS_STREAM), report, this.#oracle);
   }
