@@ -10,7 +10,7 @@ import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
-import { TestCluster } from "../support/test-cluster.js";
+import { TestCluster, WITH_SECRET } from "../support/test-cluster.js";
 import { openClient, testConfig, userEntry } from "../server/harness.js";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
 import { connect } from "node:tls";
@@ -45,7 +45,7 @@ it.each(["password", "user", "CLIENT KILL USER"])(
       userEntry("app", "write", "new"),
       userEntry("ops", "admin", "ops"),
     ]);
-    const cluster = await TestCluster.start(3);
+    const cluster = await TestCluster.start(3, WITH_SECRET);
     const setUsers = (...users: (typeof ops)[]) =>
       cluster.servers[0]?.reload({ ...loadConfig(cluster.config, {}, {}), users });
     setUsers(ops, { ...fresh, otherPasswords: [old.password] });

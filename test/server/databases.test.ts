@@ -3,7 +3,8 @@
 import { describe, expect, it } from "vitest";
 import { DATABASES } from "../../src/base/key.js";
 import { SLOTS, slotOfKey } from "../../src/base/hash-slot.js";
-import { startTestServer, testConfig } from "./harness.js";
+import { freePort } from "../support/processes.mjs";
+import { openClient, startTestServer, testConfig } from "./harness.js";
 import { bulk, error, OK, playSessions } from "./sessions.js";
 
 const QUEUED = { simple: "QUEUED" };
@@ -76,7 +77,7 @@ describe("a database", () => {
     expect(await listener.receive()).toEqual(["pmessage", "__key*", "__keyevent@2__:set", "a"].map(bulk));
   });
 
-  it("lists in a cluster of several groups the keys of the slots for which its node is first", async () => {
+  it("lists at the port for cluster clients the keys of the slots for which its node is first", async () => {
     const { placement, nodes } = testConfig();
     const half = SLOTS / 2;
     const [group] = placement.groups;
@@ -86,13 +87,14 @@ describe("a database", () => {
       { ...group, last: half - 1 },
       { ...group, number: 1, space: 1, members: ["n2"], first: half, last: SLOTS - 1 },
     ];
-    const change = { placement: { groups, digest: 1 }, nodes: [node, { ...node, id: "n2", replica: 1 }] };
-    const { client, service } = await startTestServer(change);
+    const first = { ...node, clusterClientPort: await freePort() };
+    const change = { placement: { groups, digest: 1 }, nodes: [first, { ...node, id: "n2", replica: 1 }] };
+    const { service } = await startTestServer(change);
+    const client = openClient(first.clusterClientPort);
     const names = Array.from({ length: 100 }, (_, i) => `key:${i}`);
     const own = names.filter((name) => slotOfKey(Buffer.from(name)) < half);
     for (const name of own) await client.ask("SET", name, "v");
     expect(service.countKeys()).toBe(own.length);
-    await client.must("CLUSTER", "SLOTS");
     expect(await client.ask("DBSIZE")).toBe(own.length);
     expect((await client.ask("KEYS", "*")) as unknown[]).toHaveLength(own.length);
   });

@@ -31,15 +31,15 @@ async function countMasters(client: RespClient): Promise<number> {
   return new Set(ranges.map(([, , [, port]]) => port)).size;
 }
 
-/** The connections of a cluster client, once these nodes are the masters and their shares add up. */
-async function connectToMasters(cluster: TestCluster, nodes: readonly number[]): Promise<RespClient[]> {
-  const clients = nodes.map(cluster.connect);
+/** The connections of a cluster client, once the nodes with these ports are the masters and their shares add up. */
+async function connectToMasters(ports: readonly number[]): Promise<RespClient[]> {
+  const clients = ports.map((port) => openClient(port));
   await until("the nodes divide the slots", async () => {
     const counts = await Promise.all(clients.map(countMasters));
     const sizes = await Promise.all(clients.map(async (client) => Number(await client.must("DBSIZE"))));
-    return counts.every((count) => count === nodes.length) && sizes.reduce((a, b) => a + b) === KEYS.length;
+    return counts.every((count) => count === ports.length) && sizes.reduce((a, b) => a + b) === KEYS.length;
   });
-  const fresh = nodes.map(cluster.connect);
+  const fresh = ports.map((port) => openClient(port));
   await Promise.all(fresh.map(countMasters));
   return fresh;
 }
@@ -49,12 +49,13 @@ it("shows one master by default", async () => {
 });
 
 it("gives each node a share, and keeps SCAN complete while a node dies and returns", async () => {
-  const cluster = await TestCluster.start(3, { settings: { masters: "all" } });
+  const ports = await freePorts(3);
+  const cluster = await TestCluster.start(3, { settings: { masters: "all" }, clusterClientPorts: ports });
   await cluster.fill(
     0,
     KEYS.map((key) => [key, "v"]),
   );
-  const three = await connectToMasters(cluster, [0, 1, 2]);
+  const three = await connectToMasters(ports);
   expect(await scan(...three)).toEqual(KEYS);
   for (const [node, client] of three.entries()) {
     expect((await scan(client)).length).toBeGreaterThan(KEYS.length / 5);
@@ -63,12 +64,12 @@ it("gives each node a share, and keeps SCAN complete while a node dies and retur
   }
 
   await cluster.stop(2);
-  const two = await connectToMasters(cluster, [0, 1]);
+  const two = await connectToMasters(ports.slice(0, 2));
   expect(await scan(...two)).toEqual(KEYS);
 
   await cluster.open(2);
   await cluster.serving(2);
-  expect(await scan(...(await connectToMasters(cluster, [0, 1, 2])))).toEqual(KEYS);
+  expect(await scan(...(await connectToMasters(ports)))).toEqual(KEYS);
   expect(await scan(...two), "a client that has not noticed the return").toEqual(KEYS);
 });
 
