@@ -10,6 +10,7 @@ import { printTable, requireLinux, root } from "./steps.mjs";
 const PROGRAMS = {
   applications: "bench/calls/applications.mjs",
   backups: "bench/backups.mjs",
+  client: "bench/calls/client.mjs",
   cluster: "bench/cluster.mjs",
   copies: "bench/copies/copies.mjs",
   curve: "bench/curve/curve.mjs",

@@ -32,8 +32,7 @@ export async function openNode(options: NodeOptions): Promise<PlogNode> {
   refuseSurplus("openNode", arguments, 1);
   const settings = settingsOf(options);
   const { http, httpTls, probes, protectedMode } = options;
-  const hasPorts = (http ?? httpTls ?? probes) !== undefined;
-  const openHosted = hasPorts ? openWithPorts.bind(null, { http, httpTls, probes, protectedMode }) : undefined;
+  const openHosted = openWithPorts.bind(null, { http, httpTls, probes, protectedMode });
   try {
     return new PlogNode(await openServing(settings, options.log ?? pino({ level: "silent" }), openHosted));
   } catch (error) {

@@ -1,10 +1,10 @@
-// A small HTTP key-value server that links plogdb into its own process. Each process has one replica, and each answers
-// all requests. See README.md.
+// A small HTTP key-value server that links plogdb into its own process. Each process has one replica, or is a client without
+// data, and each answers all requests. See README.md.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { pipeline } from "node:stream/promises";
 import { parseArgs } from "node:util";
-import { openNode, PlogError } from "plogdb";
+import { connect, openNode, PlogError } from "plogdb";
 import { censusAt } from "./census.mjs";
 import { documentsAt, RESERVED } from "./documents.mjs";
 
@@ -181,7 +181,7 @@ const ROUTES = [
   ["GET", /^\/docs$/, pageOfDocuments, "tag", "cursor", "limit"],
   ["GET", /^\/changes$/, changes],
   ["GET", /^\/census$/, async (node) => json(await censusAt(node).report())],
-  ["GET", /^\/stats$/, (node) => json(node.stats())],
+  ["GET", /^\/stats$/, async (node) => json(node.stats?.() ?? (await node.status()))],
 ];
 
 async function handle(node, request) {
@@ -212,19 +212,20 @@ function failure(error) {
   return [error.retryable ? 503 : (STATUSES[error.code] ?? 500), text, headers];
 }
 
+/** With `data`, this process is one of the nodes. Without, it is their client. All other code is the same for both. */
+function open({ node, nodes, data, admin, size }) {
+  if (!node || !nodes)
+    throw new Error("usage: server.mjs --node NAME --nodes n1=HOST:PORT,... [--data DIR] --http PORT");
+  const [all, common] = [nodesFrom(nodes), { cluster: "kv-example", secret: process.env.PLOGDB_SECRET }];
+  if (data)
+    return openNode({ ...common, node, nodes: all, data, storage: { size }, http: admin && `127.0.0.1:${admin}` });
+  if (node in all) throw new Error(`${node} is one of the nodes, and needs --data`);
+  return connect({ ...common, nodes: Object.values(all) });
+}
+
 async function main() {
-  const { node: name, nodes, data, http, admin, size } = values;
-  if (!name || !nodes || !data)
-    throw new Error("usage: server.mjs --node n1 --nodes n1=HOST:PORT,... --data DIR --http PORT");
-  const node = await openNode({
-    cluster: "kv-example",
-    node: name,
-    nodes: nodesFrom(nodes),
-    data,
-    secret: process.env.PLOGDB_SECRET,
-    storage: { size },
-    http: admin && `127.0.0.1:${admin}`,
-  });
+  const { node: name, http } = values;
+  const node = await open(values);
   const server = createServer(async (request, response) => {
     const [status, body, headers] = await handle(node, request).catch(failure);
     response.writeHead(status, { "content-type": "text/plain", "x-content-type-options": "nosniff", ...headers });

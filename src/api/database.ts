@@ -8,6 +8,8 @@ import { type Key, userKey } from "../base/key.js";
 import type { PlogError } from "../base/plog-error.js";
 import { isOptions, type OnlyKnown } from "../config/known-options.js";
 import type { Bytes } from "../kv/bytes.js";
+import { DELIMITERS } from "../services/keys/usage.js";
+import { shownName } from "./errors.js";
 import type { Ask, Backend } from "./calls/backend.js";
 import { asCalls, tracedCall } from "./calls/caller.js";
 import { KeyCalls } from "./calls/key-calls.js";
@@ -29,15 +31,30 @@ import {
   versionOf,
 } from "./node/arguments.js";
 import { type NodeBatchOperation, type VersionsOptions, wantsVersions } from "./node/batch.js";
-import type { Encoding } from "./node/encodings.js";
+import type { Encoding } from "./calls/encodings.js";
 import { deleteAll, type KeyList, keyList, type KeysOptions } from "./node/keys.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
 import type { NodeStatus } from "./node/status.js";
 import type { WaitOptions } from "./node/structures/common.js";
-import type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
+import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.js";
 import type { Versioned } from "./node/versioned.js";
 import { NodeView, type ViewOptions } from "./node/view.js";
-import { type KeysWatch, type Watch, WATCH_NAMES, watchKey, type WatchOptions, watchPrefix } from "./node/watch.js";
+import { type KeysWatch, type Watch, WATCH_NAMES, watchKey, type WatchOptions, watchPrefix } from "./calls/watch.js";
+
+export interface UsageOptions {
+  /** Only keys that begin with these bytes. Default: all keys. */
+  readonly prefix?: Bytes | undefined;
+  /** Each longer prefix ends with it. Default: "/" or ":", whichever comes first. */
+  readonly delimiter?: Bytes | undefined;
+}
+
+export interface PrefixUsage {
+  /** Text, or bytes if it is no UTF-8. The given prefix stands for the keys that have no delimiter behind it. */
+  readonly prefix: Bytes;
+  readonly keys: number;
+  /** Of one copy: names and stored values. Large structures are estimated from a sample of their parts. */
+  readonly bytes: number;
+}
 
 /** The data of a cluster, as a {@link PlogNode} or a client gives them. Code that takes this type runs on both. */
 export class PlogDatabase extends KeyCalls<number | null> {
@@ -375,6 +392,24 @@ export class PlogDatabase extends KeyCalls<number | null> {
   }
 
   /**
+   * The keys and bytes of each prefix, the largest first. One node of each group counts what it has, so the latest writes may be
+   * missing. It takes a time that grows with all keys of the cluster.
+   *
+   * @example
+   * ```js
+   * await node.set("tenant/7/name", "ann");
+   * (await node.usage({ prefix: "tenant/" })).map(({ prefix, keys }) => [prefix, keys]); // => [["tenant/7/", 1]]
+   * ```
+   */
+  async usage(options: UsageOptions = {}): Promise<PrefixUsage[]> {
+    checkOptions("usage", options, { prefix: true, delimiter: true });
+    const delimiters = options.delimiter === undefined ? DELIMITERS : [prefixOf(options.delimiter)];
+    if (delimiters[0] === "") throw new RangeError("`delimiter` is not empty");
+    const rows = await this.#ask("usage", userKey(prefixOf(options.prefix)), delimiters);
+    return rows.map(([prefix, keys, bytes]) => ({ prefix: shownName(prefix), keys, bytes }));
+  }
+
+  /**
    * The state of a node and of its cluster; a client asks one of its nodes. It needs no majority. Facts about members can be half a second old.
    *
    * @example
@@ -429,6 +464,7 @@ asCalls<PlogDatabase, KeyCalls>(PlogDatabase.prototype, KeyCalls.callerOf, {
   range: 1,
   view: 1,
   watch: 2,
+  usage: 1,
   status: 0,
   close: 0,
 });

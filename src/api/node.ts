@@ -21,6 +21,7 @@ import {
   restoreSettingsOf,
 } from "./node/restore.js";
 import type { ServingNode } from "./node/serving.js";
+import { Sessions } from "./sessions/sessions.js";
 
 const SETTLED_POLL_MS = 100;
 
@@ -32,9 +33,16 @@ export class PlogNode extends PlogDatabase {
   readonly #life: Lifetime;
 
   /** @internal */
-  constructor(replica: ServingNode, open = new OpenNode(replica)) {
+  constructor(replica: ServingNode) {
+    const open = new OpenNode(replica);
     const backend = new NodeBackend(open, { address: "library" });
-    super(backend, () => replica.close());
+    const sessions = new Sessions(open);
+    let left: Promise<void> | undefined;
+    backend.closed.addEventListener("abort", () => (left = sessions.close()));
+    super(backend, async () => {
+      await left;
+      await replica.close();
+    });
     this.#replica = replica;
     this.http = replica.http;
     this.#life = backend.life;

@@ -15,12 +15,15 @@ import { wallMsAt } from "../sim/virtual-time.js";
 import { FaultInjector, WEATHER_KINDS, type WeatherKind } from "../sim/fault-injector.js";
 import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
 import { refuseSurplusArguments } from "../kv/no-options.js";
+import type { PlogClient } from "./client/client.js";
+import { SimulatedClient } from "./client/simulated.js";
 import { PlogNode } from "./node.js";
-import { SimulatedNode } from "./node/simulated.js";
+import { SimulatedNode, type SimulatedSurroundings } from "./node/simulated.js";
 import { nextTurn } from "../storage/real-timers.js";
 
 export { PlogError, type PlogErrorCode, type WriteDoubt } from "../base/plog-error.js";
 export type { PlogNode } from "./node.js";
+export type { PlogClient };
 export type { PlogDatabase } from "./database.js";
 export type { Bytes } from "../kv/bytes.js";
 export type { SetOptions } from "./node/arguments.js";
@@ -33,17 +36,17 @@ export type { NodeHash } from "./node/structures/hash.js";
 export type { NodeList } from "./node/structures/list.js";
 export type { NodeSet } from "./node/structures/set.js";
 export type { NodeSortedSet, ScoredMember } from "./node/structures/sorted-set.js";
-export type { NodeTransaction, NodeTransactionOptions } from "./node/transaction.js";
+export type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.js";
 export type { ShownKind as Kind } from "../values/content.js";
 export type { Leader, NodeElection } from "./locks/election.js";
 export type { NodeLock } from "./locks/lock.js";
 export type { LockOptions, LockWaitOptions } from "./locks/locks.js";
 export type { Fence, KeyOperation, NodeBatchOperation } from "./node/batch.js";
-export type { Encoding } from "./node/encodings.js";
+export type { Encoding } from "./calls/encodings.js";
 export type { NodeEntry, NodeRange, NodeRangeOptions } from "./node/range.js";
 export type { NodeView, ViewOptions, ViewState } from "./node/view.js";
 export type { ViewTransaction } from "./calls/view-calls.js";
-export type { KeyState, KeysWatch, Watch, WatchOptions } from "./node/watch.js";
+export type { KeyState, KeysWatch, Watch, WatchOptions } from "./calls/watch.js";
 export { WEATHER_KINDS, type WeatherKind };
 
 export interface SimulationOptions {
@@ -114,6 +117,9 @@ export class Simulation {
   readonly #random: Random;
   readonly #serving: readonly SimulatedNode[];
   readonly #startMs: number;
+  readonly #clients = new Map<PlogClient, SimulatedClient>();
+  readonly #around: SimulatedSurroundings;
+  #lastClient = 0;
   #isAwaited = false;
   /** The nodes n1, n2 and so on. A node that is not running rejects calls with LOADING. */
   readonly nodes: readonly PlogNode[];
@@ -150,6 +156,7 @@ export class Simulation {
     };
     const random = new Random(seed ^ 0x73657276);
     const around = { cluster: this.#cluster, random, requestMs, maxValueBytes: TUNING.maxValueBytes, wake };
+    this.#around = around;
     this.#serving = this.#cluster.hosts.map((host) => new SimulatedNode(around, host));
     this.nodes = this.#serving.map((node) => new PlogNode(node));
   }
@@ -198,7 +205,45 @@ export class Simulation {
   }
 
   /**
-   * Kills the process of nodes[index]. Writes that are not yet durable are lost.
+   * Like `connect`, from a new process on a machine of its own. Random faults meet it only through its nodes.
+   *
+   * @example
+   * ```js
+   * const db = await sim.connect();
+   * sim.kill(0);
+   * await db.has("greeting"); // => false
+   * ```
+   */
+  async connect(): Promise<PlogClient> {
+    const process = new SimulatedClient(this.#around, `client${++this.#lastClient}`);
+    const client = await process.connect();
+    this.#clients.set(client, process);
+    return client;
+  }
+
+  /**
+   * Stops the process of a client for this time, as a long garbage collection does. Its timers and its input wait.
+   *
+   * @example
+   * ```js
+   * const db = await sim.connect();
+   * await db.lock("lock/report", { ttlMs: 1000 });
+   * sim.pause(db, 5000);
+   * await sim.nodes[0].lock("lock/report");
+   * ```
+   */
+  pause(client: PlogClient, ms: number): void {
+    this.#processOf(client).pause(ms);
+  }
+
+  #processOf(client: PlogClient): SimulatedClient {
+    const process = this.#clients.get(client);
+    if (process !== undefined) return process;
+    throw new TypeError("a client of a simulation comes from its `connect`");
+  }
+
+  /**
+   * Kills the process of a client, whose calls then never end, or that of nodes[index]. Writes that are not yet durable are lost.
    *
    * @example
    * ```js
@@ -207,8 +252,9 @@ export class Simulation {
    * await sim.nodes[1].has("greeting"); // => true
    * ```
    */
-  kill(index: number): void {
-    for (const host of this.#hostsAt(index)) this.#cluster.kill(host);
+  kill(index: number | PlogClient): void {
+    if (typeof index === "object") this.#processOf(index).kill();
+    else for (const host of this.#hostsAt(index)) this.#cluster.kill(host);
   }
 
   /**
@@ -226,7 +272,7 @@ export class Simulation {
   }
 
   /**
-   * Messages from nodes[from] to nodes[to] are lost until `heal` is called.
+   * Messages from nodes[from] to nodes[to] are lost until `heal` is called. Either can be a client instead.
    *
    * @example
    * ```js
@@ -235,8 +281,9 @@ export class Simulation {
    * await sim.nodes[0].get("greeting").catch((error) => error.code); // => "NOQUORUM"
    * ```
    */
-  cut(from: number, to: number): void {
-    const idsAt = (index: number): string[] => this.#hostsAt(index).map(({ id }) => id);
+  cut(from: number | PlogClient, to: number | PlogClient): void {
+    const idsAt = (index: number | PlogClient): string[] =>
+      typeof index === "object" ? [this.#processOf(index).host] : this.#hostsAt(index).map(({ id }) => id);
     this.#cluster.network.cut(idsAt(from), idsAt(to));
   }
 
@@ -342,6 +389,8 @@ refuseSurplusArguments(Simulation.prototype, {
   now: 0,
   sleep: 1,
   random: 1,
+  connect: 0,
+  pause: 2,
   kill: 1,
   start: 1,
   cut: 2,

@@ -5,6 +5,7 @@
 import { Socket } from "node:net";
 import { resolve } from "node:path";
 import { type Logger, stdTimeFunctions } from "pino";
+import { sessionsOf } from "../api/sessions/sessions.js";
 import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
 import { checkConfig, type RunningServer } from "../server/index.js";
 import { openLog } from "../server/log-output.js";
@@ -113,8 +114,9 @@ async function runNode(config: ServerConfig, options: ServerOptions, log: Logger
   const source = { file: resolve(options.config), read, startsScripts: process.env["PLOGDB_TEST_LAZY"] !== "1" };
   const opening = startServer(config, log, openRunningNode, undefined, source);
   const server = await Promise.race([opening, stop.wanted.then(() => null)]);
-  if (server === null) return stopWhileOpening(opening);
+  if (server === null) return opening.then((opened) => opened.close()).then(() => EXIT.ok); // opening cannot be interrupted
   running = server;
+  const sessions = sessionsOf(server.hosted);
   process.on("exit", skipLookUps);
   if (options.asWorker !== undefined) {
     process.on("message", (_, socket) => {
@@ -135,15 +137,9 @@ async function runNode(config: ServerConfig, options: ServerOptions, log: Logger
   process.stdout.write(`${JSON.stringify(ready)}\n`);
   const reason = await Promise.race([stop.wanted, server.shutdownAsked, server.failed]);
   log.info({ reason: reason instanceof Error ? reason.message : reason }, "stopping");
+  await sessions.close();
   await server.close();
   if (reason instanceof Error) throw reason;
   log.info("stopped");
   return reason.endsWith("REPLICA RESTART") ? EXIT.restart : EXIT.ok;
-}
-
-/** Opening a server cannot be interrupted. So this waits until the server is open, and then closes it. */
-async function stopWhileOpening(opening: Promise<RunningServer>): Promise<ExitCode> {
-  const server = await opening;
-  await server.close();
-  return EXIT.ok;
 }

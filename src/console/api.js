@@ -50,6 +50,11 @@ export async function getHotKeys() {
   return await (await request("v1/hotkeys")).json();
 }
 
+/** @returns {Promise<import("../services/monitoring/cluster-report.js").UsageReport>} */
+export async function getUsage() {
+  return await (await request("v1/usage")).json();
+}
+
 /** @returns {Promise<import("../services/monitoring/cluster-report.js").ClientsReport>} */
 export async function getClients() {
   return await (await request("v1/clients")).json();

@@ -12,7 +12,7 @@ import { latency, rate } from "./format.js";
 import { KeyList } from "./key-list.js";
 import { KeyView } from "./key-view.js";
 import { Listing } from "./listing.js";
-import { CLIENTS, EVENTS, HOT_KEYS, SLOW_COMMANDS, SLOW_GROUPS, USERS } from "./listings.js";
+import { CLIENTS, EVENTS, HOT_KEYS, SLOW_COMMANDS, SLOW_GROUPS, USAGE, USERS } from "./listings.js";
 import { LiveTable } from "./live-table.js";
 import { historyOf, loadBetween } from "./load.js";
 import {
@@ -60,7 +60,7 @@ const keyView = new KeyView();
 /** Only those of the visible view are refreshed. @type {Readonly<Record<string, readonly Pick<Listing, "refresh">[]>>} */
 const listings = {
   health: [new Listing(EVENTS)],
-  keys: [new Listing(HOT_KEYS), keyView],
+  keys: [new Listing(HOT_KEYS), keyView, new Listing(USAGE)],
   clients: [new Listing(USERS), new Listing(CLIENTS)],
   slow: [new Listing(SLOW_GROUPS), new Listing(SLOW_COMMANDS)],
 };

@@ -21,6 +21,8 @@ export const FRAME_GOODBYE = 3;
 export const FRAME_KEEPALIVE = 4;
 /** In place of a Hello: the connection is to carry several links (trunk.ts). */
 export const FRAME_TRUNK = 5;
+/** In place of a Hello, without a payload: the connection is that of a client of the library. The node answers with the same. */
+export const FRAME_CLIENT = 6;
 
 /** Length, checksum and kind. */
 export const FRAME_OVERHEAD = 9;

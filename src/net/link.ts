@@ -20,6 +20,7 @@ import type { Pieces } from "../base/cursor.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import { type AtTurnEnd, FrameQueue } from "./frame-queue.js";
 import {
+  FRAME_CLIENT,
   FRAME_DATA,
   FRAME_GOODBYE,
   FRAME_HELLO,
@@ -72,6 +73,8 @@ export interface LinkOwner {
   onGone(link: Link): void;
   /** The other side asks for a trunk. After true, the owner has taken the wire, and the link makes no further call. */
   takesTrunk?(link: Link): boolean;
+  /** The same for a client of the library. */
+  takesClient?(link: Link): boolean;
 }
 
 interface LinkSetup {
@@ -236,7 +239,7 @@ export class Link implements FrameReceiver, WireSink {
   #onOtherFrame(kind: number, payload: Uint8Array): void {
     if (kind === FRAME_HELLO && this.#state === "greeting") this.#onHello(payload);
     else if (kind === FRAME_WELCOME && this.#state === "welcoming") this.#open();
-    else if (kind === FRAME_TRUNK && this.#state === "greeting" && this.#owner.takesTrunk?.(this) === true) {
+    else if (this.#state === "greeting" && this.#isTaken(kind)) {
       this.#state = "ended";
       this.#timer?.cancel();
     } else if (kind === FRAME_GOODBYE)
@@ -244,6 +247,11 @@ export class Link implements FrameReceiver, WireSink {
     else if (kind !== FRAME_KEEPALIVE || this.#state !== "open")
       this.refuse(`frame of kind ${kind} while ${this.#state}`);
     else if (payload.length > 0) this.#onPeerRetired();
+  }
+
+  #isTaken(kind: number): boolean {
+    if (kind === FRAME_TRUNK) return this.#owner.takesTrunk?.(this) === true;
+    return kind === FRAME_CLIENT && this.#owner.takesClient?.(this) === true;
   }
 
   #onPeerRetired(): void {

@@ -28,6 +28,8 @@ export interface GroupTransport extends LinkOwner {
 }
 
 export class PeerPort implements LinkOwner, Acceptor {
+  /** Takes the connections of clients. Null: they are refused. */
+  onClient: ((wire: Wire) => void) | null = null;
   readonly limits: TcpLimits;
   readonly clock: Clock;
   readonly #sockets: Sockets;
@@ -130,6 +132,14 @@ export class PeerPort implements LinkOwner, Acceptor {
       { wire, clock: this.clock, atTurnEnd: this.#atTurnEnd },
       { dials: false, onChannel: (one) => this.onWire(one) },
     );
+    return true;
+  }
+
+  takesClient(link: Link): boolean {
+    if (this.onClient === null || link.wire instanceof Channel) return false;
+    this.#links.delete(link);
+    link.wire.exempt?.();
+    this.onClient(link.wire);
     return true;
   }
 

@@ -45,6 +45,14 @@ export function beginsTls(bytes: Buffer): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3;
 }
 
+export function isCertifiedFor(socket: Socket, clusterId: string): boolean {
+  // The subject can be missing, as below.
+  return (
+    socket instanceof TLSSocket &&
+    (socket.getPeerCertificate() as { subject?: { O?: unknown } }).subject?.O === clusterId
+  );
+}
+
 /** Returns why the peer's Hello does not fit its certificate, or null. */
 export function judgeCertificate(socket: Socket, { nodeId, clusterId }: Hello): string | null {
   if (!(socket instanceof TLSSocket)) return "no TLS";

@@ -35,6 +35,11 @@ export interface Wire {
   destroy(): void;
   /** Why the other side is not the node that its Hello names, or null. */
   judge(hello: Hello): string | null;
+  readonly remoteAddress?: string;
+  /** False if the other side has the certificate of another cluster. */
+  admitsClient?(clusterId: string): boolean;
+  /** The other side is a client, so the connection no longer counts against the limit for peers. */
+  exempt?(): void;
 }
 
 export interface Acceptor {

@@ -4,7 +4,14 @@ import { type Server as SecureServer, TLSSocket } from "node:tls";
 import { assert } from "../base/assert.js";
 import { ByteStream } from "./byte-stream.js";
 import { DEFAULT_LIMITS, type PeerProof, type PeerTls } from "./options.js";
-import { beginsTls, createSecureServer, dialPeer, judgeCertificate, secureContextOf } from "./peer-tls.js";
+import {
+  beginsTls,
+  createSecureServer,
+  dialPeer,
+  isCertifiedFor,
+  judgeCertificate,
+  secureContextOf,
+} from "./peer-tls.js";
 import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "./sockets.js";
 import type { Hello } from "./transport.js";
 
@@ -13,6 +20,11 @@ export class TcpSockets implements Sockets {
   lookup: LookupFunction | undefined;
   /** Why the node takes no peers for now, or null. */
   whyClosed: () => string | null = () => null;
+  /** Takes a connection that begins with a Redis command, as those of an operator's tools do. Null: it is refused. */
+  onCommands: ((stream: ByteStream, first: Buffer, wire: Wire) => void) | null = null;
+  #mostPeers = Infinity;
+  /** The open connections of clients and tools. */
+  #exempt = 0;
   readonly #address: DialledAddress;
   readonly #server: Server;
   readonly #secure: SecureServer | null;
@@ -42,7 +54,7 @@ export class TcpSockets implements Sockets {
 
   #accept(stream: ByteStream): void {
     const why = this.whyClosed();
-    if (why === null) this.#acceptor?.onWire(this.#wireOf(stream));
+    if (why === null) this.#acceptor?.onWire(this.#incoming(stream));
     else {
       stream.socket.destroy();
       this.#acceptor?.onProblem(why);
@@ -59,7 +71,32 @@ export class TcpSockets implements Sockets {
     });
   }
 
-  #wireOf(stream: ByteStream): Wire {
+  #incoming(stream: ByteStream): Wire {
+    const wire = this.#wireOf(stream);
+    const count = (change: number): void => {
+      this.#exempt += change;
+      this.limit(this.#mostPeers);
+    };
+    wire.exempt = () => {
+      count(1);
+      stream.socket.once("close", () => count(-1));
+    };
+    const { onBytes } = stream;
+    stream.onBytes = (first, isBorrowed) => {
+      stream.onBytes = onBytes;
+      // The second byte of a peer belongs to the length of a short frame.
+      if (this.onCommands === null || !/^\*\d/.test(first.toString("latin1", 0, 2))) {
+        onBytes(first, isBorrowed);
+        return;
+      }
+      wire.exempt();
+      wire.release();
+      this.onCommands(stream, first, wire);
+    };
+    return wire;
+  }
+
+  #wireOf(stream: ByteStream): TcpWire {
     const hasCertificates = this.#proof !== null && "cert" in this.#proof;
     return new TcpWire(stream, hasCertificates, (error) => this.#explain(error));
   }
@@ -90,7 +127,8 @@ export class TcpSockets implements Sockets {
 
   /** Without TLS, each connection is a wire at once, so the acceptor's own limit is enough. */
   limit(connections: number): void {
-    if (this.#secure !== null) this.#server.maxConnections = connections;
+    this.#mostPeers = connections;
+    if (this.#secure !== null) this.#server.maxConnections = connections + this.#exempt;
   }
 
   dial({ host, port }: DialledAddress): Wire {
@@ -109,7 +147,9 @@ export class TcpSockets implements Sockets {
   }
 }
 
-class TcpWire implements Wire {
+export class TcpWire implements Wire {
+  exempt = (): void => undefined;
+  #isReleased = false;
   readonly #stream: ByteStream;
   readonly #hasCertificates: boolean;
   #sink: WireSink | null = null;
@@ -130,6 +170,22 @@ class TcpWire implements Wire {
     return this.#stream.waitingBytes;
   }
 
+  get remoteAddress(): string {
+    const { remoteAddress = "?", remotePort = 0 } = this.#stream.socket;
+    return `${remoteAddress}:${remotePort}`;
+  }
+
+  /** Its sink takes it for closed, and the stream stays open. */
+  release(): void {
+    this.#isReleased = true;
+    this.#sink?.onClosed();
+    this.#sink = null;
+  }
+
+  admitsClient(clusterId: string): boolean {
+    return !this.#hasCertificates || isCertifiedFor(this.#stream.socket, clusterId);
+  }
+
   attach(sink: WireSink): void {
     this.#sink = sink;
   }
@@ -143,7 +199,7 @@ class TcpWire implements Wire {
   }
 
   destroy(): void {
-    this.#stream.socket.destroy();
+    if (!this.#isReleased) this.#stream.socket.destroy();
   }
 
   judge(hello: Hello): string | null {

@@ -1,4 +1,7 @@
-/** The HTTP port and the probes of a server, around a node that a program has opened. It has no Redis port. */
+/**
+ * The parts of a server around a node that a program has opened: the HTTP port and the probes, if it wants them. It has no Redis
+ * port. The commands of operators reach it through the port of its peers, with their proof.
+ */
 import type { Logger } from "pino";
 import { type Clock, every } from "../base/clock.js";
 import { parseConfig } from "../config/config.js";
@@ -12,6 +15,8 @@ import { watchCertificates } from "../services/monitoring/certificate-watch.js";
 import { certificatesOf, type Files } from "../services/monitoring/certificates.js";
 import { type NodeSettings, openRunningNode, type RunningNode } from "../services/replica.js";
 import { COMMANDS } from "./commands/commands.js";
+import { Dispatcher } from "./commands/dispatch.js";
+import { RespListener } from "./connection/listener.js";
 import { HttpListener } from "./http/http.js";
 import { connectNode, hostedBy, probesOf } from "./server.js";
 import { ServerContext } from "./state/server-context.js";
@@ -39,7 +44,8 @@ export async function openWithPorts(
   clock: Clock,
 ): Promise<HostedNode> {
   const config = configOf(ports, settings);
-  const context = new ServerContext(config, limitsFrom(config), new CommandTable(COMMANDS), null, realPlatform(clock));
+  const commands = new CommandTable(COMMANDS);
+  const context = new ServerContext(config, limitsFrom(config), commands, null, realPlatform(clock));
   const { users, pause, restoreHold, feed, sharedScripts, vitals } = context;
   context.log = context.refusedClients.log = log;
   vitals.certificates = certificatesOf(config);
@@ -56,10 +62,12 @@ export async function openWithPorts(
     throw error;
   }
   const services = connectNode(context, replica, log);
-  if (address === null) services.backups.needsLogin = null; // probes serve no client
+  if (address === null) services.backups.needsLogin = null; // its other ports serve nobody without the proof of a peer
   // Servers of the cluster can have stored users, whose rules hold at this port too.
   await Promise.all([users, pause, restoreHold].map((part) => part.open({ ...services, notes: replica.notes })));
   context.node = services;
+  const resp = new RespListener(context, new Dispatcher(context, commands), log);
+  resp.serveTools(replica.sockets);
   const renew = ({ httpTls, peerTls }: Files): void => {
     if (peerTls !== null) replica.renewCertificates(peerTls);
     if (httpTls !== null) http.renewCertificates(httpTls);
@@ -68,12 +76,14 @@ export async function openWithPorts(
   every(services.background, FADE_MS, () => vitals.hotKeys.fade(clock.tick()));
   const close = async (): Promise<void> => {
     feed.close();
+    resp.dropAll();
     await closePorts();
     await services.leave();
     for (const part of [users, pause, restoreHold, sharedScripts, services]) part.close();
+    await context.scripts.close();
     await replica.close();
   };
-  return { ...hostedBy(context, services), failed: replica.failed, http: address, close };
+  return { ...hostedBy(context, services, replica, resp), failed: replica.failed, http: address, close };
 }
 
 /** The schema of a server checks the ports, and gives all defaults. */

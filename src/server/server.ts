@@ -22,6 +22,7 @@ import type { NodeFacts, RunningNode } from "../services/replica.js";
 import { ServerContext } from "./state/server-context.js";
 import { certificatesOf } from "../services/monitoring/certificates.js";
 import { type Probe, ProbeListener } from "./http/probe-port.js";
+import { clientLogins } from "./client-rights.js";
 import { followSettings } from "./reload.js";
 import { failureOf } from "./log-output.js";
 import { isReady, settledCheck } from "../services/monitoring/readiness.js";
@@ -32,7 +33,7 @@ import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/access/
 
 /** The parts of a replica that a server uses. */
 export type OpenNode = ServedNode &
-  Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "closePeerPortIf" | "close">;
+  Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "closePeerPortIf" | "port" | "sockets" | "close">;
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
 export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;
@@ -123,6 +124,7 @@ export async function startServer(
     throw error;
   }
   const { services, detach } = await attachWithSettings(context, replica, log);
+  if (!isPeerPortOpen(config)) resp.serveTools(replica.sockets);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
@@ -147,7 +149,7 @@ export async function startServer(
     facts: replica.facts,
     failed: replica.failed,
     shutdownAsked,
-    hosted: { ...hostedBy(context, services), failed: replica.failed, http: httpAddress, close },
+    hosted: { ...hostedBy(context, services, replica, resp), failed: replica.failed, http: httpAddress, close },
     adopt: (socket) => resp.adopt(socket),
     reload: followSettings({ context, replica, resp, http, log }),
     close,
@@ -214,12 +216,22 @@ export function connectNode(context: ServerContext, replica: ServedNode, log: Lo
   return services;
 }
 
-export function hostedBy(context: ServerContext, services: Services): Omit<HostedNode, "failed" | "http" | "close"> {
+export function hostedBy(
+  context: ServerContext,
+  services: Services,
+  { port }: Pick<RunningNode, "port">,
+  resp: RespListener,
+): Omit<HostedNode, "failed" | "http" | "close"> {
   const { feed, config, restoreHold } = context;
   return {
     services,
     feed,
     restoreHold,
+    serveClients: (accept) => {
+      if (port !== undefined) port.onClient = (wire) => accept(wire, "peer");
+      resp.onClient = (wire) => accept(wire, "redis");
+    },
+    logIn: clientLogins(context),
     requestMs: config.timeouts.requestMs,
     maxValueBytes: () => context.limits.maxValueBytes,
   };

@@ -1,11 +1,35 @@
 /** An open node behind the ports of a server, as the library needs it to run its calls there. */
+import type { Key } from "../base/key.js";
+import type { Wire } from "../net/sockets.js";
+import type { NameSpan } from "../replica/group-names.js";
 import type { Address } from "../config/index.js";
 import type { KeyHold } from "./backup/restore-hold.js";
 import type { ChangeFeed } from "./notifications/change-feed.js";
 import type { RunningNode } from "./replica.js";
 import type { Services } from "./services.js";
 
+/** Where a client of the library has come in. At the port of the peers, it has given their proof. */
+export type ClientPort = "peer" | "redis";
+
+/** The rights of a client's user. Both methods throw a PlogError. */
+export interface ClientRights {
+  readonly user: string;
+  checkLogin(): void;
+  /** `command`: the words of a Redis command before its key. */
+  permit(command: string, on: Key | NameSpan | null): void;
+}
+
+/** Without credentials it is the user "default". Rejects with a PlogError. */
+export type LogIn = (
+  credentials: { readonly user: string; readonly password: string } | null,
+  address: string,
+) => Promise<ClientRights>;
+
 export interface HostedNode extends Pick<RunningNode, "failed"> {
+  /** From now on, `accept` gets the connections of the library's clients. */
+  readonly serveClients: (accept: (wire: Wire, port: ClientPort) => void) => void;
+  /** Null: the node knows no users. */
+  readonly logIn: LogIn | null;
   readonly services: Services;
   readonly feed: ChangeFeed;
   readonly restoreHold: KeyHold;

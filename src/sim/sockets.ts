@@ -150,6 +150,23 @@ export class HostSockets implements Sockets {
   }
 }
 
+/** For a user of promises: `wake` lets them continue after each arrival. */
+export function wakingWire(wire: Wire, wake: () => void): Wire {
+  const attach = wire.attach.bind(wire);
+  const woken = (sink: WireSink): WireSink => {
+    wake();
+    return sink;
+  };
+  wire.attach = (sink) =>
+    attach({
+      onConnected: () => woken(sink).onConnected(),
+      onBytes: (piece) => woken(sink).onBytes(piece),
+      onBroken: (reason) => woken(sink).onBroken(reason),
+      onClosed: () => woken(sink).onClosed(),
+    });
+  return wire;
+}
+
 /** One end of a connection. */
 class End implements Wire {
   readonly host: string;

@@ -23,7 +23,8 @@ interface Census {
   readonly last: { readonly by: string; readonly token: number };
 }
 
-async function startThree(): Promise<readonly [Example, Example, Example]> {
+/** Returns the function that starts a process. Those with other names than n1 to n3 are clients. */
+async function starter(): Promise<(name: string) => Promise<Example>> {
   const directory = temporaryDirectory();
   const ports = await freePorts(3);
   const nodes = ports.map((port, index) => `n${index + 1}=127.0.0.1:${port}`).join(",");
@@ -32,8 +33,9 @@ async function startThree(): Promise<readonly [Example, Example, Example]> {
     for (const { child } of children) child.kill("SIGKILL");
     await Promise.all(children.map(({ ended }) => ended));
   });
-  const start = async (node: string): Promise<Example> => {
-    const args = ["--node", node, "--nodes", nodes, "--data", join(directory, node), "--http", "0", "--size", "64MiB"];
+  return async (node: string): Promise<Example> => {
+    const args = ["--node", node, "--nodes", nodes, "--http", "0"];
+    if (nodes.includes(`${node}=`)) args.push("--data", join(directory, node), "--size", "64MiB");
     const child = spawn(process.execPath, [SERVER, ...args], { stdio: ["ignore", "pipe", "pipe"] });
     endWithUs(child);
     const ended = new Promise<number | null>((resolve) => child.once("close", resolve));
@@ -52,6 +54,10 @@ async function startThree(): Promise<readonly [Example, Example, Example]> {
     children.push({ ...example, url: "" });
     return { ...example, url: await url };
   };
+}
+
+async function startThree(): Promise<readonly [Example, Example, Example]> {
+  const start = await starter();
   return Promise.all([start("n1"), start("n2"), start("n3")]);
 }
 
@@ -176,4 +182,39 @@ describe("the example server", () => {
     one.child.kill("SIGTERM");
     expect(await one.ended).toBe(0);
   });
+});
+
+it("as eight processes without data, it loses and doubles no write while these and a node are killed", {
+  tags: "slow",
+}, async () => {
+  const start = await starter();
+  const [node] = await Promise.all(["n1", "n2", "n3"].map(start));
+  const webs: Example[] = [];
+  while (webs.length < 8) webs.push(await start(`web${webs.length}`));
+  // Each increment has a key of its own, so its final value shows how often it was applied.
+  const outcomes: ("ok" | "not-applied" | "unknown")[] = [];
+  let [isOver, acknowledged] = [false, 0];
+  const load = webs.map(async (_, at) => {
+    for (let turn = at; !isOver; turn++) {
+      const number = outcomes.push("unknown") - 1;
+      const response = await fetch(`${webs[turn % webs.length]?.url}/kv/${number}/increment`, { method: "POST" }).catch(
+        () => null,
+      );
+      await response?.text().catch(() => "");
+      if (response?.ok === true) [outcomes[number], acknowledged] = ["ok", acknowledged + 1];
+      else if (response?.headers.get("x-plogdb-outcome") === "not-applied") outcomes[number] = "not-applied";
+    }
+  });
+  for (const victim of [webs[0], node, webs[1], webs[2], undefined]) {
+    const wanted = acknowledged + 100;
+    await expect.poll(() => acknowledged, { timeout: PATIENT_MS }).toBeGreaterThan(wanted);
+    victim?.child.kill("SIGKILL");
+  }
+  isOver = true;
+  await Promise.all(load);
+  const allowed = { ok: ["1"], "not-applied": ["absent"], unknown: ["1", "absent"] };
+  for (const [number, outcome] of outcomes.entries()) {
+    const { status, text } = await ask(webs.at(-1) as Example, "GET", `/kv/${number}`);
+    expect(allowed[outcome], `write ${number}`).toContain(status === 404 ? "absent" : text);
+  }
 });

@@ -12,6 +12,7 @@ import type { Checkpointed, LogPage, Snapshot } from "../../executor/logs/log-ca
 import type { Loaded } from "../../executor/transactions/commits.js";
 import type { Bytes } from "../../kv/bytes.js";
 import type { PageQuery, RangePage } from "../../services/keys/ranges.js";
+import type { UsageRow } from "../../services/keys/usage.js";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
 import type { ShownKind } from "../../values/content.js";
 import type { KeyPage } from "../../values/key-lists.js";
@@ -60,6 +61,7 @@ export interface Requests extends KeyRequests {
   "lock.renew"(key: Key, value: Uint8Array, ttlMs: number): boolean;
   "lock.release"(key: Key, value: Uint8Array): boolean;
   "lock.withdraw"(key: Key, withdrawal: Withdrawal): null;
+  usage(prefix: Key, delimiters: readonly string[]): readonly UsageRow[];
   status(): NodeStatus;
 }
 

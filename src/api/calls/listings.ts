@@ -11,10 +11,10 @@ import type { PrefixWatchHost } from "../../services/keys/prefix-watch.js";
 import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.js";
 import { shownName } from "../errors.js";
 import type { Pages } from "../node/keys.js";
-import { PrefixWatches } from "../node/prefix-watches.js";
+import { PrefixWatches } from "./prefix-watches.js";
 import type { RangeSource } from "../node/range.js";
 import { type Versioned, versionedOf } from "../node/versioned.js";
-import type { WatchHost } from "../node/watch.js";
+import type { WatchHost } from "./watch.js";
 import type { Backend } from "./backend.js";
 import { tracedCall } from "./caller.js";
 
@@ -134,9 +134,9 @@ export class Listings implements RangeSource, WatchHost {
   }
 }
 
-/** A watch ends with FAILED for an error that is no refusal of the cluster. */
-function problemOf(error: unknown): ListProblem & { readonly code: RefuseCode } {
+/** FAILED ends a watch. It stands for any error that is no refusal of the cluster. */
+function problemOf(error: unknown): ListProblem & { readonly code: RefuseCode; readonly cause: Error } {
   if (!(error instanceof Error)) throw error;
   const code = PROBLEM_CODES.find((one) => error instanceof PlogError && one === error.code) ?? "FAILED";
-  return { code, message: error.message };
+  return { code, message: error.message, cause: error };
 }

@@ -172,6 +172,11 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
     ...onKey("write", LOCKING, z.strictObject({ owner: name.nullable(), line: name.nullable() })),
     isOrdered: false,
   },
+  usage: {
+    ...KEYLESS,
+    shape: z.tuple([keyShape, z.array(bytes.refine(({ length }) => length > 0 && length <= MAX_KEY_BYTES)).max(2)]),
+    needs: ([prefix]) => [["scan", spanOfPrefix(prefix)]],
+  },
   status: { ...KEYLESS, shape: z.tuple([]), needs: () => [["info", null]] },
 };
 

@@ -9,7 +9,7 @@ import type { Bytes } from "../../kv/bytes.js";
 import { nextTurn } from "../../services/common/timers.js";
 import { describeCall, namedError, ownError, shownName } from "../errors.js";
 import { invalid } from "../node/arguments.js";
-import { NodeTransaction } from "../node/transaction.js";
+import { NodeTransaction } from "./transaction.js";
 import type { Ask, Backend, Committed, KeyRequests } from "./backend.js";
 import type { Caller } from "./caller.js";
 import { keysOf, type RequestName, ruleOf } from "./rules.js";

@@ -4,7 +4,7 @@ import type { Bytes } from "../../kv/bytes.js";
 import type { ShownKind as Kind } from "../../values/content.js";
 import { checkArray, type ExpiresAt, type NodeExpiry, type SetOptions } from "../node/arguments.js";
 import { type VersionsOptions, wantsVersions } from "../node/batch.js";
-import { type Encoding, TEXT } from "../node/encodings.js";
+import { type Encoding, TEXT } from "./encodings.js";
 import type { NodeHash } from "../node/structures/hash.js";
 import type { NodeList } from "../node/structures/list.js";
 import type { NodeSet } from "../node/structures/set.js";

@@ -6,7 +6,7 @@ import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.js";
 import { tracedCall } from "../calls/caller.js";
 import { shownName } from "../errors.js";
 import { checkOptions, signalOf } from "../node/arguments.js";
-import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../node/watch.js";
+import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../calls/watch.js";
 import type { NodeLock } from "./lock.js";
 import type { Locks, LockWaitOptions } from "./locks.js";
 import { lockIn } from "./steps.js";

@@ -4,7 +4,7 @@ import { PlogError } from "../../base/plog-error.js";
 import { decodeLock, encodeLock, type LockValue } from "../../values/lock-value.js";
 import type { Backend } from "../calls/backend.js";
 import { checkOptions, invalid, signalOf } from "../node/arguments.js";
-import { abortedBy } from "../node/watch.js";
+import { abortedBy } from "../calls/watch.js";
 import { Line, type Waiter } from "./line.js";
 import { type LockHost, NodeLock } from "./lock.js";
 import { type Attempt, type AttemptResult, PLACE_RENEW_SHARE, placeLifeMs, TTL_MS } from "./steps.js";

@@ -1,6 +1,6 @@
 /** `logs.follow`: a state machine whose `apply` waits until a loop has taken the entry. */
 import type { LogPosition } from "../../executor/logs/log-calls.js";
-import { abortedBy } from "../node/watch.js";
+import { abortedBy } from "../calls/watch.js";
 import { wholeOf } from "./arguments.js";
 import type { LogHost } from "./host.js";
 import { startMachine } from "./state-machine.js";

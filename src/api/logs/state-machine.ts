@@ -11,7 +11,7 @@ import { type Done, type LogPosition, ok } from "../../executor/logs/log-calls.j
 import { WrongKind } from "../../values/errors.js";
 import { callError } from "../errors.js";
 import { checkOptions } from "../node/arguments.js";
-import { abortedBy } from "../node/watch.js";
+import { abortedBy } from "../calls/watch.js";
 import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
 import { type LogHost, resultOf } from "./host.js";
 import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.js";

@@ -8,7 +8,7 @@ import { callError } from "../errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import type { KeyTurns } from "./key-turns.js";
 import type { RunOnKey, Waiting } from "./structures/common.js";
-import { abortedBy } from "./watch.js";
+import { abortedBy } from "../calls/watch.js";
 
 const DOWN = { status: "not-applied", code: "LOADING", message: "the node does not serve" } as const;
 const DIED = { status: "unknown", message: "the node died before it answered" } as const;

@@ -10,7 +10,7 @@ import type { CallsHost } from "./calls.js";
 import type { ServingNode } from "./serving.js";
 import type { OpenNode } from "./open-node.js";
 import type { StartGate } from "./start-gate.js";
-import { abortedBy } from "./watch.js";
+import { abortedBy } from "../calls/watch.js";
 
 /** What the error of a refused call says about its outcome. A read has none. */
 type Doubt = "not-applied" | undefined;

@@ -211,6 +211,11 @@ function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls): Ans
     range: (query) => many.page(query),
     "watch.list": (query) => many.listForWatch(query),
     "watch.read": (keys, mayHaveExpired) => many.readForWatch(keys, mayHaveExpired),
+    usage: async (prefix, delimiters) => {
+      const rows = await life.runLong("usage", undefined, ({ usage }) => usage.ofAll({ prefix, delimiters }));
+      if (!("code" in rows)) return rows;
+      throw new PlogError(rows.code === "ERR" ? "TOO_LARGE" : rows.code, rows.message);
+    },
     status: () => life.runLong("status", undefined, statusOfCluster),
   };
 }

@@ -21,14 +21,31 @@ import { nextTick } from "../../storage/real-timers.js";
 import { EmbeddedClock, pausingMicroseconds } from "../../node/embedded-clock.js";
 import { SystemClock } from "../../node/system-clock.js";
 import type { Address } from "../../config/index.js";
-import type { HostedNode } from "../../services/hosted-node.js";
+import { PlogError } from "../../base/plog-error.js";
+import type { Wire } from "../../net/sockets.js";
+import type { KnownMap } from "../../node/index.js";
+import type { ClientPort, HostedNode, LogIn } from "../../services/hosted-node.js";
 import type { Entrance } from "../../services/monitoring/entrance.js";
 
 /** Most bytes of values in unfinished writes. Further writes wait. */
 const MAX_WRITING_BYTES = 256 << 20;
 const MAX_RUNNING_CALLS = 4096;
 
+/** What the sessions of clients need of their node. */
+export interface ClientHost {
+  readonly clusterId: string;
+  readonly nodeId: string;
+  /** Null while a simulated node is down. */
+  layout(): KnownMap | null;
+  /** `dropAll`: the process of a simulated node has died. */
+  serve(sessions: { accept(this: void, wire: Wire, port: ClientPort): void; dropAll(): void }): void;
+  readonly logIn: LogIn;
+}
+
+export const NO_USERS: LogIn = () => Promise.reject(new PlogError("DENIED", "the node knows no users"));
+
 export interface ServingNode {
+  readonly clients: ClientHost;
   readonly service: ReplicaService;
   readonly clock: Clock;
   /** Uniform in [0, 1). */
@@ -122,6 +139,8 @@ export function serve(
     requestMs,
     maxValueBytes: () => maxValueBytes,
     http: null,
+    serveClients: () => undefined,
+    logIn: null,
     close,
   });
 }
@@ -134,6 +153,13 @@ export function serveHosted(hosted: HostedNode): ServingNode {
   const haveAnswered = otherGroupsAnswer(services, config.nodeId);
   return {
     ...{ service, clock, feed, entrance, restoreHold, failed, requestMs, maxValueBytes, http },
+    clients: {
+      clusterId: config.clusterId,
+      nodeId: config.nodeId,
+      layout: () => layout,
+      serve: ({ accept }) => hosted.serveClients(accept),
+      logIn: hosted.logIn ?? NO_USERS,
+    },
     random: vitals.platform.random,
     reach: (begin, done) => begin(services, done),
     startWaitMs: requestMs,

@@ -15,7 +15,8 @@ import { KeyHold } from "../../services/backup/restore-hold.js";
 import { ChangeFeed } from "../../services/notifications/change-feed.js";
 import { sleep } from "../../services/common/timers.js";
 import { VirtualClock } from "../../sim/virtual-time.js";
-import { admissionOf, type ServingNode } from "./serving.js";
+import { wakingWire } from "../../sim/sockets.js";
+import { admissionOf, type ClientHost, NO_USERS, type ServingNode } from "./serving.js";
 import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
 
 export interface SimulatedSurroundings {
@@ -47,6 +48,8 @@ export class SimulatedNode implements ServingNode {
   readonly startWaitMs = 0;
   readonly requestMs: number;
   readonly http = null;
+  readonly clients: ClientHost;
+  #sessions: Parameters<ClientHost["serve"]>[0] | null = null;
   readonly #around: SimulatedSurroundings;
   readonly #host: Host;
   #services: Services | null = null;
@@ -67,6 +70,13 @@ export class SimulatedNode implements ServingNode {
     };
     this.clock = new VirtualClock(cluster.time, { enter }, { wallOffsetMs: 0 });
     this.entrance = new Entrance(admissionOf(this.clock, requestMs), this.clock, null);
+    this.clients = {
+      clusterId: "sim",
+      nodeId: host.id,
+      layout: () => this.#services?.layout ?? null,
+      serve: (sessions) => (this.#sessions = sessions),
+      logIn: NO_USERS,
+    };
     this.feed.attach(this.service, this.clock);
   }
 
@@ -85,11 +95,13 @@ export class SimulatedNode implements ServingNode {
     const admission = admissionOf(process.clock, requestMs);
     const settings = { config, source: null, requestMs, admission, feed: this.feed, vitals, log };
     this.service.onOpened();
+    opened.port.onClient = (wire) => this.#sessions?.accept(wakingWire(wire, this.#around.wake), "peer");
     this.#services = openServices({ ...opened, service: opened.node }, settings);
     this.feed.connect(this.#services.changeStreams);
   }
 
   onKilled(): void {
+    this.#sessions?.dropAll();
     this.service.lose();
     this.#services = null;
     this.clock.after(DEAD_WAITS_MS, () => {
@@ -114,7 +126,7 @@ export class SimulatedNode implements ServingNode {
   }
 
   async withServices<T>(call: string, run: (services: Services) => Promise<T>): Promise<T> {
-    if (call !== "keys" && call !== "status") throw new PlogError("INVALID", `a simulated node has no ${call}`);
+    if (!["keys", "status", "usage"].includes(call)) throw new PlogError("INVALID", `a simulated node has no ${call}`);
     // A listing waits for a node that starts.
     const untilMs = this.clock.tick() + (call === "keys" ? this.#around.requestMs : 0);
     for (;;) {

@@ -1,5 +1,5 @@
 /** Reads, writes and waits of one string. They go to the replicas of its key, and to the executor only for pages. */
-import { abortedBy } from "./watch.js";
+import { abortedBy } from "../calls/watch.js";
 import { endLoan } from "../../base/byte-pool.js";
 import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";

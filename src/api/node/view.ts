@@ -19,13 +19,13 @@ import {
   type VersionsOptions,
   wantsVersions,
 } from "./batch.js";
-import { type Encoding, encodingOf } from "./encodings.js";
+import { type Encoding, encodingOf } from "../calls/encodings.js";
 import type { KeyList, KeysOptions } from "./keys.js";
 import { type Listing, listingOf } from "../../kv/listing.js";
 import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
-import type { NodeTransaction, NodeTransactionOptions } from "./transaction.js";
+import type { NodeTransaction, NodeTransactionOptions } from "../calls/transaction.js";
 import type { Versioned } from "./versioned.js";
-import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "./watch.js";
+import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "../calls/watch.js";
 
 export interface ViewOptions<Form> {
   /** Stands before each key of the view. Default: none. */

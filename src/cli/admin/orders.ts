@@ -1,12 +1,12 @@
 /** Sends an operator's order to the cluster, and waits for its end. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatAddress, hasClientPort, type NodeEntry } from "../../config/index.js";
+import { formatAddress, type NodeEntry } from "../../config/index.js";
 import type { MoveCommand } from "../../services/orders/move-slots.js";
 import { type GivenOrder, type OrderState, orderState } from "../../services/orders/order-state.js";
 import { accessOf, type AdminOptions } from "../../tools/common/access.js";
 import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
 import { CommandError, EXIT } from "../../tools/common/exit.js";
-import { type Access, askNode } from "../../tools/common/node-client.js";
+import { type Access, askNode, canAsk } from "../../tools/common/node-client.js";
 import type { Output } from "../../tools/common/output.js";
 import { statusOfMember } from "../../tools/common/node-status.js";
 
@@ -27,7 +27,7 @@ export async function giveOrder(options: AdminOptions, command: MoveCommand): Pr
     command.kind === "replace" && id === command.node ? 2 : Number(!holders.includes(id));
   const answerMs = command.kind === "rebalance-bytes" ? MEASURE_MS : ORDER_MS;
   const problems: string[] = [];
-  for (const node of nodes.filter(hasClientPort).toSorted((a, b) => rankOf(a) - rankOf(b))) {
+  for (const node of nodes.filter((one) => canAsk(one, access)).toSorted((a, b) => rankOf(a) - rankOf(b))) {
     const { kind, text } = await askNode(node.client, ["REPLICA", ...wordsOf(command)], answerMs, access);
     if (kind === "error") throw new CommandError(EXIT.failed, `refused: ${text.replace(/^ERR /, "")}`);
     const map = kind === "text" ? await newestMap([node], access) : null;

@@ -38,6 +38,17 @@ const map = reply((out, server) => {
   else out.verbatim(mapText(server.node.map.shownMap));
 });
 
+/** For a tool without a configuration file: what the map leaves to that file. */
+const facts = reply((out, { node, config, limits }) => {
+  if (node === null) out.error(LOADING.text);
+  else {
+    const { clusterId, placement } = config;
+    out.verbatim(
+      JSON.stringify({ clusterId, nodes: node.layout.nodes, placement, maxValueBytes: limits.maxValueBytes }),
+    );
+  }
+});
+
 /** Prefixes of answers that are errors. */
 const REFUSED = "ERR ";
 const NO_PEER = "NOQUORUM ";
@@ -173,6 +184,14 @@ const REPLICA = [
     ],
     ["replica|learner", 3, "0.1.0", "Makes this node a learner, which does not vote, or a voter again.", learner],
     ["replica|map", 2, "0.1.0", "Returns the cluster map, as JSON.", () => map, VARYING],
+    [
+      "replica|facts",
+      2,
+      "0.10.0",
+      "Returns the name, the nodes and the first placement of the cluster, as JSON.",
+      () => facts,
+      VARYING,
+    ],
     ["replica|moves", -3, "0.2.0", "Changes which nodes hold which slots.", moves],
     ["replica|replace", 4, "0.2.0", "Lets a new node take the place of another one.", replace],
     [

@@ -129,7 +129,16 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
     socket.on("error", () => {
       // "close" follows and cleans up; the reason changes nothing.
     });
-    socket.on("close", () => this.onSocketClosed());
+    socket.on("close", this.#onClose);
+  }
+
+  readonly #onClose = (): void => this.onSocketClosed();
+
+  /** Leaves the stream to another owner, before any input. */
+  handOver(): void {
+    this.#socket.off("close", this.#onClose);
+    this.#stream.onEnd = this.#stream.onSent = () => undefined;
+    this.#onGone(this);
   }
 
   get idleMs(): number {

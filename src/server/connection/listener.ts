@@ -8,6 +8,9 @@ import type { Logger } from "pino";
 import type { Address, TlsFiles } from "../../config/index.js";
 import { formatAddress } from "../../config/index.js";
 import { ByteStream } from "../../net/byte-stream.js";
+import { FRAME_CLIENT, FRAME_OVERHEAD, writeFrame } from "../../net/framing.js";
+import type { Wire } from "../../net/sockets.js";
+import { type TcpSockets, TcpWire } from "../../net/tcp-sockets.js";
 import type { Audience } from "../../services/notifications/subscriptions.js";
 import type { Dispatcher } from "../commands/dispatch.js";
 import { Connection } from "./connection.js";
@@ -33,6 +36,10 @@ const CLOSING_LINGER_MS = 300;
 const LEAVE_MS = 150;
 const LEAVE_CHECK_MS = 2;
 
+/** All that a client of the library sends before it has an answer. No command begins like that. */
+const CLIENT_GREETING = Buffer.alloc(FRAME_OVERHEAD);
+writeFrame(CLIENT_GREETING, 0, FRAME_CLIENT, new Uint8Array(0));
+
 /** One of the node's ports for clients. */
 interface ClientPort {
   readonly audience: Audience;
@@ -44,6 +51,8 @@ interface ClientPort {
 }
 
 export class RespListener {
+  /** Takes the connections of the library's clients. Null: they are closed. */
+  onClient: ((wire: Wire) => void) | null = null;
   readonly #context: ServerContext;
   readonly #dispatcher: Dispatcher;
   readonly #log: Logger;
@@ -194,6 +203,36 @@ export class RespListener {
     });
     this.#connections.add(connection);
     context.clients.add(connection);
+    const { onBytes } = stream;
+    stream.onBytes = (first, isBorrowed) => {
+      stream.onBytes = onBytes;
+      if (!first.equals(CLIENT_GREETING)) onBytes(first, isBorrowed);
+      else if (this.onClient === null) connection.destroy();
+      else {
+        connection.handOver();
+        this.onClient(new TcpWire(stream, false, ({ message }) => message));
+      }
+    };
+  }
+
+  /** From now on, tools can also come through the port of the peers, with their proof. It needs no `listen`. */
+  serveTools(sockets: Pick<TcpSockets, "onCommands"> | undefined): void {
+    if (sockets === undefined) return;
+    sockets.onCommands = (stream, first, wire) => {
+      if (this.#timer === null && !this.#isClosing)
+        this.#checkConnectionsEvery(CHECK_MS, this.#context.limits.lingerMs);
+      stream.onBytes = () => undefined;
+      if (wire.admitsClient?.(this.#context.config.clusterId) === false) stream.socket.destroy();
+      else this.#accept(stream, "single");
+      stream.onBytes(first, true);
+    };
+  }
+
+  /** Ends the connections at once, where `listen` was never called. */
+  dropAll(): void {
+    this.#isClosing = true;
+    if (this.#timer !== null) clearInterval(this.#timer);
+    for (const connection of this.#connections) connection.destroy();
   }
 
   /**

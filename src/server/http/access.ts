@@ -42,26 +42,32 @@ function unconfirmed(): HttpError {
 }
 
 /** The user of the request's Basic credentials. Rejects with an HttpError. */
-export async function loginOf(
-  { users, counters, refusedClients, restoreHold }: ServerContext,
-  { headers, socket }: IncomingMessage,
-): Promise<Login> {
+export function loginOf(context: ServerContext, { headers, socket }: IncomingMessage): Promise<Login> {
   const [, encoded = ""] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(headers.authorization ?? "") ?? [];
-  const credentials = Buffer.from(encoded, "base64").toString("latin1");
-  const colon = credentials.indexOf(":");
-  const name = credentials.slice(0, colon);
-  const isKnown = colon >= 0 && (users.areKnown || Boolean(users.find(name)?.entry));
-  if (users.initial !== null && colon < 0 && !(await users.confirm("default"))) throw unconfirmed();
+  const text = Buffer.from(encoded, "base64").toString("latin1");
+  const colon = text.indexOf(":");
+  return logIn(context, colon < 0 ? null : [text.slice(0, colon), text.slice(colon + 1)], socket.remoteAddress ?? "?");
+}
+
+/** The credentials have one character per byte. Rejects with an HttpError. */
+export async function logIn(
+  { users, counters, refusedClients, restoreHold }: ServerContext,
+  credentials: readonly [name: string, password: string] | null,
+  address: string,
+): Promise<Login> {
+  const [name = "", password = ""] = credentials ?? [];
+  const isKnown = credentials !== null && (users.areKnown || Boolean(users.find(name)?.entry));
+  if (users.initial !== null && credentials === null && !(await users.confirm("default"))) throw unconfirmed();
   // While there are no users, credentials are ignored. A proxy may pass its own on.
-  if (users.initial !== null && (colon < 0 || users.all.length === 1)) return { user: users.initial };
-  if (colon < 0) throw new HttpError(401, "NOAUTH", "Authentication required");
+  if (users.initial !== null && (credentials === null || users.all.length === 1)) return { user: users.initial };
+  if (credentials === null) throw new HttpError(401, "NOAUTH", "Authentication required");
   if (!isKnown) throw recovering();
-  const verdict = await users.verify(name, credentials.slice(colon + 1));
+  const verdict = await users.verify(name, password);
   if (verdict === "busy") throw new HttpError(503, "BUSY", "too many passwords are being checked; try again later");
   if (verdict === "unconfirmed") throw unconfirmed();
   if (verdict !== "wrong") return verdict;
   counters.failedHandshakes++;
-  refusedClients.onLogin(name, socket.remoteAddress ?? "?");
+  refusedClients.onLogin(name, address);
   if (restoreHold.isHeld && !users.find(name)?.entry) throw new HttpError(503, "LOADING", HELD);
   throw new HttpError(401, "WRONGPASS", "invalid username-password pair");
 }
@@ -74,11 +80,15 @@ export async function accessOf(
   context: ServerContext,
   request: IncomingMessage,
 ): Promise<{ user: User; permit: Permit }> {
-  const { commands, users, refusedClients, node } = context;
   const login = await loginOf(context, request);
+  if (context.node === null) throw recovering();
+  return { user: login.user, permit: permitOf(context, login, request.socket.remoteAddress ?? "?", "http") };
+}
+
+export function permitOf(context: ServerContext, login: Login, address: string, where: "http" | "toplevel"): Permit {
+  const { commands, users, refusedClients } = context;
   const { user } = login;
-  if (node === null) throw recovering();
-  const permit: Permit = (words, database = 0) => {
+  return (words, database = 0) => {
     if (!users.isValid(login)) throw new HttpError(401, "WRONGPASS", "the user was removed or replaced");
     if (users.doubtAbout(user) !== null) throw unconfirmed();
     const args = new TextArguments(words);
@@ -92,8 +102,7 @@ export async function accessOf(
     if (denial === null && context.restoreHold.refuses(command, args, "", database))
       throw new HttpError(503, "LOADING", HELD);
     if (denial === null) return;
-    refusedClients.onDenial(denial, user.name, request.socket.remoteAddress ?? "?", "http");
+    refusedClients.onDenial(denial, user.name, address, where);
     throw new HttpError(403, "NOPERM", user.rights.explain(denial, "brief"));
   };
-  return { user, permit };
 }

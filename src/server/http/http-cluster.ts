@@ -3,8 +3,9 @@
  * Any node answers for all. The changes that an operator can make here are those of `plogdb cluster drain` and
  * `plogdb verify`. access.ts says who may use it.
  */
+import { DELIMITERS } from "../../services/keys/usage.js";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { clientBytes, DATABASES, databaseOf } from "../../base/key.js";
+import { clientBytes, DATABASES, databaseOf, userKey } from "../../base/key.js";
 import { formatAddress } from "../../config/index.js";
 import { mapAfter, readKey } from "../../node/promises.js";
 import { SLOTS } from "../../map/index.js";
@@ -15,6 +16,7 @@ import type {
   ClusterReport,
   ContentsReport,
   HotKeysReport,
+  UsageReport,
   PlogReport,
   ScanReport,
 } from "../../services/monitoring/cluster-report.js";
@@ -68,6 +70,7 @@ const ROUTES: readonly Route[] = [
   { path: "/v1/users", methods: READING, needs: "acl|list", run: usersReport },
   { path: "/v1/slowlog", methods: READING, needs: "slowlog|get", run: slowReport },
   { path: "/v1/hotkeys", methods: READING, needs: "hotkeys", run: hotKeysReport },
+  { path: "/v1/usage", methods: READING, query: ["prefix="], run: usageReport },
   { path: "/v1/scan", methods: READING, query: ["match=", "database=", "cursor="], run: scanReport },
   { path: CONTENTS_PATH, methods: READING, query: ["database=", "hex=", "from=", "long"], run: contentsReport },
   { path: PLOG_PATH, methods: READING, query: ["database=", "hex=", "read"], run: plogReport },
@@ -164,6 +167,23 @@ async function hotKeysReport({ queries, user }: Call): Promise<HotKeysReport> {
     keys: keys.map(({ key, count, excess }) => {
       return { name: encodeValue(Buffer.from(clientBytes(key), "latin1")), database: databaseOf(key), count, excess };
     }),
+  };
+}
+
+async function usageReport({ context, target, user, permit }: Call): Promise<UsageReport> {
+  permit(["scan", "0"]);
+  if (user.rights.visibleKeys(0) !== undefined)
+    throw new HttpError(403, "NOPERM", "only a user who may read all keys sees their sizes");
+  if (context.node === null) throw recovering();
+  const prefix = userKey(Buffer.from(target.query.get("prefix") ?? "").toString("latin1"));
+  const rows = await context.node.usage.ofAll({ prefix, delimiters: DELIMITERS });
+  if ("code" in rows) throw new HttpError(rows.code === "ERR" ? 400 : 503, rows.code, rows.message);
+  return {
+    prefixes: rows.map(([name, keys, bytes]) => ({
+      name: encodeValue(Buffer.from(clientBytes(name), "latin1")),
+      keys,
+      bytes,
+    })),
   };
 }
 

@@ -45,6 +45,7 @@ const KINDS = [
   "flush-step",
   "name-keys",
   "list-notes",
+  "usage",
 ] as const;
 export type CallKind = (typeof KINDS)[number];
 

@@ -375,3 +375,12 @@ interface StreamGroupReport {
   readonly lag: number | null;
   readonly lastId: string;
 }
+
+/** GET /v1/usage: the keys and bytes of each prefix in database 0, the largest first. */
+export interface UsageReport {
+  readonly prefixes: readonly {
+    readonly name: HotKeysReport["keys"][number]["name"];
+    readonly keys: number;
+    readonly bytes: number;
+  }[];
+}

@@ -2,10 +2,11 @@
 import { loadConfig } from "../../config/index.js";
 import { CommandError, EXIT } from "./exit.js";
 import { type Access, type ClientCertificate, clientTlsOf } from "./node-client.js";
+import { type PeerOptions, peerProofOf } from "./peers.js";
 import { readPasswordFile } from "./secrets.js";
 
 /** Options with which the commands find the nodes and authenticate. */
-export interface AdminOptions extends ClientCertificate {
+export interface AdminOptions extends ClientCertificate, PeerOptions {
   readonly config: string;
   readonly user?: string;
   readonly passwordFile?: string;
@@ -13,9 +14,9 @@ export interface AdminOptions extends ClientCertificate {
 
 export function accessOf(options: AdminOptions): Access {
   const { config, user, passwordFile } = options;
-  const tls = clientTlsOf(loadConfig(config, process.env, {}), options);
-  if (user === undefined && passwordFile === undefined) return { user: null, password: "", tls };
+  const way = peerProofOf(options) ?? { tls: clientTlsOf(loadConfig(config, process.env, {}), options) };
+  if (user === undefined && passwordFile === undefined) return { user: null, password: "", ...way };
   if (passwordFile === undefined) throw new CommandError(EXIT.usage, "--user needs --password-file");
   const password = readPasswordFile("--password-file", passwordFile);
-  return { user: user ?? "default", password, tls };
+  return { user: user ?? "default", password, ...way };
 }

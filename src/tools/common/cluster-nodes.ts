@@ -2,11 +2,12 @@
  * Finds the nodes of a running cluster. A configuration file names the nodes of the cluster's first start. If nodes
  * were added or replaced since then, only the cluster map names all nodes. Any running node can send the map.
  */
-import { hasClientPort, loadConfig, type NodeEntry } from "../../config/index.js";
+import { loadConfig, type NodeEntry } from "../../config/index.js";
 import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
 import { type ClusterMap, decodeMap, type Group, mapHolders, placedGroups, type Placement } from "../../map/index.js";
 import { CommandError, EXIT } from "./exit.js";
-import { type Access, askNode } from "./node-client.js";
+import { type Access, askNode, canAsk } from "./node-client.js";
+import { askFacts, type ClusterFacts } from "./peers.js";
 import { type AdminOptions, accessOf } from "./access.js";
 
 const ASK_MS = 2000;
@@ -16,7 +17,7 @@ const MOST_TRIES = 10;
 /** Slots are moving or have moved, so a reader of all keys may have missed some. */
 export class SlotsMoved extends CommandError {}
 
-export interface RunningCluster {
+export interface RunningCluster extends Pick<ClusterFacts, "clusterId" | "maxValueBytes"> {
   /** The members of all groups. */
   readonly nodes: readonly NodeEntry[];
   /** The group of each range of slots. */
@@ -27,25 +28,45 @@ export interface RunningCluster {
   readonly holders: readonly string[];
 }
 
+/** A peer that has answered once need not answer again, as while a tool waits for its restart. */
+const askedFacts = new WeakMap<AdminOptions, ClusterFacts>();
+
+async function factsOf(options: AdminOptions, access: Access): Promise<ClusterFacts> {
+  if (options.peers === undefined) {
+    const { clusterId, nodes, placement, storage } = loadConfig(options.config, process.env, {});
+    return { clusterId, nodes, placement, maxValueBytes: storage.maxValueBytes };
+  }
+  const facts = askedFacts.get(options) ?? (await askFacts(options, access));
+  askedFacts.set(options, facts);
+  return facts;
+}
+
 export async function runningCluster(options: AdminOptions, access = accessOf(options)): Promise<RunningCluster> {
-  const { nodes, placement } = loadConfig(options.config, process.env, {});
+  const { nodes, placement, ...facts } = await factsOf(options, access);
   const { map, refusal } = await askForMap(nodes, access);
   if (map?.nodes === undefined) {
     const groups = placement.groups.length > 0 ? placement.groups : map === null ? [] : placedGroups(map);
     const isKnown = (id: string): boolean => nodes.some((node) => node.id === id);
     // A file with `join` has no placement, so the groups come from the map. The file must name all of their members.
     if (groups.length > 0 && groups.every(({ members }) => members.every(isKnown))) {
-      return { nodes, placement: { ...placement, groups }, groups, holders: mapHolders({ groups }) };
+      return { ...facts, nodes, placement: { ...placement, groups }, groups, holders: mapHolders({ groups }) };
     }
     // Do not fall back to the nodes in the file. A file with `join` names only the joining node, so a backup made from
     // that list would be empty.
-    const text = `no running node in ${options.config} knows the members of the cluster: use the file of another node`;
+    const text = `no running node in ${options.peers ?? options.config} knows the members of the cluster: use the file of another node`;
     throw new CommandError(EXIT.failed, refusal === null ? text : `${text}. A node answers: ${refusal}`);
   }
   const placed = placedGroups(map);
   const members = new Set(map.groups.flatMap((group) => group.members));
   return {
-    nodes: map.nodes.filter(({ id }) => members.has(id)).map((node, replica) => ({ ...entryOf(node), replica })),
+    ...facts,
+    nodes: map.nodes
+      .filter(({ id }) => members.has(id))
+      .map((node, replica) => ({
+        ...entryOf(node),
+        replica,
+        client: access.usesPeers === true ? node.peer : node.client,
+      })),
     placement: { groups: placed, digest: digestOf(map, placement) },
     groups: holdingGroups(map),
     holders: mapHolders(map),
@@ -88,7 +109,9 @@ async function askForMap(
   access: Access,
 ): Promise<{ readonly map: ClusterMap | null; readonly refusal: string | null }> {
   const answers = await Promise.all(
-    nodes.filter(hasClientPort).map(({ client }) => askNode(client, ["REPLICA", "MAP"], ASK_MS, access)),
+    nodes
+      .filter((node) => canAsk(node, access))
+      .map(({ client }) => askNode(client, ["REPLICA", "MAP"], ASK_MS, access)),
   );
   let newest: ClusterMap | null = null;
   for (const { kind, text } of answers) {

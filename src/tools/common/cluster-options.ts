@@ -1,5 +1,5 @@
 /** The options of all commands that ask the nodes of a running cluster. */
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import type { AdminOptions } from "./access.js";
 
 export interface ClusterFlags extends AdminOptions {
@@ -7,7 +7,19 @@ export interface ClusterFlags extends AdminOptions {
 }
 
 export function withClusterOptions(command: Command): Command {
-  return withLogin(command.option("--config <file>", "configuration file of any node", "data/n1/plogdb.yaml"));
+  return withLogin(
+    command
+      .option("--config <file>", "configuration file of any node", "data/n1/plogdb.yaml")
+      .addOption(
+        new Option(
+          "--peers <addresses>",
+          "for nodes inside programs: some of their addresses, such as 10.0.0.1:7101,10.0.0.2:7101",
+        ).conflicts("config"),
+      )
+      .option("--cluster <name>", "with --peers: the name of the cluster")
+      .option("--secret-file <file>", "with --peers: file with the secret of the cluster (default: PLOGDB_SECRET)")
+      .option("--peer-ca <file>", "with --peers: the authority of nodes with certificates; needs --client-cert"),
+  );
 }
 
 export function withLogin(command: Command): Command {

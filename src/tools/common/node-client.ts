@@ -2,7 +2,8 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
-import { type Address, formatAddress, type ServerConfig } from "../../config/index.js";
+import { diallingOptions, type SecretKey } from "../../net/secret-tls.js";
+import { type Address, formatAddress, hasClientPort, type NodeEntry, type ServerConfig } from "../../config/index.js";
 import type { Word } from "./command-writer.js";
 import { Connection, ConnectionLost } from "./connection.js";
 import { CommandError, errorCodeOf, EXIT } from "./exit.js";
@@ -27,7 +28,13 @@ export interface Access {
   readonly user: string | null;
   /** One character per byte. */
   readonly password: string;
-  readonly tls: SecureContext | null;
+  readonly tls: SecureContext | SecretKey | null;
+  /** The tool comes through the ports of the peers, so it also reaches nodes inside programs. */
+  readonly usesPeers?: boolean;
+}
+
+export function canAsk(node: Pick<NodeEntry, "client" | "peer">, { usesPeers }: Access): boolean {
+  return usesPeers === true || hasClientPort(node);
 }
 
 const NO_ACCESS: Access = { user: null, password: "", tls: null };
@@ -68,8 +75,9 @@ function certificateOfNode({ cert, key, clientCa }: NonNullable<ServerConfig["tl
 /**
  * Connects to a node. The host name is not checked against the certificate: certificates made by hand often have none.
  */
-export function dial({ host, port }: Address, tls: SecureContext | null): Socket {
+export function dial({ host, port }: Address, tls: Access["tls"]): Socket {
   if (tls === null) return connect({ port, host });
+  if ("psk" in tls) return connectTls({ ...diallingOptions(tls), host, port });
   return connectTls({ host, port, secureContext: tls, checkServerIdentity: () => undefined });
 }
 

@@ -4,7 +4,7 @@ import { formatAddress, hasClientPort, type NodeEntry } from "../../config/index
 import { needsDecision } from "../../replica/repair/findings.js";
 import type { Findings } from "../../services/monitoring/cluster-report.js";
 import type { JudgedStatus } from "../../services/monitoring/problems.js";
-import { type Access, type Answer, askNode } from "./node-client.js";
+import { type Access, type Answer, askNode, canAsk } from "./node-client.js";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */
@@ -51,9 +51,9 @@ export async function statusOfMember(
   nodes: readonly NodeEntry[],
   access: Access,
 ): Promise<NodeStatus> {
-  if (hasClientPort(node)) return statusOf(node, access);
+  if (canAsk(node, access)) return statusOf(node, access);
   const place = { node: node.id, address: formatAddress(node.peer) };
-  let why = "it has no Redis port";
+  let why = "it has no Redis port; --peers reaches it";
   for (const { client } of nodes.filter(hasClientPort)) {
     const { kind, text } = await askNode(client, ["REPLICA", "STATUS", node.id], ASK_MS, access);
     if (kind === "text") return readStatus(place, text);

@@ -32,22 +32,26 @@ const MUTANTS = {
   },
 };
 
-it(`holds under pauses, partitions, wrong clocks and restarts (PLOGDB_SEED=${SEED})`, {
-  tags: "slow",
-  timeout: 300_000 + 5000 * SEEDS,
-}, async () => {
-  const faults = new Set<string>();
-  let fenced = 0;
-  for (let seed = SEED; seed < SEED + SEEDS; seed++) {
-    const report = await runLocks(seed);
-    expect(report.violations, `seed ${seed}`).toEqual([]);
-    expect(report.grants, `seed ${seed}`).toBeGreaterThan(1);
-    for (const kind of Object.keys(report.faults)) faults.add(kind);
-    fenced += report.fenced;
-  }
-  expect([...faults]).toEqual(expect.arrayContaining(["pause", "isolate", "clock-jump", "kill"]));
-  expect(fenced).toBeGreaterThan(0);
-});
+it.each(["nodes", "clients"] as const)(
+  `holds at %s under pauses, partitions, wrong clocks and restarts (PLOGDB_SEED=${SEED})`,
+  {
+    tags: "slow",
+    timeout: 300_000 + 5000 * SEEDS,
+  },
+  async (through) => {
+    const faults = new Set<string>();
+    let fenced = 0;
+    for (let seed = SEED; seed < SEED + SEEDS; seed++) {
+      const report = await runLocks(seed, through);
+      expect(report.violations, `seed ${seed}`).toEqual([]);
+      expect(report.grants, `seed ${seed}`).toBeGreaterThan(1);
+      for (const kind of Object.keys(report.faults)) faults.add(kind);
+      fenced += report.fenced;
+    }
+    expect([...faults]).toEqual(expect.arrayContaining(["pause", "isolate", "clock-jump", "kill"]));
+    expect(fenced).toBeGreaterThan(0);
+  },
+);
 
 it.each(Object.entries(MUTANTS))("catches the mutant %s", { tags: "slow" }, async (_, apply) => {
   const mutant = apply();

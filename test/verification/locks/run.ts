@@ -5,11 +5,13 @@
 import {
   type NodeLock,
   PlogError,
+  type PlogDatabase,
   type PlogNode,
   type Simulation,
   simulate,
   type WeatherKind,
 } from "../../../src/api/simulation.js";
+import { connected, disturb } from "./clients.js";
 
 const LOCKS = ["a", "b"];
 const TTL_MS = 200;
@@ -49,7 +51,7 @@ class LockRun {
     this.#over = over;
   }
 
-  async compete(node: PlogNode): Promise<void> {
+  async compete(node: PlogDatabase): Promise<void> {
     const sim = this.#sim;
     while (!this.#over.aborted) {
       const highest = Math.max(0, ...this.tokens);
@@ -93,6 +95,7 @@ class LockRun {
   }
 
   async check(node: PlogNode): Promise<void> {
+    if ((await orInDoubt(node.token(this.#key))) ?? 0) this.violations.push(`${this.#key}: it is held by nobody`);
     let stored: Uint8Array[] | null = null;
     while (stored === null) stored = await orInDoubt(node.list(`${this.#key}/writes`).slice());
     const values = stored.map((bytes) => Buffer.from(bytes).toString());
@@ -104,16 +107,30 @@ class LockRun {
   }
 }
 
-export async function runLocks(seed: number): Promise<LockReport> {
+export async function runLocks(seed: number, through: "nodes" | "clients" = "nodes"): Promise<LockReport> {
   const options = { seed, faultEveryMs: 250, clockSkewMs: 300, requestMs: 500 };
   const { result, faults } = await simulate(options, async (sim) => {
     const over = new AbortController();
     const runs = LOCKS.map((key) => new LockRun(sim, key, over.signal));
-    const callers = Promise.all(runs.flatMap((run) => sim.nodes.map((node) => run.compete(node))));
+    const clients = through === "clients" ? await Promise.all(sim.nodes.map(() => connected(sim))) : [];
+    const holders: readonly PlogDatabase[] = through === "clients" ? clients : sim.nodes;
+    const callers = Promise.all([
+      ...runs.flatMap((run) => holders.map((holder) => run.compete(holder))),
+      disturb(sim, clients, FAULTY_MS),
+      // Further holders and waiters die.
+      ...clients.map(async (_, at) => {
+        const victim = await connected(sim);
+        void runs[at % runs.length]?.compete(victim);
+        await sim.sleep(sim.random(FAULTY_MS / 2));
+        sim.kill(victim);
+      }),
+    ]);
     await Promise.race([sim.sleep(FAULTY_MS), callers]);
     await sim.calm();
     over.abort();
     await callers;
+    // Whatever the calls have left behind has expired, or was withdrawn.
+    await sim.sleep(10 * TTL_MS);
     for (const run of runs) await run.check(sim.nodes[0] as PlogNode);
     return runs;
   });

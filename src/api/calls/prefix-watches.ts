@@ -1,15 +1,21 @@
 /** All watches of prefixes of one node or client. A key costs only those that it concerns, and an idle one has no timer or listener. */
-import type { TimerHandle } from "../../base/clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.js";
 import type { Key } from "../../base/key.js";
 import type { PlogError } from "../../base/plog-error.js";
 import { PrefixTree } from "../../services/keys/prefix-tree.js";
 import type { PrefixWatch } from "../../services/keys/prefix-watch.js";
-import type { Backend } from "../calls/backend.js";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
 
 const CHECK_MS = 500;
 
-type PrefixWatchesHost = Pick<Backend, "clock" | "closed" | "follow" | "want" | "whyUninformed">;
+/** See `Backend`. */
+interface PrefixWatchesHost {
+  readonly clock: Clock;
+  readonly closed: AbortSignal;
+  follow(receiver: ChangeReceiver): () => void;
+  want(prefix: Key): () => void;
+  whyUninformed(): PlogError | null;
+}
 
 /** Without a failure, the node was closed. It must lead to `delete`. */
 type End = (failure?: PlogError) => void;

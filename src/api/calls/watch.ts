@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Bytes } from "../../kv/bytes.js";
-import { nameOf } from "./keys.js";
+import { nameOf } from "../node/keys.js";
 import type { PrefixWatches } from "./prefix-watches.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
 import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.js";
@@ -189,7 +189,8 @@ class PrefixStates {
     let onNever: (error: PlogError) => void = onReady;
     this.ready = new Promise((...settle) => ([onReady, onNever] = settle));
     this.ready.catch(() => undefined); // the loop reports it too
-    const onFailed = ({ code, message }: ListProblem): void => stop(problemError(`${code} ${message}`));
+    const onFailed = ({ code, message, cause }: ListProblem & { cause?: unknown }): void =>
+      stop(cause instanceof PlogError ? cause : problemError(`${code} ${message}`));
     this.#host = host;
     this.#watch = new PrefixWatch({ ...host.partsOf(prefix), onReady, onFailed }, prefix, options);
     const stop = (failure = new PlogError("FAILED", "the watch was closed")): void => {

@@ -1,0 +1,141 @@
+/** Connections to nodes as the backend of a client. It stores no data and commits nothing, so its death blocks no key. */
+import { setMaxListeners } from "node:events";
+import type { Clock } from "../../base/clock.js";
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { sleep, waitUntil } from "../../services/common/timers.js";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
+import type { Ask, Backend, Committed, RunBody } from "../calls/backend.js";
+import { ruleOf } from "../calls/rules.js";
+import { Changes } from "./changes.js";
+import { Dispatcher } from "./dispatcher.js";
+import { type ClientMachine, type ClientSettings, Nodes } from "./nodes.js";
+import { Transactions } from "./transactions.js";
+
+const POLL_MS = 10;
+const WHILE_CLOSING: ReadonlySet<string> = new Set(["lock.renew", "lock.release", "lock.withdraw"]);
+
+const closedError = (outcome?: "not-applied"): PlogError => new PlogError("FAILED", "the client was closed", outcome);
+
+export class ClientBackend implements Backend {
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly #closing = new AbortController();
+  readonly closed: AbortSignal = this.#closing.signal;
+  readonly failed: Promise<PlogError>;
+  readonly #nodes: Nodes;
+  readonly #dispatcher: Dispatcher;
+  readonly #changes: Changes;
+  readonly #transactions: Transactions;
+  #onConnected = (): void => undefined;
+  #hasEnded = false;
+
+  constructor(machine: ClientMachine, settings: ClientSettings) {
+    this.clock = machine.clock;
+    this.random = machine.random;
+    setMaxListeners(0, this.closed);
+    const nodes = (this.#nodes = new Nodes(machine, settings));
+    this.#dispatcher = new Dispatcher(nodes);
+    this.#changes = new Changes(nodes, this.#dispatcher);
+    this.#transactions = new Transactions(nodes);
+    nodes.onNews = (connection, notice) => this.#changes.onNotice(connection, notice);
+    this.failed = new Promise((resolve) => {
+      nodes.onChange = () => {
+        if (this.#hasEnded) return;
+        const { denial } = nodes;
+        if (denial !== null) resolve(denial);
+        if (denial !== null || nodes.isConnected) this.#onConnected();
+        this.#changes.check();
+        this.#dispatcher.resume();
+      };
+    });
+  }
+
+  /** Resolves when a node has accepted the client. Otherwise it rejects with a PlogError, and leaves nothing open. */
+  async connect(): Promise<this> {
+    const nodes = this.#nodes;
+    await new Promise<void>((resolve) => {
+      const timer = this.clock.after(nodes.requestMs, resolve);
+      this.#onConnected = () => {
+        timer.cancel();
+        resolve();
+      };
+    });
+    if (nodes.isConnected) return this;
+    const error =
+      nodes.denial ??
+      new PlogError("NOQUORUM", `${nodes.whyUnreached()}; check \`nodes\`, and whether they need a \`secret\``);
+    this.#end();
+    throw error;
+  }
+
+  readonly ask: Ask = async (name, ...values) => {
+    if (this.#hasEnded || (this.closed.aborted && !WHILE_CLOSING.has(name)))
+      throw closedError(ruleOf(name).writes(values) ? "not-applied" : undefined);
+    return (await this.#dispatcher.submit(name, values)) as never; // the node answers this request
+  };
+
+  transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
+    if (this.closed.aborted) throw closedError("not-applied");
+    return this.#transactions.run(body, timeoutMs);
+  }
+
+  started(): Promise<void> {
+    return Promise.resolve();
+  }
+
+  async ready(): Promise<void> {
+    for (const nodes = this.#nodes; ; await sleep(this.clock, POLL_MS)) {
+      this.closed.throwIfAborted();
+      if (nodes.denial !== null) throw nodes.denial;
+      if (nodes.hasHealthy) return;
+    }
+  }
+
+  nowMs(): number {
+    const wallMs = this.#nodes.wallMs();
+    if (wallMs !== null) return wallMs;
+    throw new PlogError("NOQUORUM", "no node has known the time of the cluster yet", "not-applied");
+  }
+
+  wallMs(): number {
+    return this.#nodes.wallMs() ?? this.clock.wallMs();
+  }
+
+  maxValueBytes(): number {
+    return this.#nodes.maxValueBytes;
+  }
+
+  follow(receiver: ChangeReceiver): () => void {
+    return this.#changes.follow(receiver);
+  }
+
+  hint(onKey: (key: Key) => void): () => void {
+    return this.#changes.follow({ onChange: onKey, onGap: () => undefined });
+  }
+
+  want(prefix: Key): () => void {
+    return this.#changes.want(prefix);
+  }
+
+  whyUninformed(): PlogError | null {
+    return this.#changes.whyUninformed();
+  }
+
+  async close(last: () => Promise<void>): Promise<void> {
+    const [transactions, dispatcher] = [this.#transactions, this.#dispatcher];
+    this.#closing.abort(closedError());
+    dispatcher.cancelWaits(closedError());
+    await waitUntil(this.clock, this.clock.tick() + this.#nodes.requestMs, () => transactions.count === 0);
+    transactions.refuse(closedError("not-applied"));
+    await Promise.allSettled([dispatcher.idle(), ...transactions.commits]);
+    await last();
+    await dispatcher.idle();
+    this.#end();
+  }
+
+  #end(): void {
+    this.#hasEnded = true;
+    this.#nodes.close();
+  }
+}

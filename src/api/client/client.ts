@@ -1,0 +1,142 @@
+/** `connect`: the options of a client, and the real machine on which it runs. */
+import { readFileSync } from "node:fs";
+import { connect as connectTls, createSecureContext } from "node:tls";
+import { z } from "zod";
+import { PlogError } from "../../base/plog-error.js";
+import { isOptions, type OptionNames, refuseUnknownOptions } from "../../config/known-options.js";
+import { parseSecrets } from "../../config/secret.js";
+import { dialled, filePath, name, read } from "../../config/value-shapes.js";
+import { refuseSurplus } from "../../kv/no-options.js";
+import { ByteStream } from "../../net/byte-stream.js";
+import { dialPeer } from "../../net/peer-tls.js";
+import { keyOfSecret, type SecretKey } from "../../net/secret-tls.js";
+import type { DialledAddress } from "../../net/sockets.js";
+import { TcpWire } from "../../net/tcp-sockets.js";
+import { SystemClock } from "../../node/system-clock.js";
+import { PlogDatabase } from "../database.js";
+import { ClientBackend } from "./client-backend.js";
+import type { ClientMachine } from "./nodes.js";
+import { CLIENT_PROTOCOL } from "./protocol.js";
+
+export interface ClientOptions {
+  /** Name of the cluster. Nodes of other clusters refuse the client. */
+  readonly cluster: string;
+  /**
+   * Addresses of some nodes; the client learns the others from them. Either those on which the nodes listen for each other, which
+   * need the `secret` if the cluster has one. Or the Redis ports of servers, which need a `user` if the cluster has users.
+   */
+  readonly nodes: readonly string[];
+  /** The secret of the cluster. It gives all rights, and encrypts. Of a list, the first one counts. */
+  readonly secret?: string | readonly string[] | undefined;
+  /** The rules of this user apply to each call. */
+  readonly user?: string | undefined;
+  readonly password?: string | undefined;
+  /** PEM files for a port with certificates: the authority of the nodes, and the client's own certificate if they ask for one. */
+  readonly tls?: { readonly ca: string; readonly cert?: string; readonly key?: string } | undefined;
+  /** For how long `connect` and each call look for a node, and a node may be silent, in ms. Default: 3000. */
+  readonly requestMs?: number | undefined;
+}
+
+/** A client of a cluster. It has the calls on data of a node, with the same results and guarantees, and stores nothing. */
+export class PlogClient extends PlogDatabase {
+  /** @internal */
+  constructor(backend: ClientBackend) {
+    super(backend, () => Promise.resolve());
+  }
+}
+
+const NAMES: OptionNames<ClientOptions> = {
+  cluster: true,
+  nodes: true,
+  secret: true,
+  user: true,
+  password: true,
+  tls: { ca: true, cert: true, key: true },
+  requestMs: true,
+};
+
+const pem = filePath("./tls/ca.crt");
+const text = z.string({ error: "is a text of 1 to 512 characters" }).min(1).max(512);
+const optionsShape = z.object({
+  cluster: name('"demo"'),
+  nodes: z.array(dialled('"10.0.0.1:7101"'), { error: 'is a list of addresses, such as ["10.0.0.1:7101"]' }).min(1),
+  secret: read(parseSecrets, "the output of `openssl rand -hex 24`").optional(),
+  user: text.optional(),
+  password: text.optional(),
+  tls: z.object({ ca: pem, cert: pem.optional(), key: pem.optional() }).optional(),
+  requestMs: z.int({ error: "is a whole number from 1" }).min(1).default(3000),
+});
+type Checked = z.infer<typeof optionsShape>;
+
+function refuse(option: string, problem: string): never {
+  throw new PlogError("CONFIG", `${option}: ${problem}`);
+}
+
+/**
+ * Connects to a cluster, and resolves when a node has accepted the client. Rejects with a PlogError: DENIED for a wrong secret or
+ * login, FOREIGN for another cluster, and NOQUORUM if no node answers. It needs no engine, so it works on any platform.
+ *
+ * @example
+ * ```js
+ * import { connect, openNode } from "plogdb";
+ *
+ * const node = await openNode({ cluster: "demo", node: "n1", data: "data/n1", nodes: { n1: "127.0.0.1:7101" } });
+ * const db = await connect({ cluster: "demo", nodes: ["127.0.0.1:7101"] });
+ * await db.set("greeting", "hello"); // => 1
+ * await db.close();
+ * await node.close();
+ * ```
+ */
+export async function connect(options: ClientOptions, ...surplus: never[]): Promise<PlogClient> {
+  refuseSurplus("connect", [options, ...surplus], 1);
+  if (!isOptions(options)) throw new TypeError("the `options` of connect are an object: { cluster, nodes, secret }");
+  refuseUnknownOptions("connect", options, NAMES);
+  const { data, error } = optionsShape.safeParse(options);
+  if (data === undefined) return refuse(error.issues[0]?.path.join(".") ?? "", error.issues[0]?.message ?? "");
+  const { cluster, nodes: seeds, password, requestMs } = data;
+  if (data.user !== undefined && password === undefined) refuse("password", "a `user` needs it");
+  const hello = {
+    protocol: CLIENT_PROTOCOL,
+    cluster,
+    user: data.user ?? (password === undefined ? undefined : "default"),
+    password,
+  };
+  return new PlogClient(await new ClientBackend(machineOf(data), { hello, seeds, requestMs }).connect());
+}
+
+function machineOf(options: Checked): ClientMachine {
+  const open = openerOf(options);
+  const dial: ClientMachine["dial"] = (address, onDenied) =>
+    new TcpWire(open(address), false, ({ name, message, code, syscall }: NodeJS.ErrnoException) => {
+      // The errors of the network have a system call, or are a reset during the handshake.
+      if (syscall === undefined && code !== undefined && !/^E[A-Z]+$/.test(code)) onDenied();
+      return message || code || name;
+    });
+  return { clock: new SystemClock(), random: Math.random, dial };
+}
+
+let lastKey: { readonly secret: string; readonly cluster: string; readonly key: SecretKey } | null = null;
+
+/** Deriving a key blocks the process for a moment, so further clients of a cluster share it. */
+function keyOf(secret: string, cluster: string): SecretKey {
+  if (lastKey?.secret !== secret || lastKey.cluster !== cluster)
+    lastKey = { secret, cluster, key: keyOfSecret(secret, cluster) };
+  return lastKey.key;
+}
+
+function openerOf({ cluster, secret: [secret = null] = [], tls }: Checked): (address: DialledAddress) => ByteStream {
+  if (tls === undefined) {
+    const proof = secret === null ? null : { keys: [keyOf(secret, cluster)] };
+    return ({ host, port }) => dialPeer(proof, host, port);
+  }
+  if (secret !== null) refuse("tls", "a port takes either certificates or a `secret`");
+  try {
+    const [ca, cert, key] = [tls.ca, tls.cert, tls.key ?? tls.cert].map((path) => path && readFileSync(path));
+    const secureContext = createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" });
+    // As between nodes, the authority vouches for a node, and its addresses may change.
+    return (address) =>
+      ByteStream.over(connectTls({ ...address, secureContext, checkServerIdentity: () => undefined }));
+  } catch (error) {
+    return refuse("tls", error instanceof Error ? error.message : String(error));
+  }
+}

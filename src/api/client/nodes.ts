@@ -1,0 +1,227 @@
+/** The nodes that a client knows: it connects to them when it needs them, learns the routes from them, and chooses one for a key. */
+import type { Clock, TimerHandle } from "../../base/clock.js";
+import { slotOfName } from "../../base/hash-slot.js";
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import { formatAddress } from "../../config/index.js";
+import type { DialledAddress, Wire } from "../../net/sockets.js";
+import { Connection, type ConnectionOwner } from "./connection.js";
+import type { Hello, NodeState, Notice, Routes } from "./protocol.js";
+
+export interface ClientMachine {
+  readonly clock: Clock;
+  /** Uniform in [0, 1). */
+  readonly random: () => number;
+  /** `onDenied` is called before the wire breaks, if the two sides do not accept each other's proof. */
+  readonly dial: (address: DialledAddress, onDenied: () => void) => Wire;
+}
+
+export interface ClientSettings {
+  readonly hello: Hello;
+  readonly seeds: readonly DialledAddress[];
+  readonly requestMs: number;
+}
+
+interface Endpoint {
+  readonly address: DialledAddress;
+  connection: Connection | null;
+  failures: number;
+  /** No new connection begins before. */
+  retryTick: number;
+  error: PlogError | null;
+}
+
+const BACKOFF_MS = { first: 20, last: 1000 } as const;
+/** While no node is healthy, so many are dialled at once. */
+const MOST_DIALS = 8;
+/** A client keeps so many nodes connected, so that it has one at once when another dies. */
+const LEAST_CONNECTIONS = 2;
+/** An answer that took longer says too little about the time. */
+const MOST_TIME_TRIP_US = 100_000;
+const NO_ROUTES: Routes = { version: -1, nodes: [], ranges: [] };
+
+export class Nodes implements ConnectionOwner {
+  readonly clock: Clock;
+  readonly hello: Hello;
+  readonly requestMs: number;
+  maxValueBytes = 0;
+  /** Called when `choose` may have a new answer. */
+  onChange: () => void = () => undefined;
+  onNews: (connection: Connection, notice: Notice) => void = () => undefined;
+  readonly #machine: ClientMachine;
+  readonly #seeds: readonly Endpoint[];
+  /** By address. */
+  readonly #endpoints = new Map<string, Endpoint>();
+  /** The open connections by node. */
+  readonly #open = new Map<string, Connection>();
+  #routes = NO_ROUTES;
+  #members = new Map<string, { readonly endpoint: Endpoint; readonly isDrained: boolean }>();
+  /** The time of the cluster at the microsecond 0 of the clock. */
+  #offsetMs: number | null = null;
+  #timer: TimerHandle | null = null;
+  #isClosed = false;
+  readonly #spread: number;
+
+  constructor(machine: ClientMachine, { hello, seeds, requestMs }: ClientSettings) {
+    this.#machine = machine;
+    this.clock = machine.clock;
+    this.hello = hello;
+    this.requestMs = requestMs;
+    this.#spread = Math.floor(machine.random() * 2 ** 16);
+    this.#seeds = seeds.map((address) => this.#endpointAt(address));
+    this.#search();
+  }
+
+  get isConnected(): boolean {
+    return this.#open.size > 0;
+  }
+
+  get hasHealthy(): boolean {
+    return [...this.#open.values()].some(({ isHealthy }) => isHealthy);
+  }
+
+  /** Null: no node has known it yet. */
+  wallMs(): number | null {
+    return this.#offsetMs === null ? null : Math.floor(this.#offsetMs + this.clock.microseconds() / 1000);
+  }
+
+  /** The refusal of the client, once no node is left that might accept it. */
+  get denial(): PlogError | null {
+    const errors = [...this.#endpoints.values()].map(({ error }) => error);
+    if (this.isConnected || errors.includes(null)) return null;
+    return errors.find((error) => error?.retryable === false) ?? null;
+  }
+
+  whyUnreached(): string {
+    const reasons = [...this.#endpoints].map(([name, { error }]) => `${name}: ${error?.message ?? "no answer"}`);
+    return `no node is reached (${reasons.slice(0, MOST_DIALS).join("; ")})`;
+  }
+
+  /**
+   * All clients prefer the same member for a slot, so that one node leads its keys. Then come the other members, any healthy node,
+   * and last a node that will probably refuse. Null: none is connected, apart from those in `tried`.
+   */
+  choose(key: Key | null, tried: readonly Connection[]): Connection | null {
+    const slot = key === null ? this.#spread : slotOfName(key);
+    const holders = key === null ? [...this.#members.keys()] : this.#holdersOf(slot);
+    for (let step = 0; step < holders.length; step++) {
+      const id = holders[(slot + step) % holders.length] ?? "";
+      const [connection, member] = [this.#open.get(id), this.#members.get(id)];
+      if (member === undefined || member.isDrained) continue;
+      if (connection === undefined) this.#dial(member.endpoint);
+      else if (connection.isHealthy && !tried.includes(connection)) return connection;
+    }
+    const others = [...this.#open.values()].filter((one) => one.isOpen && !tried.includes(one));
+    return others.find(({ isHealthy }) => isHealthy) ?? others[0] ?? null;
+  }
+
+  #holdersOf(slot: number): readonly string[] {
+    const { ranges } = this.#routes;
+    let [low, high] = [0, ranges.length - 1];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((ranges[middle]?.last ?? slot) < slot) low = middle + 1;
+      else high = middle;
+    }
+    return ranges[low]?.nodes ?? [];
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    for (const { connection } of [...this.#endpoints.values()])
+      connection?.end(new PlogError("FAILED", "the client was closed"));
+  }
+
+  #endpointAt(address: DialledAddress): Endpoint {
+    const name = formatAddress(address);
+    const endpoint = this.#endpoints.get(name) ?? { address, connection: null, failures: 0, retryTick: 0, error: null };
+    this.#endpoints.set(name, endpoint);
+    return endpoint;
+  }
+
+  #dial(endpoint: Endpoint): void {
+    if (this.#isClosed || endpoint.connection !== null || this.clock.tick() < endpoint.retryTick) return;
+    const deny = (): void =>
+      endpoint.connection?.end(
+        new PlogError("DENIED", "TLS has failed: check `secret` or `tls`, and the name of the cluster"),
+      );
+    endpoint.connection = new Connection(this.#machine.dial(endpoint.address, deny), this);
+  }
+
+  /** Dials further nodes until enough are healthy. The addresses of the caller stay, because only they may be reachable. */
+  #search(): void {
+    this.#timer?.cancel();
+    const healthy = [...this.#open.values()].filter(({ isHealthy }) => isHealthy).length;
+    if (this.#isClosed || healthy >= Math.min(LEAST_CONNECTIONS, Math.max(1, this.#members.size))) return;
+    const unconnected = [...this.#members].flatMap(([id, { endpoint }]) => (this.#open.has(id) ? [] : [endpoint]));
+    const idle = [...unconnected, ...(healthy === 0 ? this.#seeds : [])].filter(
+      ({ connection }) => connection === null,
+    );
+    const next = idle
+      .toSorted((a, b) => a.retryTick - b.retryTick)
+      .slice(0, healthy === 0 ? MOST_DIALS : LEAST_CONNECTIONS);
+    for (const endpoint of next) this.#dial(endpoint);
+    const waitMs = Math.min(BACKOFF_MS.last, ...next.map(({ retryTick }) => retryTick - this.clock.tick()));
+    this.#timer = this.clock.after(Math.max(BACKOFF_MS.first, waitMs), () => this.#search());
+  }
+
+  #endpointOf(connection: Connection): Endpoint | undefined {
+    return [...this.#endpoints.values()].find((one) => one.connection === connection);
+  }
+
+  routesVersion(): number {
+    return this.#routes.version;
+  }
+
+  onState(connection: Connection, { node, wallMs, maxValueBytes, routes }: NodeState, sentUs: number): void {
+    const tripUs = this.clock.microseconds() - sentUs;
+    if (wallMs !== null && (this.#offsetMs === null || tripUs <= MOST_TIME_TRIP_US))
+      this.#offsetMs = wallMs - (sentUs + tripUs / 2) / 1000;
+    this.maxValueBytes = maxValueBytes;
+    const known = this.#open.get(node);
+    if (known === undefined || known.isLeaving) {
+      this.#open.set(node, connection);
+      Object.assign(this.#endpointOf(connection) ?? {}, { failures: 0, error: null });
+    }
+    if (routes !== null && routes.ranges.length > 0 && routes.version > this.#routes.version) this.#follow(routes);
+    if (this.#open.get(node) !== connection && !connection.isLeaving)
+      connection.onBroken("another address leads to the same node");
+    this.#search();
+    this.onChange();
+  }
+
+  #follow(routes: Routes): void {
+    this.#routes = routes;
+    this.#members = new Map(
+      routes.nodes.map(({ id, address, isDrained }) => [id, { endpoint: this.#endpointAt(address), isDrained }]),
+    );
+    const wanted = new Set([...this.#seeds, ...[...this.#members.values()].map(({ endpoint }) => endpoint)]);
+    for (const [name, endpoint] of this.#endpoints)
+      if (!wanted.has(endpoint) && endpoint.connection === null) this.#endpoints.delete(name);
+  }
+
+  onNotice(connection: Connection, notice: Notice): void {
+    if (notice[0] === "leaving") this.onSuspect(connection);
+    else this.onNews(connection, notice);
+  }
+
+  onSuspect(connection: Connection): void {
+    this.#search();
+    if (this.hasHealthy) connection.abandon("the node is silent, or closes");
+    this.onChange();
+  }
+
+  onEnded(connection: Connection, error: PlogError): void {
+    const [endpoint, node] = [this.#endpointOf(connection), connection.state?.node ?? ""];
+    if (this.#open.get(node) === connection) this.#open.delete(node);
+    if (endpoint !== undefined) {
+      const longestMs = Math.min(BACKOFF_MS.last, BACKOFF_MS.first * 2 ** endpoint.failures++);
+      const retryTick = this.clock.tick() + Math.ceil((longestMs * (1 + this.#machine.random())) / 2);
+      Object.assign(endpoint, { connection: null, error, retryTick });
+    }
+    this.#search();
+    // Its exchanges learn of the end first.
+    this.clock.defer(() => this.onChange());
+  }
+}

@@ -1,0 +1,273 @@
+/**
+ * The arguments and results of requests as bytes: a tag, and then the content. An argument keeps as much of its type as the
+ * checks of a node look at, so a client gets the same errors as a node's own program. The tags are part of the wire format.
+ */
+import { PlogError } from "../../base/plog-error.js";
+import { isOptions } from "../../config/known-options.js";
+
+const [UNDEFINED, NULL, FALSE, TRUE, SMALL, NUMBER, BIGINT, LATIN1, UTF16, BYTES, BUFFER] = [
+  0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10,
+];
+const [ARRAY, ITERABLE, OBJECT, SIGNAL, FUNCTION, SYMBOL, OTHER] = [11, 12, 13, 14, 15, 16, 17];
+
+/** No call looks deeper, so what lies below travels as an object of no use. That also ends cycles. */
+const MOST_DEPTH = 8;
+/** Of a request. It is above what the limits of a transaction allow, and bounds the objects that a node makes of it. */
+export const MOST_ITEMS = 4 << 20;
+export const MOST_REQUEST_BYTES = 288 << 20;
+const MOST_DIGITS = 1000;
+const SHORT_TEXT = 32;
+const WIDE = /[^\0-\xff]/;
+const FIRST_BYTES = 256;
+
+export class Encoder {
+  /** The signal among the values. */
+  signal: AbortSignal | undefined;
+  #out: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #at: number;
+  #itemsLeft: number;
+  readonly #mostBytes: number;
+
+  /** The first `headBytes` are left to the caller. */
+  constructor(headBytes: number, kind: "request" | "reply") {
+    this.#at = headBytes;
+    this.#itemsLeft = kind === "request" ? MOST_ITEMS : Infinity;
+    this.#mostBytes = kind === "request" ? MOST_REQUEST_BYTES : Infinity;
+  }
+
+  /** Throws a PlogError (TOO_LARGE), and what getters and iterators throw. */
+  encode(value: unknown): Buffer {
+    this.#value(value, 0);
+    return this.#out.subarray(0, this.#at);
+  }
+
+  #value(value: unknown, depth: number): void {
+    if (--this.#itemsLeft < 0) throw tooLarge(`${MOST_ITEMS} parts`);
+    if (typeof value === "string") this.#text(value);
+    else if (typeof value === "number") this.#number(value);
+    else if (typeof value === "object" && value !== null) this.#object(value, depth + 1);
+    else if (typeof value === "bigint") this.#bigint(value);
+    else if (typeof value === "boolean") this.#tag(value ? TRUE : FALSE);
+    else if (value === null || value === undefined) this.#tag(value === null ? NULL : UNDEFINED);
+    else this.#tag(typeof value === "function" ? FUNCTION : SYMBOL);
+  }
+
+  #object(value: object, depth: number): void {
+    if (value instanceof Uint8Array) this.#bytes(Buffer.isBuffer(value) ? BUFFER : BYTES, value);
+    else if (depth > MOST_DEPTH) this.#tag(OTHER);
+    else if (Array.isArray(value)) this.#items(ARRAY, value, depth);
+    else if (Object.getPrototypeOf(value) === Object.prototype && !(Symbol.iterator in value) && !isSignal(value))
+      this.#fields(value, Object.keys(value), depth);
+    else if (ArrayBuffer.isView(value))
+      this.#bytes(BYTES, new Uint8Array(value.buffer, value.byteOffset, value.byteLength));
+    else if (value instanceof ArrayBuffer || value instanceof SharedArrayBuffer)
+      this.#bytes(BYTES, new Uint8Array(value));
+    else if (isSignal(value)) {
+      this.signal = value;
+      this.#tag(SIGNAL);
+    } else if (Symbol.iterator in value) this.#items(ITERABLE, value as Iterable<unknown>, depth);
+    else if (isOptions(value)) this.#instance(value, depth);
+    else this.#tag(OTHER);
+  }
+
+  #items(tag: number, items: Iterable<unknown>, depth: number): void {
+    const at = this.#head(tag, 0);
+    let count = 0;
+    for (const item of items) {
+      this.#value(item, depth);
+      count++;
+    }
+    this.#out.writeUInt32LE(count, at - 4);
+  }
+
+  #fields(value: object, names: readonly string[], depth: number, inherited: readonly string[] = []): void {
+    this.#head(OBJECT, names.length);
+    this.#number(inherited.length);
+    for (const list of [names, inherited]) {
+      for (const name of list) {
+        this.#text(name);
+        this.#value(Reflect.get(value, name), depth);
+      }
+    }
+  }
+
+  /** Options can be inherited, or be the getters of a class. */
+  #instance(value: object, depth: number): void {
+    const inherited = new Set<string>();
+    for (
+      let from: unknown = Object.getPrototypeOf(value);
+      from !== null && from !== Object.prototype;
+      from = Object.getPrototypeOf(from)
+    ) {
+      for (const [name, field] of Object.entries(Object.getOwnPropertyDescriptors(from)))
+        if ((field.enumerable === true || "get" in field) && !Object.hasOwn(value, name)) inherited.add(name);
+    }
+    this.#fields(value, Object.keys(value), depth, [...inherited]);
+  }
+
+  #number(value: number): void {
+    if (Object.is(value & 0xff, value)) {
+      const at = this.#tag(SMALL, 1);
+      this.#out[at] = value;
+    } else {
+      const at = this.#tag(NUMBER, 8);
+      this.#out.writeDoubleLE(value, at);
+    }
+  }
+
+  #bigint(value: bigint): void {
+    const digits = String(value);
+    if (digits.length > MOST_DIGITS) throw tooLarge(`${MOST_DIGITS} digits in a number`);
+    const at = this.#head(BIGINT, digits.length, digits.length);
+    this.#out.write(digits, at, "latin1");
+  }
+
+  /** UTF-16 keeps half of a surrogate pair, which a node must refuse. */
+  #text(text: string): void {
+    const isWide = WIDE.test(text);
+    const length = isWide ? 2 * text.length : text.length;
+    const at = this.#head(isWide ? UTF16 : LATIN1, length, length);
+    if (isWide || length > SHORT_TEXT) this.#out.write(text, at, isWide ? "utf16le" : "latin1");
+    else for (let i = 0; i < length; i++) this.#out[at + i] = text.charCodeAt(i);
+  }
+
+  #bytes(tag: number, bytes: Uint8Array): void {
+    const at = this.#head(tag, bytes.length, bytes.length);
+    this.#out.set(bytes, at);
+  }
+
+  /** Writes a tag and a count. Returns where the `bytes` behind them begin. */
+  #head(tag: number, count: number, bytes = 0): number {
+    const at = this.#tag(tag, 4 + bytes);
+    return this.#out.writeUInt32LE(count, at);
+  }
+
+  #tag(tag: number, bytes = 0): number {
+    const [at, end] = [this.#at, this.#at + 1 + bytes];
+    if (end > this.#mostBytes) throw tooLarge(`${this.#mostBytes >> 20} MiB`);
+    if (end > this.#out.length) {
+      const grown = Buffer.allocUnsafe(Math.max(end + FIRST_BYTES, 2 * this.#out.length));
+      this.#out.copy(grown, 0, 0, at);
+      this.#out = grown;
+    }
+    this.#out[at] = tag;
+    this.#at = end;
+    return at + 1;
+  }
+}
+
+function isSignal(value: object): value is AbortSignal {
+  return "aborted" in value && "addEventListener" in value;
+}
+
+function tooLarge(limit: string): PlogError {
+  return new PlogError("TOO_LARGE", `the arguments of a call have at most ${limit}`, "not-applied");
+}
+
+export class Decoder {
+  /** It aborts the signal among the values. */
+  abort: AbortController | undefined;
+  readonly #bytes: Buffer;
+  #at: number;
+  #itemsLeft: number;
+
+  constructor(bytes: Buffer, headBytes: number, kind: "request" | "reply") {
+    this.#bytes = bytes;
+    this.#at = headBytes;
+    this.#itemsLeft = kind === "request" ? MOST_ITEMS : Infinity;
+  }
+
+  /** The result shares no memory with the bytes. Throws a RangeError or a SyntaxError if they are malformed. */
+  decode(): unknown {
+    const value = this.#value(0);
+    if (this.#at !== this.#bytes.length) throw new RangeError("bytes follow the value");
+    return value;
+  }
+
+  #value(depth: number): unknown {
+    if (--this.#itemsLeft < 0 || depth > MOST_DEPTH) throw new RangeError("too many values");
+    const bytes = this.#bytes;
+    const tag = bytes[this.#take(1)];
+    switch (tag) {
+      case UNDEFINED:
+        return undefined;
+      case NULL:
+        return null;
+      case FALSE:
+      case TRUE:
+        return tag === TRUE;
+      case SMALL:
+        return bytes[this.#take(1)];
+      case NUMBER:
+        return bytes.readDoubleLE(this.#take(8));
+      case BIGINT:
+        return BigInt(bytes.toString("latin1", this.#take(this.#count(MOST_DIGITS)), this.#at));
+      case LATIN1:
+      case UTF16:
+        return bytes.toString(tag === LATIN1 ? "latin1" : "utf16le", this.#take(this.#count()), this.#at);
+      case BYTES:
+        return new Uint8Array(bytes.subarray(this.#take(this.#count()), this.#at));
+      case BUFFER:
+        return Buffer.from(bytes.subarray(this.#take(this.#count()), this.#at));
+      case ARRAY:
+        return this.#items(depth);
+      case ITERABLE:
+        return this.#items(depth).values();
+      case OBJECT:
+        return this.#object(depth);
+      case SIGNAL:
+        return (this.abort ??= new AbortController()).signal;
+      case FUNCTION:
+        return () => undefined;
+      case SYMBOL:
+        return Symbol("of a client");
+      case OTHER:
+        return new WeakSet();
+      default:
+        throw new RangeError("an unknown tag");
+    }
+  }
+
+  #items(depth: number): unknown[] {
+    const items: unknown[] = [];
+    for (let left = this.#count(); left > 0; left--) items.push(this.#value(depth + 1));
+    return items;
+  }
+
+  #object(depth: number): object {
+    const [own, inherited, object] = [this.#count(), this.#field(depth), {}];
+    this.#fields(object, own, depth);
+    if (inherited !== 0) Object.setPrototypeOf(object, this.#fields({}, Number(inherited), depth));
+    return object;
+  }
+
+  #fields(object: Record<string, unknown>, count: number, depth: number): object {
+    for (let left = count; left > 0; left--) {
+      const [name, value] = [String(this.#field(depth)), this.#value(depth + 1)];
+      if (name === "__proto__") Object.defineProperty(object, name, { value, enumerable: true, configurable: true });
+      else object[name] = value;
+    }
+    return object;
+  }
+
+  /** A name or a count, which is no item. */
+  #field(depth: number): string | number {
+    this.#itemsLeft++;
+    const tag = this.#bytes[this.#at];
+    if (tag !== LATIN1 && tag !== UTF16 && tag !== SMALL && tag !== NUMBER) throw new RangeError("a malformed object");
+    return this.#value(depth) as string | number; // by its tag
+  }
+
+  #count(most = Infinity): number {
+    const count = this.#bytes.readUInt32LE(this.#take(4));
+    if (count > most) throw new RangeError("a value is too long");
+    return count;
+  }
+
+  #take(length: number): number {
+    const at = this.#at;
+    if (at + length > this.#bytes.length) throw new RangeError("a value is cut off");
+    this.#at += length;
+    return at;
+  }
+}

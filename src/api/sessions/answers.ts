@@ -1,0 +1,187 @@
+/** What a node does for one client that has logged in: it checks the form and the rights of each request, and answers it. */
+import { z } from "zod";
+import type { Key } from "../../base/key.js";
+import { PlogError } from "../../base/plog-error.js";
+import type { ClientRights } from "../../services/hosted-node.js";
+import { spanOfPrefix } from "../../services/keys/ranges.js";
+import type { KeyRequests } from "../calls/backend.js";
+import { keyShape, type RequestName, RULES, ruleOf } from "../calls/rules.js";
+import { MOST_OPEN } from "../client/protocol.js";
+import type { NodeBackend } from "../node/node-backend.js";
+import { SessionTransaction } from "./transaction.js";
+
+const IN_TRANSACTIONS = [
+  "get",
+  "getMany",
+  "has",
+  "type",
+  "version",
+  "token",
+  "expiresAt",
+  "set",
+  "compareAndSet",
+  "delete",
+  "increment",
+  "append",
+  "expire",
+  "structure",
+] as const satisfies readonly (keyof KeyRequests)[];
+
+const SHAPES = {
+  prefix: z.tuple([keyShape]),
+  begin: z.tuple([z.int(), z.union([z.number().min(0), z.literal(Infinity), z.undefined()])]),
+  call: z.tuple([z.int(), z.enum(IN_TRANSACTIONS), z.array(z.unknown())]),
+  end: z.tuple([z.int(), z.boolean()]),
+};
+
+export interface Follower {
+  follow(prefix: Key): void;
+  unfollow(prefix: Key, isLast: boolean): void;
+}
+
+export function isRequest(name: string): name is RequestName {
+  return Object.hasOwn(RULES, name);
+}
+
+/** Throws a TypeError. */
+export function checked<T>(shape: z.ZodType<T>, values: unknown): T {
+  const { data, success } = shape.safeParse(values);
+  if (success) return data;
+  throw new TypeError("the node does not understand the arguments of this request");
+}
+
+export class ClientAnswers {
+  readonly #backend: NodeBackend;
+  /** Null: the client has all rights. */
+  readonly #rights: ClientRights | null;
+  readonly #follower: Follower;
+  readonly #transactions = new Map<number, SessionTransaction>();
+  readonly #prefixes = new Set<Key>();
+
+  constructor(backend: NodeBackend, rights: ClientRights | null, follower: Follower) {
+    this.#backend = backend;
+    this.#rights = rights;
+    this.#follower = follower;
+  }
+
+  /** The arguments of a request of the table `RULES` have its shape. It can throw. */
+  answer(name: string, values: readonly unknown[]): Promise<unknown> | undefined {
+    if (isRequest(name)) return this.#ask(name, values);
+    if (name === "follow") this.#follow(...checked(SHAPES.prefix, values));
+    else if (name === "unfollow") this.#unfollow(...checked(SHAPES.prefix, values));
+    else if (name === "tx.begin") this.#begin(...checked(SHAPES.begin, values));
+    else if (name === "tx.call") return this.#askWithin(...checked(SHAPES.call, values));
+    else if (name === "tx.end") return this.#end(...checked(SHAPES.end, values));
+    else throw new TypeError(`this node has no call ${JSON.stringify(name.slice(0, 60))}; it may run an older release`);
+    return undefined;
+  }
+
+  /** Throws a PlogError if the login has ended. */
+  checkLogin(): void {
+    this.#rights?.checkLogin();
+  }
+
+  #permit(name: RequestName, values: readonly unknown[]): void {
+    const rights = this.#rights;
+    if (rights === null) return;
+    rights.checkLogin();
+    for (const [command, on] of ruleOf(name).needs(values)) rights.permit(command, on);
+  }
+
+  #ask(name: RequestName, values: readonly unknown[]): Promise<unknown> {
+    this.#permit(name, values);
+    const answer = Reflect.apply(this.#backend.ask, undefined, [name, ...values]) as Promise<unknown>; // they have its shape
+    if (this.#rights === null || ruleOf(name).waits?.(values) !== true || ruleOf(name).writes(values)) return answer;
+    return answer.then((result) => {
+      this.#permit(name, values); // the right may have been revoked meanwhile
+      return result;
+    });
+  }
+
+  /** Ends the waits that the user may no longer make. */
+  mayGoOn(name: string, values: readonly unknown[]): boolean {
+    return !isRequest(name) || !isDenied(() => this.#permit(name, values));
+  }
+
+  #checkRoom(): void {
+    if (this.#transactions.size + this.#prefixes.size >= MOST_OPEN)
+      throw new PlogError(
+        "BUSY",
+        `a client has at most ${MOST_OPEN} transactions and watched prefixes at a node`,
+        "not-applied",
+      );
+  }
+
+  #follow(prefix: Key): void {
+    this.#rights?.permit("get", spanOfPrefix(prefix));
+    if (this.#prefixes.has(prefix)) return;
+    this.#checkRoom();
+    this.#prefixes.add(prefix);
+    this.#follower.follow(prefix);
+  }
+
+  #unfollow(prefix: Key): void {
+    if (this.#prefixes.delete(prefix)) this.#follower.unfollow(prefix, this.#prefixes.size === 0);
+  }
+
+  mayReport(): boolean {
+    try {
+      for (const prefix of this.#rights === null ? [] : this.#prefixes)
+        this.#rights?.permit("get", spanOfPrefix(prefix));
+      return true;
+    } catch (error) {
+      if (error instanceof PlogError) return false;
+      throw error;
+    }
+  }
+
+  #begin(id: number, timeoutMs: number | undefined): void {
+    this.#checkRoom();
+    this.#transactions.get(id)?.abandon();
+    this.#transactions.set(id, new SessionTransaction(this.#backend, timeoutMs));
+  }
+
+  #transactionOf(id: number): SessionTransaction {
+    const transaction = this.#transactions.get(id);
+    if (transaction !== undefined) return transaction;
+    throw new PlogError(
+      "BUSY",
+      "the node has not begun the transaction, because the client has too many",
+      "not-applied",
+    );
+  }
+
+  #askWithin(id: number, name: keyof KeyRequests, values: readonly unknown[]): Promise<unknown> {
+    checked(ruleOf(name).shape, values);
+    this.#permit(name, values);
+    return this.#transactionOf(id).ask(name, values);
+  }
+
+  async #end(id: number, commits: boolean): Promise<unknown> {
+    const transaction = this.#transactionOf(id);
+    let goesOn = false;
+    try {
+      this.#rights?.permit("multi", null);
+      const end = await transaction.end(commits);
+      goesOn = end === "again";
+      return end;
+    } finally {
+      if (!goesOn && this.#transactions.delete(id)) transaction.abandon();
+    }
+  }
+
+  /** Ends what lasts. */
+  close(): void {
+    for (const transaction of this.#transactions.values()) transaction.abandon();
+    for (const prefix of this.#prefixes) this.#unfollow(prefix);
+  }
+}
+
+function isDenied(check: () => void): boolean {
+  try {
+    check();
+    return false;
+  } catch (error) {
+    return error instanceof PlogError && error.code === "DENIED";
+  }
+}

@@ -1,0 +1,66 @@
+/** The transaction of a client at its node. It is an ordinary one, whose function waits for the requests of the client (R3). */
+import { PlogError } from "../../base/plog-error.js";
+import type { Ask, Backend, KeyRequests } from "../calls/backend.js";
+import type { RunEnd } from "../client/protocol.js";
+
+/** The error of the client's function stays with the client. */
+const FAILED = new Error("the function of the client has failed");
+
+interface Run {
+  readonly ask: Ask<KeyRequests>;
+  readonly end: (commits: boolean) => void;
+  /** Its requests that have no answer. */
+  readonly pending: Set<Promise<unknown>>;
+}
+
+export class SessionTransaction {
+  readonly #ended: Promise<RunEnd>;
+  /** Null between two runs, and after the last one. */
+  #run: Run | null = null;
+  #onRun: (() => void) | null = null;
+  #isAbandoned = false;
+
+  constructor(backend: Backend, timeoutMs: number | undefined) {
+    const body = (ask: Ask<KeyRequests>): Promise<void> =>
+      new Promise((resolve, reject) => {
+        this.#run = { ask, end: (commits) => (commits ? resolve() : reject(FAILED)), pending: new Set() };
+        if (this.#isAbandoned) this.abandon();
+        this.#onRun?.();
+      });
+    const run = async (): Promise<RunEnd> => ({ strings: (await backend.transaction(body, timeoutMs)).strings });
+    this.#ended = run().catch((error: unknown) => {
+      if (error === FAILED) return "failed";
+      throw error;
+    });
+    this.#ended.catch(() => undefined); // the next request reports it
+  }
+
+  async ask(name: keyof KeyRequests, values: readonly unknown[]): Promise<unknown> {
+    const run = this.#run;
+    if (run === null) return this.#ended.then(outOfOrder);
+    const answer = Reflect.apply(run.ask, undefined, [name, ...values]) as Promise<unknown>; // the session has checked their shape
+    run.pending.add(answer);
+    return answer.finally(() => run.pending.delete(answer));
+  }
+
+  async end(commits: boolean): Promise<RunEnd> {
+    const run = this.#run;
+    if (run === null) return this.#ended.then(outOfOrder);
+    this.#run = null;
+    const again = new Promise<RunEnd>((resolve) => (this.#onRun = () => resolve("again")));
+    await Promise.allSettled(run.pending);
+    run.end(commits);
+    return Promise.race([this.#ended, again]);
+  }
+
+  /** Its client is gone. A commit that it has asked for still happens. */
+  abandon(): void {
+    this.#isAbandoned = true;
+    this.#run?.end(false);
+    this.#run = null;
+  }
+}
+
+function outOfOrder(): never {
+  throw new PlogError("INVALID", "the transaction has ended", "not-applied");
+}

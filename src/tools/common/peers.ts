@@ -1,0 +1,76 @@
+/** How a tool finds a cluster that has no configuration file, and proves itself at the ports of its peers. */
+import type { NodeEntry } from "../../config/index.js";
+import { parseSecrets } from "../../config/secret.js";
+import { dialled } from "../../config/value-shapes.js";
+import type { Placement } from "../../map/index.js";
+import { keyOfSecret } from "../../net/secret-tls.js";
+import { CommandError, EXIT } from "./exit.js";
+import { type Access, askNode, type ClientCertificate } from "./node-client.js";
+import { readSecretFile, secureContextOf } from "./secrets.js";
+
+const ASK_MS = 5000;
+
+export interface PeerOptions {
+  /** Addresses, separated by commas. */
+  readonly peers?: string;
+  readonly cluster?: string;
+  readonly secretFile?: string;
+  readonly peerCa?: string;
+}
+
+/** What tools take from the configuration of a node. */
+export interface ClusterFacts {
+  readonly clusterId: string;
+  readonly nodes: readonly NodeEntry[];
+  readonly placement: Placement;
+  readonly maxValueBytes: number;
+}
+
+function usage(text: string): never {
+  throw new CommandError(EXIT.usage, text);
+}
+
+/** Null: the tool uses the Redis ports. */
+export function peerProofOf(options: PeerOptions & ClientCertificate): Pick<Access, "tls" | "usesPeers"> | null {
+  const { peers, cluster, secretFile, peerCa, clientCert, clientKey } = options;
+  if (peers === undefined)
+    return (cluster ?? secretFile ?? peerCa) === undefined
+      ? null
+      : usage("--cluster, --secret-file and --peer-ca need --peers");
+  if (cluster === undefined) usage("--peers needs --cluster");
+  if (peerCa !== undefined) {
+    const cert = readSecretFile("--client-cert", clientCert ?? usage("--peer-ca needs --client-cert"));
+    const [key, ca] = [
+      clientKey === undefined ? cert : readSecretFile("--client-key", clientKey),
+      readSecretFile("--peer-ca", peerCa),
+    ];
+    return { tls: secureContextOf({ cert, key, ca, minVersion: "TLSv1.3" }), usesPeers: true };
+  }
+  const given =
+    secretFile === undefined
+      ? (process.env["PLOGDB_SECRET"] ?? "")
+      : String(readSecretFile("--secret-file", secretFile));
+  if (given === "" && secretFile === undefined) return { tls: null, usesPeers: true };
+  const secrets = parseSecrets(given.replace(/^\ufeff/, ""));
+  if (!secrets.ok) usage(`the secret ${secrets.problem}`);
+  return { tls: keyOfSecret(secrets.value[0] ?? "", cluster), usesPeers: true };
+}
+
+/** Asks the first of the peers that answers. */
+export async function askFacts({ peers = "", cluster }: PeerOptions, access: Access): Promise<ClusterFacts> {
+  const problems: string[] = [];
+  for (const text of peers.split(",").map((one) => one.trim())) {
+    const address =
+      dialled("10.0.0.1:7101").safeParse(text).data ??
+      usage(`--peers: ${JSON.stringify(text)} is no address such as 10.0.0.1:7101`);
+    const answer = await askNode(address, ["REPLICA", "FACTS"], ASK_MS, access);
+    const facts = answer.kind === "text" ? (JSON.parse(answer.text) as ClusterFacts) : null; // the format of our own server
+    if (facts !== null && facts.clusterId === cluster)
+      return { ...facts, nodes: facts.nodes.map((node, replica) => ({ ...node, replica, client: node.peer })) };
+    problems.push(`${text}: ${facts === null ? answer.text.trim() : `it belongs to the cluster ${facts.clusterId}`}`);
+  }
+  throw new CommandError(
+    EXIT.failed,
+    `no node of --peers answers; check the addresses, the secret and --cluster (${problems.join("; ")})`,
+  );
+}

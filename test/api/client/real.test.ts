@@ -1,0 +1,132 @@
+// Clients on real sockets: their proof, the rules of users, routes, a planned stop, and clients that misbehave.
+import { once } from "node:events";
+import { writeFileSync } from "node:fs";
+import { connect as dial } from "node:net";
+import { join } from "node:path";
+import { expect, it, onTestFinished } from "vitest";
+import { encodeRequest } from "../../../src/api/client/connection.js";
+import { type ClientOptions, connect, loadConfig, openServer, type PlogClient } from "../../../src/index.js";
+import { encodePieces, FRAME_CLIENT, FRAME_DATA } from "../../../src/net/framing.js";
+import { RespClient } from "../../support/resp-client.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { addresses, openCluster, openSpare, PATIENT, STORAGE } from "../real-nodes.js";
+
+const secret = "a secret of this test only";
+
+async function client(nodes: readonly string[], options: Partial<ClientOptions> = {}): Promise<PlogClient> {
+  const db = await connect({ cluster: "test", nodes, requestMs: 20_000, ...options });
+  onTestFinished(() => db.close());
+  return db;
+}
+
+it("needs the secret and the name of its cluster", async () => {
+  const { peers } = await openCluster(1, { secret });
+  await expect(client(peers, { secret: "another secret of this test" })).rejects.toMatchObject({ code: "DENIED" });
+  await expect(client(peers, { requestMs: 200 })).rejects.toThrow("`secret`");
+  await expect(client(peers, { secret: "short" })).rejects.toMatchObject({ code: "CONFIG" });
+  await expect(client((await openCluster(1)).peers, { cluster: "other" })).rejects.toMatchObject({ code: "FOREIGN" });
+  expect(await (await client(peers, { secret })).set("k", Buffer.alloc(100_000))).toBe(1);
+});
+
+it("has the rights of its user, until these are revoked", async () => {
+  const [[peer, listen = ""], file] = [await addresses(2), join(temporaryDirectory(), "n1.yaml")];
+  const nodes = { n1: { peer, client: listen } };
+  writeFileSync(
+    file,
+    JSON.stringify({ cluster: "test", node: "n1", data: ["data"], peer, listen, nodes, secret, storage: STORAGE }),
+  );
+  const server = await openServer(loadConfig(file, {}, {}));
+  onTestFinished(() => server.close());
+  await server.node.ready;
+  const admin = new RespClient(server.client.port);
+  onTestFinished(() => admin.close());
+  await admin.ask("ACL", "SETUSER", "ann", "on", Buffer.from(">pässword"), "~ann/*", "%R~shared/*", "+@all", "-del");
+  await admin.ask("ACL", "SETUSER", "default", ">other");
+  for (const login of [{}, { user: "ann", password: "wrong" }])
+    await expect(client([listen], login)).rejects.toMatchObject({ code: "DENIED" });
+  const db = await client([listen], { user: "ann", password: "pässword" });
+  await db.transaction((tx) =>
+    Promise.all([tx.set("ann/1", "v"), tx.get("shared/1"), tx.stream("ann/s").createGroup("g")]),
+  );
+  expect([await db.stream("ann/s").readGroup("g", "c"), (await db.range({ prefix: "ann/" }).toArray()).length]).toEqual(
+    [[], 1],
+  );
+  const forbidden = [
+    () => db.get("bob/1"),
+    () => db.getMany(["ann/1", "bob/1"]),
+    () => db.set("shared/1", "v"),
+    () => db.delete("ann/1"),
+    () => db.lock("shared/1"),
+    () => db.logs.append("bob/1", "v"),
+    () => db.stream("bob/s").createGroup("g"),
+    () => db.stream("bob/s").readGroup("g", "c"),
+    () =>
+      db.batch([
+        { type: "put", key: "ann/2", value: "v" },
+        { type: "increment", key: "bob/1" },
+      ]),
+    () => db.transaction((tx) => tx.set("ann/2", "v").then(() => tx.hash("bob/1").size())),
+    () => db.range({ gte: "ann/" }).toArray(),
+    () => db.keys().toArray(),
+    () => db.usage(),
+    () => db.watch({ prefix: "bob/" }).next(),
+  ];
+  for (const call of forbidden) await expect(call(), String(call)).rejects.toMatchObject({ code: "DENIED" });
+  expect(await db.has("ann/2")).toBe(false);
+  const wait = expect(db.waitForChange("ann/1", 1)).rejects.toMatchObject({ code: "DENIED" });
+  await admin.ask("ACL", "DELUSER", "ann");
+  await expect(db.get("ann/1")).rejects.toMatchObject({ code: "DENIED" });
+  await wait;
+  expect((await db.failed).code).toBe("DENIED");
+});
+
+it("sees no error while its first node is replaced and closed, which tells its own program", {
+  tags: "slow",
+}, async () => {
+  const { first, last, peers } = await openCluster(3, { secret });
+  const db = await client(peers.slice(-1), { secret });
+  let [isOver, added] = [false, 0];
+  const keys = Array.from({ length: 8 }, (_, at) => `n${at}`);
+  const load = Promise.all(
+    keys.map(async (key) => {
+      for (; !isOver; added++) await db.increment(key);
+    }),
+  );
+  await openSpare("n4", peers, { secret, zone: "z2" });
+  await expect.poll(async () => (await first.status()).spares, PATIENT).toEqual(["n4"]);
+  await Promise.race([load, first.replaceNode("n3", "n4", { wait: true })]);
+  expect((await last.failed).code).toBe("REMOVED");
+  await expect(last.set("k", "v")).rejects.toMatchObject({ code: "REMOVED", outcome: "not-applied", retryable: false });
+  await last.close();
+  await first.close();
+  isOver = true;
+  await load;
+  expect((await db.getMany(keys)).reduce((sum, value) => sum + Number(Buffer.from(value ?? "0")), 0)).toBe(added);
+});
+
+it("is served beside clients that send nonsense, or flood without reading", async () => {
+  const { peers } = await openCluster(1);
+  const db = await client(peers);
+  await db.set("large", Buffer.alloc(100_000));
+  const frameOf = (bytes: Buffer): Buffer => Buffer.concat(encodePieces(FRAME_DATA, [bytes.fill(1, 0, 4)]));
+  const flood = Buffer.concat(Array.from({ length: 2000 }, () => frameOf(encodeRequest("get", ["ularge"]))));
+  const hidden = frameOf(encodeRequest("get", ["susers"]));
+  for (const bytes of [flood, frameOf(Buffer.alloc(40, 0xee)), hidden]) {
+    const socket = dial(Number(peers[0]?.split(":")[1]), "127.0.0.1").on("error", () => undefined);
+    for (const greeting of [
+      Buffer.concat(encodePieces(FRAME_CLIENT, [Buffer.alloc(0)])),
+      frameOf(encodeRequest("hello", [{ protocol: 1, cluster: "test" }])),
+    ]) {
+      socket.write(greeting);
+      await once(socket, "data");
+    }
+    socket.write(bytes);
+    if (bytes === hidden) expect(String(await once(socket, "data"))).toContain("does not understand");
+    else await new Promise((resolve) => socket.on("close", resolve));
+    socket.destroy();
+    expect(await db.has("large")).toBe(true);
+  }
+  expect(await Promise.all(Array.from({ length: 600 }, async () => (await db.get("large"))?.length))).toEqual(
+    new Array(600).fill(100_000),
+  );
+});
