@@ -31,6 +31,12 @@ const SET: Operation = {
 
 const TUNING = { collection: {}, repair: { ...DEFAULT_REPAIR, verifySeconds: 2 } };
 
+/**
+ * A node that catches up must not pass half its margin between two measurements. The usual rate ensures that for real limits
+ * and names. Here, it would take the whole margin with 50 keys.
+ */
+const CATCH_UP_KEYS_PER_SECOND = 200;
+
 /** The records of collections alone would take the reserve of LIMIT_BYTES. */
 export function backlogIn(limitedNodes: number): Partial<NodesPlan> {
   const firstMemories = new Array<number>(limitedNodes).fill(4 * LIMIT_BYTES);
@@ -135,7 +141,7 @@ export const MEMORY: Profile = {
       clients: 6,
       thinkMs: 30,
       patienceMs: 180_000,
-      tuning: TUNING,
+      tuning: { ...TUNING, repair: { ...TUNING.repair, keysPerSecond: CATCH_UP_KEYS_PER_SECOND } },
       ...(random.chance(0.4) && backlogIn(limited)),
     };
   },
