@@ -62,7 +62,8 @@ const buckets = z
 export const requestShape = z.union([
   z.discriminatedUnion("call", [
     // Strong reads. The answer has an item for each of the first keys, with the stamp as its version.
-    z.object({ call: z.literal("read"), keys: namesOf(isUserKey) }),
+    // The node may wait for its budget for `waitMs`.
+    z.object({ call: z.literal("read"), keys: namesOf(isUserKey), waitMs: whole.optional() }),
     // The answer has the first of these pages, each with its length. A freed page is empty.
     z.object({ call: z.literal("pages"), keys: namesOf(isPageKey) }),
     // Round 0 begins a session. Each further round has the keys that may have changed since the round before, from `from` on.

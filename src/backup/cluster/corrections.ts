@@ -27,6 +27,11 @@ const POLL_MS = 500;
 const MOST_PAUSES = 30;
 /** Writes are held when a round has more than this share of the changes of the round before. */
 const SHRINKING = 0.7;
+/**
+ * A round of more keys takes only the time that clients leave (B2). But it lasts at most this share of the time in which its
+ * keys were written, so that the next one is smaller.
+ */
+const PATIENCE = { leastKeys: 2000, share: 0.5 } as const;
 /** With more reads at a time, the clients of a node would wait behind them. */
 const WORKERS_PER_MEMBER = 2;
 /** The pages of so many structures are read together by each worker. */
@@ -59,6 +64,10 @@ export class Corrections {
   readonly #groups: readonly Group[];
   readonly #out = new ByteWriter();
   #timer: NodeJS.Timeout | undefined;
+  /** When the keys of the last round were taken. */
+  #takenMs = elapsedMs();
+  /** False once a patient round has not shrunk the next one. */
+  #isPatient = true;
   #pausedMs = Number.NEGATIVE_INFINITY;
   /** By database, the version up to which all values are flushed: before the first key was read, and in the latest round. */
   #flushedBefore: readonly number[] = [];
@@ -107,15 +116,17 @@ export class Corrections {
   /** Call it after the last key was read. Throws ReportsLost, Outpaced or NotServed. */
   async settle(): Promise<void> {
     try {
-      for (let [before, pauses] = [Number.POSITIVE_INFINITY, 0]; ; ) {
-        const changed = await this.#round();
+      for (let [before, pauses, wasLastPatient] = [Number.POSITIVE_INFINITY, 0, false]; ; ) {
+        const { changed, wasPatient } = await this.#round(before);
         if (changed === 0) return;
-        if (changed > before * SHRINKING && elapsedMs() > this.#pausedMs + 2 * PAUSE_MS) {
+        const isStuck = !wasLastPatient && !wasPatient && changed > before * SHRINKING;
+        if (isStuck && elapsedMs() > this.#pausedMs + 2 * PAUSE_MS) {
           if (++pauses > MOST_PAUSES) throw new Outpaced("clients change keys");
           this.#pausedMs = elapsedMs();
           await this.#groups[0]?.reports.pause(PAUSE_MS);
         }
-        before = changed;
+        // Only rounds at full speed show whether the writes must be held.
+        [before, wasLastPatient] = [changed, wasPatient];
       }
     } finally {
       if (elapsedMs() < this.#pausedMs + PAUSE_MS) await this.#groups[0]?.reports.pause(0);
@@ -171,31 +182,47 @@ export class Corrections {
     items.set(databaseKey(item.database, item.key), this.#out.view());
   }
 
-  /** Returns the number of keys with a new stamp. */
-  async #round(): Promise<number> {
+  /** `before`: the changes that the last round has found. Returns the number of keys with a new stamp. */
+  async #round(before: number): Promise<{ readonly changed: number; readonly wasPatient: boolean }> {
     await this.readFlushes();
     await this.#eachGroup((reports) => reports.cover());
+    const all = this.#groups.map((group) => ({ group, reported: group.reports.take() }));
+    const size = all.reduce((sum, { reported }) => sum + reported.size, 0);
+    const sinceMs = elapsedMs() - this.#takenMs;
+    this.#takenMs = elapsedMs();
+    this.#isPatient &&= size >= PATIENCE.leastKeys && size <= before * SHRINKING;
     let changed = 0;
-    const readAgain = async (group: Group): Promise<void> => {
-      const reported = group.reports.take();
-      const askers = group.askers.filter((_, member) => group.reports.isReporting(member));
-      try {
-        await shareWork(
-          inLots(reported.keys(), MOST_NAMES),
-          WORKERS_PER_MEMBER * Math.max(1, askers.length),
-          async (keys, worker) => {
-            for await (const some of readKeys(askers[worker % askers.length] ?? group.ask, keys)) {
-              const news = some.filter((read) => this.#isNew(group, read));
-              changed += news.length;
-              await shareWork(news, STRUCTURES_AT_ONCE, (read) => this.#correct(group, read));
-            }
-          },
+    try {
+      await shareWork(all, all.length, async ({ group, reported }) => {
+        const count = await this.#readAgain(group, reported, this.#isPatient ? sinceMs * PATIENCE.share : 0);
+        changed += count;
+      });
+    } finally {
+      for (const { reported } of all) reported.close();
+    }
+    return { changed, wasPatient: this.#isPatient };
+  }
+
+  /** The nodes may delay the reads, as long as all end within `mostMs`. */
+  async #readAgain(group: Group, keys: SpooledMap, mostMs: number): Promise<number> {
+    const [askers, startedMs] = [group.askers.filter((_, member) => group.reports.isReporting(member)), elapsedMs()];
+    let [begun, changed] = [0, 0];
+    const read = async (lot: readonly Key[], worker: number): Promise<void> => {
+      const dueMs = startedMs + (mostMs * begun) / keys.size;
+      begun += lot.length;
+      const ask: AskGroup = (request) => {
+        const waitMs = Math.max(0, Math.floor(dueMs - elapsedMs()));
+        return (askers[worker % askers.length] ?? group.ask)(
+          request.call === "read" ? { ...request, waitMs } : request,
         );
-      } finally {
-        reported.close();
+      };
+      for await (const some of readKeys(ask, lot)) {
+        const news = some.filter((item) => this.#isNew(group, item));
+        changed += news.length;
+        await shareWork(news, STRUCTURES_AT_ONCE, (item) => this.#correct(group, item));
       }
     };
-    await shareWork(this.#groups, this.#groups.length, readAgain);
+    await shareWork(inLots(keys.keys(), MOST_NAMES), WORKERS_PER_MEMBER * Math.max(1, askers.length), read);
     return changed;
   }
 

@@ -4,6 +4,7 @@ import { join } from "node:path";
 import fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { ChangeNotes } from "../../../src/services/backup/change-notes.js";
+import { Corrections } from "../../../src/backup/cluster/corrections.js";
 import { SpooledMap } from "../../../src/backup/spooled-map.js";
 import { userKey } from "../../../src/base/key.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
@@ -41,6 +42,24 @@ it("has each record that is handed on, while other keys are read and expire", { 
       expect([[0], [0, 1]]).toContainEqual(steps.map((step) => step - (steps[0] ?? 0)));
     }
   }
+});
+
+it("has thousands of keys that were all written after the copy", { tags: "slow" }, async () => {
+  const [cluster, target, to] = [
+    await TestCluster.start(1),
+    await TestCluster.start(1),
+    join(temporaryDirectory(), "b"),
+  ];
+  const pairs = Array.from({ length: 3000 }, (_, at) => [`key:${at}`, String(at)] as const);
+  const spy = vi.spyOn(Corrections.prototype, "settle").mockImplementation(async function (this: Corrections) {
+    spy.mockRestore();
+    await cluster.fill(0, pairs);
+    return this.settle();
+  });
+  onTestFinished(() => spy.mockRestore());
+  expect(await backup(cluster, to)).toMatchObject({ keys: 3000, keysRead: 0 });
+  expect(await restore(target, to)).toMatchObject({ code: 0, written: 3000 });
+  expect(await target.connect(0).must("MGET", ...pairs.map(([key]) => key))).toEqual(pairs.map(([, value]) => value));
 });
 
 it("lists a key whose vote is from before a restart, until it is decided", () => {
