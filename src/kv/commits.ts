@@ -79,14 +79,18 @@ export class Commits {
 
 /** Reads see all of the writes or none. The caller has the gate, and no write is under way. */
 export async function writeIsolated(present: PresentView, writes: readonly Write[]): Promise<void> {
-  let isTorn = false;
-  const writing = writeAtomically(present.writer, writes, () => (isTorn = true));
+  let [isApplied, isTorn] = [false, false];
+  const keys = new Map(writes.map(({ key }) => [key, present.storedExpiry(key)]));
+  const writing = writeAtomically(present.writer, writes, {
+    onApplied: () => (isApplied = true),
+    onTorn: () => (isTorn = true),
+  });
   const end = (error?: unknown): void => {
     if (isTorn) throw error; // reads that could see a part fail, until the next opening has completed the commit
     present.committing = null;
   };
   const done = writing.then(end, end);
-  present.committing = { keys: new Set(writes.map(({ key }) => key)), done };
+  present.committing = { keys, isApplied: () => isApplied, done };
   await done;
   await writing;
 }

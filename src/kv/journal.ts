@@ -74,18 +74,31 @@ function changesOf(store: Store, key: Key, writes: readonly Write[]): readonly W
   return isPlain ? writes.slice(-1) : writes;
 }
 
-/**
- * The caller has the gate, and no write is under way. `onTorn` is called if a volume fails while the others may show
- * their part of the writes.
- */
-export async function writeAtomically(writer: Writer, writes: readonly Write[], onTorn: () => void): Promise<void> {
+interface Progress {
+  /** All writes are durable, and no listener has been told yet. */
+  readonly onApplied: () => void;
+  /** A volume has failed, while the others may show their part of the writes. */
+  readonly onTorn: () => void;
+}
+
+/** The caller has the gate, and no write is under way. */
+export async function writeAtomically(
+  writer: Writer,
+  writes: readonly Write[],
+  { onApplied, onTorn }: Progress,
+): Promise<void> {
   const { store } = writer;
+  const apply = (): Promise<void> => {
+    const done = writer.apply(writes);
+    writer.turn.afterSuccess(onApplied);
+    return done;
+  };
   const isLarge = writes.length > 1 && costOf(writes) > writer.bounds.maxBatchBytes;
-  if (!isLarge && !spansVolumes(store, writes)) return writer.apply(writes);
+  if (!isLarge && !spansVolumes(store, writes)) return apply();
   const changes = [...byKey(writes)].flatMap(([key, own]) => changesOf(store, key, own));
   await storeJournal(writer, encodeJournal(changes));
   try {
-    await writer.apply(writes);
+    await apply();
   } catch (error) {
     // Space is reserved for all writes or for none (D12). After any other error, the journal is still needed.
     if (error instanceof StoreError && ["disk-full", "too-large"].includes(error.code)) await deleteJournal(writer);

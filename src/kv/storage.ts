@@ -538,7 +538,8 @@ export class KvStore {
   async getRecord(key: Bytes, position: number | "newest" = "newest"): Promise<StoredRecord | null> {
     const inner = keyOf(key);
     const at = position === "newest" ? position : positionOf(position);
-    return inner.length > 0xffff ? null : this.#turn.call(() => readRecord(this.#store, this.#turn, inner, at));
+    if (inner.length > 0xffff) return null;
+    return this.#turn.call(() => this.#present.whenWhole(inner, () => readRecord(this.#store, this.#turn, inner, at)));
   }
 
   // ---- Iteration

@@ -23,10 +23,20 @@ export interface View {
 /** Keys that are put in order between two turns of the event loop. */
 const ORDERED_PER_STEP = 4096;
 
+/** When a key expires. 0: it is absent. */
+type Expiry = number | "corrupt";
+
+/** The commits that the engine is applying. Reads of their keys wait, so that they see all of a commit. */
+interface Committing {
+  /** With their earlier expiries. Reads that cannot wait get those, until `isApplied`. */
+  readonly keys: ReadonlyMap<Key, Expiry>;
+  readonly isApplied: () => boolean;
+  readonly done: Promise<void>;
+}
+
 export class PresentView implements View {
   readonly writer: Writer;
-  /** The keys of the commits that the engine is applying. Reads of them wait, so that they see all of a commit. */
-  committing: { readonly keys: ReadonlySet<Key>; readonly done: Promise<void> } | null = null;
+  committing: Committing | null = null;
   #ordering: Promise<void> | null = null;
   #isOrdered = false;
   #resting: Promise<void> | null = null;
@@ -104,11 +114,14 @@ export class PresentView implements View {
   }
 
   get(key: Key): Promise<Uint8Array | null> {
-    return this.writer.turn.keepOpen(async () => {
-      if (this.writer.turn.isIsolated(key)) await this.#rest();
-      if (this.committing?.keys.has(key) === true) await this.committing.done;
-      return this.read(key, Date.now());
-    });
+    return this.writer.turn.keepOpen(() => this.whenWhole(key, () => this.read(key, Date.now())));
+  }
+
+  /** Calls `read` when no batch or commit is writing the key. The caller keeps the store open. */
+  async whenWhole<T>(key: Key, read: () => Promise<T>): Promise<T> {
+    if (this.writer.turn.isIsolated(key)) await this.#rest();
+    if (this.committing?.keys.has(key) === true) await this.committing.done;
+    return read();
   }
 
   async read(key: Key, nowMs: number): Promise<Uint8Array | null> {
@@ -119,10 +132,16 @@ export class PresentView implements View {
 
   /** Null: the key is absent. */
   expiresAt(key: Key, nowMs: number): number | null {
+    const earlier = this.committing?.isApplied() === false ? this.committing.keys.get(key) : undefined;
+    const expiry = earlier ?? this.storedExpiry(key);
+    if (expiry === "corrupt") throw statusError("corrupt");
+    return expiry > nowMs ? expiry : null;
+  }
+
+  storedExpiry(key: Key): Expiry {
     const state = key.length > MAX_KEY_BYTES ? null : stateOf(this.writer.store, key);
-    if (state === "corrupt") throw statusError("corrupt");
-    const expiresAtMs = state === null ? 0 : expiryOf(state.header);
-    return expiresAtMs > nowMs ? expiresAtMs : null;
+    if (state === null) return 0;
+    return state === "corrupt" ? state : expiryOf(state.header);
   }
 }
 

@@ -49,6 +49,16 @@ describe.each([1, 3])("batches on %i volumes", (volumes) => {
     expect(await findMixedView(await storeOn(volumes), 24)).toBeNull();
   });
 
+  it("are seen whole by getRecord", async () => {
+    const store = await storeOn(volumes);
+    await putAll(store, "0");
+    const writing = putAll(store, "1");
+    await new Promise(setImmediate);
+    const records = await Promise.all(ENDS.map((key) => store.getRecord(key)));
+    expect(records.map((record) => text(record?.value ?? null))).toEqual(["1", "1"]);
+    await writing;
+  });
+
   it("take effect in the order of the calls, among puts, deletions and snapshots", async () => {
     const store = await storeOn(volumes);
     const key = fc.constantFrom(...KEYS.slice(0, 6));
@@ -108,4 +118,25 @@ it("batches and puts of one turn share a journal", async () => {
   const { runs } = store.stats();
   await Promise.all(KEYS.slice(0, 50).flatMap((key) => [putAll(store, key, KEYS.slice(0, 8)), store.put(key, "one")]));
   expect(store.stats().runs - runs).toBeLessThan(20);
+});
+
+describe.each([
+  ["a batch on three volumes", 3, (store: KvStore) => putAll(store, "new")],
+  ["a transaction", 1, (store: KvStore) => store.transaction((tx) => KEYS.forEach((key) => tx.put(key, "new")))],
+])("has and %s", (_name, volumes, write) => {
+  it("shows no key while only the engine has applied the writes, and all keys to their listeners", async () => {
+    const store = await storeOn(volumes);
+    const count = (): number => KEYS.filter((key) => store.has(key)).length;
+    const [heard, seen] = [new Set<number>(), new Set<number>()];
+    store.on("change", () => heard.add(count()));
+    const { onDurable } = CallBatch.prototype;
+    // When the engine reports a batch, it has applied it.
+    const spy = vi.spyOn(CallBatch.prototype, "onDurable").mockImplementation(function (this: CallBatch, ...result) {
+      if (heard.size === 0) seen.add(count());
+      onDurable.apply(this, result);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await write(store);
+    expect([[...seen], [...heard], count()]).toEqual([[0], [KEYS.length], KEYS.length]);
+  });
 });
