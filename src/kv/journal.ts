@@ -14,6 +14,9 @@ import { costOf, type Writer } from "./writer.js";
 /** A record has a position. The second kind keeps the record below it. */
 const [DELETION, PUT, RECORD, UPPER_RECORD] = [0, 1, 2, 3];
 
+const NO_SPACE_TO_DELETE =
+  "the store is full, and these deletions need space for a journal to take effect together. Nothing was deleted; call `delete` for each key, which works in a full store";
+
 export function encodeJournal(writes: readonly Write[]): Uint8Array {
   const out = new ByteWriter();
   for (const { key, position, floor, header, value } of writes) {
@@ -96,7 +99,12 @@ export async function writeAtomically(
   const isLarge = writes.length > 1 && costOf(writes) > writer.bounds.maxBatchBytes;
   if (!isLarge && !spansVolumes(store, writes)) return apply();
   const changes = [...byKey(writes)].flatMap(([key, own]) => changesOf(store, key, own));
-  await storeJournal(writer, encodeJournal(changes));
+  await storeJournal(writer, encodeJournal(changes)).catch((error: unknown) => {
+    const isFull = error instanceof StoreError && error.code === "disk-full";
+    throw isFull && writes.every(({ value }) => value === null)
+      ? new StoreError("disk-full", NO_SPACE_TO_DELETE)
+      : error;
+  });
   try {
     await apply();
   } catch (error) {

@@ -140,3 +140,22 @@ describe.each([
     expect([[...seen], [...heard], count()]).toEqual([[0], [KEYS.length], KEYS.length]);
   });
 });
+
+it("a full store that refuses deletions on two volumes names a way that works", async () => {
+  const home = temporaryDirectory();
+  const store = await openStore({ path: [join(home, "0"), join(home, "1")], size: "32MiB", durability: "none" });
+  onTestFinished(() => store.close());
+  await putAll(store, "old");
+  let serial = 0;
+  const fill = async (): Promise<never> => {
+    for (;;) await Promise.all(KEYS.slice(0, 20).map(() => store.put(String(serial++), new Uint8Array(20_000))));
+  };
+  await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
+  await expect(store.batch(KEYS.map((key) => ({ type: "delete", key })))).rejects.toMatchObject({
+    code: "disk-full",
+    message: expect.stringContaining("call `delete` for each key"),
+  });
+  expect(KEYS.filter((key) => store.has(key))).toEqual(KEYS);
+  await Promise.all(KEYS.map((key) => store.delete(key)));
+  expect(KEYS.filter((key) => store.has(key))).toEqual([]);
+});
