@@ -154,8 +154,8 @@ class Run implements World {
   readonly wipe = (nodeId: string): void => this.#faults.wipe(this.cluster.host(nodeId));
   readonly mayHaveLost = (host: Host): boolean => this.#faults.mayHaveLost(host);
   readonly onCopied = (host: Host): void => this.#faults.onCopied(host);
-  readonly diesBehind = (host: Host, targets: readonly Target[]): boolean =>
-    this.#faults.aimed?.onTargets(host, targets) === true;
+  readonly diesBehind = (nodeId: string, targets: readonly Target[]): boolean =>
+    this.#faults.aimed?.onTargets(this.cluster.host(nodeId), targets) === true;
 
   get probes(): readonly (() => () => void)[] {
     return this.#faults.aimed?.probes() ?? [];

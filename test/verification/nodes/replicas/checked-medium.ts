@@ -14,8 +14,8 @@ export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report"
   mayHaveLost(host: Host): boolean;
   /** A batch of a move's copy has become durable there. */
   onCopied(host: Host): void;
-  /** These records have become durable there. Returns true if the process dies before it learns of that. */
-  diesBehind(host: Host, targets: readonly Target[]): boolean;
+  /** These records have become durable at the node. Returns true if the process dies before it learns of that. */
+  diesBehind(nodeId: string, targets: readonly Target[]): boolean;
 }
 
 export interface CheckedMedium extends Medium {
@@ -48,7 +48,7 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): CheckedMediu
         const changes = status === "ok" ? check.changesIn(token) : [];
         if (load !== undefined) check.onDurable({ load }, token, status);
         const targets = changes.map(([key, record]) => targetOf(key, record));
-        isDying ||= world.diesBehind(world.cluster.host(host.nodeId), targets);
+        isDying ||= world.diesBehind(host.nodeId, targets);
         if (!isDying) sink.onDurable(token, status);
       };
       const store = medium.openStore(disk, host, sinkWith(sink, onDurable));
