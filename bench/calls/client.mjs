@@ -47,7 +47,7 @@ async function startNodes(directory, count, more = {}) {
       groups: "separate",
       ...more,
     };
-    const child = fork(import.meta.filename, ["--as-node", JSON.stringify(own)]);
+    const child = fork(import.meta.filename, ["--as-node", JSON.stringify(own)], { execArgv: ["--no-warnings"] });
     endWithUs(child);
     return child;
   });
@@ -187,10 +187,10 @@ const POINTS = {
         await once(nodes.children[0], "exit");
         const call = (at) => (at % 2 === 0 ? db.set(`key/${at}`, VALUE) : db.get(`key/${at}`)).catch(() => call(at));
         await Promise.all(Array.from({ length: CALLERS }, (_, at) => call(at)));
-        const ms = performance.now() - sinceMs;
+        const tookMs = performance.now() - sinceMs;
         await db.close();
         nodes.stop();
-        return ms;
+        return tookMs;
       },
     ]);
     report({ point: "kill", ms: Math.round(ms) });

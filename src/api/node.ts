@@ -38,7 +38,9 @@ export class PlogNode extends PlogDatabase {
     const backend = new NodeBackend(open, { address: "library" });
     const sessions = new Sessions(open);
     let left: Promise<void> | undefined;
-    backend.closed.addEventListener("abort", () => (left = sessions.close()));
+    backend.closed.addEventListener("abort", () => {
+      left = sessions.close();
+    });
     super(backend, async () => {
       await left;
       await replica.close();

@@ -124,7 +124,6 @@ export async function startServer(
     throw error;
   }
   const { services, detach } = await attachWithSettings(context, replica, log);
-  if (!isPeerPortOpen(config)) resp.serveTools(replica.sockets);
   log.info({ client: formatAddress(client), ...replica.facts }, "listening for clients");
   let closing: Promise<void> | null = null;
   const end = async (): Promise<void> => {
@@ -138,10 +137,7 @@ export async function startServer(
     await close();
     throw new OpenError("CONFIG", `secret: ${OPEN_PEER_PORT}`);
   }
-  if (isPeerPortOpen(config))
-    replica.closePeerPortIf?.(() =>
-      context.users.initial === null && mayDemandLogins(context) ? OPEN_PEER_PORT : null,
-    );
+  guardPeerPort(context, replica, resp);
   return {
     client,
     clusterClients,
@@ -155,6 +151,14 @@ export async function startServer(
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+/** A port that asks for proof also takes tools. An open one takes nobody while the cluster demands logins. */
+function guardPeerPort(context: ServerContext, replica: OpenNode, resp: RespListener): void {
+  const whyClosed = (): string | null =>
+    context.users.initial === null && mayDemandLogins(context) ? OPEN_PEER_PORT : null;
+  if (isPeerPortOpen(context.config)) replica.closePeerPortIf?.(whyClosed);
+  else resp.serveTools(replica.sockets);
 }
 
 /** Ends the recovery once the stored users are known. `detach` ends the node's services. */

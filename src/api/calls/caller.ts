@@ -26,6 +26,11 @@ export interface Caller {
 }
 
 const channel = tracingChannel("plogdb");
+// The declaration of Node.js 20 lacks the result.
+const tracePromise = channel.tracePromise.bind(channel) as unknown as <Result>(
+  run: () => Promise<Result>,
+  trace: CallTrace,
+) => Promise<Result>;
 
 export function tracedCall<Result>(
   operation: string,
@@ -37,8 +42,7 @@ export function tracedCall<Result>(
   };
   if (!channel.hasSubscribers) return run().catch(named);
   const trace: CallTrace = { operation, key };
-  // The declaration of Node.js 20 lacks the result.
-  return Reflect.apply(channel.tracePromise, channel, [() => run().catch(named), trace]) as Promise<Result>;
+  return tracePromise(() => run().catch(named), trace);
 }
 
 type Method = (this: unknown, ...values: unknown[]) => Promise<unknown>;

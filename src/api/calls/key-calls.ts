@@ -27,9 +27,7 @@ export class KeyCalls<Written = number | null | boolean> {
   }
 
   /** @internal */
-  static callerOf(this: void, calls: KeyCalls<unknown>): Caller {
-    return calls.#caller;
-  }
+  static readonly callerOf = (calls: KeyCalls<unknown>): Caller => calls.#caller;
 
   /**
    * The newest value. Null: the key is absent. Rejects with WRONG_TYPE if the key holds no string.
@@ -336,4 +334,4 @@ export const KEY_CALLS = {
   stream: 1,
 } as const;
 
-asCalls<KeyCalls>(KeyCalls.prototype, KeyCalls.callerOf, KEY_CALLS);
+asCalls<KeyCalls>(KeyCalls.prototype as KeyCalls, KeyCalls.callerOf, KEY_CALLS);

@@ -182,7 +182,7 @@ export const RULES: { readonly [Name in RequestName]: Rule<Parameters<Requests[N
 
 /** For callers that have the name of a request, and arguments that fit it. */
 export function ruleOf(name: RequestName): Rule {
-  return RULES[name] as Rule;
+  return RULES[name];
 }
 
 /** The keys that a request names. Throws if a batch is wrong. */

@@ -54,7 +54,7 @@ for (const [structure, { Type, calls }] of Object.entries(STRUCTURES)) {
 
 export function structureOf<Name extends StructureName>(structure: Name, caller: Caller, key: Key): StructureOf<Name> {
   const standIn: StandIn = { [TARGET]: { caller, key, name: shownName(key) } };
-  return Object.assign(Object.create(PROTOTYPES.get(structure) ?? null), standIn) as StructureOf<Name>; // it has each method
+  return Object.assign(Object.create(PROTOTYPES.get(structure) ?? null) as StructureOf<Name>, standIn); // it has each method
 }
 
 /** Throws a TypeError for an unknown name, which only a client of a later release can send. */

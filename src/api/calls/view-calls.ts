@@ -85,9 +85,7 @@ export class ViewCalls<Value, Written> {
   }
 
   /** @internal */
-  static callerOf(this: void, view: ViewCalls<unknown, unknown>): Pick<Caller, "call"> {
-    return view.#caller;
-  }
+  static readonly callerOf = (view: ViewCalls<unknown, unknown>): Pick<Caller, "call"> => view.#caller;
 
   /**
    * The newest value, or null.

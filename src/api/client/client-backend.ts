@@ -85,10 +85,11 @@ export class ClientBackend implements Backend {
   }
 
   async ready(): Promise<void> {
-    for (const nodes = this.#nodes; ; await sleep(this.clock, POLL_MS)) {
+    for (const nodes = this.#nodes; ; ) {
       this.closed.throwIfAborted();
       if (nodes.denial !== null) throw nodes.denial;
       if (nodes.hasHealthy) return;
+      await sleep(this.clock, POLL_MS);
     }
   }
 

@@ -8,6 +8,7 @@ import type { Wire, WireSink } from "../../net/sockets.js";
 import {
   type AnyRequest,
   Fifo,
+  fits,
   type Flow,
   type Hello,
   type NodeState,
@@ -17,7 +18,6 @@ import {
   type Reply,
   REPLY_HEAD,
   REQUEST_HEAD,
-  WINDOW,
 } from "./protocol.js";
 import { Decoder, Encoder } from "./values.js";
 
@@ -108,7 +108,7 @@ export class Connection implements WireSink, FrameReceiver {
       return;
     }
     const window = this.#windows[exchange.flow];
-    if (window.waiting.length === 0 && fits(window, exchange)) this.#write(exchange);
+    if (window.waiting.length === 0 && fits(window, exchange.bytes.length)) this.#write(exchange);
     else window.waiting.push(exchange);
   }
 
@@ -270,7 +270,11 @@ export class Connection implements WireSink, FrameReceiver {
       const window = this.#windows[exchange.flow];
       window.requests--;
       window.bytes -= exchange.bytes.length;
-      for (let next = window.waiting.first; next !== undefined && fits(window, next); next = window.waiting.first) {
+      for (
+        let next = window.waiting.first;
+        next !== undefined && fits(window, next.bytes.length);
+        next = window.waiting.first
+      ) {
         window.waiting.shift();
         this.#write(next);
       }
@@ -296,11 +300,6 @@ const NO_NODE = "it does not answer like a node that takes clients";
 
 function ignore(): void {
   // Nobody waits for the answer.
-}
-
-/** A large request goes alone. */
-function fits({ requests, bytes }: Window, exchange: Exchange): boolean {
-  return requests === 0 || (requests < WINDOW.requests && bytes + exchange.bytes.length <= WINDOW.bytes);
 }
 
 export function lostError(reason: string, writes: boolean, mayHaveRun: boolean): PlogError {

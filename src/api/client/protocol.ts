@@ -27,6 +27,11 @@ export const WINDOW = { requests: 256, bytes: 16 << 20 } as const;
 /** Free requests, transactions and followed prefixes of one connection. Further ones get BUSY. */
 export const MOST_OPEN = 10_000;
 
+/** A large request goes alone. */
+export function fits(window: { readonly requests: number; readonly bytes: number }, bytes: number): boolean {
+  return window.requests === 0 || (window.requests < WINDOW.requests && window.bytes + bytes <= WINDOW.bytes);
+}
+
 export function flowOf(name: string, waits: boolean): Flow {
   if (name === "tx.call") return "transactions";
   return waits || FREE.has(name) ? "free" : "calls";

@@ -107,7 +107,8 @@ export class Locks {
     const aborted = new Promise<null>((resolve) => ended.signal.addEventListener("abort", () => resolve(null)));
     const acquired = waiter.turn.then(() => this.#acquire(wish, line, waiter, ended.signal));
     const [result] = await Promise.allSettled([Promise.race([acquired, aborted])]);
-    const [wasAborted, reason]: [boolean, unknown] = [ended.signal.aborted, ended.signal.reason];
+    const wasAborted = ended.signal.aborted;
+    const reason: unknown = ended.signal.reason;
     ended.abort();
     line.leave(waiter);
     if (line.isEmpty) this.#lines.delete(key);

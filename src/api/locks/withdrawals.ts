@@ -84,13 +84,14 @@ export class Withdrawals {
 
   async #remove(key: Key, { owner, line, ttlMs }: Leftover): Promise<void> {
     const { clock, closed, ask } = this.#backend;
-    for (const endTick = clock.tick() + ttlMs; ; await pause(clock, RETRY_MS, closed)) {
+    for (const endTick = clock.tick() + ttlMs; ; ) {
       const isLast = closed.aborted || clock.tick() > endTick;
       const isOver = await ask("lock.withdraw", key, { owner, line }).then(
         () => true,
         (error: unknown) => !isPassing(error),
       );
       if (isOver || isLast || closed.aborted) return;
+      await pause(clock, RETRY_MS, closed);
     }
   }
 }

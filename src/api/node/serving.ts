@@ -38,7 +38,7 @@ export interface ClientHost {
   /** Null while a simulated node is down. */
   layout(): KnownMap | null;
   /** `dropAll`: the process of a simulated node has died. */
-  serve(sessions: { accept(this: void, wire: Wire, port: ClientPort): void; dropAll(): void }): void;
+  serve(sessions: { readonly accept: (wire: Wire, port: ClientPort) => void; dropAll(): void }): void;
   readonly logIn: LogIn;
 }
 

@@ -17,6 +17,7 @@ import {
   encodeReply,
   Fifo,
   type Flow,
+  fits,
   flowOf,
   MOST_OPEN,
   type NodeState,
@@ -231,15 +232,8 @@ export class Session implements WireSink, FrameReceiver {
     const abort = waits ? prepareWait(name, values, bytes.readUInt32LE(4), given) : undefined;
     const request: Request = { id, name, values, bytes: bytes.length, flow: flowOf(name, waits), abort };
     const window = this.#windows[request.flow];
-    const isFull =
-      window.requests >= (request.flow === "free" ? MOST_OPEN : WINDOW.requests) ||
-      (window.requests > 0 && window.bytes + request.bytes > WINDOW.bytes);
-    if (request.flow !== "free" && isFull) this.cut();
-    else if (
-      waits
-        ? isFull || (name === "structure" && this.#elementWaits >= MOST_ELEMENT_WAITS)
-        : isFull && window.requests >= 2 * MOST_OPEN
-    )
+    if (request.flow !== "free" && !fits(window, request.bytes)) this.cut();
+    else if (request.flow === "free" && !this.#hasRoomFor(request))
       this.#send(id, [true, sentError(new PlogError("BUSY", "too many calls of this client wait", "not-applied"))]);
     else {
       window.requests++;
@@ -247,6 +241,13 @@ export class Session implements WireSink, FrameReceiver {
       window.waiting.push(request);
       this.#run(window);
     }
+  }
+
+  /** Waits leave room for the other free requests. */
+  #hasRoomFor({ name, bytes, abort }: Request): boolean {
+    const [window, share] = [this.#windows.free, abort === undefined ? 2 : 1];
+    if (name === "structure" && this.#elementWaits >= MOST_ELEMENT_WAITS) return false;
+    return window.requests < share * MOST_OPEN && window.bytes + bytes <= share * WINDOW.bytes;
   }
 
   #isCongested(): boolean {

@@ -132,10 +132,11 @@ export class Usage {
       const at = pages.count++ < SAMPLED_PAGES ? pages.count - 1 : Math.floor(random() * pages.count); // reservoir sampling
       if (at < SAMPLED_PAGES) pages.sample[at] = key;
     };
-    for (let place: bigint | null = 0n; place !== null; await nextTurn(clock)) {
+    for (let place: bigint | null = 0n; place !== null; ) {
       const keys = service.groupKeys(group);
       if (keys?.isComplete !== true) return null;
       place = keys.measure(place, KEYS_PER_STEP, visit).next;
+      await nextTurn(clock);
     }
     for (const { bytes, sample } of slots.values()) {
       const loaded = await new Promise<readonly LoadedPage[]>((done) =>

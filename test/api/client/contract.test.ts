@@ -1,8 +1,10 @@
 // One contract for a node and for a client: the same calls give the same results and the same errors.
-import { tracingChannel } from "node:diagnostics_channel";
-import { describe, expect, it, onTestFinished } from "vitest";
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { type NodeTransaction, type PlogDatabase, type Simulation, simulate } from "../../../src/api/simulation.js";
-import type { CallTrace } from "../../../src/index.js";
+import { type CallTrace, PlogClient } from "../../../src/index.js";
+import { LastingService } from "../../../src/sim/lasting-service.js";
+import { withSixNodes } from "../library/six-nodes.js";
 
 const text = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
 
@@ -87,10 +89,9 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
 
   test("names the key, the operation and the caller in an error, and traces each call", async (db) => {
     const traces: unknown[] = [];
-    const { error: channel } = tracingChannel("plogdb");
     const onError = (trace: unknown): number => traces.push((trace as CallTrace).operation);
-    channel.subscribe(onError);
-    onTestFinished(() => void channel.unsubscribe(onError));
+    subscribe("tracing:plogdb:error", onError);
+    onTestFinished(() => void unsubscribe("tracing:plogdb:error", onError));
     await db.set("tag", "many");
     async function chargeCustomer(): Promise<void> {
       await db.batch([
@@ -177,7 +178,7 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
     const giveUp = new AbortController();
     for (const [at, one] of [db, db, other, db, other, other, db, other].entries()) {
       const wait = one.lock("lock", { signal: at === 0 || at === 4 ? giveUp.signal : undefined });
-      waits.push(wait.then((lock) => turns.push(at) && lock.release(), String));
+      waits.push(wait.then((lock) => turns.push(at) > 0 && lock.release(), String));
       await sim.sleep(10);
     }
     giveUp.abort();
@@ -188,7 +189,7 @@ describe.each(["node", "client"] as const)("a %s", (kind) => {
   });
 
   test("leaves no lock behind when it is cut off during the attempt", async (db, other, sim) => {
-    const own = kind === "node" ? 0 : (db as Awaited<ReturnType<Simulation["connect"]>>);
+    const own = db instanceof PlogClient ? db : 0;
     const calls = Array.from({ length: 20 }, (_, at) =>
       sim
         .sleep(at / 20)
@@ -312,4 +313,17 @@ it("a client that hangs in a transaction, or dies while it waits for a lock, del
     const sinceMs = sim.now();
     await Promise.all([db.transaction((tx) => tx.increment("n")), db.lock("lock")]);
     expect(sim.now() - sinceMs).toBeLessThan(4500);
+  }));
+
+it("a client sends each call to a node that holds its key", () =>
+  withSixNodes(async (sim) => {
+    const db = await sim.connect();
+    const keys = Array.from({ length: 60 }, (_, at) => `key${at}`);
+    await Promise.all(keys.map((key) => db.get(key)));
+    await sim.sleep(100);
+    const reads = vi.spyOn(LastingService.prototype, "read");
+    onTestFinished(() => reads.mockRestore());
+    await Promise.all(keys.map((key) => db.get(key)));
+    const services = reads.mock.contexts as LastingService[];
+    expect(reads.mock.calls.map(([key], at) => services[at]?.holds(key))).toEqual(keys.map(() => true));
   }));

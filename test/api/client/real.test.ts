@@ -130,3 +130,19 @@ it("is served beside clients that send nonsense, or flood without reading", asyn
     new Array(600).fill(100_000),
   );
 });
+
+it("has its ranges among the hot keys, and its slow calls in the slow log, but not its waits", async () => {
+  const { first, peers } = await openCluster(1, { http: "127.0.0.1:0" });
+  const db = await client(peers);
+  const report = async (path: string): Promise<string> =>
+    (await fetch(`http://127.0.0.1:${first.http?.port}/v1/${path}`)).text();
+  await db.set("feed/1", "v");
+  await Promise.all(Array.from({ length: 200 }, () => db.range({ prefix: "feed/" }).toArray()));
+  await db.transaction((tx) => tx.increment("slow").then(() => db.list("jobs").shift({ timeoutMs: 50 })));
+  expect(await report("hotkeys")).toContain("feed/");
+  expect(await report("slowlog")).toContain("plogdb.transaction");
+  expect(await report("slowlog")).not.toContain("shift");
+  expect(JSON.parse(await report("usage?prefix=feed"))).toMatchObject({
+    prefixes: [{ name: { value: "feed/" }, keys: 1 }],
+  });
+});
