@@ -74,6 +74,8 @@ export class BacklogWorkload implements Workload {
   /** The names of the ballast that were deleted for each node. */
   readonly #freedBytes = new Map<Host, number>();
   #numbers = 0;
+  /** The consumers have emptied the queue, without any help. */
+  #hasDrained = false;
   /** The full node then finds no majority for a deletion that it cannot store itself. */
   /** The refusal that is right for now, because a node is dead and another one is full. */
   #besideDead: RegExp | null = null;
@@ -198,7 +200,10 @@ export class BacklogWorkload implements Workload {
 
   /** It takes whatever the first consumers free. */
   *#keepProducing(): Task<void> {
-    for (let added = 0; added < 60; ) if (yield* this.#produce()) added++;
+    for (let added = 0; added < 60; ) {
+      if (yield* this.#produce()) added++;
+      else if (this.#hasDrained) yield* this.#makeUpForHorizons();
+    }
   }
 
   *#consume(): Task<void> {
@@ -208,6 +213,7 @@ export class BacklogWorkload implements Workload {
       if (jobs.length === 0) yield* this.#pause(50);
       else if (this.#world.cluster.hosts.some(isFullHost)) this.#world.count("job taken at a full node");
     }
+    this.#hasDrained = true;
   }
 
   *#take(host?: Host): Task<readonly string[]> {
