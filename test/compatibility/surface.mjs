@@ -55,6 +55,13 @@ function isModule([entry]) {
   return entry !== "./package.json";
 }
 
+/** With those that it inherits from our own classes. @returns {string[]} */
+function methodsOf(prototype) {
+  if (prototype === null || globalThis[prototype.constructor?.name]?.prototype === prototype) return [];
+  const own = Object.getOwnPropertyNames(prototype).filter((method) => method !== "constructor");
+  return [...new Set([...own, ...methodsOf(Object.getPrototypeOf(prototype))])];
+}
+
 async function exportsOf(root) {
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   const names = [];
@@ -63,8 +70,7 @@ async function exportsOf(root) {
     names.push(...Object.keys(module).map((name) => `${entry} ${name}`));
     for (const [name, value] of Object.entries(module)) {
       if (typeof value !== "function" || value.prototype === undefined) continue;
-      const methods = Object.getOwnPropertyNames(value.prototype).filter((method) => method !== "constructor");
-      names.push(...methods.map((method) => `${entry} ${name}.${method}`));
+      names.push(...methodsOf(value.prototype).map((method) => `${entry} ${name}.${method}`));
     }
   }
   return names;

@@ -26,11 +26,6 @@ export interface Caller {
 }
 
 const channel = tracingChannel("plogdb");
-// The declaration of Node.js 20 lacks the result.
-const tracePromise = channel.tracePromise.bind(channel) as unknown as <Result>(
-  run: () => Promise<Result>,
-  trace: CallTrace,
-) => Promise<Result>;
 
 export function tracedCall<Result>(
   operation: string,
@@ -42,7 +37,7 @@ export function tracedCall<Result>(
   };
   if (!channel.hasSubscribers) return run().catch(named);
   const trace: CallTrace = { operation, key };
-  return tracePromise(() => run().catch(named), trace);
+  return channel.tracePromise(() => run().catch(named), trace);
 }
 
 type Method = (this: unknown, ...values: unknown[]) => Promise<unknown>;

@@ -72,5 +72,6 @@ export function answerOnStructure(
 ): Promise<unknown> {
   const { Type, method } = structureCall(operation);
   const structure = new Type(run, key);
-  return Reflect.apply(Reflect.get(structure, method) as () => Promise<unknown>, structure, values); // its table names only such methods
+  const call = Reflect.get(structure, method) as (...values: unknown[]) => Promise<unknown>; // its table names only such methods
+  return call.apply(structure, [...values]);
 }
