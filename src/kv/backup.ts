@@ -18,15 +18,16 @@ import type { Key } from "../base/key.js";
 import type { OptionNames } from "../config/known-options.js";
 import { type BulkValues, needsSeeks } from "../storage/bulk.js";
 import { DiskOrder } from "../storage/disk-order.js";
-import { StoreError } from "../storage/errors.js";
+import { StoreError, statusError } from "../storage/errors.js";
 import { resultAt } from "../storage/loaded-key.js";
 import { readRecords } from "../storage/read-records.js";
 import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.js";
-import { loadKey, readRecord } from "./reads.js";
+import { loadKey, readRecord, stateOf } from "./reads.js";
 import { StoreCorrections } from "./backup-corrections.js";
 import type { PresentView } from "./views.js";
 import type { CallBatch } from "./call-batch.js";
-import { isJournalKey, keyBytes, type RecordWrite, type StoredRecord } from "./values.js";
+import { deletionOf, isJournalKey, recordWriteOf, type StoredRecord } from "./values.js";
+import type { Writer } from "./writer.js";
 import { nextTurn } from "../storage/real-timers.js";
 
 export interface BackupOptions {
@@ -78,6 +79,7 @@ async function withStoreErrors<T>(run: () => Promise<T>): Promise<T> {
 
 export function backupStore(present: PresentView, given: string, options: BackupOptions): Promise<BackupResult> {
   return withStoreErrors(async () => {
+    present.check();
     const path = fixed(given);
     const [keep, allowMissing] = [keepOf(options.keep, options.since), options.allowMissing === true];
     const write = (to: string, since: string | undefined) => new StoreBackup(present).run(to, since ?? null);
@@ -269,28 +271,33 @@ async function saveCorrections(writer: BackupWriter, items: SpooledMap): Promise
   });
 }
 
-/** The store that gets the keys. */
-export interface RestoreTarget {
-  readonly maxValueBytes: number;
-  stats(): { readonly keys: number };
-  has(key: Uint8Array): boolean;
-  delete(key: Uint8Array): Promise<void>;
-  putRecord(key: Uint8Array, record: RecordWrite): Promise<void>;
-  drain(): Promise<void>;
+export function restoreStore(target: Writer, path: string, options: RestoreOptions): Promise<number> {
+  return withStoreErrors(async () => {
+    const { gate, turn } = target;
+    const backup = openBackup(chooseBackup(fixed(path), timeOf(options.before)));
+    turn.check();
+    turn.isRestoring = true;
+    try {
+      await gate.exclusive(() => turn.settled()); // earlier writes count as keys of the store
+      const refused = refusalOf(target, backup.manifest, backup.directory, options);
+      if (refused !== null) throw refused;
+      await verifyBackup(backup);
+      return await putAll(target, backup);
+    } finally {
+      turn.isRestoring = false;
+    }
+  });
 }
 
-export function restoreStore(target: RestoreTarget, path: string, options: RestoreOptions): Promise<number> {
-  return withStoreErrors(async () => {
-    const backup = openBackup(chooseBackup(fixed(path), timeOf(options.before)));
-    const refused = refusalOf(target, backup.manifest, backup.directory, options);
-    if (refused !== null) throw refused;
-    await verifyBackup(backup);
-    const failures: unknown[] = [];
-    const writing = new Set<Promise<unknown>>();
-    let count = 0;
+/** Returns the number of keys. When it ends, none of its writes is under way. */
+async function putAll(target: Writer, backup: OpenedBackup): Promise<number> {
+  const failures: unknown[] = [];
+  const writing = new Set<Promise<unknown>>();
+  let count = 0;
+  try {
     for await (const items of validItems(backup)) {
       for (const item of items) {
-        await target.drain();
+        await target.turn.drain();
         for (const failure of failures) throw failure;
         const writes = putItem(target, item).catch((error: unknown) => failures.push(error));
         writing.add(writes);
@@ -298,10 +305,11 @@ export function restoreStore(target: RestoreTarget, path: string, options: Resto
         count++;
       }
     }
+  } finally {
     await Promise.all(writing);
-    for (const failure of failures) throw failure;
-    return count;
-  });
+  }
+  for (const failure of failures) throw failure;
+  return count;
 }
 
 /** Without the keys that a later file or a correction has replaced. */
@@ -322,7 +330,7 @@ async function* validItems({ directory, manifest, table }: OpenedBackup): AsyncG
 }
 
 function refusalOf(
-  target: RestoreTarget,
+  { store, bounds }: Writer,
   { kind, largestValue, unreadable }: Manifest,
   directory: string,
   { replace, allowMissing }: RestoreOptions,
@@ -330,23 +338,23 @@ function refusalOf(
   if (kind !== "store") {
     return new BackupError("usage", `${directory} is a backup of a cluster: restore it with plogdb restore`);
   }
-  if (replace !== true && target.stats().keys > 0) {
+  if (replace !== true && store.stats().keys > 0) {
     return new StoreError("bad-options", "the store has keys: `replace: true` overwrites those of the backup");
   }
   if (unreadable > 0 && allowMissing !== true) {
     const text = `${directory} lacks keys that were damaged when it was made (${unreadable})`;
     return new StoreError("bad-backup", `${text}; \`allowMissing: true\` restores the rest`);
   }
-  if (largestValue <= target.maxValueBytes) return null;
-  const sizes = `${largestValue} bytes, and the store takes ${target.maxValueBytes}`;
+  if (largestValue <= bounds.maxValueBytes) return null;
+  const sizes = `${largestValue} bytes, and the store takes ${bounds.maxValueBytes}`;
   return new StoreError("too-large", `the backup has a value of ${sizes}: open a larger store`);
 }
 
 /** Resolves when the key is durable. */
-async function putItem(target: RestoreTarget, { key, records }: StoreItem): Promise<void> {
-  const name = keyBytes(key);
-  // An existing key is deleted first, because the store ignores a write at a position below the key's present records.
-  const writes = target.has(name) ? [target.delete(name)] : [];
-  for (const record of records) writes.push(target.putRecord(name, record));
-  await Promise.all(writes);
+async function putItem(target: Writer, { key, records }: StoreItem): Promise<void> {
+  if (target.turn.closed) throw statusError("closed");
+  // The store ignores a write at a position below the key's present records, also if these have expired or are damaged.
+  const writes = stateOf(target.store, key) === null ? [] : [deletionOf(key)];
+  for (const record of records) writes.push(recordWriteOf(key, record));
+  await Promise.all(writes.map((write) => target.pass([write])));
 }

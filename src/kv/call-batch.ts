@@ -58,7 +58,13 @@ export interface TurnBounds {
   readonly maxPendingBytes: number;
 }
 
+function restoringError(): StoreError {
+  return new StoreError("restoring", "a restore has not ended; await `restore()` before you use the store");
+}
+
 export class CallBatch {
+  /** While it is true, the calls of the program are rejected, so that none sees a part of the restore. */
+  isRestoring = false;
   readonly #store: Store;
   readonly #bounds: TurnBounds;
   readonly #maxReads: number;
@@ -103,6 +109,17 @@ export class CallBatch {
   /** If true, new calls are rejected, while earlier ones continue. */
   get closed(): boolean {
     return this.#closed;
+  }
+
+  /** Throws if new calls are rejected. */
+  check(): void {
+    if (this.#closed) throw statusError("closed");
+    this.checkRestoring();
+  }
+
+  /** For a step of an earlier call. */
+  checkRestoring(): void {
+    if (this.isRestoring) throw restoringError();
   }
 
   /** True if the store is closed, and all earlier calls have ended. */
@@ -158,6 +175,7 @@ export class CallBatch {
   /** The error if writes of `bytes` cannot be accepted now, else null. */
   refusal(bytes: number): StoreError | null {
     if (this.#closed) return statusError("closed");
+    if (this.isRestoring) return restoringError();
     if (this.#fits(bytes)) return null;
     this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
     return new StoreError("busy", `${this.#pendingBytes} bytes of writes are unfinished; wait for drain()`);
@@ -246,7 +264,8 @@ export class CallBatch {
 
   /** Runs a call that takes several steps. `close` waits for it. */
   call<T>(run: () => Promise<T>): Promise<T> {
-    return this.#closed ? Promise.reject(statusError("closed")) : this.keepOpen(run);
+    if (this.#closed) return Promise.reject(statusError("closed"));
+    return this.isRestoring ? Promise.reject(restoringError()) : this.keepOpen(run);
   }
 
   /** Like `call`, for a step of an earlier call. */

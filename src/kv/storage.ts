@@ -66,7 +66,6 @@ import {
   type BatchOperation,
   type Bytes,
   deletionOf,
-  floorOf,
   headerOf,
   infoOf,
   keyBytes,
@@ -75,6 +74,7 @@ import {
   putOf,
   type RecordInfo,
   type RecordWrite,
+  recordWriteOf,
   type StoredRecord,
   valueOf,
   type Write,
@@ -187,7 +187,7 @@ export class KvStore {
    */
   peek(key: Bytes): Uint8Array | null | undefined {
     const inner = keyOf(key);
-    if (this.#turn.closed) throw statusError("closed");
+    this.#turn.check();
     return this.#present.peek(inner);
   }
 
@@ -521,7 +521,7 @@ export class KvStore {
   records(key: Bytes): readonly RecordInfo[] {
     const inner = keyOf(key);
     if (inner.length > 0xffff) return [];
-    if (this.#turn.closed) throw statusError("closed");
+    this.#turn.check();
     const loaded = loadKey(this.#store, inner);
     return loaded.slot.slice(0, loaded.slots).map(infoOf);
   }
@@ -620,7 +620,7 @@ export class KvStore {
    * ```
    */
   digests(first = 0, count = DIGEST_BUCKETS - first): BigUint64Array {
-    if (this.#turn.closed) throw statusError("closed");
+    this.#turn.check();
     positionOf(first);
     positionOf(count);
     if (first + count > DIGEST_BUCKETS) throw new RangeError(`there are ${DIGEST_BUCKETS} buckets`);
@@ -650,7 +650,7 @@ export class KvStore {
   /**
    * Writes the keys of a backup into this store, which must be empty unless `replace` is true. Resolves with the number
    * of keys when all are durable. A damaged backup is rejected with "bad-backup" before anything changes. After any
-   * other error, repeat the call with `replace`.
+   * other error, repeat the call with `replace`. Meanwhile, other calls on keys are rejected with "restoring".
    *
    * @example
    * ```js
@@ -661,7 +661,7 @@ export class KvStore {
    */
   restore(directory: string, options: RestoreOptions = {}): Promise<number> {
     refuseUnknownOptions("restore", options, RESTORE_NAMES);
-    return restoreStore(this, directory, options);
+    return restoreStore(this.#writer, directory, options);
   }
 
   // ---- Statistics and settings
@@ -833,15 +833,7 @@ function check(operation: BatchOperation): Write {
     case "record": {
       const { record } = operation;
       if ("ttlMs" in operation || "expiresAtMs" in operation) throw new TypeError("a record of a batch has no expiry");
-      const position = positionOf(record.position);
-      return {
-        kind: "put",
-        key,
-        position,
-        floor: floorOf(record),
-        header: headerOf(record.header),
-        value: valueOf(record.value),
-      };
+      return recordWriteOf(key, record);
     }
     default:
       throw new TypeError("an operation of a batch is a put, a delete or a record");

@@ -57,6 +57,7 @@ export class Attempt implements StableView, Commit {
 
   #view(): MomentView {
     this.check();
+    if (this.#moment === null) this.#present.writer.turn.checkRestoring();
     return (this.#moment ??= new MomentView(this.#present, "at-rest"));
   }
 
@@ -204,9 +205,12 @@ export class Transactions {
     commit: (commit: Commit) => Promise<boolean>,
   ): Promise<Outcome<T>> {
     const attempt = new Attempt(this.#present, moment);
+    const { turn } = this.#present.writer;
     try {
+      turn.checkRestoring();
       const result = await body(attempt);
       attempt.isOver = true;
+      if (attempt.writes.length > 0) turn.checkRestoring();
       return attempt.writes.length === 0 || (await commit(attempt)) ? { result } : null;
     } finally {
       attempt.isOver = true;

@@ -85,6 +85,11 @@ export function putOf(key: Key, value: Uint8Array, header: Uint8Array, ttlMs?: n
   return { kind: "put", key, position: 0, floor: 0, header, value, ttlMs };
 }
 
+export function recordWriteOf(key: Key, record: RecordWrite): Write {
+  const [position, floor] = [positionOf(record.position), floorOf(record)];
+  return { kind: "put", key, position, floor, header: headerOf(record.header), value: valueOf(record.value) };
+}
+
 export function deletionOf(key: Key): Write {
   return { kind: "delete", key, position: 0, floor: 0, header: NO_HEADER, value: null, ttlMs: undefined };
 }
@@ -126,7 +131,7 @@ export function positionOf(position: number): number {
   throw new RangeError("a position is a whole number from 0 to 2^53 - 1");
 }
 
-export function floorOf(record: RecordWrite): number {
+function floorOf(record: RecordWrite): number {
   const { position, floor = position } = record;
   if (floor === position || (floor === position - 1 && floor >= 0)) return floor;
   throw new RangeError("`floor` is the position or one below it");

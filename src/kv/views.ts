@@ -46,7 +46,7 @@ export class PresentView implements View {
   }
 
   check(): void {
-    if (this.writer.turn.closed) throw statusError("closed");
+    this.writer.turn.check();
   }
 
   /** Builds the ordered index. Null: it exists. */

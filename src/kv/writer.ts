@@ -86,7 +86,11 @@ export class Writer {
     const bytes = costOf(writes);
     const refused = this.refusal(writes, bytes, maxBytes);
     if (refused !== null) return Promise.reject(refused);
-    if (writes.length === 0) return Promise.resolve();
+    return writes.length === 0 ? Promise.resolve() : this.pass(writes, bytes);
+  }
+
+  /** Like `write`, without the checks. */
+  pass(writes: readonly Write[], bytes = costOf(writes)): Promise<void> {
     if (!this.gate.isShut) return this.#applyTogether(writes);
     const copies = writes.map(copyOf);
     const { done, release } = this.turn.hold(bytes);

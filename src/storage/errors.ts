@@ -44,6 +44,8 @@ export type StoreErrorCode =
    */
   | "busy"
   | "closed"
+  /** A restore has not ended. The call had no effect. */
+  | "restoring"
   /** A snapshot or transaction has ended, because too much was written since it began (`maxSnapshotMemory`). */
   | "snapshot-too-old"
   /** A transaction met other writes in all its attempts. Nothing was written. */

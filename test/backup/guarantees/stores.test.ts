@@ -4,7 +4,8 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { readManifest } from "../../../src/backup/manifest.js";
 import { backupsIn } from "../../../src/backup/rotation.js";
-import { type KvStore, openStore } from "../../../src/kv/storage.js";
+import { headerWithExpiry } from "../../../src/kv/expiry.js";
+import { type KvStore, openStore, type Transaction } from "../../../src/kv/storage.js";
 import { openCluster } from "../../api/real-nodes.js";
 import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
@@ -43,6 +44,61 @@ it("has each row once while batches and single writes rename them", { tags: "slo
     }
     expect(rows.filter((row) => counts[row] !== 1 && !(row % 2 === 1 && counts[row] === 2))).toEqual([]);
   }
+});
+
+it("shows no part of a restore to the program of the store", { tags: "slow" }, async () => {
+  const [store, from] = [await newStore(), join(temporaryDirectory(), "backup")];
+  const keys = Array.from({ length: 300 }, (_, at) => `key:${at}`);
+  await Promise.all(keys.map((key) => store.put(key, "saved")));
+  await store.backup(from);
+  await Promise.all(keys.map((key) => store.put(key, "wrong")));
+  const [snapshot, listing, range] = [store.snapshot(), store.entries(), store.range()];
+  await Promise.all([listing.next(), range.next()]);
+  const firstChange = new Promise((resolve) => store.on("change", resolve));
+  const early = [(tx: Transaction) => tx.get("key:0"), (tx: Transaction) => tx.put("key:0", "newer")].map((use) =>
+    store.transaction((tx) => firstChange.then(async () => use(tx))),
+  );
+  const calls = [
+    () => store.get("key:0"),
+    () => store.has("key:0"),
+    () => store.getRecord("key:0"),
+    () => store.put("key:0", "newer"),
+    () => store.update("key:0", () => "newer"),
+    () => store.snapshot(),
+    () => store.keys().next(),
+    () => listing.next(),
+    () => range.next(),
+    () => store.backup(join(temporaryDirectory(), "half")),
+    () => store.restore(from, { replace: true }),
+  ];
+  const during = calls.map((call) => firstChange.then<unknown>(call));
+  const restored = store.restore(from, { replace: true });
+  const results = await Promise.allSettled([...early, ...during]);
+  expect(results).toMatchObject(results.map(() => ({ reason: { code: "restoring" } })));
+  expect(await restored).toBe(keys.length);
+  expect(
+    [await snapshot.get("key:0"), await store.get("key:0")].map((value) => Buffer.from(value ?? []).toString()),
+  ).toEqual(["wrong", "saved"]);
+  snapshot.close();
+});
+
+it("overwrites no write that was called just before a restore", async () => {
+  const [saved, store, from] = [await newStore(), await newStore(), join(temporaryDirectory(), "backup")];
+  await saved.put("key", "saved");
+  await saved.backup(from);
+  const written = store.put("key", "newer");
+  await expect(store.restore(from)).rejects.toMatchObject({ code: "bad-options" });
+  await written;
+  expect(Buffer.from((await store.get("key")) ?? []).toString()).toBe("newer");
+});
+
+it("restores a key whose expired record has a higher position", async () => {
+  const [store, from] = [await newStore(), join(temporaryDirectory(), "backup")];
+  await store.putRecord("key", { position: 1, value: "saved" });
+  await store.backup(from);
+  await store.putRecord("key", { position: 7, value: "expired", header: headerWithExpiry(1) });
+  expect([store.has("key"), await store.restore(from, { replace: true })]).toEqual([false, 1]);
+  expect(Buffer.from((await store.get("key")) ?? []).toString()).toBe("saved");
 });
 
 it("keeps few files in a series, and restores the last backup before a time", { tags: "slow" }, async () => {
