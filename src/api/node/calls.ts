@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Reach, ReachedParts } from "../../executor/reach.js";
+import type { UsedKeys } from "../../services/backup/restore-hold.js";
 import type { EnteringCall } from "../../services/monitoring/entrance.js";
 import { callError } from "../errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
@@ -19,7 +20,9 @@ export interface CallsHost {
   /** Throws a PlogError if the node takes no more calls. Otherwise the node stays open until `run` ends. */
   readonly admit: <T>(access: Call["access"], run: () => Promise<T>) => Promise<T>;
   /** Calls `run` behind all earlier calls. See `Backlog.pass`. */
-  readonly enqueue: <T>(call: EnteringCall, run: () => Promise<T>) => Promise<T>;
+  readonly enqueue: <T>(call: EnteringCall & UsedKeys, run: () => Promise<T>) => Promise<T>;
+  /** Throws a PlogError if a restore keeps the call from its keys. */
+  readonly checkHold: (call: EnteringCall) => void;
   readonly maxValueBytes: () => number;
   /** Aborted when the node is closed. */
   readonly closed: AbortSignal;
@@ -73,8 +76,13 @@ export class ExecutorCalls {
     const wait = { timeoutMs: timeoutMs === Infinity ? 0 : Math.ceil(timeoutMs), until };
     let handle: CallHandle | undefined;
     ended.signal.addEventListener("abort", () => handle?.cancel());
+    // A restore may have begun meanwhile, and the wait would take its elements.
+    const run: typeof call.run = (keyspace) => {
+      this.host.checkHold(call);
+      return call.run(keyspace);
+    };
     try {
-      const outcome = await this.#outcomeOf({ ...call, wait }, (begun) => {
+      const outcome = await this.#outcomeOf({ ...call, run, wait }, (begun) => {
         handle = begun;
         if (ended.signal.aborted) begun.cancel();
       });

@@ -1,6 +1,7 @@
 /** Which calls a node takes from one caller, between their start and their end. It counts them, so that `close` can wait for their answers. */
 import { setMaxListeners } from "node:events";
 import { PlogError } from "../../base/plog-error.js";
+import type { UsedKeys } from "../../services/backup/restore-hold.js";
 import { sleep, waitUntil } from "../../services/common/timers.js";
 import type { EnteringCall } from "../../services/monitoring/entrance.js";
 import type { Services } from "../../services/services.js";
@@ -15,7 +16,12 @@ import { abortedBy } from "../calls/watch.js";
 /** What the error of a refused call says about its outcome. A read has none. */
 type Doubt = "not-applied" | undefined;
 
-const RESTORING = "a restore of these keys has not ended; `endRestore()` lets calls in without it";
+export const RESTORING =
+  "a restore of these keys has not ended; `node.endRestore()` or `plogdb restore --end` lets calls in without it";
+
+function heldError({ access }: EnteringCall): PlogError {
+  return new PlogError("LOADING", RESTORING, access === "write" ? "not-applied" : undefined);
+}
 
 export class Lifetime {
   readonly gate: StartGate;
@@ -79,7 +85,9 @@ export class Lifetime {
    * For calls of the executor. Those of running transactions are taken for a while after `close`. Those of a transaction
    * that has reserved its keys pass the backlog, because the calls that wait for these keys can hold all places.
    */
-  entranceOf(users: "calls" | "transactions" | "reservations"): Pick<CallsHost, "closed" | "admit" | "enqueue"> {
+  entranceOf(
+    users: "calls" | "transactions" | "reservations",
+  ): Pick<CallsHost, "closed" | "admit" | "enqueue" | "checkHold"> {
     return {
       closed: this.closed,
       admit: async (access, run) => {
@@ -87,7 +95,12 @@ export class Lifetime {
         return this.count(run());
       },
       enqueue: (call, run) =>
-        users === "reservations" ? this.#node.entrance.begin(call, run) : this.#enqueue(call, run),
+        users === "reservations"
+          ? this.#node.entrance.begin(call, this.#unlessHeld(call, run))
+          : this.#enqueue(call, run),
+      checkHold: (call) => {
+        if (this.#node.restoreHold.stops(call)) throw heldError(call);
+      },
     };
   }
 
@@ -150,13 +163,17 @@ export class Lifetime {
     });
   }
 
-  #enqueue<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
+  #unlessHeld<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): () => Promise<T> {
     const { restoreHold } = this.#node;
-    const begin = (): Promise<T> => {
+    return () => {
+      if (restoreHold.stops(call)) return Promise.reject(heldError(call));
       if (call.access === "write") restoreHold.onOtherWrite();
-      if (!restoreHold.stops(call.keys)) return run();
-      return Promise.reject(new PlogError("LOADING", RESTORING, call.access === "write" ? "not-applied" : undefined));
+      return run();
     };
+  }
+
+  #enqueue<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): Promise<T> {
+    const begin = this.#unlessHeld(call, run);
     return this.#backlog.pass(call, this.gate.isOpen ? begin : () => this.gate.pass(begin));
   }
 }

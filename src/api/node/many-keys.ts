@@ -5,16 +5,18 @@ import type { ListProblem } from "../../executor/lists/list-loads.js";
 import type { Loaded } from "../../executor/transactions/commits.js";
 import { ALL_SLOTS } from "../../replica/group-names.js";
 import { sleep } from "../../services/common/timers.js";
-import { type PageQuery, type RangePage, readExpiring, readRange } from "../../services/keys/ranges.js";
+import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.js";
 import type { Services } from "../../services/services.js";
 import { type KeyPage, patternOfPrefix } from "../../values/key-lists.js";
 import { problemError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
+import { RESTORING } from "./lifetime.js";
 import type { ServingNode } from "./serving.js";
 import { READY_POLL_MS, type StartGate } from "./start-gate.js";
 
 const KEYS_PER_PAGE = 1000;
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;
+const HELD = { ...DOWN, message: RESTORING } as const;
 const NOT_ADDED: ListProblem = { code: "LOADING", message: "this node has not been added to its cluster yet" };
 
 type Work<Page> = (services: Services) => Task<Page | ListProblem>;
@@ -35,20 +37,30 @@ export class ManyKeys {
   /** A page of a listing without an order. */
   keys(prefix: Key, cursor: number): Promise<KeyPage> {
     const filter = { database: 0, pattern: patternOfPrefix(clientBytes(prefix)) };
-    return this.call(prefix, ({ clusterKeys }) => clusterKeys.page(filter, cursor, KEYS_PER_PAGE, ALL_SLOTS, "skip"));
+    return this.#call(spanOfPrefix(prefix), ({ clusterKeys }) =>
+      clusterKeys.page(filter, cursor, KEYS_PER_PAGE, ALL_SLOTS, "skip"),
+    );
   }
 
   page(query: PageQuery): Promise<RangePage> {
-    return this.call(rawKey(query.span.low), (services) => readRange(services, query));
+    return this.#call(query.span, (services) => readRange(services, query));
   }
 
   /** Unlike a call, it waits for the start of the node without a limit, and `close` does not wait for it. */
   async listForWatch(query: PageQuery): Promise<RangePage> {
     while (!this.#closed.aborted && !this.#gate.isOpen) await sleep(this.#node.clock, READY_POLL_MS);
+    if (this.#node.restoreHold.stops({ keys: [], span: query.span })) return this.#unlessRefused<RangePage>(HELD);
     return this.#unlessRefused(this.#closed.aborted ? DOWN : await this.#run((services) => readRange(services, query)));
   }
 
+  /** The watch asks again for the keys that a restore holds. */
   async readForWatch(keys: readonly Key[], mayHaveExpired: boolean): Promise<readonly Loaded[]> {
+    const { restoreHold } = this.#node;
+    const first = await this.#load(keys, mayHaveExpired);
+    return first.map((loaded, at) => (restoreHold.stops({ keys: keys.slice(at, at + 1) }) ? HELD : loaded));
+  }
+
+  async #load(keys: readonly Key[], mayHaveExpired: boolean): Promise<readonly Loaded[]> {
     if (mayHaveExpired) {
       const first = await this.#run((services) => readExpiring(services, keys));
       return "code" in first ? [DOWN] : first;
@@ -61,15 +73,15 @@ export class ManyKeys {
     );
   }
 
-  /** Among the hot keys, it counts for `start`. */
-  call<Page extends object>(start: Key, work: Work<Page>): Promise<Page> {
+  /** Among the hot keys, it counts for the start of `span`. */
+  #call<Page extends object>(span: PageQuery["span"], work: Work<Page>): Promise<Page> {
     const { admit, enqueue } = this.#calls.host;
     const run = async (): Promise<Page> => {
       this.#closed.throwIfAborted();
-      this.#node.entrance.noteKey(start);
+      this.#node.entrance.noteKey(rawKey(span.low));
       return this.#unlessRefused(await this.#run(work));
     };
-    return admit("read", () => enqueue({ access: "read", keys: [] }, run));
+    return admit("read", () => enqueue({ access: "read", keys: [], span }, run));
   }
 
   #unlessRefused<Page extends object>(page: Page | ListProblem): Page {

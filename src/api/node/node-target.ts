@@ -162,8 +162,8 @@ export class NodeTarget implements RestoreTarget {
   }
 
   #answer(): RestoreAnswer {
-    const { keys } = this.#node.hold;
+    const { keys, isHeld } = this.#node.hold;
     const heldFor = keys === null || keys.isAll ? undefined : keys.options;
-    return { isHeld: keys?.isAll === true, heldFor, isOpen: false, staysOpen: false, different: [], hidden: [] };
+    return { isHeld, heldFor, isOpen: false, staysOpen: false, different: [], hidden: [] };
   }
 }

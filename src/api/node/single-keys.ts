@@ -26,6 +26,8 @@ import { readPaged, type Versioned, versionedOf } from "./versioned.js";
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;
 
+const HOLD_POLL_MS = 250;
+
 export class SingleKeys {
   readonly #node: ServingNode;
   readonly #life: Lifetime;
@@ -94,6 +96,8 @@ export class SingleKeys {
     if (!life.gate.isOpen) await life.count(life.gate.pass(() => Promise.resolve()));
     const { waits } = this.#node.feed;
     if (waits === null) throw closedError();
+    // What a restore writes is reported when it has ended.
+    const isHeld = (): boolean => this.#node.restoreHold.stops({ keys: [key] });
     for (;;) {
       life.admit();
       if (signal?.aborted === true)
@@ -106,7 +110,9 @@ export class SingleKeys {
       if (outcome === null && this.#node.feed.waits === null) throw closedError();
       if (outcome === null) continue;
       if (outcome.status === "refused") throw readError(outcome);
-      return this.#versionedOf(key, outcome);
+      if (!isHeld()) return this.#versionedOf(key, outcome);
+      endLoan(outcome);
+      await life.until(() => !isHeld() || signal?.aborted === true, HOLD_POLL_MS);
     }
   }
 

@@ -57,6 +57,13 @@ export class Selection {
     return key.startsWith(this.#prefix) && (this.#named.size === 0 || this.#named.has(key));
   }
 
+  /** From `low` on, and below `high`. Null: there is no upper bound. */
+  hasNameBetween(low: string, high: string | null): boolean {
+    const isBelow = (name: string): boolean => high === null || name < high;
+    if (this.#named.size > 0) return [...this.#named.keys()].some((name) => name >= low && isBelow(name));
+    return isBelow(this.#prefix) && (low < this.#prefix || low.startsWith(this.#prefix));
+  }
+
   equals(other: SelectionOptions): boolean {
     return JSON.stringify(new Selection(other).options) === JSON.stringify(this.options);
   }

@@ -20,21 +20,13 @@ const LISTS: readonly string[] = ["listed", "database", "databases", "unstated"]
 const CROSS_DATABASES: readonly string[] = ["move", "copy"];
 
 export class RestoreHold extends KeyHold {
-  readonly #awaitsRestore: boolean;
-
   constructor({ awaitRestore = false }: Pick<ServerConfig, "awaitRestore">, clients: ReadonlySet<Client>) {
-    super();
-    this.#awaitsRestore = awaitRestore;
+    super(awaitRestore);
     // Their commands were accepted earlier, and would take or change restored keys.
     this.onChange = () => {
       for (const client of this.keys === null ? [] : clients)
         if (client.mayBlock || client.queuedCommands !== null) client.destroy();
     };
-  }
-
-  /** True if all keys are held. The configuration counts only until the cluster has stored a state. */
-  get isHeld(): boolean {
-    return this.isStored ? this.keys?.isAll === true : this.#awaitsRestore;
   }
 
   /** Operators keep their commands, and all keep those that need no data. `database` is null if it is not certain. */

@@ -8,7 +8,7 @@ import { z } from "zod";
 import { Selection, type SelectionOptions, selectionShape } from "../../backup/restore/selection.js";
 import { assert } from "../../base/assert.js";
 import type { Clock } from "../../base/clock.js";
-import { clientBytes, type Key } from "../../base/key.js";
+import { clientBytes, type Key, rawKey } from "../../base/key.js";
 import { type SettingHost, SharedSetting } from "../common/shared-setting.js";
 import { sleep } from "../common/timers.js";
 
@@ -17,26 +17,37 @@ const RETRY_MS = 250;
 /** A node of 0.9.0 does not know `only`, and holds all keys. */
 const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional(), importing: z.string().optional() });
 
+export interface UsedKeys {
+  readonly keys: readonly Key[];
+  /** The bounds of a listing, which names no keys. */
+  readonly span?: { readonly low: string; readonly high: string };
+}
+
 export class KeyHold {
   /** Null: no key is held. */
   keys: Selection | null = null;
-  /** False until the cluster has stored a state. */
-  isStored = false;
   /** Until it resolves, the node may lack the state that it has stored. */
   opening: Promise<void> | null = null;
   onChange: () => void = () => undefined;
   /** Null unless it is open. */
   #clock: Clock | null = null;
+  readonly #awaitsRestore: boolean;
+  #isStored = false;
   #importing: string | undefined;
   #isUnmarking = false;
   #setting: SharedSetting<z.infer<typeof stateShape>> | null = null;
+
+  /** `awaitsRestore`: the configuration keeps clients out of a new cluster before its restore has begun. */
+  constructor(awaitsRestore = false) {
+    this.#awaitsRestore = awaitsRestore;
+  }
 
   async open(host: SettingHost): Promise<void> {
     this.#clock = host.clock;
     this.#setting = new SharedSetting("restore", stateShape, host, ({ isHeld, only = { prefix: "" }, importing }) => {
       this.#importing = importing;
       this.keys = isHeld ? new Selection(only) : null;
-      this.isStored = true;
+      this.#isStored = true;
       this.onChange();
     });
     this.opening = this.#setting.open();
@@ -49,11 +60,19 @@ export class KeyHold {
     this.#setting?.close();
   }
 
-  /** For a call of the library, which names no key if it lists them. It uses database 0. */
-  stops(keys: readonly Key[]): boolean {
+  /** True if all keys are held. The configuration counts only until the cluster has stored a state. */
+  get isHeld(): boolean {
+    return this.#isStored ? this.keys?.isAll === true : this.#awaitsRestore;
+  }
+
+  /** For a call of the library or of its client. These use database 0. */
+  stops({ keys, span }: UsedKeys): boolean {
     const held = this.keys;
-    if (held === null || !held.hasDatabase(0)) return false;
-    return keys.length === 0 || keys.some((key) => held.hasName(clientBytes(key)));
+    if (held === null) return this.isHeld;
+    if (!held.hasDatabase(0)) return false;
+    if (span === undefined) return keys.some((key) => held.hasName(clientBytes(key)));
+    const [low, high] = [rawKey(span.low), rawKey(span.high)];
+    return held.hasNameBetween(clientBytes(low), high[0] === low[0] ? clientBytes(high) : null);
   }
 
   /** The source of the import that has written all keys. */

@@ -6,8 +6,8 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { NodeTarget } from "../../../src/api/node/node-target.js";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.js";
 import { KeyClient } from "../../../src/tools/transfer/backup/key-client.js";
-import { loadConfig, openServer } from "../../../src/index.js";
-import { openCluster, STORAGE } from "../../api/real-nodes.js";
+import { connect, loadConfig, openServer, type PlogClient } from "../../../src/index.js";
+import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.js";
 import { openClient } from "../../server/harness.js";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { backup, restore } from "../commands.js";
@@ -21,12 +21,19 @@ function editManifest(directory: string, change: Partial<Manifest>): void {
 }
 
 /** A server in this program, with a client at its Redis port. */
-async function openWithLibrary() {
-  const cluster = await TestCluster.plan(1, { store: "files", settings: { storage: STORAGE } });
-  const server = await openServer(loadConfig(cluster.config, {}, {}));
+async function openWithLibrary(settings: object = {}) {
+  const cluster = await TestCluster.plan(1, { store: "files", settings: { storage: STORAGE, ...settings } });
+  const config = loadConfig(cluster.config, {}, {});
+  const server = await openServer(config);
   onTestFinished(() => server.close());
   await server.node.ready;
-  return { node: server.node, client: openClient(server.client.port) };
+  return { node: server.node, client: openClient(server.client.port), port: server.client.port, config };
+}
+
+async function openDatabase(cluster: string, nodes: readonly string[]): Promise<PlogClient> {
+  const db = await connect({ cluster, nodes, requestMs: 20_000 });
+  onTestFinished(() => db.close());
+  return db;
 }
 
 describe("the command", { tags: "slow" }, () => {
@@ -114,6 +121,77 @@ describe("the library", { tags: "slow" }, () => {
       await end();
       for (const one of nodes) expect(textOf(await one.get("key"))).toBe("saved");
     }
+  });
+
+  it("keeps a client from the keys of a prefix, on all its ways, and from no others", async () => {
+    const [{ first: node, peers }, from] = [await openCluster(1), newPath()];
+    const db = await openDatabase("test", peers);
+    await Promise.all([db.set("a/key", "saved"), db.list("a/jobs").push("job"), db.set("b/key", "0")]);
+    await node.backup(from);
+    const [version] = await Promise.all([db.set("a/key", "wrong"), db.delete("a/jobs")]);
+    const [seen, watch]: [string[], ReturnType<PlogClient["watch"]>] = [[], db.watch({ prefix: "" })];
+    const watching = (async () => {
+      for await (const { key, value } of watch) seen.push(`${textOf(key)}=${textOf(value)}`);
+    })();
+    await watch.ready;
+    const changed = db
+      .waitForChange("a/key", version ?? 0)
+      .then((found) => seen.push(`waited=${textOf(found?.value ?? null)}`));
+    const popped = db
+      .list("a/jobs")
+      .shift({ timeoutMs: 60_000 })
+      .catch((error: unknown) => error);
+    expect(await db.list("a/jobs").size()).toBe(0);
+    // The restore writes all its keys, and cannot end its hold.
+    const { order } = NodeTarget.prototype;
+    const spy = vi.spyOn(NodeTarget.prototype, "order").mockImplementation(function (this: NodeTarget, request) {
+      return request.step === "finish" ? Promise.reject(new Error("interrupted")) : order.call(this, request);
+    });
+    onTestFinished(() => spy.mockRestore());
+    await expect(node.restore(from, { prefix: "a/", replace: true })).rejects.toThrow("interrupted");
+    spy.mockRestore();
+    expect(await popped).toMatchObject({ code: "LOADING" });
+    let runs = 0;
+    const refused = [
+      () => db.get("a/key"),
+      () => db.getMany(["b/key", "a/key"]),
+      () => db.batch([{ type: "put", key: "a/new", value: "v" }]),
+      () => db.keys().toArray(),
+      () => db.range({ gte: "a/j", lt: "b" }).toArray(),
+      () => db.logs.append("a/log", "entry"),
+      () => db.watch({ prefix: "a/", initial: true }).next(),
+      // Its second run has reserved its keys.
+      () =>
+        db.transaction(async (tx) => {
+          await tx.increment("b/key");
+          await (++runs === 1 ? node.increment("b/key") : tx.set("a/key", "newer"));
+        }),
+    ];
+    for (const call of refused) await expect(call(), String(call)).rejects.toMatchObject({ code: "LOADING" });
+    expect([await db.keys({ prefix: "b/" }).toArray(), await db.range({ lt: "a/" }).toArray()]).toMatchObject([
+      { length: 1 },
+      [],
+    ]);
+    await expect.poll(() => seen, PATIENT).toEqual(["b/key=1"]);
+    await node.endRestore();
+    await changed;
+    await expect.poll(() => seen.toSorted(), PATIENT).toEqual(["a/key=saved", "b/key=1", "waited=saved"]);
+    expect(await db.list("a/jobs").size()).toBe(1);
+    watch.close();
+    await watching;
+  });
+
+  it("keeps clients out of a cluster that awaits its restore, also after a restore of some keys", async () => {
+    const [{ first: saved }, from] = [await openCluster(1), newPath()];
+    await Promise.all([saved.set("a", "saved"), saved.set("b", "saved")]);
+    await saved.backup(from);
+    const { node, port, config } = await openWithLibrary({ awaitRestore: true });
+    const db = await openDatabase(config.clusterId, [`127.0.0.1:${port}`]);
+    await expect(db.set("b", "early")).rejects.toMatchObject({ code: "LOADING", outcome: "not-applied" });
+    await node.restore(from, { keys: ["a"] });
+    await expect(db.get("a")).rejects.toMatchObject({ code: "LOADING" });
+    await node.restore(from, { keepNewer: true, allowOldVersions: true });
+    expect(textOf(await db.get("b"))).toBe("saved");
   });
 
   it("gives a log a new id whenever it takes entries back", async () => {
