@@ -136,7 +136,7 @@ it("notes a store that is too small for a node with peers", () => {
   expect([judged(3, "64MiB"), judged(1, "16MiB")]).toEqual([[], []]);
 });
 
-it("notes nodes of several groups that cannot tell cluster clients from others", () => {
+it("notes nodes of several groups that have no port for cluster clients", () => {
   const judged = (count: number, withPort: number, masters: "one" | "all" = "one") => {
     const { nodes } = planCluster(temporaryDirectory(), count, 7000);
     const entries = nodes.map(({ id, clientPort: port, clusterClientPort }, replica) => {
@@ -151,7 +151,7 @@ it("notes nodes of several groups that cannot tell cluster clients from others",
   expect(judged(3, 0)).toEqual([]);
   expect(judged(3, 0, "all")).toMatchObject([{ level: "note" }]);
   expect(judged(6, 6)).toEqual([]);
-  expect(judged(6, 4)).toMatchObject([{ level: "note", text: expect.stringContaining("of n5, n6 can") as string }]);
+  expect(judged(6, 4)).toMatchObject([{ level: "note", text: expect.stringContaining("of n5, n6 show") as string }]);
 });
 
 it("tells a cluster with overlapping groups what it loses, by its file or by its running node", async () => {

@@ -352,7 +352,8 @@ describe("an error names file, line, key and the remedy", () => {
       clientCa: "/etc/plogdb/ca.crt",
     });
     const peer = withLine("peer: 0.0.0.0:7101");
-    expect(refusal(peer + users)[0]).toMatch(/: peer: 0\.0\.0\.0:7101 can be reached.*peerTls/);
+    expect(refusal(peer + users.replace(SECRET, "")).join()).toMatch(/0\.0\.0\.0:7101.*secret/);
+    expect(parse(peer + users).peer).toMatchObject({ host: "0.0.0.0" });
     const peerTls = "peerTls: { cert: tls/n1.crt, key: /keys/n1.key, ca: ca.crt }\n";
     const files = { cert: "/etc/plogdb/tls/n1.crt", key: "/keys/n1.key", ca: "/etc/plogdb/ca.crt" };
     expect(parse(peer + peerTls)).toMatchObject({ peer: { host: "0.0.0.0" }, peerTls: files });

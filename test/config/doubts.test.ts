@@ -37,7 +37,13 @@ it("a usual file gets no warning, and a doubtful value keeps its meaning", () =>
 it("variables and the options of a program get warnings too", () => {
   expect(parse(FILE, { PLOGDB_DATA: "~/data" }).warnings?.[0]).toMatch(/^PLOGDB_DATA/);
   const warn = vi.spyOn(process, "emitWarning").mockReturnValue();
-  settingsOf({ cluster: "c", node: "n1", data: "~/data", nodes: { n1: "0.0.0.0:7101" } });
+  settingsOf({
+    cluster: "c",
+    node: "n1",
+    data: "~/data",
+    secret: "the secret of a test cluster",
+    nodes: { n1: "0.0.0.0:7101" },
+  });
   expect(warn.mock.calls.map(([text]) => String(text).split(": ")[1])).toEqual(["data", "nodes.n1.peer"]);
   warn.mockRestore();
 });

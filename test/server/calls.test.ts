@@ -311,11 +311,11 @@ describe("a call", () => {
   });
 
   it("is refused as a whole if it is an MSET, MGET or DEL beyond the limits", async () => {
-    const { client } = await startTestServer({ limits: { ...testConfig().limits, maxCallKeys: 1024 } });
-    const keys = Array.from({ length: 1025 }, (_, at) => `k${at}`);
+    const { client } = await startTestServer();
+    const keys = Array.from({ length: 16_385 }, (_, at) => `k${at}`);
     await client.must("SET", "k0", "old");
     client.send(["MSET", ...keys.flatMap((key) => [key, "1"])], ["MGET", ...keys], ["DEL", ...keys]);
-    expect(await client.receiveMany(3)).toEqual(new Array(3).fill(errorLike(/at most 1024 keys/)));
+    expect(await client.receiveMany(3)).toEqual(new Array(3).fill(errorLike(/at most 16384 keys/)));
     expect([await client.must("GET", "k0"), await client.must("DBSIZE")]).toEqual(["old", 1]);
   });
 
