@@ -33,6 +33,18 @@ function interruptOnce(): void {
   onTestFinished(() => spy.mockRestore());
 }
 
+/** Another client writes a key just after the next import has begun. */
+function writeMeanwhile(cluster: TestCluster): void {
+  const spy = vi.spyOn(ImportMark.prototype, "begin").mockImplementationOnce(async function (
+    this: ImportMark,
+    ...given
+  ) {
+    await this.begin(...given);
+    await cluster.ask(0, "SET", "order", "new");
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
 describe("an import of a file", { tags: "slow" }, () => {
   it("continues after an interruption and a restart, deletes what its source lacks, and is not repeated", async () => {
     const [cluster, path] = [await TestCluster.start(1), join(temporaryDirectory(), "keys.aof")];
@@ -61,6 +73,15 @@ describe("an import of a file", { tags: "slow" }, () => {
     expect(await cluster.connect(0).must("GET", "balance")).toBe("1");
   });
 
+  it("deletes no key that a client writes while it continues", async () => {
+    const [cluster, path] = [await TestCluster.start(1), join(temporaryDirectory(), "keys.aof")];
+    interruptOnce();
+    await expect(importFile(cluster, write(path, { balance: "1" }))).rejects.toThrow("interrupted");
+    writeMeanwhile(cluster);
+    await expect(importFile(cluster, path)).rejects.toThrow("another client has written");
+    expect(await cluster.connect(0).must("GET", "order")).toBe("new");
+  });
+
   it("fails for a key that it leaves out, and counts it as missing, until that is allowed", async () => {
     const [{ config }, printed] = [await TestCluster.start(1), new Printed()];
     const from = write(join(temporaryDirectory(), "keys.aof"), { a: "1", ["k".repeat(20_000)]: "1" });
@@ -80,6 +101,17 @@ describe.runIf(hasRedis)("with a server", { tags: "slow" }, () => {
     await run(client, "del queue; select 0; del token");
     expect(await importOnce()).toBe(0);
     expect(await contentsOf(cluster.connect(0))).toEqual({ "0 balance": ["1", -1] });
+  });
+
+  it("an import that is continued deletes no key that a client writes meanwhile", async () => {
+    const [cluster, { client, address }] = [await TestCluster.start(1), await startRedis()];
+    const importOnce = () => importFromRedis({ config: cluster.config, from: address, ...ONCE }, new Printed());
+    await run(client, "set balance 1");
+    interruptOnce();
+    await expect(importOnce()).rejects.toThrow("interrupted");
+    writeMeanwhile(cluster);
+    await expect(importOnce()).rejects.toThrow("another client has written");
+    expect(await cluster.connect(0).must("GET", "order")).toBe("new");
   });
 
   it("an export spares its keys, in any database", async () => {

@@ -33,7 +33,7 @@ export async function importFromFile(options: ImportOptions, output: Output): Pr
     await running.check();
     await mark.begin(options.replace === true, output);
     const isCopied = await running.copy();
-    if (mark.isResumed) await running.removeOthers();
+    if (mark.isResumed) await running.removeOthers(mark);
     const policy = options.replace === true || mark.isResumed ? "replace" : "missing";
     const hasLibraries = await copyLibraries(functionCallOf(nodes), source.libraries, policy, output);
     const isEqual = !options.isVerified || (await running.verify());
@@ -103,8 +103,11 @@ class FileImport {
   }
 
   /** Deletes what an earlier run has copied, and the source no longer has. */
-  removeOthers(): Promise<void> {
-    return this.#eachOther("import", (place) => this.#target.remove(place));
+  removeOthers(mark: ImportMark): Promise<void> {
+    return this.#withOthers("import", async (places) => {
+      await mark.checkOwnsAll();
+      await Promise.all(places.map((place) => this.#target.remove(place)));
+    });
   }
 
   /** Compares in both directions. True: both sides are equal. */
@@ -117,21 +120,20 @@ class FileImport {
       if (comparison !== "equal") found.add(comparison === "absent" ? "missing" : "different", item);
     };
     await this.#each("verify", (items) => Promise.all(items.map(compare)));
-    await this.#eachOther("verify", (place) => found.add("additional", place));
+    await this.#withOthers("verify", (places) => {
+      for (const place of places) found.add("additional", place);
+    });
     return found.report(this.#output, compared);
   }
 
   /** Visits the keys of the cluster that this run has not written. */
-  async #eachOther(what: string, visit: (place: KeyPlace) => Promise<void> | void): Promise<void> {
+  async #withOthers(what: string, visit: (places: readonly KeyPlace[]) => Promise<void> | void): Promise<void> {
     const done = { share: 0, keys: 0, bytes: 0 };
     const read = (): Promise<void> =>
       readAllKeys(this.#nodes, {
         take: async (items) => {
-          await Promise.all(
-            items
-              .filter(({ database, key }) => !this.#target.written.has(database, key))
-              .map(async (item) => visit(item)),
-          );
+          const others = items.filter(({ database, key }) => !this.#target.written.has(database, key));
+          if (others.length > 0) await visit(others);
           done.keys += items.length;
         },
         onShare: (share) => {

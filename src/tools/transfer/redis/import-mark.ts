@@ -25,14 +25,24 @@ export class ImportMark {
 
   /** Comes before the first write. Throws a CommandError. */
   async begin(replaces: boolean, output: Output): Promise<void> {
-    const marks = await this.#marks();
-    this.isResumed = marks.every((source) => source === this.#source);
+    this.isResumed = await this.#isOwn();
     if (this.isResumed) output.line("This continues the unfinished import from the same source.");
     else if (await this.#atOneNode(isEmpty)) await this.#set(this.#source);
     else if (!replaces) {
       const fix = "--replace overwrites those that the source has too";
       throw new CommandError(EXIT.usage, `nothing was imported: the cluster has keys, which may be newer; ${fix}`);
     } else await this.#set(null);
+  }
+
+  /** Comes between finding keys that this run has not written and deleting them. Throws a CommandError. */
+  async checkOwnsAll(): Promise<void> {
+    if (await this.#isOwn()) return;
+    const text = "another client has written to the cluster, so the import cannot tell which keys to delete";
+    throw new CommandError(EXIT.failed, `${text}: stop that client, empty the cluster, and import again`);
+  }
+
+  async #isOwn(): Promise<boolean> {
+    return (await this.#marks()).every((source) => source === this.#source);
   }
 
   /** After a success, the application takes over. */

@@ -176,7 +176,10 @@ class RedisImport {
       await this.#copyMasters();
       await copier.untilPresentCopied();
       if (!this.#mark.isResumed) return;
-      await this.#requestPresent(({ database, key }) => !this.#target.written.has(database, key));
+      await this.#requestPresent(
+        ({ database, key }) => !this.#target.written.has(database, key),
+        () => this.#mark.checkOwnsAll(),
+      );
       await copier.untilPresentCopied();
     });
     const { keys, bytes } = this.#target;
@@ -253,11 +256,13 @@ class RedisImport {
     }
   }
 
-  /** Requests keys that the cluster has. Those that the source lacks are then deleted. */
-  #requestPresent(isWanted: (place: KeyPlace) => boolean): Promise<void> {
+  /** Requests keys that the cluster has. Those that the source lacks are then deleted, unless `check` throws. */
+  #requestPresent(isWanted: (place: KeyPlace) => boolean, check?: () => Promise<void>): Promise<void> {
     return readAllKeys(this.#nodes, {
       take: async (items) => {
-        for (const { database, key } of items.filter(isWanted)) this.#copier.request(database, key, "changed");
+        const wanted = items.filter(isWanted);
+        if (wanted.length > 0) await check?.();
+        for (const { database, key } of wanted) this.#copier.request(database, key, "changed");
         await this.#copier.untilKeysAccepted();
       },
       onShare: () => undefined,
