@@ -124,6 +124,8 @@ export const answerShape = z.object({
   /** Absent: the node has no port for clients. */
   needsLogin: z.boolean().optional(),
   lacksUsers: z.boolean().optional(),
+  /** A restore of all keys has not ended. */
+  isRestoring: z.boolean().optional(),
   lineage: z.string().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),

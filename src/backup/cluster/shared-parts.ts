@@ -1,4 +1,5 @@
 /** Reads what a cluster holds beside its keys: the code of all libraries of functions, the users, and its flushes. */
+import { BackupError } from "../backup-error.js";
 import { FORMAT, type Manifest } from "../manifest.js";
 import type { AskGroup } from "./calls.js";
 import { askerOf, type MemberGroup, type Members } from "./members.js";
@@ -15,11 +16,16 @@ export async function flushesOf(group: MemberGroup, ask: AskGroup): Promise<read
   return (await ask({ ...digestOf(group), withFlushes: true })).flushes;
 }
 
-/** Throws NotServed. */
+/** Throws NotServed, or a BackupError while the cluster has only a part of a restore. */
 export async function sharedPartsOf(nodes: Cluster): Promise<SharedParts> {
   const [group] = nodes.groups;
   if (group === undefined) return {};
   const answer = await askerOf(nodes, group, "libraries")({ ...digestOf(group), withLibraries: true, withUsers: true });
+  if (answer.isRestoring === true)
+    throw new BackupError(
+      "refused",
+      "nothing was saved: a restore has not ended, so the cluster may have only a part of its keys",
+    );
   const { libraries = [], users, lacksUsers, needsLogin, lineage } = answer;
   return { ...(libraries.length > 0 ? { libraries } : {}), users, lacksUsers, needsLogin, lineage };
 }

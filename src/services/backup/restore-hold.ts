@@ -9,13 +9,20 @@ import { Selection, type SelectionOptions, selectionShape } from "../../backup/r
 import { assert } from "../../base/assert.js";
 import type { Clock } from "../../base/clock.js";
 import { clientBytes, type Key, rawKey } from "../../base/key.js";
-import { type SettingHost, SharedSetting } from "../common/shared-setting.js";
+import { readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.js";
 import { sleep } from "../common/timers.js";
 
 const RETRY_MS = 250;
+const SETTING = "restore";
 
 /** A node of 0.9.0 does not know `only`, and holds all keys. */
 const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional(), importing: z.string().optional() });
+
+/** By a strong read, whether a restore holds all keys. A string is an error. */
+export async function holdsAllKeys(service: Parameters<typeof readSetting>[0]): Promise<boolean | string> {
+  const state = await readSetting(service, SETTING, stateShape);
+  return typeof state === "string" ? state : state?.isHeld === true && state.only === undefined;
+}
 
 export interface UsedKeys {
   readonly keys: readonly Key[];
@@ -44,7 +51,7 @@ export class KeyHold {
 
   async open(host: SettingHost): Promise<void> {
     this.#clock = host.clock;
-    this.#setting = new SharedSetting("restore", stateShape, host, ({ isHeld, only = { prefix: "" }, importing }) => {
+    this.#setting = new SharedSetting(SETTING, stateShape, host, ({ isHeld, only = { prefix: "" }, importing }) => {
       this.#importing = importing;
       this.keys = isHeld ? new Selection(only) : null;
       this.#isStored = true;

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { NodeTarget } from "../../../src/api/node/node-target.js";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.js";
+import { backupsIn } from "../../../src/backup/rotation.js";
 import { KeyClient } from "../../../src/tools/transfer/backup/key-client.js";
 import { connect, loadConfig, openServer, type PlogClient } from "../../../src/index.js";
 import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.js";
@@ -121,6 +122,21 @@ describe("the library", { tags: "slow" }, () => {
       await end();
       for (const one of nodes) expect(textOf(await one.get("key"))).toBe("saved");
     }
+  });
+
+  it("saves no part of a restore in a series of backups", async () => {
+    const [{ first: node }, from, folder] = [await openCluster(1), newPath(), newPath()];
+    await node.set("key", "saved");
+    await Promise.all([node.backup(from), node.backup(folder, { keep: 1 })]);
+    const kept = backupsIn(folder);
+    const spy = vi.spyOn(NodeTarget.prototype, "isEmpty").mockRejectedValueOnce(new Error("interrupted"));
+    onTestFinished(() => spy.mockRestore());
+    await expect(node.restore(from, { replace: true })).rejects.toThrow("interrupted");
+    await expect(node.backup(folder, { keep: 1 })).rejects.toMatchObject({ code: "REFUSED" });
+    expect(backupsIn(folder)).toEqual(kept);
+    await node.endRestore();
+    await node.backup(folder, { keep: 1 });
+    expect(backupsIn(folder)).not.toEqual(kept);
   });
 
   it("keeps a client from the keys of a prefix, on all its ways, and from no others", async () => {
