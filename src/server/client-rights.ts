@@ -34,6 +34,12 @@ export function clientLogins(context: ServerContext): LogIn {
           rethrow(error);
         }
       },
+      doubt: () => context.users.doubtAbout(user),
+      confirm: () => context.users.confirm(user.name),
+      watch: (onChange) => {
+        context.rightsWatchers.add(onChange);
+        return () => context.rightsWatchers.delete(onChange);
+      },
     };
   };
 }

@@ -4,6 +4,7 @@ import type { Wire } from "../net/sockets.js";
 import type { NameSpan } from "../replica/group-names.js";
 import type { Address } from "../config/index.js";
 import type { KeyHold } from "./backup/restore-hold.js";
+import type { Doubt } from "./common/lease.js";
 import type { ChangeFeed } from "./notifications/change-feed.js";
 import type { RunningNode } from "./replica.js";
 import type { Services } from "./services.js";
@@ -11,12 +12,18 @@ import type { Services } from "./services.js";
 /** Where a client of the library has come in. At the port of the peers, it has given their proof. */
 export type ClientPort = "peer" | "redis";
 
-/** The rights of a client's user. Both methods throw a PlogError. */
+/** The rights of a client's user. `checkLogin` and `permit` throw a PlogError. */
 export interface ClientRights {
   readonly user: string;
   checkLogin(): void;
   /** `command`: the words of a Redis command before its key. */
   permit(command: string, on: Key | NameSpan | null): void;
+  /** Null: the node has each acknowledged change of the user (C53). */
+  doubt(): Doubt | null;
+  /** Resolves when the doubt is no longer "asking". */
+  confirm(): Promise<unknown>;
+  /** Calls `onChange` when the rights or the doubt may have changed, until the result is called. */
+  watch(onChange: () => void): () => void;
 }
 
 /** Without credentials it is the user "default". Rejects with a PlogError. */

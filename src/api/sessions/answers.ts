@@ -57,6 +57,8 @@ export class ClientAnswers {
   readonly #follower: Follower;
   readonly #transactions = new Map<number, SessionTransaction>();
   readonly #prefixes = new Set<Key>();
+  /** Counts how often a wait was checked while the node could not confirm the user. */
+  #doubts = 0;
 
   constructor(backend: NodeBackend, rights: ClientRights | null, follower: Follower) {
     this.#backend = backend;
@@ -91,16 +93,34 @@ export class ClientAnswers {
   #ask(name: RequestName, values: readonly unknown[]): Promise<unknown> {
     this.#permit(name, values);
     const answer = Reflect.apply(this.#backend.ask, undefined, [name, ...values]) as Promise<unknown>; // they have its shape
-    if (this.#rights === null || ruleOf(name).waits?.(values) !== true || ruleOf(name).writes(values)) return answer;
-    return answer.then((result) => {
-      this.#permit(name, values); // the right may have been revoked meanwhile
-      return result;
-    });
+    if (this.#rights === null || ruleOf(name).waits?.(values) !== true) return answer;
+    return this.#afterWait(this.#rights, name, values, answer);
   }
 
-  /** Ends the waits that the user may no longer make. */
-  mayGoOn(name: string, values: readonly unknown[]): boolean {
-    return !isRequest(name) || !isDenied(() => this.#permit(name, values));
+  /** The right may have been revoked during the wait. What a wait has taken is kept back only if the node has missed that (C53). */
+  async #afterWait(
+    rights: ClientRights,
+    name: RequestName,
+    values: readonly unknown[],
+    answer: Promise<unknown>,
+  ): Promise<unknown> {
+    const [doubts, writes] = [this.#doubts, ruleOf(name).writes(values)];
+    const result = await answer;
+    if (writes && doubts === this.#doubts && rights.doubt() === null) return result;
+    await rights.confirm();
+    const refusal = refusalOf(() => this.#permit(name, values));
+    if (refusal === null || (writes && refusal.code !== "DENIED" && rights.doubt() === null)) return result;
+    throw writes ? new PlogError("UNKNOWN", `the result is kept back: ${refusal.message}`, "unknown") : refusal;
+  }
+
+  /** Why a wait must end, or null. It goes on while the node asks for the user, and during a pause. */
+  refusalOfWait(name: string, values: readonly unknown[]): PlogError | null {
+    if (this.#rights === null || !isRequest(name)) return null;
+    const doubt = this.#rights.doubt();
+    if (doubt !== null) this.#doubts++;
+    const refusal = refusalOf(() => this.#permit(name, values));
+    if (refusal?.code === "DENIED") return new PlogError("DENIED", "the user has lost the right", "not-applied");
+    return doubt === "refused" ? refusal : null;
   }
 
   #checkRoom(): void {
@@ -113,6 +133,7 @@ export class ClientAnswers {
   }
 
   #follow(prefix: Key): void {
+    this.checkLogin();
     this.#rights?.permit("get", spanOfPrefix(prefix));
     if (this.#prefixes.has(prefix)) return;
     this.#checkRoom();
@@ -125,14 +146,13 @@ export class ClientAnswers {
   }
 
   mayReport(): boolean {
-    try {
-      for (const prefix of this.#rights === null ? [] : this.#prefixes)
-        this.#rights?.permit("get", spanOfPrefix(prefix));
-      return true;
-    } catch (error) {
-      if (error instanceof PlogError) return false;
-      throw error;
-    }
+    const rights = this.#rights;
+    if (rights === null) return true;
+    const check = (): void => {
+      rights.checkLogin();
+      for (const prefix of this.#prefixes) rights.permit("get", spanOfPrefix(prefix));
+    };
+    return refusalOf(check) === null;
   }
 
   #begin(id: number, timeoutMs: number | undefined): void {
@@ -154,14 +174,19 @@ export class ClientAnswers {
   #askWithin(id: number, name: keyof KeyRequests, values: readonly unknown[]): Promise<unknown> {
     checked(ruleOf(name).shape, values);
     this.#permit(name, values);
-    return this.#transactionOf(id).ask(name, values);
+    const transaction = this.#transactionOf(id);
+    if (this.#rights !== null) transaction.noteNeeds(ruleOf(name).needs(values));
+    return transaction.ask(name, values);
   }
 
   async #end(id: number, commits: boolean): Promise<unknown> {
     const transaction = this.#transactionOf(id);
     let goesOn = false;
     try {
+      this.checkLogin();
       this.#rights?.permit("multi", null);
+      // As at EXEC, a right that was revoked meanwhile refuses the commit.
+      for (const [command, on] of commits ? transaction.needs() : []) this.#rights?.permit(command, on);
       const end = await transaction.end(commits);
       goesOn = end === "again";
       return end;
@@ -177,11 +202,12 @@ export class ClientAnswers {
   }
 }
 
-function isDenied(check: () => void): boolean {
+function refusalOf(check: () => void): PlogError | null {
   try {
     check();
-    return false;
+    return null;
   } catch (error) {
-    return error instanceof PlogError && error.code === "DENIED";
+    if (error instanceof PlogError) return error;
+    throw error;
   }
 }

@@ -101,6 +101,7 @@ export class Session implements WireSink, FrameReceiver {
   #bytesSinceFrame = 0;
   #onIdle: (() => void) | null = null;
   #onClosed = (): void => undefined;
+  #unwatchRights: (() => void) | undefined;
 
   constructor(wire: Wire, port: ClientPort, owner: SessionOwner) {
     const { clock } = owner.open.node;
@@ -145,9 +146,14 @@ export class Session implements WireSink, FrameReceiver {
 
   beat(): void {
     if (++this.#silentBeats > (this.#state === "open" ? SILENT_BEATS : LOGIN_BEATS)) this.cut();
-    for (const { name, values, abort } of this.#waits.values())
-      if (this.#client?.answers.mayGoOn(name, values) === false)
-        abort?.abort(new PlogError("DENIED", "the user has lost the right", "not-applied"));
+    this.#checkWaits();
+  }
+
+  #checkWaits(): void {
+    for (const { name, values, abort } of this.#waits.values()) {
+      const refusal = this.#client?.answers.refusalOfWait(name, values) ?? null;
+      if (refusal !== null) abort?.abort(refusal);
+    }
   }
 
   onFrame(kind: number, payload: Uint8Array): boolean {
@@ -189,6 +195,7 @@ export class Session implements WireSink, FrameReceiver {
         unfollow: (prefix, isLast) => this.#owner.unfollow(this, prefix, isLast),
       });
       [this.#client, this.#state] = [{ backend, answers }, "open"];
+      this.#unwatchRights = rights?.watch(() => this.#checkWaits());
       this.#parser.setMaxPayload(MOST_REQUEST_BYTES);
       this.#owner.onLogin(this);
       this.#send(id, [false, this.#stateFor(-1)]);
@@ -351,6 +358,7 @@ export class Session implements WireSink, FrameReceiver {
   #forget(): void {
     this.#state = "ended";
     this.#congestion?.cancel();
+    this.#unwatchRights?.();
     for (const { waiting } of Object.values(this.#windows)) waiting.takeAll();
     this.#client?.answers.close();
     void this.#client?.backend.close(() => Promise.resolve());

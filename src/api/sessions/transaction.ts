@@ -1,6 +1,7 @@
 /** The transaction of a client at its node. It is an ordinary one, whose function waits for the requests of the client (R3). */
 import { PlogError } from "../../base/plog-error.js";
 import type { Ask, Backend, KeyRequests } from "../calls/backend.js";
+import type { Need } from "../calls/rules.js";
 import type { RunEnd } from "../client/protocol.js";
 
 /** The error of the client's function stays with the client. */
@@ -11,6 +12,8 @@ interface Run {
   readonly end: (commits: boolean) => void;
   /** Its requests that have no answer. */
   readonly pending: Set<Promise<unknown>>;
+  /** The rights that its requests have needed, each once. */
+  readonly needs: Map<string, Need>;
 }
 
 export class SessionTransaction {
@@ -23,7 +26,12 @@ export class SessionTransaction {
   constructor(backend: Backend, timeoutMs: number | undefined) {
     const body = (ask: Ask<KeyRequests>): Promise<void> =>
       new Promise((resolve, reject) => {
-        this.#run = { ask, end: (commits) => (commits ? resolve() : reject(FAILED)), pending: new Set() };
+        this.#run = {
+          ask,
+          end: (commits) => (commits ? resolve() : reject(FAILED)),
+          pending: new Set(),
+          needs: new Map(),
+        };
         if (this.#isAbandoned) this.abandon();
         this.#onRun?.();
       });
@@ -33,6 +41,15 @@ export class SessionTransaction {
       throw error;
     });
     this.#ended.catch(() => undefined); // the next request reports it
+  }
+
+  noteNeeds(needs: readonly Need[]): void {
+    for (const need of needs) this.#run?.needs.set(JSON.stringify(need), need);
+  }
+
+  /** Those of the present run. */
+  needs(): Iterable<Need> {
+    return this.#run?.needs.values() ?? [];
   }
 
   async ask(name: keyof KeyRequests, values: readonly unknown[]): Promise<unknown> {

@@ -57,6 +57,8 @@ export class ServerContext {
   readonly vitals: Vitals;
   readonly settings: Settings;
   users: Users;
+  /** The sessions of the library's clients, which are not among `clients`. */
+  readonly rightsWatchers = new Set<() => void>();
   readonly refusedClients: RefusedClients = new RefusedClients(this);
   log: Logger | null = null;
   readonly accessLog = new AccessLog();
@@ -149,13 +151,7 @@ export class ServerContext {
         hasPressure: () => this.service?.budget.signal.hasPressure === true,
       },
     });
-    this.users.onChange = () => {
-      for (const client of this.clients) client.onUsersChanged();
-    };
-    this.users.onDoubt = () => {
-      this.gate.wakeAll();
-      for (const client of this.clients) if (client.user?.isShared === true) client.onUsersDoubt();
-    };
+    this.#followUsers();
     // Opening the store can lower the limit for values. The thread for scripts starts later, and reads the limits then.
     const settings: ScriptHost["settings"] = () => ({
       limits: this.limits,
@@ -176,6 +172,18 @@ export class ServerContext {
     });
     this.scriptRuns = this.scripts;
     this.sharedScripts = new SharedScripts(this.scripts.cache);
+  }
+
+  #followUsers(): void {
+    this.users.onChange = () => {
+      for (const client of this.clients) client.onUsersChanged();
+      for (const onChange of this.rightsWatchers) onChange();
+    };
+    this.users.onDoubt = () => {
+      this.gate.wakeAll();
+      for (const client of this.clients) if (client.user?.isShared === true) client.onUsersDoubt();
+      for (const onChange of this.rightsWatchers) onChange();
+    };
   }
 
   get service(): KeyService | null {

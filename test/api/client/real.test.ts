@@ -28,18 +28,23 @@ it("needs the secret and the name of its cluster", async () => {
   expect(await (await client(peers, { secret })).set("k", Buffer.alloc(100_000))).toBe(1);
 });
 
-it("has the rights of its user, until these are revoked", async () => {
-  const [[peer, listen = ""], file] = [await addresses(2), join(temporaryDirectory(), "n1.yaml")];
+async function loneServer(settings: object): Promise<{ peer: string; listen: string; admin: RespClient }> {
+  const [[peer = "", listen = ""], file] = [await addresses(2), join(temporaryDirectory(), "n1.yaml")];
   const nodes = { n1: { peer, client: listen } };
   writeFileSync(
     file,
-    JSON.stringify({ cluster: "test", node: "n1", data: ["data"], peer, listen, nodes, secret, storage: STORAGE }),
+    JSON.stringify({ cluster: "test", node: "n1", data: ["data"], peer, listen, nodes, storage: STORAGE, ...settings }),
   );
   const server = await openServer(loadConfig(file, {}, {}));
   onTestFinished(() => server.close());
   await server.node.ready;
   const admin = new RespClient(server.client.port);
   onTestFinished(() => admin.close());
+  return { peer, listen, admin };
+}
+
+it("has the rights of its user, until these are revoked", async () => {
+  const { listen, admin } = await loneServer({ secret });
   await admin.ask("ACL", "SETUSER", "ann", "on", Buffer.from(">pässword"), "~ann/*", "%R~shared/*", "+@all", "-del");
   await admin.ask("ACL", "SETUSER", "default", ">other");
   for (const login of [{}, { user: "ann", password: "wrong" }])
@@ -78,6 +83,24 @@ it("has the rights of its user, until these are revoked", async () => {
   await expect(db.get("ann/1")).rejects.toMatchObject({ code: "DENIED" });
   await wait;
   expect((await db.failed).code).toBe("DENIED");
+});
+
+it("takes no element and commits nothing with a right that was revoked while it waited", async () => {
+  const { listen, admin } = await loneServer({ secret });
+  await admin.ask("ACL", "SETUSER", "ann", "on", ">password", "~*", "+@all");
+  const db = await client([listen], { user: "ann", password: "password" });
+  const taken = db
+    .list("jobs")
+    .shift({ timeoutMs: 60_000 })
+    .catch((error: unknown) => error);
+  const commit = db.transaction(async (tx) => {
+    await tx.set("k", "v");
+    await admin.ask("ACL", "SETUSER", "ann", "resetkeys");
+    await admin.ask("RPUSH", "jobs", "not for ann");
+  });
+  const outcomes = [await commit.catch((error: unknown) => error), await taken];
+  expect(outcomes).toMatchObject([{ code: "DENIED" }, { code: "DENIED" }]);
+  expect([await admin.ask("LLEN", "jobs"), await admin.ask("EXISTS", "k")]).toEqual([1, 0]);
 });
 
 it("sees no error while its first node is replaced and closed, which tells its own program", {
