@@ -10,9 +10,18 @@ export const SECRET_ADVICE = "give all nodes the same `secret`, such as the outp
 export type Secrets = readonly (string | null)[];
 
 export function parseSecrets(input: unknown): Parsed<Secrets> {
-  const all = [input].flat().map((one) => (one === "none" ? null : typeof one === "string" ? one.trim() : ""));
+  const all = [input]
+    .flat()
+    .flatMap((one) => (typeof one === "string" ? entriesOf(one) : ""))
+    .map((one) => (one === "none" ? null : one));
   if (all.length > MOST_SECRETS) return { ok: false, problem: `names at most ${MOST_SECRETS} secrets` };
   if (all.some((one) => one !== null) && all.every((one) => one === null || one.length >= LEAST_CHARACTERS))
     return { ok: true, value: all };
-  return { ok: false, problem: `is a text of at least ${LEAST_CHARACTERS} characters; ${SECRET_ADVICE}` };
+  return { ok: false, problem: `is a text of at least ${LEAST_CHARACTERS} characters, without a comma; ${SECRET_ADVICE}` };
+}
+
+/** A variable can hold a list only as text: `OLD,NEW`, or `[OLD, NEW]` as in a file. */
+function entriesOf(text: string): string[] {
+  const inner = /^\[(.*)\]$/s.exec(text.trim())?.[1] ?? text;
+  return inner.split(",").map((one) => one.trim().replace(/^(["'])(.*)\1$/s, "$2"));
 }

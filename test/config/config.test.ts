@@ -475,6 +475,8 @@ it("needs a secret or certificates for the peers of a cluster with users, and ne
   expect(refusal(withUsers)).toEqual([expect.stringMatching(/:5:1: peer: any program .* the same `secret`/)]);
   expect(parse(withUsers, { PLOGDB_SECRET: "0123456789abcdef" }).secret).toEqual(["0123456789abcdef"]);
   expect(parse(`${withUsers}secret: [none, 0123456789abcdef]`).secret).toEqual([null, "0123456789abcdef"]);
+  for (const list of ["none,0123456789abcdef", "[none, 0123456789abcdef]\n", '["none", "0123456789abcdef"]'])
+    expect(parse(withUsers, { PLOGDB_SECRET: list }).secret, list).toEqual([null, "0123456789abcdef"]);
   for (const weak of ["hunter2", "none", "[none]", "12345678901234567890", "[]"])
     expect(refusal(`${GOOD}secret: ${weak}`)).toEqual([
       expect.stringMatching(/secret: is a text of at least 16 [^\d]*24`$/),

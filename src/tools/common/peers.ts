@@ -53,7 +53,8 @@ export function peerProofOf(options: PeerOptions & ClientCertificate): Pick<Acce
   if (given === "" && secretFile === undefined) return { tls: null, usesPeers: true };
   const secrets = parseSecrets(given.replace(/^\ufeff/, ""));
   if (!secrets.ok) usage(`the secret ${secrets.problem}`);
-  return { tls: keyOfSecret(secrets.value[0] ?? "", cluster), usesPeers: true };
+  const [first = null] = secrets.value;
+  return { tls: first === null ? null : keyOfSecret(first, cluster), usesPeers: true };
 }
 
 /** Asks the first of the peers that answers. */
