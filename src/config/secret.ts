@@ -17,7 +17,10 @@ export function parseSecrets(input: unknown): Parsed<Secrets> {
   if (all.length > MOST_SECRETS) return { ok: false, problem: `names at most ${MOST_SECRETS} secrets` };
   if (all.some((one) => one !== null) && all.every((one) => one === null || one.length >= LEAST_CHARACTERS))
     return { ok: true, value: all };
-  return { ok: false, problem: `is a text of at least ${LEAST_CHARACTERS} characters, without a comma; ${SECRET_ADVICE}` };
+  return {
+    ok: false,
+    problem: `is a text of at least ${LEAST_CHARACTERS} characters, without a comma; ${SECRET_ADVICE}`,
+  };
 }
 
 /** A variable can hold a list only as text: `OLD,NEW`, or `[OLD, NEW]` as in a file. */

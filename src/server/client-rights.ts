@@ -6,6 +6,7 @@ import type { LogIn } from "../services/hosted-node.js";
 import { spanOfPrefix } from "../services/keys/ranges.js";
 import { logIn, permitOf } from "./http/access.js";
 import { HttpError } from "./http/http-error.js";
+import { isPeerPortOpen } from "./state/access/peer-guard.js";
 import type { ServerContext } from "./state/server-context.js";
 import type { User } from "./state/users.js";
 
@@ -13,7 +14,9 @@ import type { User } from "./state/users.js";
 const ANY_REST = "\xff\0 any key";
 
 export function clientLogins(context: ServerContext): LogIn {
-  return async (credentials, address) => {
+  return async (credentials, address, port) => {
+    const isPeer = port === "peer" && credentials === null;
+    if (isPeer && !isPeerPortOpen(context.config)) return null;
     const bytesOf = (text: string): string => Buffer.from(text).toString("latin1");
     const given = credentials && ([bytesOf(credentials.user), bytesOf(credentials.password)] as const);
     const login = await logIn(context, given, address).catch(rethrow);
@@ -27,6 +30,7 @@ export function clientLogins(context: ServerContext): LogIn {
           throw new PlogError("DENIED", "the user was removed, replaced or switched off", "not-applied");
       },
       permit: (command, on) => {
+        if (isPeer && !user.isShared) return; // nobody has changed "default"
         const key = on === null ? "0" : typeof on === "string" ? clientBytes(on) : prefixAround(on, user) + ANY_REST;
         try {
           permit([...command.split(" "), key, ...(command.endsWith("streams") ? ["0"] : [])]); // an id follows each stream

@@ -9,7 +9,7 @@ import type { ChangeFeed } from "./notifications/change-feed.js";
 import type { RunningNode } from "./replica.js";
 import type { Services } from "./services.js";
 
-/** Where a client of the library has come in. At the port of the peers, it has given their proof. */
+/** Where a client of the library has come in. At the port of the peers, it has given their proof, if they need one. */
 export type ClientPort = "peer" | "redis";
 
 /** The rights of a client's user. `checkLogin` and `permit` throw a PlogError. */
@@ -26,11 +26,12 @@ export interface ClientRights {
   watch(onChange: () => void): () => void;
 }
 
-/** Without credentials it is the user "default". Rejects with a PlogError. */
+/** Without credentials it is the user "default", or null for all rights after the proof of a peer. Rejects with a PlogError. */
 export type LogIn = (
   credentials: { readonly user: string; readonly password: string } | null,
   address: string,
-) => Promise<ClientRights>;
+  port: ClientPort,
+) => Promise<ClientRights | null>;
 
 export interface HostedNode extends Pick<RunningNode, "failed"> {
   /** From now on, `accept` gets the connections of the library's clients. */

@@ -42,7 +42,8 @@ export interface ClientHost {
   readonly logIn: LogIn;
 }
 
-export const NO_USERS: LogIn = () => Promise.reject(new PlogError("DENIED", "the node knows no users"));
+export const NO_USERS: LogIn = (credentials) =>
+  credentials === null ? Promise.resolve(null) : Promise.reject(new PlogError("DENIED", "the node knows no users"));
 
 export interface ServingNode {
   readonly clients: ClientHost;

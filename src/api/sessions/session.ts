@@ -184,10 +184,7 @@ export class Session implements WireSink, FrameReceiver {
       if (this.#wire.admitsClient?.(cluster) === false)
         throw new PlogError("DENIED", "the certificate is not one of this cluster");
       const address = this.#wire.remoteAddress ?? "client";
-      const rights =
-        this.#port === "peer" && user === undefined
-          ? null
-          : await clients.logIn(user === undefined ? null : { user, password }, address);
+      const rights = await clients.logIn(user === undefined ? null : { user, password }, address, this.#port);
       if (this.#hasEnded()) return;
       const backend = new NodeBackend(open, { address, user: rights?.user });
       const answers = new ClientAnswers(backend, rights, {

@@ -103,6 +103,17 @@ it("takes no element and commits nothing with a right that was revoked while it 
   expect([await admin.ask("LLEN", "jobs"), await admin.ask("EXISTS", "k")]).toEqual([1, 0]);
 });
 
+it("has only the rights of default at a port for peers that asks for no proof", async () => {
+  const { peer, admin } = await loneServer({});
+  const early = await client([peer]);
+  await early.set("private", "v");
+  await admin.ask("ACL", "SETUSER", "default", "resetkeys", "~public/*");
+  for (const db of [early, await client([peer])]) {
+    await expect(db.get("private")).rejects.toMatchObject({ code: "DENIED" });
+    expect(await db.get("public/1")).toBeNull();
+  }
+});
+
 it("sees no error while its first node is replaced and closed, which tells its own program", {
   tags: "slow",
 }, async () => {
