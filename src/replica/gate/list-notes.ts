@@ -9,6 +9,8 @@ import { type KeyFilter, NameFilter } from "../../values/key-lists.js";
 /** Notes that nobody has asked for during this time are dropped: their list has lost its node. */
 const LIFE_MS = 120_000;
 const MOST_FILTERS = 1024;
+/** For the further patterns of one call, all keys of the database are noted. So it cannot use up the filters, or slow each write. */
+const MOST_FILTERS_OF_LIST = 32;
 /** Of the names that one filter has noted since they were last taken. */
 const MOST_BYTES = 4 << 20;
 const KEY_BYTES = 32;
@@ -51,11 +53,15 @@ export class ListNotes {
   }
 
   /** Begins to note, unless an earlier question of the list has. Null: too many lists are under way. */
-  begin(list: string, filter: KeyFilter): Noting | null {
+  begin(list: string, asked: KeyFilter): Noting | null {
     const host = this.#host;
     const { tick, incarnation } = host.context;
-    const name = JSON.stringify([list, filter.database, filter.pattern, filter.visible]);
+    const nameOf = ({ database, pattern, visible }: KeyFilter): string =>
+      JSON.stringify([list, database, pattern, visible]);
     this.#drop(({ untilTick }) => untilTick < tick);
+    const count = [...this.#all.values()].filter((notes) => notes.list === list).length;
+    const filter = count < MOST_FILTERS_OF_LIST || this.#all.has(nameOf(asked)) ? asked : { database: asked.database };
+    const name = nameOf(filter);
     if (!this.#all.has(name) && this.#all.size >= MOST_FILTERS) return null;
     const notes = this.#all.get(name) ?? {
       id: `${incarnation}.${++this.#count}`,
