@@ -321,7 +321,8 @@ function nextWake(context: Context, instance: KeyInstance, latest: number): numb
     const { tick, retryTimeoutTicks } = context;
     wake = Math.min(wake, instance.expiredUntilTick > tick ? instance.expiredUntilTick : tick + retryTimeoutTicks);
   }
-  if (instance.expiredReads.length + instance.operations.length > 0 && isExpiryInDoubt(context, instance.plog.chosen)) {
+  const mayAwaitTime = instance.expiredReads.length > 0 || (round === null && instance.operations.length > 0);
+  if (mayAwaitTime && isExpiryInDoubt(context, instance.plog.chosen)) {
     const leftMs = instance.plog.chosen.expiryMs - context.wallMs;
     wake = Math.min(wake, context.tick + Math.min(leftMs, context.retryTimeoutTicks));
   }
