@@ -63,7 +63,7 @@ describe.each(RELEASES)("the structures of $name", ({ program }) => {
   });
 
   it.runIf(program)(
-    "lose the expiry times of fields with a report, and the fields that have expired",
+    "lose the expiry times of fields, which fails the import, and the fields that have expired",
     async ({ skip }) => {
       const dir = temporaryDirectory();
       const { client } = await startRedis(LOGGED, program, dir);
@@ -82,7 +82,7 @@ describe.each(RELEASES)("the structures of $name", ({ program }) => {
       for (const name of ["dump.rdb", "appendonlydir"]) {
         const { code, contents, text } = await imported(join(dir, name));
         const hashOf = (kept: string) => [{ hash: Object.entries({ kept, later: "1" }) }, -1];
-        expect([code, contents]).toEqual([0, { "0 small": hashOf(fields.small), "0 large": hashOf(fields.large) }]);
+        expect([code, contents]).toEqual([1, { "0 small": hashOf(fields.small), "0 large": hashOf(fields.large) }]);
         expect(text).toContain("simplified: 2 keys (single fields no longer expire)");
       }
     },
