@@ -93,7 +93,7 @@ export interface Committed<Result> {
   readonly strings: readonly Key[];
 }
 
-/** One run of a transaction. It must not end before its requests have. */
+/** One run of a transaction. Unless it rejects, it must not end before its requests have. */
 export type RunBody<Result> = (ask: Ask<KeyRequests>) => Promise<Result>;
 
 export interface Backend {

@@ -82,6 +82,8 @@ class Session {
   readonly #nodes: Nodes;
   readonly #id: number;
   readonly #options: { readonly timeoutMs: number | undefined; readonly tried: readonly Connection[] };
+  /** The requests that have no answer. */
+  readonly #pending = new Set<Promise<unknown>>();
   #begun: Promise<Connection> | null = null;
   #isOpen = false;
   #writes = false;
@@ -96,7 +98,15 @@ class Session {
     this.#options = options;
   }
 
-  readonly ask: Ask<KeyRequests> = async (name, ...values) => {
+  readonly ask: Ask<KeyRequests> = (name, ...values) => {
+    const answer = this.#request(name, ...values);
+    const forget = (): boolean => this.#pending.delete(answer);
+    this.#pending.add(answer);
+    answer.then(forget, forget);
+    return answer;
+  };
+
+  readonly #request: Ask<KeyRequests> = async (name, ...values) => {
     const rule = ruleOf(name);
     this.#writes ||= rule.writes(values);
     this.#begun ??= this.#begin(rule.key(values));
@@ -129,6 +139,8 @@ class Session {
   /** Ends a run. Only a lost commit of writes has an unknown outcome. */
   async end(commits: boolean): Promise<RunEnd> {
     if (this.#begun === null) return commits ? { strings: [] } : "failed";
+    // A function that throws leaves requests behind. The end would overtake them, and they would join the next run.
+    await Promise.allSettled(this.#pending);
     const connection = await this.#begun;
     const writes = commits && this.#writes;
     this.#writes = false;
