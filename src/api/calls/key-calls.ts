@@ -84,9 +84,12 @@ export class KeyCalls<Written = number | null | boolean> {
   async getMany(keys: readonly Bytes[], options?: VersionsOptions): Promise<(Versioned | Uint8Array | null)[]> {
     checkArray("keys", keys);
     const inner = Array.from(keys, keyOf);
-    const found = await this.#caller.ask("getMany", inner, wantsVersions("getMany", options));
-    for (const [at, key] of inner.entries()) if (found[at] !== null) this.#caller.shown(key);
-    return found;
+    const distinct = [...new Set(inner)];
+    const found = await this.#caller.ask("getMany", distinct, wantsVersions("getMany", options));
+    for (const [at, key] of distinct.entries()) if (found[at] !== null) this.#caller.shown(key);
+    if (distinct.length === inner.length) return found;
+    const byKey = new Map(distinct.map((key, at) => [key, found[at] ?? null]));
+    return inner.map((key) => copyOf(byKey.get(key) ?? null));
   }
 
   /**
@@ -310,6 +313,11 @@ export class KeyCalls<Written = number | null | boolean> {
   stream(key: Bytes): NodeStream {
     return structureOf("stream", this.#caller, keyOf(key));
   }
+}
+
+function copyOf(found: Versioned | Uint8Array | null): Versioned | Uint8Array | null {
+  if (found instanceof Uint8Array) return new Uint8Array(found);
+  return found && { ...found, value: new Uint8Array(found.value) };
 }
 
 export const KEY_CALLS = {

@@ -71,7 +71,8 @@ function onKey(access: "read" | "write", commands: readonly string[], ...rest: z
 }
 
 const onKeys: Rule<readonly [readonly Key[], boolean]> = {
-  shape: z.tuple([z.array(keyShape), z.boolean()]),
+  // The limits of a call count each key once, so a repeated one would let a short request ask for any number of bytes.
+  shape: z.tuple([z.array(keyShape).refine((keys) => new Set(keys).size === keys.length), z.boolean()]),
   writes: () => false,
   key: ([keys]) => keys[0] ?? null,
   needs: ([keys]) => keys.map((key) => ["get", key]),

@@ -1,5 +1,6 @@
 // What a client can leave at a node: no call of an earlier run, and no more memory than its limits allow.
 import { expect, it } from "vitest";
+import { ruleOf } from "../../../src/api/calls/rules.js";
 import { simulate } from "../../../src/api/simulation.js";
 
 it.each([40, 600])("commits none of the %i calls that a failed run has left behind", (count) =>
@@ -20,3 +21,18 @@ it.each([40, 600])("commits none of the %i calls that a failed run has left behi
     ]);
   }),
 );
+
+it("copies the value of a repeated key of getMany itself, and a node refuses to", () =>
+  simulate({ faults: [] }, async (sim) => {
+    const db = await sim.connect();
+    await db.set("a", "1");
+    const [keys, one] = [["a", "none", "a", "none"], Uint8Array.of(49)];
+    for (const found of [await db.getMany(keys), await db.transaction((tx) => tx.getMany(keys))]) {
+      expect(found).toEqual([one, null, one, null]);
+      expect(found[0]?.buffer).not.toBe(found[2]?.buffer);
+    }
+    const [first, , second] = await db.getMany(keys, { versions: true });
+    expect([first, second]).toMatchObject([{ value: one, version: 1 }, first]);
+    expect(first?.value.buffer).not.toBe(second?.value.buffer);
+    expect(ruleOf("getMany").shape.safeParse([["ua", "ua"], false]).success).toBe(false);
+  }));
