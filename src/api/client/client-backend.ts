@@ -64,7 +64,10 @@ export class ClientBackend implements Backend {
     if (nodes.isConnected) return this;
     const error =
       nodes.denial ??
-      new PlogError("NOQUORUM", `${nodes.whyUnreached()}; check \`nodes\`, and whether they need a \`secret\``);
+      new PlogError(
+        "NOQUORUM",
+        `${nodes.whyUnreached()}; check \`nodes\`, and whether they need another \`secret\` or \`tls\``,
+      );
     this.#end();
     throw error;
   }
