@@ -19,6 +19,12 @@ const MOST_DIGITS = 1000;
 const SHORT_TEXT = 32;
 const WIDE = /[^\0-\xff]/;
 const FIRST_BYTES = 256;
+/** What arrives for values of no use. They are shared, because each takes only one byte of a request. */
+const STAND_INS = {
+  function: Object.freeze(() => undefined),
+  symbol: Symbol("of a client"),
+  other: Object.freeze(new WeakSet()),
+} as const;
 
 export class Encoder {
   /** The signal among the values. */
@@ -218,11 +224,11 @@ export class Decoder {
       case SIGNAL:
         return (this.abort ??= new AbortController()).signal;
       case FUNCTION:
-        return () => undefined;
+        return STAND_INS.function;
       case SYMBOL:
-        return Symbol("of a client");
+        return STAND_INS.symbol;
       case OTHER:
-        return new WeakSet();
+        return STAND_INS.other;
       default:
         throw new RangeError("an unknown tag");
     }

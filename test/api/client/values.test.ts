@@ -29,3 +29,8 @@ it("returns a value or throws for damaged bytes, and changes no prototype", () =
     }),
     { numRuns: 1000 },
   ));
+
+it("makes no new object for a value that takes one byte", () => {
+  const useless = (): unknown[] => [() => 1, Symbol("s"), new WeakMap()];
+  expect(new Set(decode(encode([...useless(), ...useless()])) as unknown[]).size).toBe(3);
+});
