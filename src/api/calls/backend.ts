@@ -93,8 +93,11 @@ export interface Committed<Result> {
   readonly strings: readonly Key[];
 }
 
-/** One run of a transaction. Unless it rejects, it must not end before its requests have. */
-export type RunBody<Result> = (ask: Ask<KeyRequests>) => Promise<Result>;
+/**
+ * One run of a transaction. Unless it rejects, it must not end before its requests have. `loadedBytes` counts the stored values that
+ * this process has loaded for it.
+ */
+export type RunBody<Result> = (ask: Ask<KeyRequests>, loadedBytes: () => number) => Promise<Result>;
 
 export interface Backend {
   readonly clock: Clock;

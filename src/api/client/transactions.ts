@@ -61,7 +61,7 @@ export class Transactions {
     body: RunBody<Result>,
   ): Promise<Committed<Result> | { readonly error: unknown }> {
     for (;;) {
-      const [run] = await Promise.allSettled([body(session.ask)]);
+      const [run] = await Promise.allSettled([body(session.ask, () => 0)]);
       if (this.#refusal !== null) throw this.#refusal;
       const commit = session.end(run.status === "fulfilled");
       this.commits.add(commit);

@@ -131,7 +131,8 @@ class Run implements RunState {
       if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
       return this.#step(key, step);
     };
-    return body(askOf(draftAnswers(run, maxValueBytes, (key) => this.#drafts.get(key)?.version ?? 0)));
+    const answers = draftAnswers(run, maxValueBytes, (key) => this.#drafts.get(key)?.version ?? 0);
+    return body(askOf(answers), () => this.loadedBytes);
   }
 
   #step<Result>(key: Key, step: Step<Keyspace, Result>): Promise<Result> {

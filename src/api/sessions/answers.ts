@@ -8,6 +8,7 @@ import type { KeyRequests } from "../calls/backend.js";
 import { keyShape, type RequestName, RULES, ruleOf } from "../calls/rules.js";
 import { MOST_OPEN } from "../client/protocol.js";
 import type { NodeBackend } from "../node/node-backend.js";
+import { Drafts } from "./drafts.js";
 import { SessionTransaction } from "./transaction.js";
 
 const IN_TRANSACTIONS = [
@@ -56,6 +57,7 @@ export class ClientAnswers {
   readonly #rights: ClientRights | null;
   readonly #follower: Follower;
   readonly #transactions = new Map<number, SessionTransaction>();
+  readonly #drafts = new Drafts();
   readonly #prefixes = new Set<Key>();
   /** Counts how often a wait was checked while the node could not confirm the user. */
   #doubts = 0;
@@ -66,13 +68,13 @@ export class ClientAnswers {
     this.#follower = follower;
   }
 
-  /** The arguments of a request of the table `RULES` have its shape. It can throw. */
-  answer(name: string, values: readonly unknown[]): Promise<unknown> | undefined {
+  /** The arguments of a request of the table `RULES` have its shape. `bytes` is its length. It can throw. */
+  answer(name: string, values: readonly unknown[], bytes: number): Promise<unknown> | undefined {
     if (isRequest(name)) return this.#ask(name, values);
     if (name === "follow") this.#follow(...checked(SHAPES.prefix, values));
     else if (name === "unfollow") this.#unfollow(...checked(SHAPES.prefix, values));
     else if (name === "tx.begin") this.#begin(...checked(SHAPES.begin, values));
-    else if (name === "tx.call") return this.#askWithin(...checked(SHAPES.call, values));
+    else if (name === "tx.call") return this.#askWithin(checked(SHAPES.call, values), bytes);
     else if (name === "tx.end") return this.#end(...checked(SHAPES.end, values));
     else throw new TypeError(`this node has no call ${JSON.stringify(name.slice(0, 60))}; it may run an older release`);
     return undefined;
@@ -158,7 +160,7 @@ export class ClientAnswers {
   #begin(id: number, timeoutMs: number | undefined): void {
     this.#checkRoom();
     this.#transactions.get(id)?.abandon();
-    this.#transactions.set(id, new SessionTransaction(this.#backend, timeoutMs));
+    this.#transactions.set(id, new SessionTransaction(this.#backend, this.#drafts, timeoutMs));
   }
 
   #transactionOf(id: number): SessionTransaction {
@@ -171,12 +173,12 @@ export class ClientAnswers {
     );
   }
 
-  #askWithin(id: number, name: keyof KeyRequests, values: readonly unknown[]): Promise<unknown> {
+  #askWithin([id, name, values]: z.infer<typeof SHAPES.call>, bytes: number): Promise<unknown> {
     checked(ruleOf(name).shape, values);
     this.#permit(name, values);
     const transaction = this.#transactionOf(id);
     if (this.#rights !== null) transaction.noteNeeds(ruleOf(name).needs(values));
-    return transaction.ask(name, values);
+    return transaction.ask(name, values, bytes);
   }
 
   async #end(id: number, commits: boolean): Promise<unknown> {

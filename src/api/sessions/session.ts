@@ -303,9 +303,9 @@ export class Session implements WireSink, FrameReceiver {
     );
   }
 
-  async #answer({ name, values }: Request): Promise<unknown> {
+  async #answer({ name, values, bytes }: Request): Promise<unknown> {
     if (name === "cancel") return this.#waits.get(Number(values[0]))?.abort?.abort();
-    if (name !== "ping") return await this.#client?.answers.answer(name, values);
+    if (name !== "ping") return await this.#client?.answers.answer(name, values, bytes);
     this.#client?.answers.checkLogin();
     return this.#stateFor(values[0]);
   }

@@ -3,6 +3,7 @@ import { PlogError } from "../../base/plog-error.js";
 import type { Ask, Backend, KeyRequests } from "../calls/backend.js";
 import type { Need } from "../calls/rules.js";
 import type { RunEnd } from "../client/protocol.js";
+import type { Drafts, DraftShare } from "./drafts.js";
 
 /** The error of the client's function stays with the client. */
 const FAILED = new Error("the function of the client has failed");
@@ -14,6 +15,7 @@ interface Run {
   readonly pending: Set<Promise<unknown>>;
   /** The rights that its requests have needed, each once. */
   readonly needs: Map<string, Need>;
+  readonly share: DraftShare;
 }
 
 export class SessionTransaction {
@@ -23,14 +25,18 @@ export class SessionTransaction {
   #onRun: (() => void) | null = null;
   #isAbandoned = false;
 
-  constructor(backend: Backend, timeoutMs: number | undefined) {
-    const body = (ask: Ask<KeyRequests>): Promise<void> =>
+  constructor(backend: Backend, drafts: Drafts, timeoutMs: number | undefined) {
+    let share: DraftShare | undefined;
+    const body = (ask: Ask<KeyRequests>, loadedBytes: () => number): Promise<void> =>
       new Promise((resolve, reject) => {
+        share?.release();
+        share = drafts.share(loadedBytes);
         this.#run = {
           ask,
           end: (commits) => (commits ? resolve() : reject(FAILED)),
           pending: new Set(),
           needs: new Map(),
+          share,
         };
         if (this.#isAbandoned) this.abandon();
         this.#onRun?.();
@@ -40,7 +46,8 @@ export class SessionTransaction {
       if (error === FAILED) return "failed";
       throw error;
     });
-    this.#ended.catch(() => undefined); // the next request reports it
+    const release = (): void => share?.release();
+    this.#ended.then(release, release); // the next request reports an error
   }
 
   noteNeeds(needs: readonly Need[]): void {
@@ -52,12 +59,16 @@ export class SessionTransaction {
     return this.#run?.needs.values() ?? [];
   }
 
-  async ask(name: keyof KeyRequests, values: readonly unknown[]): Promise<unknown> {
+  async ask(name: keyof KeyRequests, values: readonly unknown[], bytes: number): Promise<unknown> {
     const run = this.#run;
     if (run === null) return this.#ended.then(outOfOrder);
+    run.share.admit(bytes);
     const answer = Reflect.apply(run.ask, undefined, [name, ...values]) as Promise<unknown>; // the session has checked their shape
     run.pending.add(answer);
-    return answer.finally(() => run.pending.delete(answer));
+    return answer.finally(() => {
+      run.pending.delete(answer);
+      run.share.update();
+    });
   }
 
   async end(commits: boolean): Promise<RunEnd> {

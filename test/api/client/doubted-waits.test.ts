@@ -24,7 +24,7 @@ function waitInDoubt(news: "unchanged" | "revoked" | "refused"): { answers: Clie
   };
   const backend = { ask: () => Promise.resolve("element") } as unknown as NodeBackend;
   const answers = new ClientAnswers(backend, rights, { follow: () => undefined, unfollow: () => undefined });
-  const result = answers.answer("structure", SHIFT);
+  const result = answers.answer("structure", SHIFT, 100);
   doubt = "asking";
   return { answers, result };
 }

@@ -1,7 +1,10 @@
 // What a client can leave at a node: no call of an earlier run, and no more memory than its limits allow.
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished } from "vitest";
 import { ruleOf } from "../../../src/api/calls/rules.js";
+import { Drafts, MOST_DRAFT_BYTES } from "../../../src/api/sessions/drafts.js";
 import { simulate } from "../../../src/api/simulation.js";
+import { connect } from "../../../src/index.js";
+import { openCluster } from "../real-nodes.js";
 
 it.each([40, 600])("commits none of the %i calls that a failed run has left behind", (count) =>
   simulate({ faults: [] }, async (sim) => {
@@ -36,3 +39,26 @@ it("copies the value of a repeated key of getMany itself, and a node refuses to"
     expect(first?.value.buffer).not.toBe(second?.value.buffer);
     expect(ruleOf("getMany").shape.safeParse([["ua", "ua"], false]).success).toBe(false);
   }));
+
+it("counts the requests and the loads of all open runs, until they end", () => {
+  const [drafts, half] = [new Drafts(), MOST_DRAFT_BYTES / 2];
+  const [reader, writer] = [drafts.share(() => half), drafts.share(() => 0)];
+  reader.update();
+  expect(() => writer.admit(half)).toThrow(expect.objectContaining({ code: "BUSY" }));
+  reader.release();
+  reader.update();
+  writer.admit(half);
+  expect(() => writer.admit(half)).toThrow(expect.objectContaining({ code: "TOO_LARGE" }));
+});
+
+it("refuses a transaction that writes without end, and has room again after it", { tags: "slow" }, async () => {
+  const { peers } = await openCluster(1);
+  const db = await connect({ cluster: "test", nodes: peers, requestMs: 20_000 });
+  onTestFinished(() => db.close());
+  const value = Buffer.alloc(128 << 10);
+  const endless = db.transaction(async (tx) => {
+    for (let bytes = 0; bytes <= MOST_DRAFT_BYTES; bytes += value.length) await tx.set("k", value);
+  });
+  await expect(endless).rejects.toMatchObject({ code: "TOO_LARGE", outcome: "not-applied" });
+  expect(await db.transaction((tx) => tx.set("k", value, { when: "absent" }))).toBe(true);
+});
