@@ -1,13 +1,12 @@
 // Goal: the promise API reports the result of every call: values, versions, failed conditions, and errors with code and
 // outcome. Method: three real nodes in this process with memory stores, and forced outcomes for rare cases.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { serve } from "../../src/api/node/serving.js";
 import { ConfigError, OpenError, openNode, PlogError, PlogNode } from "../../src/index.js";
 import { settingsOf } from "../../src/api/options.js";
 import { SystemClock } from "../../src/node/system-clock.js";
 import { Admission } from "../../src/services/common/admission.js";
 import { Entrance } from "../../src/services/monitoring/entrance.js";
-import { naiveServing, silent } from "../server/harness.js";
+import { naiveServing, serve } from "./naive-serving.js";
 import { freePorts } from "../support/processes.mjs";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
 import { NaiveService } from "../server/naive-service.js";
@@ -24,7 +23,7 @@ async function openThree(maxValue?: string): Promise<readonly [PlogNode, PlogNod
       nodes,
       ...(maxValue && { storage: { maxValue } }),
     });
-    return new PlogNode(serve(await memoryOpener(freshDisk(Number(node.slice(1))))(settings), settings, silent));
+    return new PlogNode(serve(await memoryOpener(freshDisk(Number(node.slice(1))))(settings), settings));
   };
   const three = await Promise.all([open("n1"), open("n2"), open("n3")]);
   onTestFinished(async () => {

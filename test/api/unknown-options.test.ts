@@ -5,7 +5,8 @@ import { settingsOf } from "../../src/api/options.js";
 import { simulate } from "../../src/api/simulation.js";
 import { openNativeStore, openStore } from "../../src/api/storage.js";
 import { loadConfig, openServer } from "../../src/index.js";
-import { testConfig, naiveServing } from "../server/harness.js";
+import { testConfig } from "../server/harness.js";
+import { naiveServing } from "./naive-serving.js";
 import { temporaryDirectory } from "../support/temporary-directory.js";
 
 const node = { cluster: "c", node: "n1", data: "d", nodes: { n1: "127.0.0.1:1" } };

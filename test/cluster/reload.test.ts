@@ -5,6 +5,7 @@ import { pino } from "pino";
 import { expect, it, onTestFinished } from "vitest";
 import { openServing } from "../../src/api/node/serving.js";
 import { loadConfig } from "../../src/config/index.js";
+import { openWithPorts } from "../../src/server/embedded.js";
 import { startServer } from "../../src/server/server.js";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { until } from "../support/processes.mjs";
@@ -14,6 +15,8 @@ import { TestCluster, WITH_SECRET } from "../support/test-cluster.js";
 import { openClient, testConfig, userEntry } from "../server/harness.js";
 import { freshDisk, memoryOpener } from "../server/memory-replica.js";
 import { connect } from "node:tls";
+
+const NO_PORTS = { http: undefined, httpTls: undefined, probes: undefined, protectedMode: undefined };
 
 it("applies what it can, and keeps naming the keys that need a restart", async () => {
   const [config, log] = [testConfig(), pino({ level: "error" }, { write: () => undefined })];
@@ -77,7 +80,10 @@ it.runIf(canMakeCertificates)(
     const [ofServer, ofLibrary] = [await plan(), await plan()];
     let text = "";
     const log = pino({}, { write: (line) => (text += line) });
-    for (const one of [await startServer(ofServer, log, memoryOpener(freshDisk(1))), await openServing(ofLibrary, log)])
+    for (const one of [
+      await startServer(ofServer, log, memoryOpener(freshDisk(1))),
+      await openServing(ofLibrary, log, openWithPorts.bind(null, NO_PORTS)),
+    ])
       onTestFinished(() => one.close());
     const login = { ca: made.bytes("ca.crt"), cert: made.bytes("new.crt"), key: made.bytes("new.key") };
     const shownAt = (address: object) =>

@@ -2,7 +2,6 @@
 import type { ConnectionOptions } from "node:tls";
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
-import { serve, type ServingNode } from "../../src/api/node/serving.js";
 import { Random } from "../../src/base/random.js";
 import type { Role, ServerConfig, UserEntry } from "../../src/config/index.js";
 import { hashPassword, parsePasswordHash } from "../../src/config/password.js";
@@ -133,12 +132,4 @@ export async function startTestServer(
       return (first ??= connect());
     },
   };
-}
-
-/** What a PlogNode runs on, over the service. */
-export function naiveServing(service = new NaiveService()): ServingNode {
-  const config = testConfig();
-  const serving = serve(naiveReplica(service, config), config, silent);
-  onTestFinished(() => serving.close());
-  return serving;
 }

@@ -3,22 +3,17 @@ import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.js";
 import type { Reach } from "../../executor/reach.js";
 import type { ReplicaService } from "../../replica/service.js";
-import { KeyHold } from "../../services/backup/restore-hold.js";
+import type { KeyHold } from "../../services/backup/restore-hold.js";
 import { Admission } from "../../services/common/admission.js";
 import type { OpenError } from "../../services/common/open-error.js";
-import { realPlatform } from "../../services/common/platform.js";
-import { watchCertificates } from "../../services/monitoring/certificate-watch.js";
-import { certificatesOf } from "../../services/monitoring/certificates.js";
-import type { CertificateReport } from "../../services/monitoring/cluster-report.js";
-import { Vitals } from "../../services/monitoring/vitals.js";
-import { ChangeFeed } from "../../services/notifications/change-feed.js";
-import { type NodeSettings, openRunningNode, type RunningNode } from "../../services/replica.js";
-import { openServices, type ServedNode, followLargestValue, type Services } from "../../services/services.js";
+import type { ChangeFeed } from "../../services/notifications/change-feed.js";
+import type { NodeSettings } from "../../services/replica.js";
+import type { Services } from "../../services/services.js";
 import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
 import { otherGroupsAnswer } from "./first-contact.js";
 import { emitWarnings } from "../../storage/places/place.js";
 import { nextTick } from "../../storage/real-timers.js";
-import { EmbeddedClock, pausingMicroseconds } from "../../node/embedded-clock.js";
+import { EmbeddedClock } from "../../node/embedded-clock.js";
 import { SystemClock } from "../../node/system-clock.js";
 import type { Address } from "../../config/index.js";
 import { PlogError } from "../../base/plog-error.js";
@@ -78,14 +73,10 @@ export interface ServingNode {
 export type OpenHosted = (config: NodeSettings, log: Logger, clock: Clock) => Promise<HostedNode>;
 
 /** Rejects like OpenHosted. */
-export async function openServing(config: NodeSettings, log: Logger, openHosted?: OpenHosted): Promise<ServingNode> {
-  const certificates = certificatesOf({ tls: null, httpTls: null, peerTls: config.peerTls });
+export async function openServing(config: NodeSettings, log: Logger, openHosted: OpenHosted): Promise<ServingNode> {
   const clock = new EmbeddedClock(new SystemClock(), config.timeouts.requestMs);
   try {
-    const serving =
-      openHosted === undefined
-        ? serve(await openRunningNode(config, log, { clock }), config, log, certificates, clock)
-        : serveHosted(await openHosted(config, log, clock));
+    const serving = serveHosted(await openHosted(config, log, clock));
     await serving.restoreHold.opening;
     emitWarnings(await serving.withServices("status", ({ vitals }) => Promise.resolve(vitals.placeWarnings)));
     return { ...serving, close: () => serving.close().finally(() => clock.close()) };
@@ -93,57 +84,6 @@ export async function openServing(config: NodeSettings, log: Logger, openHosted?
     clock.close();
     throw error;
   }
-}
-
-/** A node without ports. */
-export function serve(
-  node: ServedNode & Pick<RunningNode, "failed" | "close" | "renewCertificates">,
-  config: NodeSettings,
-  log: Logger,
-  certificates: readonly CertificateReport[] = [],
-  clock: Clock = new SystemClock(),
-): ServingNode {
-  const { service, failed } = node;
-  const { requestMs } = config.timeouts;
-  let { maxValueBytes } = config.storage;
-  followLargestValue(node, maxValueBytes, log, (bytes) => {
-    maxValueBytes = bytes;
-  });
-  const vitals = new Vitals(realPlatform(clock));
-  vitals.certificates = certificates;
-  const admission = admissionOf(pausingMicroseconds(clock), requestMs);
-  vitals.countClients = () => ({ clients: 0, refusedBusy: 0, flow: admission.report() });
-  const feed = new ChangeFeed();
-  feed.attach(service, clock);
-  const services = openServices(node, { config, source: null, requestMs, admission, feed, vitals, log });
-  watchCertificates({
-    ...{ vitals, log, clock: services.background },
-    config: () => ({ ...config, tls: null, httpTls: null }),
-    renew: ({ peerTls }) => {
-      if (peerTls !== null) node.renewCertificates(peerTls);
-    },
-  });
-  const restoreHold = new KeyHold();
-  void restoreHold.open({ ...services, notes: node.notes });
-  const close = async (): Promise<void> => {
-    restoreHold.close();
-    await services.leave();
-    services.close();
-    await node.close();
-  };
-  services.entrance.notesKeys = false;
-  return serveHosted({
-    services,
-    feed,
-    restoreHold,
-    failed,
-    requestMs,
-    maxValueBytes: () => maxValueBytes,
-    http: null,
-    serveClients: () => undefined,
-    logIn: null,
-    close,
-  });
 }
 
 /** The calls of the library share the entrance with those of the node's ports. */
