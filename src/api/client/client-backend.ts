@@ -5,7 +5,7 @@ import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import { sleep, waitUntil } from "../../services/common/timers.js";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import type { Ask, Backend, Committed, RunBody } from "../calls/backend.js";
+import type { Ask, Backend, Committed, Requests, RunBody } from "../calls/backend.js";
 import { ruleOf } from "../calls/rules.js";
 import { Changes } from "./changes.js";
 import { Dispatcher } from "./dispatcher.js";
@@ -75,8 +75,24 @@ export class ClientBackend implements Backend {
   readonly ask: Ask = async (name, ...values) => {
     if (this.#hasEnded || (this.closed.aborted && !WHILE_CLOSING.has(name)))
       throw closedError(ruleOf(name).writes(values) ? "not-applied" : undefined);
-    return (await this.#dispatcher.submit(name, values)) as never; // the node answers this request
+    const answer = name === "waitForChange" ? this.#waitForChange(values) : this.#dispatcher.submit(name, values);
+    return (await answer) as never; // the node answers this request
   };
+
+  /** A node only tells that a large value has changed (R5). */
+  async #waitForChange(values: readonly unknown[]): Promise<unknown> {
+    const [key, version] = values as Parameters<Requests["waitForChange"]>; // by the name of the request
+    for (;;) {
+      try {
+        return await this.#dispatcher.submit("waitForChange", values);
+      } catch (error) {
+        if (!(error instanceof PlogError) || error.code !== "TOO_LARGE") throw error;
+      }
+      const found = await this.ask("get", key);
+      if ((found?.version ?? 0) !== version) return found;
+      this.closed.throwIfAborted();
+    }
+  }
 
   transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
     if (this.closed.aborted) throw closedError("not-applied");

@@ -45,7 +45,8 @@ export class NodeBackend implements Backend {
   /** Those of running transactions, which go on for a while after `close`. */
   readonly #transactionCalls: TransactionCalls;
 
-  constructor(open: OpenNode, facts: CallerFacts) {
+  /** `waitForChange` rejects with TOO_LARGE in place of a value above `mostWaitBytes`. */
+  constructor(open: OpenNode, facts: CallerFacts, mostWaitBytes = Infinity) {
     const { node, turns } = open;
     const { reach, clock, maxValueBytes } = node;
     this.#open = open;
@@ -59,7 +60,7 @@ export class NodeBackend implements Backend {
     const callsOf = (users: Parameters<Lifetime["entranceOf"]>[0]): ExecutorCalls =>
       new ExecutorCalls({ ...host, ...life.entranceOf(users) }, turns);
     this.#transactionCalls = { first: callsOf("transactions"), reserved: callsOf("reservations") };
-    this.#answer = askOf(answersOf(node, life, callsOf("calls")));
+    this.#answer = askOf(answersOf(node, life, callsOf("calls"), mostWaitBytes));
   }
 
   readonly ask: Ask = (name, ...values) => {
@@ -161,7 +162,7 @@ export class NodeBackend implements Backend {
   }
 }
 
-function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls): Answers {
+function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, mostWaitBytes: number): Answers {
   const [single, many] = [new SingleKeys(node, life, calls), new ManyKeys(node, calls, life.gate)];
   return {
     ...sharedAnswers(calls.onKey),
@@ -206,7 +207,8 @@ function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls): Ans
       return (await single.write(key, operation)).status === "ok";
     },
     batch: (operations, versions) => writeBatch(calls, operations, { versions }),
-    waitForChange: (key, version, signal) => single.waitForChange(key, versionOf(version), signalOf(signal)),
+    waitForChange: (key, version, signal) =>
+      single.waitForChange(key, versionOf(version), signalOf(signal), mostWaitBytes),
     keys: (prefix, cursor) => many.keys(prefix, cursor),
     range: (query) => many.page(query),
     "watch.list": (query) => many.listForWatch(query),

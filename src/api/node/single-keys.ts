@@ -90,7 +90,12 @@ export class SingleKeys {
     return this.#shortLives.after(key, () => writeKey(this.#node.service, key, operation));
   }
 
-  async waitForChange(key: Key, version: number, signal?: AbortSignal): Promise<Versioned | null> {
+  async waitForChange(
+    key: Key,
+    version: number,
+    signal: AbortSignal | undefined,
+    mostBytes: number,
+  ): Promise<Versioned | null> {
     const life = this.#life;
     life.admit();
     if (!life.gate.isOpen) await life.count(life.gate.pass(() => Promise.resolve()));
@@ -110,8 +115,10 @@ export class SingleKeys {
       if (outcome === null && this.#node.feed.waits === null) throw closedError();
       if (outcome === null) continue;
       if (outcome.status === "refused") throw readError(outcome);
-      if (!isHeld()) return this.#versionedOf(key, outcome);
+      const bytes = outcome.found && outcome.kind === "paged" ? Infinity : outcome.value.length;
+      if (!isHeld() && bytes <= mostBytes) return this.#versionedOf(key, outcome);
       endLoan(outcome);
+      if (!isHeld()) throw new PlogError("TOO_LARGE", "the key has changed; read its value with `get`");
       await life.until(() => !isHeld() || signal?.aborted === true, HOLD_POLL_MS);
     }
   }

@@ -47,6 +47,8 @@ const CONGESTED_MS = 2;
 const FIRST_RUNNING = 16;
 /** A tenth of those that a node takes. */
 const MOST_ELEMENT_WAITS = 1000;
+/** Waits have no window, and all can end at once. So a client fetches a larger value with `get`. */
+const MOST_WAIT_BYTES = 8 << 10;
 const LINGER_MS = 500;
 const PROGRESS_BYTES = 64 << 10;
 
@@ -186,7 +188,7 @@ export class Session implements WireSink, FrameReceiver {
       const address = this.#wire.remoteAddress ?? "client";
       const rights = await clients.logIn(user === undefined ? null : { user, password }, address, this.#port);
       if (this.#hasEnded()) return;
-      const backend = new NodeBackend(open, { address, user: rights?.user });
+      const backend = new NodeBackend(open, { address, user: rights?.user }, MOST_WAIT_BYTES);
       const answers = new ClientAnswers(backend, rights, {
         follow: (prefix) => this.#owner.follow(this, prefix),
         unfollow: (prefix, isLast) => this.#owner.unfollow(this, prefix, isLast),

@@ -1,6 +1,7 @@
 // What a client can leave at a node: no call of an earlier run, and no more memory than its limits allow.
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { ruleOf } from "../../../src/api/calls/rules.js";
+import { Dispatcher } from "../../../src/api/client/dispatcher.js";
 import { Drafts, MOST_DRAFT_BYTES } from "../../../src/api/sessions/drafts.js";
 import { simulate } from "../../../src/api/simulation.js";
 import { connect } from "../../../src/index.js";
@@ -62,3 +63,18 @@ it("refuses a transaction that writes without end, and has room again after it",
   await expect(endless).rejects.toMatchObject({ code: "TOO_LARGE", outcome: "not-applied" });
   expect(await db.transaction((tx) => tx.set("k", value, { when: "absent" }))).toBe(true);
 });
+
+it("fetches the large value that ends a wait through its window, and a small one with the wait", () =>
+  simulate({ faults: [] }, async (sim) => {
+    const db = await sim.connect();
+    const requests = vi.spyOn(Dispatcher.prototype, "submit");
+    onTestFinished(() => requests.mockRestore());
+    const requestsFor = async (key: string, bytes: number): Promise<string[]> => {
+      requests.mockClear();
+      const [found] = await Promise.all([db.waitForChange(key, 0), db.set(key, Buffer.alloc(bytes))]);
+      expect([found?.version, found?.value.length]).toEqual([1, bytes]);
+      return requests.mock.calls.map(([name]) => name);
+    };
+    expect(await requestsFor("small", 100)).toEqual(["waitForChange", "set"]);
+    expect(await requestsFor("large", 20_000)).toEqual(["waitForChange", "set", "get"]);
+  }));
