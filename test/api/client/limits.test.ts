@@ -7,8 +7,8 @@ import { simulate } from "../../../src/api/simulation.js";
 import { connect } from "../../../src/index.js";
 import { openCluster } from "../real-nodes.js";
 
-it.each([40, 600])("commits none of the %i calls that a failed run has left behind", (count) =>
-  simulate({ faults: [] }, async (sim) => {
+it.each([40, 600])("commits none of the %i calls that a failed run has left behind", async (count) => {
+  await simulate({ faults: [] }, async (sim) => {
     const [db, other] = [await sim.connect(), await sim.connect()];
     let runs = 0;
     await db.transaction(async (tx) => {
@@ -23,8 +23,8 @@ it.each([40, 600])("commits none of the %i calls that a failed run has left behi
       true,
       0,
     ]);
-  }),
-);
+  });
+});
 
 it("copies the value of a repeated key of getMany itself, and a node refuses to", () =>
   simulate({ faults: [] }, async (sim) => {
