@@ -180,3 +180,32 @@ it.each(MUTANTS)("finds half a transaction with %s", async (mutant) => {
   let seed = 0;
   while (!(await backUpInModel(++seed, mutant)).startsWith("torn")) expect(seed).toBeLessThan(2000);
 });
+
+it("keeps one correction of a key that its old group reports too, with the newest stamp", async () => {
+  const key = userKey("moved");
+  let stamp = 1;
+  const notes = [new ChangeNotes(new SystemClock()), new ChangeNotes(new SystemClock())];
+  // The key changes before the second round. By then its old group, number 1, has deleted its record.
+  const sources = notes.map((_, group) => {
+    const list = (): Set<Key> => new Set(group === 0 || stamp === 1 ? [key] : []);
+    return { isComplete: true, changing: { prepare: () => true, watch: () => () => undefined, list } };
+  });
+  const link = async (id: string) =>
+    new MemberLink(async (request) => {
+      const group = Number(id);
+      await nextTurn();
+      if (request.call === "intents") {
+        if (request.round === 2) stamp = 2;
+        return answerOf(notes[group]?.report(sources[group] as (typeof sources)[number], request) ?? {});
+      }
+      const out = new ByteWriter();
+      if (request.call === "read") writeKeyValue(out, itemOf(key, 0, stamp, null));
+      return answerOf({ bytes: out.view() });
+    });
+  const groups = [0, 1].map((number) => ({ number, members: [String(number)] }));
+  const corrections = new Corrections({ link, sparesClients: true }, groups, "");
+  await corrections.begin();
+  await corrections.settle();
+  await corrections.release();
+  expect([...corrections.items()].map(([{ version }]) => version)).toEqual([2]);
+});

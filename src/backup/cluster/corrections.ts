@@ -193,8 +193,10 @@ export class Corrections {
     this.#isPatient &&= size >= PATIENCE.leastKeys && size <= before * SHRINKING;
     let changed = 0;
     try {
-      await shareWork(all, all.length, async ({ group, reported }) => {
-        const count = await this.#readAgain(group, reported, this.#isPatient ? sinceMs * PATIENCE.share : 0);
+      await shareWork(all, all.length, async (one) => {
+        const earlier = all.slice(0, all.indexOf(one)).map(({ reported }) => reported);
+        const mostMs = this.#isPatient ? sinceMs * PATIENCE.share : 0;
+        const count = await this.#readAgain(one.group, one.reported, earlier, mostMs);
         changed += count;
       });
     } finally {
@@ -203,8 +205,11 @@ export class Corrections {
     return { changed, wasPatient: this.#isPatient };
   }
 
-  /** The nodes may delay the reads, as long as all end within `mostMs`. */
-  async #readAgain(group: Group, keys: SpooledMap, mostMs: number): Promise<number> {
+  /**
+   * The nodes may delay the reads, as long as all end within `mostMs`. The old group of moved slots can still report their keys.
+   * Such a key is left to the `earlier` groups, because the later one of two reads need not end last.
+   */
+  async #readAgain(group: Group, keys: SpooledMap, earlier: readonly SpooledMap[], mostMs: number): Promise<number> {
     const [askers, startedMs] = [group.askers.filter((_, member) => group.reports.isReporting(member)), elapsedMs()];
     let [begun, changed] = [0, 0];
     const read = async (lot: readonly Key[], worker: number): Promise<void> => {
@@ -216,14 +221,21 @@ export class Corrections {
           request.call === "read" ? { ...request, waitMs } : request,
         );
       };
-      for await (const some of readKeys(ask, lot)) {
-        const news = some.filter((item) => this.#isNew(group, item));
+      const own = lot.filter((key) => !earlier.some((reported) => reported.has(key)));
+      for await (const some of readKeys(ask, own)) {
+        const news = some.filter((item) => this.#isNew(this.#keeperOf(item, group), item));
         changed += news.length;
-        await shareWork(news, STRUCTURES_AT_ONCE, (item) => this.#correct(group, item));
+        await shareWork(news, STRUCTURES_AT_ONCE, (item) => this.#correct(this.#keeperOf(item, group), item));
       }
     };
     await shareWork(inLots(keys.keys(), MOST_NAMES), WORKERS_PER_MEMBER * Math.max(1, askers.length), read);
     return changed;
+  }
+
+  /** A key has one correction, whichever groups report it. */
+  #keeperOf({ database, key }: KeyValue, reporter: Group): Group {
+    const name = databaseKey(database, key);
+    return this.#groups.find(({ items }) => items.has(name)) ?? reporter;
   }
 
   #isNew({ items }: Group, { database, key, version }: KeyValue): boolean {
