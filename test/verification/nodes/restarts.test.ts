@@ -6,14 +6,10 @@ import { SlotStates } from "../../../src/replica/gate/slot-states.js";
 import { around } from "../swarm/mutants/replaced.js";
 import { A, inScene, type JointScene } from "./joint/scene.js";
 import { findDisagreement } from "./replicas/agreement.js";
-import { HeldSlots } from "./replicas/held-slots.js";
-
-const disagreementIn = (scene: JointScene): string | null =>
-  findDisagreement(scene, ({ id }) => new HeldSlots(() => scene.map, id));
 
 function expectAgreement(scene: JointScene): void {
-  scene.runUntil(() => disagreementIn(scene) === null, 20_000, 100);
-  expect(disagreementIn(scene)).toBe(null);
+  scene.runUntil(() => findDisagreement(scene) === null, 20_000, 100);
+  expect(findDisagreement(scene)).toBe(null);
 }
 
 describe("the check of agreement", () => {
@@ -25,7 +21,7 @@ describe("the check of agreement", () => {
       store?.drop(A);
       store?.submit();
       scene.until("the record is gone", () => !scene.hasRecord("n2", A));
-      expect(disagreementIn(scene)).toMatch(/"ua" has entry \d+ at position 1 at n1, and no entry at n2/);
+      expect(findDisagreement(scene)).toMatch(/"ua" has entry \d+ at position 1 at n1, and no entry at n2/);
     });
   });
 
@@ -34,7 +30,7 @@ describe("the check of agreement", () => {
       scene.stops = /vote|inquiry/;
       scene.commit("n1");
       scene.arrival(/vote held/);
-      expect(disagreementIn(scene)).toBe("n1 still remembers a commit");
+      expect(findDisagreement(scene)).toBe("n1 still remembers a commit");
     });
   });
 });

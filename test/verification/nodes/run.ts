@@ -25,7 +25,7 @@ import { OlderRelease } from "./older.js";
 import { Operator } from "./operator.js";
 import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
 import { findDisagreement } from "./replicas/agreement.js";
-import { type CheckedMedium, checkedMedium } from "./replicas/checked-medium.js";
+import { checkedMedium } from "./replicas/checked-medium.js";
 
 export interface NodesRunOptions extends Partial<NodesPlan> {
   readonly engine?: EngineName;
@@ -110,7 +110,6 @@ class Run implements World {
   readonly #violations: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #maps = new Map<number, string>();
-  readonly #medium: CheckedMedium;
   readonly #faults: Faults;
   readonly #operator: Operator;
   readonly #workload: Workload;
@@ -125,14 +124,13 @@ class Run implements World {
     const { clocks, ...timing } = drawClocks(new Random(seed ^ CLOCK_STREAM), this.plan, hardware.wallSkewMs);
     this.clocks = clocks;
     this.older = options.older === undefined ? undefined : new OlderRelease(options.older, new Random(seed));
-    this.#medium = checkedMedium(hardware.medium ?? memoryMedium(), this);
     this.cluster = new SimulatedNodes({
       ...hardware,
       ...timing,
       ...(options.withLog === true ? { renderer: RENDERER } : {}),
       ...this.plan,
       tuning: { ...(this.plan.isCoarse ? { slotsPerMove: SLOTS / 2 } : {}), ...this.plan.tuning },
-      medium: this.#medium,
+      medium: checkedMedium(hardware.medium ?? memoryMedium(), this),
       seed,
       older: this.older,
       watch: this.#watch(),
@@ -259,7 +257,7 @@ class Run implements World {
   /** What a replica has missed without noticing, it finds in its next regular comparison. */
   #awaitAgreement(): void {
     const { cluster, plan } = this;
-    const find = (): string | null => findDisagreement(cluster, (host) => this.#medium.slotsOf(host));
+    const find = (): string | null => findDisagreement(cluster);
     const { verifySeconds } = { ...DEFAULT_REPAIR, ...plan.tuning.repair };
     const startUs = this.nowUs();
     const isOver = (): boolean => this.#violations.length > 0 || find() === null;

@@ -1,17 +1,18 @@
 /** What must hold when a run has come to rest: the replicas of each group have the same keys, none is behind, and none holds or freezes a key. */
+import { slotOfName } from "../../../../src/base/hash-slot.js";
 import { isDataKey, type Key } from "../../../../src/base/key.js";
+import { type ClusterMap, groupOf, type MapGroup, rangeOfSlot } from "../../../../src/map/cluster-map.js";
 import { ABSENT_HASH } from "../../../../src/paxos/plog.js";
 import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.js";
-import { keyInNamespace } from "../../../../src/storage/namespace.js";
+import { keyInNamespace, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.js";
 import { pinnedKeys } from "../transactions/workload.js";
-import type { HeldSlots } from "./held-slots.js";
 import { type Recorded, recordOf } from "./records.js";
 
 /** By group and key, the newest entry. */
 type Entries = Map<number, Map<Key, string>>;
 
-/** Returns the first thing that does not hold yet, or null. `slotsOf` tells for which keys of its store a machine votes. */
-export function findDisagreement(cluster: SimulatedNodes, slotsOf: (host: Host) => HeldSlots): string | null {
+/** Returns the first thing that does not hold yet, or null. No slots may be moving. */
+export function findDisagreement(cluster: SimulatedNodes): string | null {
   const { members, map } = cluster;
   for (const host of members) {
     const unrest = unrestAt(host);
@@ -19,7 +20,7 @@ export function findDisagreement(cluster: SimulatedNodes, slotsOf: (host: Host) 
   }
   const [pinned] = pinnedKeys(cluster);
   if (pinned !== undefined) return `a transaction still holds ${pinned}`;
-  const entries = new Map(members.map((host) => [host.id, entriesAt(host, slotsOf(host))]));
+  const entries = new Map(members.map((host) => [host.id, entriesAt(host, map)]));
   for (const group of map.groups) {
     const replicas = group.members.map((id) => ({ id, keys: entries.get(id)?.get(group.number) }));
     for (const { id, keys } of replicas) {
@@ -44,17 +45,21 @@ function unrestAt({ process }: Host): string | null {
   return behind === undefined ? null : `reports that ${behind.nodeId} is behind`;
 }
 
-function entriesAt({ process }: Host, slots: HeldSlots): Entries {
+function entriesAt({ process }: Host, map: ClusterMap): Entries {
   const entries: Entries = new Map();
   process?.store?.forEachKey((stored, position, header) => {
     const key = keyInNamespace(stored);
-    const group = isDataKey(key) ? slots.voterOf(stored) : undefined;
-    if (group === undefined) return;
+    const group = isDataKey(key) ? groupOf(map, rangeOfSlot(map, slotOfName(key)).group) : undefined;
+    if (!group || namespaceOf(stored) !== namespaceOfGroup(map, group)) return;
     const entry = newestEntryOf(recordOf(stored, position, header));
     const keys = entries.get(group.number) ?? new Map<Key, string>();
     if (entry !== null) entries.set(group.number, keys.set(key, entry));
   });
   return entries;
+}
+
+function namespaceOfGroup({ placement = 0 }: ClusterMap, { isAdded, space }: MapGroup): number {
+  return !isAdded && placement === 0 ? NO_NAMESPACE : space;
 }
 
 /** A bare promise counts for nothing, and an accepted entry like a chosen one (F5). */

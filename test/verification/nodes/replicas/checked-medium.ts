@@ -18,13 +18,8 @@ export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report"
   diesBehind(nodeId: string, targets: readonly Target[]): boolean;
 }
 
-export interface CheckedMedium extends Medium {
-  /** The machine must have opened its present disk. */
-  slotsOf(host: Host): HeldSlots;
-}
-
 /** `world.cluster` is read only after the first stores have opened. */
-export function checkedMedium(medium: Medium, world: CheckedWorld): CheckedMedium {
+export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
   const checks = new WeakMap<SimulatedDisk, DiskCheck>();
   const live = new LiveKeys();
   const newCheck = (nodeId: string): DiskCheck =>
@@ -38,7 +33,6 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): CheckedMediu
       mayHaveLost: () => world.mayHaveLost(world.cluster.host(nodeId)),
     });
   return {
-    slotsOf: ({ id, disk }) => (checks.get(disk) ?? newCheck(id)).slots,
     newDisk: (options) => medium.newDisk(options),
     openStore: (disk, host, sink) => {
       const check = checks.get(disk) ?? newCheck(host.nodeId);

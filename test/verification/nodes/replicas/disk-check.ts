@@ -71,10 +71,6 @@ export class DiskCheck {
     this.#parts = parts;
   }
 
-  get slots(): HeldSlots {
-    return this.#parts.slots;
-  }
-
   /** The last change of each key in the batch. A deletion has no record. */
   changesIn(token: number): (readonly [Key, Recorded | undefined])[] {
     return (this.#batches.get(token) ?? []).flatMap((key) => {
