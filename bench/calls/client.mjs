@@ -10,6 +10,7 @@ import { Command } from "commander";
 import { connect, openNode } from "../../dist/index.js";
 import { freePorts } from "../../test/support/processes.mjs";
 import { endWithUs } from "../../test/support/reaper.mjs";
+import { helpOf } from "../lib/options.mjs";
 
 const CALLERS = 64;
 const KEYS = 10_000;
@@ -27,6 +28,7 @@ const options = new Command("bench:client")
   .option("--dir <directory>", "for the data", tmpdir())
   .option("--json", "print JSON lines")
   .option("--as-node <options>", "run one node of the benchmark")
+  .addHelpText("after", () => helpOf("bench:client"))
   .parse()
   .opts();
 
