@@ -77,7 +77,7 @@ it.runIf(canMakeCertificates)(
     const files = { cert: made.path("old.crt"), key: made.path("old.key"), ca: made.path("ca.crt") };
     const plan = async () =>
       loadConfig((await TestCluster.plan(1, { settings: { tls: files, peerTls: files } })).config, {}, {});
-    const [ofServer, ofLibrary] = [await plan(), await plan()];
+    const [ofServer, ofLibrary] = [await plan(), { ...(await plan()), tls: null }]; // openNode has no Redis port
     let text = "";
     const log = pino({}, { write: (line) => (text += line) });
     for (const one of [
