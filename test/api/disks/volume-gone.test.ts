@@ -3,10 +3,10 @@
 import { copyFileSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/api/storage.js";
-import { openNode } from "../../src/index.js";
-import { freePort, until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { openStore } from "../../../src/api/storage.js";
+import { openNode } from "../../../src/index.js";
+import { freePort, until } from "../../support/processes.mjs";
+import { temporaryDirectory } from "../../support/temporary-directory.js";
 
 type Change = (at: (name: string) => string) => void;
 
