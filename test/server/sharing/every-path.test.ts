@@ -15,7 +15,7 @@ const ALL = new CommandTable(COMMANDS).withSubcommands.filter(({ spec }) => spec
 /** Of the commands of operators, it has those that can show keys. The others change users, or stop nodes. */
 const RULES =
   "on >pw ~own:* &own:* &__key* db=0,1 +@all -@admin +monitor +slowlog|get +hotkeys +acl|log +client|list " +
-  "+replica|backup +replica|export +replica|digests +replica|status -function|flush";
+  "+replica|backup +replica|status -function|flush";
 const LIBRARY =
   "#!lua name=all\nredis.register_function('any', function(_, words) return redis.pcall(unpack(words)) end)";
 const LOGIN = "AUTH app pw";
