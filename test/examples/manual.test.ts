@@ -19,8 +19,10 @@ const BLOCKS = projectPaths()
   .flatMap((page) => blocksOf(page).flatMap(({ language, text }) => (language === "js" ? text : [])));
 const FIRST = BLOCKS.find((text) => text.includes('n3: "10.0.0.3')) ?? "";
 const JOINING = BLOCKS.find((text) => text.includes("// On the new machine")) ?? "";
+const CLIENT = BLOCKS.find((text) => text.includes("await connect(")) ?? "";
 // readme.test.ts runs the program that takes the name of its node as an argument.
-const OTHERS = BLOCKS.filter((text) => text !== FIRST && text !== JOINING && !text.includes("process.argv[2]"));
+const OTHERS = BLOCKS.filter((text) => ![FIRST, JOINING, CLIENT].includes(text) && !text.includes("process.argv[2]"));
+const OPENING = FIRST.slice(0, FIRST.indexOf("await node.set"));
 const NAMES = ["n1", "n2", "n3"];
 
 const at = (name: string, program: string): string => program.replaceAll(/(node: "|data\/)n1/g, `$1${name}`);
@@ -64,9 +66,16 @@ describe("the manual", { tags: "slow" }, () => {
     for (const program of programs) await (await project())(program);
   });
 
+  it("has a client that writes to that cluster", async () => {
+    const run = await project();
+    // n1 runs the client once it is ready. The others end only if they fail.
+    const check = 'console.log(await node.increment("documents", 0)); await node.close();';
+    const programs = [OPENING + CLIENT + check, at("n2", OPENING), at("n3", OPENING)];
+    expect(await Promise.race(programs.map(run))).toBe("1n\n");
+  });
+
   it("has fragments that work in that cluster, up to a fourth machine", async () => {
     const run = await project();
-    const opening = FIRST.slice(0, FIRST.indexOf("await node.set"));
     const [onNewMachine = "", atAnyNode] = JOINING.split(/^(?=\/\/ At any node)/m);
     const fragments = OTHERS.filter((text) => !text.includes("import ")).map((text) => `{\n${text}}`);
     const steps = [
@@ -77,8 +86,8 @@ describe("the manual", { tags: "slow" }, () => {
       'console.log((await node.status()).members.length, await node.increment("bob", 0)); await node.close();',
     ];
     // The others end only if they fail.
-    const others = [at("n2", opening), at("n3", opening), `import { openNode } from "plogdb";\n${onNewMachine}`];
-    const printed = await Promise.race([opening + steps.join("\n"), ...others].map(run));
+    const others = [at("n2", OPENING), at("n3", OPENING), `import { openNode } from "plogdb";\n${onNewMachine}`];
+    const printed = await Promise.race([OPENING + steps.join("\n"), ...others].map(run));
     expect(printed).toBe("17\nsnapshot 2 7\nentry 3 +10\n4 30n\n");
   });
 });

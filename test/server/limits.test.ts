@@ -18,6 +18,7 @@ const REQUESTS: readonly (readonly [limit: string, words: () => string[], refusa
   ["member", () => ["SADD", "new", text(640 * KIB)], /64 KiB/],
   ["element", () => script("redis.call('DEL', 'new') redis.call('RPUSH', 'new', ('a'):rep(1e7))"), /storage.maxValue/],
   ["declared keys", () => ["SUNIONSTORE", "new", ...names(100_000)], /maxCallKeys/],
+  ["keys of DEL", () => ["DEL", "set", ...names(100_000)], /maxCallKeys/],
   ["keys of a script", () => script("for i = 1, 1e5 do redis.call('SET', i, 1) end"), /maxCallKeys/],
   ["names of keys", () => script("for i = 1, 4000 do redis.call('SET', i .. ('a'):rep(1e4), 1) end"), /maxCallSize/],
   ["watched keys", () => ["WATCH", ...names(163_840)], /may watch at most/],
@@ -90,12 +91,4 @@ describe("ten times the limit", { tags: "slow" }, () => {
       client.send(["EXEC"]);
     }, /^EXECABORT/),
   );
-
-  it("is no limit for DEL", async () => {
-    const client = await cluster.node(0).connect();
-    await client.must("MSET", "k0", "1", "k139999", "1");
-    client.send(["DEL", ...names(140_000)]);
-    expect(await client.receive()).toBe(2);
-    client.close();
-  });
 });
