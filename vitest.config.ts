@@ -3,6 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { dirname, join, resolve } from "node:path";
 import { defineConfig, type Plugin } from "vitest/config";
+import { ENTRIES } from "./scripts/bundle-entries.mjs";
 import { patternWithout, readCostlyTests } from "./scripts/costly-tests.mjs";
 import { isDistCurrent } from "./scripts/dist.mjs";
 import { LongFilesFirst } from "./scripts/long-files-first.mjs";
@@ -29,7 +30,9 @@ const sourceToDist: Plugin = {
   enforce: "pre",
   resolveId(id, importer) {
     const path = importer !== undefined && id.startsWith(".") ? resolve(dirname(importer), id) : "";
-    return path.startsWith(SOURCE) ? COMPILED + path.slice(SOURCE.length) : null;
+    // A compiled entry is a bundle, whose classes differ from those of the single modules.
+    const isEntry = ENTRIES.some((name) => path === `${SOURCE}${name}.js`);
+    return path.startsWith(SOURCE) && !isEntry ? COMPILED + path.slice(SOURCE.length) : null;
   },
 };
 

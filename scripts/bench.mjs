@@ -22,6 +22,7 @@ const PROGRAMS = {
   import: "bench/import.mjs",
   keys: "bench/keys.mjs",
   library: "bench/calls/library.mjs",
+  loading: "bench/calls/loading.mjs",
   moves: "bench/copies/moves.mjs",
   outage: "bench/outage.mjs",
   programs: "bench/programs.mjs",

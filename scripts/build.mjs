@@ -4,6 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
+import { bundleEntries } from "./bundle-entries.mjs";
 import { isDistCurrent, recordSource, sourceHash } from "./dist.mjs";
 import { npmScript } from "./options.mjs";
 import { shipLocal } from "./shipped.mjs";
@@ -46,10 +47,11 @@ function removeOrphans() {
   }
 }
 
-function compileDist() {
+async function compileDist() {
   const source = sourceHash();
   run("dist", "the TypeScript compiler", [...tool("typescript-native/bin/tsc"), "-p", "tsconfig.json"]);
   removeOrphans();
+  await bundleEntries();
   // The console's files run in browsers as they are.
   rmSync(join(root, "dist/console"), { recursive: true, force: true });
   cpSync(join(root, "src/console"), join(root, "dist/console"), { recursive: true });
@@ -68,6 +70,6 @@ if (hasEngine) run("addon", "the native addon", [process.execPath, "scripts/buil
 if (debug) {
   run("debug addon", "cmake-js", [...tool("cmake-js/bin/cmake-js"), "build", "--debug", "--out", "build/cmake"]);
 }
-if (!ifChanged || !isDistCurrent()) compileDist();
+if (!ifChanged || !isDistCurrent()) await compileDist();
 if (hasEngine) await shipLocal();
 report({ summary: "build", ok: true, seconds: secondsSince(started) });

@@ -7,10 +7,10 @@ import { root } from "./steps.mjs";
 
 /** The source of each entry point in package.json. */
 function entryPoints() {
-  /** @type {{ exports: Record<string, { default: string } | string> }} */
+  /** @type {{ exports: Record<string, { types: string } | string> }} */
   const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
   return Object.values(exports).flatMap((entry) =>
-    typeof entry === "string" ? [] : join(root, entry.default.replace(/dist(.*)\.js$/, "src$1.ts")),
+    typeof entry === "string" ? [] : join(root, entry.types.replace(/dist(.*)\.d\.ts$/, "src$1.ts")),
   );
 }
 

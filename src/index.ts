@@ -49,4 +49,4 @@ export { ConfigError, type ConfigProblem, type ServerConfig } from "./config/ind
 export type { NodeStats, PeerView, PLogView } from "./node/index.js";
 export type { NodeRestoreOptions, NodeRestorePlan } from "./api/node/restore.js";
 export { openNode, openServer, type RunningServer } from "./open.js";
-export { OpenError } from "./server/index.js";
+export { OpenError } from "./services/common/open-error.js";

@@ -1,13 +1,11 @@
-/** `openNode` and `openServer`. They join the library and the server, which do not know each other. */
-import { type Logger, pino } from "pino";
+/** `openNode` and `openServer`. A program that calls neither, such as a client, loads no replica and no server. */
+import type { Logger } from "pino";
 import { asPlogError } from "./api/errors.js";
 import { PlogNode } from "./api/node.js";
-import { openServing, serveHosted } from "./api/node/serving.js";
 import { type NodeOptions, settingsOf } from "./api/options.js";
 import type { ServerConfig } from "./config/index.js";
 import { refuseSurplus } from "./kv/no-options.js";
-import { openWithPorts } from "./server/embedded.js";
-import { type ConfigSource, openServer as openPorts, type RunningServer as Ports } from "./server/index.js";
+import type { ConfigSource, RunningServer as Ports } from "./server/index.js";
 
 export interface RunningServer extends Ports {
   /** The calls of the library on this node. No rule for clients applies to them. Closing it closes the server. */
@@ -31,10 +29,11 @@ export async function openNode(options: NodeOptions): Promise<PlogNode> {
   // oxlint-disable-next-line prefer-rest-params -- a rest parameter would let the compiler accept them
   refuseSurplus("openNode", arguments, 1);
   const settings = settingsOf(options);
-  const { http, httpTls, probes, protectedMode } = options;
-  const openHosted = openWithPorts.bind(null, { http, httpTls, probes, protectedMode });
+  const { http, httpTls, probes, protectedMode, log } = options;
+  const ports = { http, httpTls, probes, protectedMode };
+  const { openEmbedded } = await import("./open-parts.js");
   try {
-    return new PlogNode(await openServing(settings, options.log ?? pino({ level: "silent" }), openHosted));
+    return new PlogNode(await openEmbedded(settings, ports, log));
   } catch (error) {
     throw asPlogError(error);
   }
@@ -64,6 +63,7 @@ export async function openServer(
   log?: Logger,
   source?: ConfigSource | null,
 ): Promise<RunningServer> {
+  const { openPorts, serveHosted } = await import("./open-parts.js");
   const { hosted, ...server } = await openPorts(config, log, source);
   const node = new PlogNode(serveHosted(hosted));
   const close = (): Promise<void> => node.close();

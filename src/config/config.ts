@@ -30,6 +30,8 @@ import { doubtsAboutNodes, doubtsAboutValues } from "./doubts.js";
 
 const BLOCK_BYTES = 4096;
 
+type Source = Pick<YamlSource, "value" | "typedAt" | "locate">;
+
 /** Reads and checks the file at `path`. Throws ConfigError. */
 export function loadConfig(path: string, environment: Environment, flags: FlagValues): ServerConfig {
   return parseConfig(readText(path), path, environment, flags);
@@ -41,15 +43,20 @@ export function loadConfig(path: string, environment: Environment, flags: FlagVa
  */
 export function parseConfig(text: string, path: string, environment: Environment, flags: FlagValues): ServerConfig {
   try {
-    return parse(text, path, environment, flags);
+    return check(new YamlSource(text, shortName(path)), path, environment, flags);
   } catch (error) {
     const spaces = error instanceof ConfigError ? falseSpaces(text, shortName(path)) : [];
     throw error instanceof ConfigError && spaces.length > 0 ? new ConfigError([...spaces, ...error.problems]) : error;
   }
 }
 
-function parse(text: string, path: string, environment: Environment, flags: FlagValues): ServerConfig {
-  const source = new YamlSource(text, shortName(path));
+/** Checks values that the call `name` was given. They count as their JSON, and paths start from the working directory. */
+export function configOfValues(values: object, name: string): ServerConfig {
+  const value: unknown = JSON.parse(JSON.stringify(values));
+  return check({ value, typedAt: () => undefined, locate: () => name }, name, {}, {});
+}
+
+function check(source: Source, path: string, environment: Environment, flags: FlagValues): ServerConfig {
   const overrides = overridesFrom(environment, flags);
   const merged = merge(source.value, overrides);
   const result = configSchema.safeParse(merged);
@@ -59,7 +66,7 @@ function parse(text: string, path: string, environment: Environment, flags: Flag
   return { ...assemble(result.data, dirname(resolve(path)), source), ...(warnings.length > 0 ? { warnings } : {}) };
 }
 
-function whereIs(path: KeyPath, source: YamlSource, overrides: readonly Override[]): string {
+function whereIs(path: KeyPath, source: Source, overrides: readonly Override[]): string {
   const override = overrides.findLast((one) => one.path.every((part, index) => part === path[index]));
   return override?.where ?? source.locate(path);
 }
@@ -113,7 +120,7 @@ function isPlainMap(value: unknown): value is Record<string, unknown> {
 
 function problemsOf(
   issues: readonly z.core.$ZodIssue[],
-  source: YamlSource,
+  source: Source,
   overrides: readonly Override[],
 ): readonly ConfigProblem[] {
   const problems: ConfigProblem[] = [];
@@ -142,7 +149,7 @@ function shownKey(path: KeyPath): string {
   return path.map(String).map(shown).join(".");
 }
 
-function unknownKey(path: KeyPath, source: YamlSource): ConfigProblem {
+function unknownKey(path: KeyPath, source: Source): ConfigProblem {
   const known = knownKeys(path.slice(0, -1)) ?? [];
   const similar = nearest(String(path.at(-1)), known);
   const fix = similar === undefined ? `remove it (known here: ${known.join(", ")})` : `did you mean ${similar}?`;
@@ -178,7 +185,7 @@ function machinesOf(file: ConfigFile): Omit<NodeEntry, "replica">[] {
   });
 }
 
-function usersOf({ users = {} }: ConfigFile, source: YamlSource): ServerConfig["users"] {
+function usersOf({ users = {} }: ConfigFile, source: Source): ServerConfig["users"] {
   return Object.entries(users).map(([name, { role, rules, password: all }]) => {
     const [password, ...otherPasswords] = all;
     return {
@@ -213,7 +220,7 @@ function storageOf(file: ConfigFile): ServerConfig["storage"] {
   };
 }
 
-function assemble(file: ConfigFile, baseDir: string, source: YamlSource): ServerConfig {
+function assemble(file: ConfigFile, baseDir: string, source: Source): ServerConfig {
   const { workers = 1 } = file;
   const machines = machinesOf(file);
   const nodes = machines.flatMap((one) => workerEntries(one, workers)).map((node, replica) => ({ ...node, replica }));

@@ -1,7 +1,8 @@
 /** A YAML text, and the place of each key in it. */
-import { type Document, isMap, isPair, isScalar, isSeq, LineCounter, type Node, parseDocument, visit } from "yaml";
+import type { Document, Node } from "yaml";
 import { ConfigError } from "./config-error.js";
 import type { KeyPath } from "./settings.js";
+import { yaml } from "./yaml-library.js";
 
 /** Limit for the file that is read into memory. */
 export const MAX_FILE_BYTES = 1024 * 1024;
@@ -13,14 +14,14 @@ export class YamlSource {
   /** Plain values: maps as objects, lists as arrays. */
   readonly value: unknown;
   readonly #name: string;
-  readonly #lines = new LineCounter();
+  readonly #lines = new (yaml().LineCounter)();
   readonly #root: Node | null;
 
   /** Throws ConfigError if the text is not YAML. Messages call the file `name`. */
   constructor(text: string, name: string) {
     this.#name = name;
     // YAML allows CR alone as a line end, but the parser does not.
-    const document = parseDocument(text.replaceAll(/\r(?!\n)/g, "\n"), {
+    const document = yaml().parseDocument(text.replaceAll(/\r(?!\n)/g, "\n"), {
       lineCounter: this.#lines,
       prettyErrors: false,
       logLevel: "error",
@@ -49,12 +50,14 @@ export class YamlSource {
 
   /** The scalar at `path` as it was typed. */
   readonly typedAt = (path: KeyPath): string | undefined => {
+    const { isMap, isScalar } = yaml();
     const node: unknown = isMap(this.#root) ? this.#root.getIn(path, true) : undefined;
     return isScalar(node) ? node.source : undefined;
   };
 
   /** "file:line:column" of the key at `path`. If the text lacks that key, the place of its nearest ancestor. */
   locate(path: KeyPath): string {
+    const { isMap, isPair, isScalar, isSeq } = yaml();
     let node: unknown = this.#root;
     let offset = this.#root?.range?.[0] ?? 0;
     for (const part of path) {
@@ -83,6 +86,7 @@ export class YamlSource {
 
 /** A user whose rule for channels is dropped gets all channels. An anchor that an alias uses is meant as one. */
 function rulesTakenForAnchors(document: Document): number[] {
+  const { isScalar, visit } = yaml();
   const used = new Set<string>();
   const anchors: [name: string, offset: number][] = [];
   visit(document, {
@@ -97,6 +101,7 @@ function rulesTakenForAnchors(document: Document): number[] {
 
 /** Keys that YAML takes for numbers or null, and writes differently. The user 007 would become the user 7. */
 function changedKeys(document: Document): [offset: number, message: string][] {
+  const { isScalar, visit } = yaml();
   const found: [number, string][] = [];
   visit(document, {
     Pair: (_, { key }) => {

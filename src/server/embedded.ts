@@ -4,7 +4,7 @@
  */
 import type { Logger } from "pino";
 import { type Clock, every } from "../base/clock.js";
-import { parseConfig } from "../config/config.js";
+import { configOfValues } from "../config/config.js";
 import { type Address, ConfigError, type ServerConfig } from "../config/index.js";
 import { limitsFrom } from "../redis/limits.js";
 import { CommandTable } from "../redis/plans/command-table.js";
@@ -22,7 +22,7 @@ import { connectNode, hostedBy, probesOf } from "./server.js";
 import { ServerContext } from "./state/server-context.js";
 
 /** As in a configuration file. */
-type PortOptions = Readonly<Record<"http" | "httpTls" | "probes" | "protectedMode", unknown>>;
+export type PortOptions = Readonly<Record<"http" | "httpTls" | "probes" | "protectedMode", unknown>>;
 
 const FADE_MS = 1000;
 /** What the schema needs besides the ports. The settings of the node replace it. */
@@ -91,7 +91,7 @@ function configOf(ports: PortOptions, settings: NodeSettings): ServerConfig {
   try {
     const replica = settings.nodes.findIndex(({ id }) => id === settings.nodeId);
     return {
-      ...parseConfig(JSON.stringify({ ...BARE, ...ports }), "openNode", {}, {}),
+      ...configOfValues({ ...BARE, ...ports }, "openNode"),
       ...settings,
       replica,
       listen: settings.peer,

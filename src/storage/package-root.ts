@@ -1,7 +1,9 @@
 /**
  * Finds the root folder of the package. A fixed relative path does not work: the sources, dist/ and the build of the
- * verification code have different depths, and a bundler moves this code out of the package.
+ * verification code have different depths, and a bundler moves this code out of the package. The package's own
+ * bundles leave this module in its place.
  */
+import { readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { readText } from "./places/read-text.js";
@@ -20,4 +22,15 @@ function isRoot(folder: string): boolean {
 function findRoot(folder: string): string | null {
   const found = [folder, join(folder, "node_modules", "plogdb")].find(isRoot);
   return found ?? (dirname(folder) === folder ? null : findRoot(dirname(folder)));
+}
+
+/**
+ * Never called. Tracers, such as that of Next.js, copy only files whose paths they can compute from the text, with a
+ * wildcard for each unknown part.
+ */
+export function tracedFiles(platform: string): Buffer[] {
+  return [
+    readFileSync(join(__dirname, "../../prebuilds", platform, "plogdb.node")),
+    readFileSync(join(__dirname, "../../build/Release/plogdb.node")),
+  ];
 }

@@ -7,6 +7,7 @@ import { build } from "rolldown";
 import { expect, it } from "vitest";
 import { root } from "../../scripts/steps.mjs";
 import { addonFile } from "../../src/storage/native/addon-file.js";
+import { writeConfig } from "../cli/command.js";
 import "../support/built.mjs";
 import { freePort } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.js";
@@ -48,4 +49,24 @@ it("the files that Next.js's tracer finds are enough for a store", { tags: "slow
     await store.close();`,
   );
   expect(run(folder, "main.mjs")).toBe("true\n");
+});
+
+it("the files that the tracer finds are enough for a server with scripts", { tags: "slow" }, async () => {
+  const [folder, port] = [temporaryDirectory(), await freePort()];
+  const { fileList } = await nodeFileTrace([join(root, "dist/for-bundlers.js")], { base: root });
+  for (const file of fileList) if (!file.startsWith("build/")) cpSync(join(root, file), join(folder, file));
+  writeConfig(join(folder, "n1.yaml"), [port, await freePort()], "");
+  writeFileSync(
+    join(folder, "main.mjs"),
+    `import { once } from "node:events";
+    import { connect } from "node:net";
+    import { loadConfig, openServer } from "plogdb";
+    const server = await openServer(loadConfig("n1.yaml", {}, {}));
+    const socket = connect(${port}, "127.0.0.1");
+    socket.write('EVAL "local n = 0 for i = 1, 1e7 do n = n + 1 end return n" 0\\r\\n');
+    console.log(String(await once(socket, "data")).trim());
+    socket.destroy();
+    await server.close();`,
+  );
+  expect(run(folder, "main.mjs")).toBe(":10000000\n");
 });

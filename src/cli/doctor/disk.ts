@@ -4,7 +4,7 @@
  */
 import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type KvStore, openStore } from "../../api/storage.js";
+import { type KvStore, openStore } from "../../kv/storage.js";
 import { type Durability, formatSize, type ServerConfig } from "../../config/index.js";
 import { countInDirectory } from "../../config/workers.js";
 import { namesIn } from "../workers/directories.js";

@@ -28,6 +28,7 @@ import { SHORT_LIMITS, ShortRuns } from "./short-runs.js";
 import type { ReceiverCounts } from "../../base/receiver-counts.js";
 import type { Clock, TimerHandle } from "../../base/clock.js";
 import { type Packed, Packer, Unpacker } from "./packing.js";
+import { workerFile } from "./worker-file.js";
 
 /** The default limit of the processor time of a run. It gets that time again for each KEYS_PER_LIMIT keys that it uses. */
 const SCRIPT_MS = 1000;
@@ -79,7 +80,7 @@ export class ScriptThread implements RunThread {
   onLine: (line: ScriptLine) => void = () => undefined;
   /** A simulation replaces it, to run scripts on virtual time. */
   newWorker = (workerData: WorkerSettings): Worker =>
-    new Worker(new URL("./worker.js", import.meta.url), {
+    new Worker(workerFile(), {
       workerData,
       resourceLimits: resourceLimitsOf(callLimitsOf(this.#host.limits)),
     });

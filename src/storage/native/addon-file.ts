@@ -33,17 +33,6 @@ export function addonFile(): string {
   return compiled.find((path) => existsSync(path)) ?? join(root, "prebuilds", platformName(), NAME);
 }
 
-/**
- * Never called. Tracers, such as that of Next.js, copy only files whose paths they can compute from the text, with a
- * wildcard for each unknown part.
- */
-export function tracedFiles(platform: string): Buffer[] {
-  return [
-    readFileSync(join(__dirname, "../../../prebuilds", platform, "plogdb.node")),
-    readFileSync(join(__dirname, "../../../build/Release/plogdb.node")),
-  ];
-}
-
 /** For example "linux-x64" or "linuxmusl-arm64". */
 export function platformName(): string {
   return `${process.platform}${usesMusl() ? "musl" : ""}-${process.arch}`;

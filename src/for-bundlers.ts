@@ -1,0 +1,11 @@
+/**
+ * The entry `plogdb` for tools that follow imports and do not run them. It names all that index.ts loads on demand. So
+ * a bundler can put it into one file, and a tracer copies it. Only runtimes have the condition "node-addons" of package.json.
+ */
+import * as yaml from "yaml";
+import { provideYaml } from "./config/yaml-library.js";
+import "./open-parts.js";
+
+export * from "./index.js";
+
+provideYaml(yaml);

@@ -1,0 +1,16 @@
+/** Joins the library and the server, which do not know each other. open.ts loads this at the first call. */
+import { type Logger, pino } from "pino";
+import { openServing, serveHosted, type ServingNode } from "./api/node/serving.js";
+import { openWithPorts, type PortOptions } from "./server/embedded.js";
+import type { NodeSettings } from "./services/replica.js";
+
+export { openServer as openPorts } from "./server/index.js";
+export { serveHosted };
+
+export function openEmbedded(
+  settings: NodeSettings,
+  ports: PortOptions,
+  log: Logger | undefined,
+): Promise<ServingNode> {
+  return openServing(settings, log ?? pino({ level: "silent" }), openWithPorts.bind(null, ports));
+}
