@@ -31,6 +31,8 @@ export async function bundleEntries() {
     output: {
       dir: DIST,
       chunkFileNames: "bundled/part.js",
+      // A tracer that begins at that entry must also meet the one that Node loads.
+      banner: ({ name }) => (name === "for-bundlers" ? 'import "./index.js";' : ""),
       keepNames: true,
       comments: false,
       minifyInternalExports: false,

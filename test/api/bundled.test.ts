@@ -21,9 +21,11 @@ it("a bundle takes the engine from the package, or from beside itself", { tags: 
   mkdirSync(modules);
   symlinkSync(root, join(modules, "plogdb"));
   writeFileSync(join(folder, "package.json"), '{ "name": "app" }');
+  writeConfig(join(folder, "n1.yaml"), [1, 2], "");
   writeFileSync(
     input,
-    `import { openNode } from "plogdb";
+    `import { loadConfig, openNode } from "plogdb";
+    console.log(loadConfig("n1.yaml", {}, {}).clusterId);
     openNode({ cluster: "c", node: "n1", data: "data", nodes: { n1: "127.0.0.1:${await freePort()}" }, storage: { size: "64MiB" } })
       .then((node) => node.ready.then(() => node.increment("runs")).then(console.log).then(() => node.close()));`,
   );
@@ -33,7 +35,7 @@ it("a bundle takes the engine from the package, or from beside itself", { tags: 
   rmSync(join(modules, "plogdb"));
   expect(() => run(folder, "out.cjs")).toThrow(/plogdb is bundled.*copy plogdb\/prebuilds\/linux/);
   cpSync(addonFile(), join(folder, "plogdb.node"));
-  expect(run(folder, "out.cjs")).toContain("2n");
+  expect(run(folder, "out.cjs")).toMatch(/demo.*2n/s);
 });
 
 it("the files that Next.js's tracer finds are enough for a store", { tags: "slow" }, async () => {
