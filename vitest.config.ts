@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { dirname, join, resolve } from "node:path";
 import { defineConfig, type Plugin } from "vitest/config";
-import { ENTRIES } from "./scripts/bundle-entries.mjs";
+import { ENTRIES } from "./scripts/bundles/entries.mjs";
 import { patternWithout, readCostlyTests } from "./scripts/costly-tests.mjs";
 import { isDistCurrent } from "./scripts/dist.mjs";
 import { LongFilesFirst } from "./scripts/long-files-first.mjs";
@@ -42,7 +42,7 @@ export default defineConfig(({ mode }) => ({
     server: { deps: { external: usesDist ? [new RegExp(`^${COMPILED.replaceAll(/\W/g, "\\$&")}`)] : [] } },
     include: ["test/**/*.test.ts"],
     ...(mode === "quick" ? { testNamePattern: patternWithout(readCostlyTests()) } : {}),
-    globalSetup: usesDist && !isLong ? ["scripts/bundle-command.mjs"] : [],
+    globalSetup: usesDist && !isLong ? ["scripts/bundles/command.mjs"] : [],
     sequence: process.argv.some((word) => word.startsWith("--sequence.shuffle")) ? {} : { sequencer: LongFilesFirst },
     pool: "forks",
     setupFiles: [

@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { bundleEntries } from "./bundle-entries.mjs";
+import { bundleEntries } from "./bundles/entries.mjs";
 import { isDistCurrent, recordSource, sourceHash } from "./dist.mjs";
 import { npmScript } from "./options.mjs";
 import { shipLocal } from "./shipped.mjs";

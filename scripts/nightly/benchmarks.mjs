@@ -19,6 +19,7 @@ export const TINY = {
   import: "--keys 1000 --hot 50 --changes 50 --size 64MiB",
   keys: "--keys 2000 --few 1000 --calls 20",
   library: "--keys 2000 --runs 1 --seconds 1 --dir $TMPDIR",
+  loading: "--runs 1 --dir $TMPDIR",
   moves: "--nodes 3,4 --rate 50 --keys 500 --seconds 1",
   outage: "--no-etcd --runs 1 --seconds 1 --clients 4",
   programs: COMPARISON,

@@ -1,7 +1,7 @@
 // Goal: the code follows the architecture: valid imports, and no banned features. Method: read the
 // project's files. Every error names the place and the fix.
 import { describe, expect, it } from "vitest";
-import { ENTRIES } from "../../scripts/bundle-entries.mjs";
+import { ENTRIES } from "../../scripts/bundles/entries.mjs";
 import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.js";
 
 const files = projectFiles();

@@ -1,5 +1,5 @@
 // Runs before each file of tests. Servers in this process then start their threads for scripts from the bundle of
-// scripts/bundle-command.mjs, and not from a hundred modules.
+// scripts/bundles/command.mjs, and not from a hundred modules.
 import { syncBuiltinESMExports } from "node:module";
 import { join } from "node:path";
 import threads from "node:worker_threads";

@@ -5,7 +5,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node
 import { join, relative } from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "rolldown";
-import { root } from "./steps.mjs";
+import { root } from "../steps.mjs";
 
 const DIST = join(root, "dist");
 const MAIN = join(DIST, "cli/main.js");
@@ -56,7 +56,7 @@ export default async function bundleCommand() {
   writeFileSync(
     join(folder, "cli/main.js"),
     `#!/usr/bin/env node
-import { cachedRequire } from "../../../scripts/cached-require.mjs";
+import { cachedRequire } from "../../../scripts/bundles/cached-require.mjs";
 cachedRequire(${JSON.stringify(join(folder, "main.cjs"))});\n`,
   );
   symlinkSync(join(DIST, "console"), join(folder, "console"));

@@ -1,5 +1,5 @@
 // @ts-check
-// Loads the files of bundle-command.mjs from V8's bytecode, which the first process saves beside them. Node 20 has no such
+// Loads the files of command.mjs from V8's bytecode, which the first process saves beside them. Node 20 has no such
 // cache of its own.
 import { createRequire } from "node:module";
 

@@ -4,8 +4,7 @@
 // @ts-check
 import { readFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
-import { build } from "rolldown";
-import { root } from "./steps.mjs";
+import { root } from "../steps.mjs";
 
 const DIST = join(root, "dist");
 /** They find other files by their own place, and hold no state. */
@@ -20,6 +19,7 @@ export const ENTRIES = Object.values(exports)
   .flatMap((file) => /^\.\/dist\/(.*)\.js$/.exec(file)?.slice(1) ?? []);
 
 export async function bundleEntries() {
+  const { build } = await import("rolldown"); // those who only want ENTRIES need no binary of the bundler
   await build({
     cwd: root,
     input: Object.fromEntries(ENTRIES.map((name) => [name, join(DIST, `${name}.js`)])),
