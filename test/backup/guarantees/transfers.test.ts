@@ -114,6 +114,31 @@ describe.runIf(hasRedis)("with a server", { tags: "slow" }, () => {
     expect(await cluster.connect(0).must("GET", "order")).toBe("new");
   });
 
+  it("an import fails for users that the cluster lacks, but not for default, its own login or cached scripts", async () => {
+    const [cluster, { client, address }] = [await TestCluster.start(1), await startRedis()];
+    await run(client, "set a 1; script load return; acl setuser mover on >word ~* +@all; acl setuser shop on >word");
+    const from = address.replace("//", "//mover:word@");
+    const importOnce = (more = {}, printed = new Printed()) =>
+      importFromRedis({ config: cluster.config, from, ...ONCE, replace: true, ...more }, printed);
+    const printed = new Printed();
+    expect([await importOnce({}, printed), await cluster.connect(0).must("DBSIZE")]).toEqual([1, 0]);
+    expect(printed.events).toContainEqual({ event: "users", missing: ["shop"], areListed: true });
+    expect(await importOnce({ allowMissing: true })).toBe(0);
+    await cluster.ask(0, "ACL", "SETUSER", "shop");
+    expect(await importOnce()).toBe(0);
+    await run(client, "acl setuser mover -acl");
+    expect(await importOnce()).toBe(1);
+  });
+
+  it("an export fails for users that the server or a file lacks", async () => {
+    const [cluster, { client, address }, home] = [await TestCluster.start(1), await startRedis(), temporaryDirectory()];
+    const exportTo = (to: string, more = {}) => exportCluster({ config: cluster.config, to, ...more }, new Printed());
+    await cluster.ask(0, "ACL", "SETUSER", "shop");
+    expect([await exportTo(address), await exportTo(join(home, "1.rdb"))]).toEqual([1, 1]);
+    await run(client, "acl setuser shop");
+    expect([await exportTo(address), await exportTo(join(home, "2.rdb"), { allowMissing: true })]).toEqual([0, 0]);
+  });
+
   it("an export spares its keys, in any database", async () => {
     const [cluster, { client, address }] = [await TestCluster.start(1), await startRedis()];
     await cluster.ask(0, "SET", "balance", "1");

@@ -10,13 +10,13 @@ import { type Nodes, transientProblem } from "./nodes.js";
 const RETRY_MS = 100;
 const REFUSALS: ReadonlySet<string> = new Set(["ERR", "NOPERM", "OOM", "DISKFULL"]);
 
-/** Sends a subcommand of FUNCTION. Rejects with a ReplyError if that is refused. */
-export type FunctionCall = (...words: readonly string[]) => Promise<Reply>;
+/** Sends a subcommand, such as one of FUNCTION. Rejects with a ReplyError if that is refused. */
+export type SubcommandCall = (...words: readonly string[]) => Promise<Reply>;
 
 /** The code by the name of its library. */
 export type Libraries = ReadonlyMap<string, string>;
 
-function isRefusal(error: unknown): error is ReplyError {
+export function isRefusal(error: unknown): error is ReplyError {
   return error instanceof ReplyError && REFUSALS.has(error.code);
 }
 
@@ -31,13 +31,13 @@ export function librariesOf(codes: readonly string[]): Libraries {
 }
 
 /** Tries the nodes in turn. */
-export function functionCallOf(nodes: Nodes): FunctionCall {
+export function subcommandsOf(nodes: Nodes, command: "FUNCTION" | "ACL"): SubcommandCall {
   let turn = 0;
   return async (...words) => {
     for (const retries = new RetryLimit(); ; turn++) {
       try {
         return await (await nodes.connect(nodes.entries[turn % nodes.entries.length]?.id ?? "", "libraries")).call(
-          "FUNCTION",
+          command,
           ...words,
         );
       } catch (error) {
@@ -50,7 +50,7 @@ export function functionCallOf(nodes: Nodes): FunctionCall {
 }
 
 /** A server without the command has none. */
-export async function listLibraries(call: FunctionCall): Promise<Libraries | ReplyError> {
+export async function listLibraries(call: SubcommandCall): Promise<Libraries | ReplyError> {
   try {
     const all = listOf(await call("LIST", "WITHCODE")).map((fields) => listOf(fields).at(-1));
     return librariesOf(all.filter((code) => Buffer.isBuffer(code)).map((code) => code.toString("latin1")));
@@ -61,7 +61,7 @@ export async function listLibraries(call: FunctionCall): Promise<Libraries | Rep
 }
 
 /** Returns the text of a refusal, or null. */
-async function tryCall(call: FunctionCall, ...words: readonly string[]): Promise<string | null> {
+async function tryCall(call: SubcommandCall, ...words: readonly string[]): Promise<string | null> {
   try {
     await call(...words);
     return null;
@@ -73,7 +73,7 @@ async function tryCall(call: FunctionCall, ...words: readonly string[]): Promise
 
 /** False: the target lacks a library. With the policy "keep", another one of the same name is enough. */
 export async function copyLibraries(
-  call: FunctionCall,
+  call: SubcommandCall,
   libraries: Libraries,
   policy: Policy,
   output: Output,

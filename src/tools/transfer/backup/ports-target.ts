@@ -10,7 +10,7 @@ import { type SlotSums, summedOfRead } from "../../../backup/restore/slot-sums.j
 import type { Output } from "../../common/output.js";
 import { readAllKeys } from "./all-keys.js";
 import { KeyClient } from "./key-client.js";
-import { copyLibraries, functionCallOf, librariesOf } from "./libraries.js";
+import { copyLibraries, subcommandsOf, librariesOf } from "./libraries.js";
 import { askPort, insist, type Nodes, transientProblem } from "./nodes.js";
 import type { Progress } from "./progress.js";
 
@@ -101,7 +101,12 @@ export class PortsTarget implements RestoreTarget {
   }
 
   loadLibraries(codes: readonly string[]): Promise<boolean> {
-    return copyLibraries(functionCallOf(this.#nodes), librariesOf(codes), this.#options.policy, this.#output);
+    return copyLibraries(
+      subcommandsOf(this.#nodes, "FUNCTION"),
+      librariesOf(codes),
+      this.#options.policy,
+      this.#output,
+    );
   }
 
   async #ask(id: string, request: RestoreRequest): Promise<RestoreAnswer> {

@@ -29,6 +29,11 @@ export interface RedisAddress {
   readonly login: readonly string[];
 }
 
+/** Undefined: the address names none. */
+export function userOf({ login }: RedisAddress): string | undefined {
+  return login.length === 3 ? login[1] : undefined;
+}
+
 const DEFAULT_PORT = 6379;
 const SCHEME = /^([a-z][a-z0-9+.-]*):\/\//i;
 const PLAIN_SCHEMES = ["redis", "valkey", "tcp"];

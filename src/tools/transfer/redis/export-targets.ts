@@ -21,8 +21,9 @@ import { RedisServers } from "./redis-servers.js";
 import { digestOfStructure } from "./key-commands.js";
 import type { SourceKey } from "./source-key.js";
 import { Tally } from "./tally.js";
+import { type UserNames, usersOfMasters } from "./users.js";
 import { CommandFormat, commandsOf, type ExportedKey, type FileFormat, RdbFormat } from "./export-formats.js";
-import { copyLibraries, type FunctionCall, type Libraries } from "../backup/libraries.js";
+import { copyLibraries, type SubcommandCall, type Libraries } from "../backup/libraries.js";
 
 const DIGEST_BYTES = 12;
 const COMMANDS_AT_ONCE = 64;
@@ -37,6 +38,8 @@ export interface ExportTarget {
   write(items: readonly ExportedKey[]): Promise<void>;
   /** Called once, after the keys. */
   writeLibraries(libraries: Libraries, output: Output): Promise<void> | void;
+  /** The users of each of its servers. */
+  listUsers(): Promise<readonly UserNames[]>;
   /** Called after the last write. */
   finish(progress: Progress): Promise<void>;
   /** Says what the target has kept. True: all. */
@@ -129,10 +132,14 @@ export class ServerTarget implements ExportTarget {
   async writeLibraries(libraries: Libraries, output: Output): Promise<void> {
     if (libraries.size === 0) return;
     for (const { keys } of await this.#servers.masters()) {
-      const call: FunctionCall = (...words) => keys.call(0, ["FUNCTION", ...words], false);
+      const call: SubcommandCall = (...words) => keys.call(0, ["FUNCTION", ...words], false);
       if (!(await copyLibraries(call, libraries, this.#replaces ? "replace" : "missing", output)))
         this.#lacksLibrary = true;
     }
+  }
+
+  listUsers(): Promise<readonly UserNames[]> {
+    return usersOfMasters(this.#servers);
   }
 
   async finish(progress: Progress): Promise<void> {
@@ -248,6 +255,11 @@ export class FileTarget implements ExportTarget {
 
   writeLibraries(libraries: Libraries): void {
     for (const code of libraries.values()) this.#unwritten.bytes(this.#format.library(code));
+  }
+
+  /** The files of Redis hold none. */
+  listUsers(): Promise<readonly UserNames[]> {
+    return Promise.resolve([[]]);
   }
 
   async finish(): Promise<void> {

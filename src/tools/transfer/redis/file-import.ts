@@ -18,7 +18,7 @@ import { SourceFiles } from "./source-files.js";
 import { itemOf, sizeOf, type SourceKey } from "./source-key.js";
 import { type KeyPlace, Tally } from "./tally.js";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
-import { copyLibraries, functionCallOf } from "../backup/libraries.js";
+import { copyLibraries, subcommandsOf } from "../backup/libraries.js";
 
 const GROUP_KEYS = 1000;
 const GROUP_BYTES = 4 << 20;
@@ -35,7 +35,7 @@ export async function importFromFile(options: ImportOptions, output: Output): Pr
     const isCopied = await running.copy();
     if (mark.isResumed) await running.removeOthers(mark);
     const policy = options.replace === true || mark.isResumed ? "replace" : "missing";
-    const hasLibraries = await copyLibraries(functionCallOf(nodes), source.libraries, policy, output);
+    const hasLibraries = await copyLibraries(subcommandsOf(nodes, "FUNCTION"), source.libraries, policy, output);
     const isEqual = !options.isVerified || (await running.verify());
     if (source.hasGrown()) {
       const text = `${options.from} is still being written, so the cluster lacks the newest changes`;

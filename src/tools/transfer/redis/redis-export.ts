@@ -24,6 +24,7 @@ import { isRedisAddress, parseRedisAddress, type RedisFlags } from "./address.js
 import type { ExportedKey } from "./export-formats.js";
 import { type ExportTarget, FileTarget, ServerTarget } from "./export-targets.js";
 import { Tally } from "./tally.js";
+import { hasAllUsers } from "./users.js";
 
 /** From this size on, only a few structures are exported at a time. */
 const LARGE_BYTES = 16 << 10;
@@ -43,17 +44,24 @@ export async function exportCluster(options: ExportOptions, output: Output): Pro
   try {
     const startedMs = performance.now();
     const copy = new ExportCopy(target);
-    await withTemporaryDirectory(address === null ? dirname(to) : tmpdir(), async (directory) => {
-      await whileResting(options, (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output));
-      await copy.run(openBackup(directory), output);
-    });
+    const { users = [], lacksUsers } = await withTemporaryDirectory(
+      address === null ? dirname(to) : tmpdir(),
+      async (directory) => {
+        await whileResting(options, (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output));
+        const backup = openBackup(directory);
+        await copy.run(backup, output);
+        return backup.manifest;
+      },
+    );
     const { keys, bytes, left } = copy;
     const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
     output.event("export", { to: address === null ? to : "redis", keys, bytes });
     output.line(`${counted(keys, "key")} in ${seconds} s`);
     const isComplete = target.report(output) && left.total === 0;
     left.report(output, "missing");
-    if (isComplete || allowMissing) return EXIT.ok;
+    const names = lacksUsers === true ? null : users.map(([name]) => name);
+    const hasUsers = hasAllUsers([names], await target.listUsers(), options.user, output);
+    if ((isComplete && hasUsers) || allowMissing) return EXIT.ok;
     output.line("The export is not complete. --allow-missing accepts that.");
     return EXIT.failed;
   } finally {
@@ -62,14 +70,14 @@ export async function exportCluster(options: ExportOptions, output: Output): Pro
 }
 
 /** Ctrl-C removes it too. */
-async function withTemporaryDirectory(parent: string, use: (directory: string) => Promise<void>): Promise<void> {
+async function withTemporaryDirectory<T>(parent: string, use: (directory: string) => Promise<T>): Promise<T> {
   const directory = mkdtempSync(join(parent, "plogdb-export-"));
   const remove = (): void => rmSync(directory, { recursive: true, force: true });
   const stop = watchStopSignals(exitNow);
   void stop.wanted.then(exitNow);
   process.once("exit", remove);
   try {
-    await use(directory);
+    return await use(directory);
   } finally {
     stop.release();
     process.off("exit", remove);

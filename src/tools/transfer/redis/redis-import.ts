@@ -12,7 +12,7 @@ import { Progress } from "../backup/progress.js";
 import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
 import { counted, type Output } from "../../common/output.js";
 import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
-import { nameOf, parseRedisAddress } from "./address.js";
+import { nameOf, parseRedisAddress, userOf } from "./address.js";
 import { ChangeFeed, type FeedSink } from "./change-feed.js";
 import { SideComparison } from "./compare-sides.js";
 import { Differences } from "./differences.js";
@@ -23,9 +23,10 @@ import { KeyFinder } from "./key-finder.js";
 import type { RedisKeys } from "./redis-keys.js";
 import { type Master, RedisServers } from "./redis-servers.js";
 import type { KeyPlace } from "./tally.js";
+import { hasAllUsers, listUsers, usersOfMasters } from "./users.js";
 import { currentState, MasterUnknown } from "./server-state.js";
 import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
-import { copyLibraries, functionCallOf, type Libraries, listLibraries } from "../backup/libraries.js";
+import { copyLibraries, subcommandsOf, type Libraries, listLibraries } from "../backup/libraries.js";
 
 const POLL_MS = 100;
 /** How often the servers are checked, and new masters are looked for. */
@@ -80,6 +81,7 @@ class RedisImport {
   #libraries: Libraries | null = null;
   /** The source is a replica that may be behind. */
   #mayBeStale = false;
+  #hasUsers = false;
 
   constructor(nodes: Nodes, servers: RedisServers, mark: ImportMark, options: ImportOptions, output: Output) {
     this.#mark = mark;
@@ -130,7 +132,9 @@ class RedisImport {
   /** What is missing ends it early, and not only when the application has been stopped. */
   async #copyAndFollow(): Promise<ExitCode> {
     const slots = this.#options.isOnce ? await this.#restingSlots() : null;
-    if (!(await this.#copyLibraries()) && this.#options.allowMissing !== true) return this.#codeFor(false);
+    this.#hasUsers = await this.#checkUsers();
+    if (!((await this.#copyLibraries()) && this.#hasUsers) && this.#options.allowMissing !== true)
+      return this.#codeFor(false);
     await this.#copyAll();
     if (slots !== null && (await this.#restingSlots()) !== slots) throw movingSlots();
     if (this.#options.isOnce) {
@@ -410,12 +414,19 @@ class RedisImport {
       }
     }
     if (!areEqual) this.#warn("the masters have different libraries of the same name: load the right ones yourself");
-    const [call, before] = [functionCallOf(this.#nodes), this.#libraries];
+    const [call, before] = [subcommandsOf(this.#nodes, "FUNCTION"), this.#libraries];
     for (const name of areListed ? (before?.keys() ?? []) : []) if (!all.has(name)) await call("DELETE", name);
     const replaces = this.#options.replace === true || this.#mark.isResumed || before !== null;
     const areThere = await copyLibraries(call, all, replaces ? "replace" : "missing", this.#output);
     if (areThere) this.#libraries = all;
     return areThere && areListed && areEqual;
+  }
+
+  /** False: the cluster lacks users of the source. */
+  async #checkUsers(): Promise<boolean> {
+    const [master] = await this.#servers.masters();
+    const [sources, own] = [await usersOfMasters(this.#servers), await listUsers(subcommandsOf(this.#nodes, "ACL"))];
+    return hasAllUsers(sources, [own], master && userOf(master.keys.address), this.#output);
   }
 
   #codeFor(isComplete: boolean): ExitCode {
@@ -425,7 +436,8 @@ class RedisImport {
   /** Reports what is missing. With --verify, compares both sides. */
   async #verify(startedMs: number): Promise<ExitCode> {
     this.#target.report(this.#output);
-    const code = this.#codeFor((await this.#copyLibraries()) && this.#target.isExact && !this.#mayBeStale);
+    const isExact = this.#target.isExact && this.#hasUsers && !this.#mayBeStale;
+    const code = this.#codeFor((await this.#copyLibraries()) && isExact);
     if (!this.#options.isVerified) return code;
     const comparison = this.#comparison;
     const done = () => ({ share: comparison.share, keys: comparison.compared, bytes: 0 });
