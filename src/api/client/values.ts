@@ -14,6 +14,8 @@ const [ARRAY, ITERABLE, OBJECT, SIGNAL, FUNCTION, SYMBOL, OTHER] = [11, 12, 13, 
 const MOST_DEPTH = 8;
 /** Of a request. It is above what the limits of a transaction allow, and bounds the objects that a node makes of it. */
 export const MOST_ITEMS = 4 << 20;
+/** A value counts as one item, which stands for about 64 bytes of a node's heap. These count so many more. */
+const MORE_ITEMS = { object: 2, field: 1, prototype: 6 } as const;
 export const MOST_REQUEST_BYTES = 288 << 20;
 const MOST_DIGITS = 1000;
 const SHORT_TEXT = 32;
@@ -48,7 +50,7 @@ export class Encoder {
   }
 
   #value(value: unknown, depth: number): void {
-    if (--this.#itemsLeft < 0) throw tooLarge(`${MOST_ITEMS} parts`);
+    this.#spend(1);
     if (typeof value === "string") this.#text(value);
     else if (typeof value === "number") this.#number(value);
     else if (typeof value === "object" && value !== null) this.#object(value, depth + 1);
@@ -58,7 +60,13 @@ export class Encoder {
     else this.#tag(typeof value === "function" ? FUNCTION : SYMBOL);
   }
 
+  #spend(items: number): void {
+    this.#itemsLeft -= items;
+    if (this.#itemsLeft < 0) throw tooLarge(`${MOST_ITEMS} parts`);
+  }
+
   #object(value: object, depth: number): void {
+    this.#spend(MORE_ITEMS.object);
     if (value instanceof Uint8Array) this.#bytes(Buffer.isBuffer(value) ? BUFFER : BYTES, value);
     else if (depth > MOST_DEPTH) this.#tag(OTHER);
     else if (Array.isArray(value)) this.#items(ARRAY, value, depth);
@@ -87,6 +95,7 @@ export class Encoder {
   }
 
   #fields(value: object, names: readonly string[], depth: number, inherited: readonly string[] = []): void {
+    this.#spend(itemsOfFields(names.length, inherited.length));
     this.#head(OBJECT, names.length);
     this.#number(inherited.length);
     for (const list of [names, inherited]) {
@@ -162,6 +171,10 @@ export class Encoder {
   }
 }
 
+function itemsOfFields(own: number, inherited: number): number {
+  return (own + inherited) * MORE_ITEMS.field + (inherited === 0 ? 0 : MORE_ITEMS.prototype);
+}
+
 function isSignal(value: object): value is AbortSignal {
   return "aborted" in value && "addEventListener" in value;
 }
@@ -191,9 +204,10 @@ export class Decoder {
   }
 
   #value(depth: number): unknown {
-    if (--this.#itemsLeft < 0 || depth > MOST_DEPTH) throw new RangeError("too many values");
+    if (depth > MOST_DEPTH) throw new RangeError("values are nested too deeply");
     const bytes = this.#bytes;
-    const tag = bytes[this.#take(1)];
+    const tag = bytes[this.#take(1)] ?? UNDEFINED;
+    this.#spend(tag >= BYTES && tag <= OBJECT ? 1 + MORE_ITEMS.object : 1);
     switch (tag) {
       case UNDEFINED:
         return undefined;
@@ -234,16 +248,23 @@ export class Decoder {
     }
   }
 
+  #spend(items: number): void {
+    this.#itemsLeft -= items;
+    if (this.#itemsLeft < 0) throw new RangeError("too many values");
+  }
+
   #items(depth: number): unknown[] {
     const items: unknown[] = [];
-    for (let left = this.#count(); left > 0; left--) items.push(this.#value(depth + 1));
+    for (let left = this.#count(this.#itemsLeft); left > 0; left--) items.push(this.#value(depth + 1));
     return items;
   }
 
   #object(depth: number): object {
-    const [own, inherited, object] = [this.#count(), this.#field(depth), {}];
+    const [own, inherited, object] = [this.#count(), Number(this.#field(depth)), {}];
+    if (!Number.isInteger(inherited) || inherited < 0) throw new RangeError("a malformed object");
+    this.#spend(itemsOfFields(own, inherited));
     this.#fields(object, own, depth);
-    if (inherited !== 0) Object.setPrototypeOf(object, this.#fields({}, Number(inherited), depth));
+    if (inherited !== 0) Object.setPrototypeOf(object, this.#fields({}, inherited, depth));
     return object;
   }
 
@@ -256,7 +277,7 @@ export class Decoder {
     return object;
   }
 
-  /** A name or a count, which is no item. */
+  /** A name or a count, which is no value. */
   #field(depth: number): string | number {
     this.#itemsLeft++;
     const tag = this.#bytes[this.#at];
