@@ -56,7 +56,8 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
     calls: followerCalls(host.ask),
     database: application.database(),
     clock,
-    list: logs === "one" ? (_, done) => done({ keys: [prefix], next: 0 }) : listing(host, prefix, isFollowed),
+    list:
+      logs === "one" ? (_, done) => done({ keys: [prefix], next: 0 }) : listing(host, prefix, isFollowed, application),
     onFailure: (key, failure) => {
       const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;
       if (logs === "one" || !isNoLog) application.report(key, failure);
@@ -90,12 +91,25 @@ function checkFunctions(options: StateMachineOptions): void {
   }
 }
 
-function listing(host: LogHost, prefix: Key, isFollowed: (key: Key) => boolean): FollowerParts["list"] {
+/** A listing that fails is repeated. Only a missing right is reported, once. */
+function listing(
+  host: LogHost,
+  prefix: Key,
+  isFollowed: (key: Key) => boolean,
+  application: Application,
+): FollowerParts["list"] {
   const pages = host.pages(clientBytes(prefix));
+  let wasDenied = false;
   return (cursor, done) => {
     pages(cursor).then(
       ({ keys, next }) => done({ keys: keys.filter(isFollowed), next: next === RANKS ? 0 : next }),
-      () => done(null),
+      (error: unknown) => {
+        if (error instanceof PlogError && error.code === "DENIED" && !wasDenied) {
+          wasDenied = true;
+          application.report(prefix, { status: "thrown", error });
+        }
+        done(null);
+      },
     );
   };
 }

@@ -136,11 +136,16 @@ export class ClientAnswers {
 
   #follow(prefix: Key): void {
     this.checkLogin();
-    this.#rights?.permit("get", spanOfPrefix(prefix));
+    this.#permitReports(prefix);
     if (this.#prefixes.has(prefix)) return;
     this.#checkRoom();
     this.#prefixes.add(prefix);
     this.#follower.follow(prefix);
+  }
+
+  /** Reports name the keys of the prefix, so they need the rights of its range. */
+  #permitReports(prefix: Key): void {
+    for (const command of ["scan", "get"]) this.#rights?.permit(command, spanOfPrefix(prefix));
   }
 
   #unfollow(prefix: Key): void {
@@ -152,7 +157,7 @@ export class ClientAnswers {
     if (rights === null) return true;
     const check = (): void => {
       rights.checkLogin();
-      for (const prefix of this.#prefixes) rights.permit("get", spanOfPrefix(prefix));
+      for (const prefix of this.#prefixes) this.#permitReports(prefix);
     };
     return refusalOf(check) === null;
   }

@@ -3,8 +3,9 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect as dial } from "node:net";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { encodeRequest } from "../../../src/api/client/connection.js";
+import { Sessions } from "../../../src/api/sessions/sessions.js";
 import { type ClientOptions, connect, loadConfig, openServer, type PlogClient } from "../../../src/index.js";
 import { encodePieces, FRAME_CLIENT, FRAME_DATA } from "../../../src/net/framing.js";
 import { RespClient } from "../../support/resp-client.mjs";
@@ -83,6 +84,21 @@ it("has the rights of its user, until these are revoked", async () => {
   await expect(db.get("ann/1")).rejects.toMatchObject({ code: "DENIED" });
   await wait;
   expect((await db.failed).code).toBe("DENIED");
+});
+
+it("gets no reports that name keys without SCAN, and can still follow one log", { tags: "slow" }, async () => {
+  const { listen, admin } = await loneServer({ secret });
+  await admin.ask("ACL", "SETUSER", "ann", "on", ">password", "~*", "+@all", "-scan");
+  const db = await client([listen], { user: "ann", password: "password" });
+  const follows = vi.spyOn(Sessions.prototype, "follow");
+  onTestFinished(() => follows.mockRestore());
+  await expect(db.logs.follow({ prefix: "log" }).next()).rejects.toMatchObject({ code: "DENIED" });
+  const one = db.logs.follow("log");
+  const first = one.next();
+  await db.logs.append("log", "entry");
+  expect((await first).value).toMatchObject({ index: 1 });
+  expect(follows).not.toHaveBeenCalled();
+  await one.return?.();
 });
 
 it("takes no element and commits nothing with a right that was revoked while it waited", async () => {
