@@ -23,6 +23,7 @@ import { resultAt } from "../storage/loaded-key.js";
 import { readRecords } from "../storage/read-records.js";
 import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.js";
 import { loadKey, readRecord, stateOf } from "./reads.js";
+import { markedBackup, markRestore, unmarkRestore } from "./restore-mark.js";
 import { StoreCorrections } from "./backup-corrections.js";
 import type { PresentView } from "./views.js";
 import type { CallBatch } from "./call-batch.js";
@@ -275,16 +276,22 @@ export function restoreStore(target: Writer, path: string, options: RestoreOptio
   return withStoreErrors(async () => {
     const { gate, turn } = target;
     const backup = openBackup(chooseBackup(fixed(path), timeOf(options.before)));
-    turn.check();
-    turn.isRestoring = true;
+    let after = turn.restore;
+    if (after !== "interrupted" || turn.closed) turn.check();
+    turn.restore = "running";
     try {
       await gate.exclusive(() => turn.settled()); // earlier writes count as keys of the store
       const refused = refusalOf(target, backup.manifest, backup.directory, options);
       if (refused !== null) throw refused;
       await verifyBackup(backup);
-      return await putAll(target, backup);
+      await markRestore(target, backup.manifest.id);
+      after = "interrupted";
+      const count = await putAll(target, backup);
+      await unmarkRestore(target);
+      after = "none";
+      return count;
     } finally {
-      turn.isRestoring = false;
+      turn.restore = after;
     }
   });
 }
@@ -331,14 +338,19 @@ async function* validItems({ directory, manifest, table }: OpenedBackup): AsyncG
 
 function refusalOf(
   { store, bounds }: Writer,
-  { kind, largestValue, unreadable }: Manifest,
+  { id, kind, largestValue, unreadable }: Manifest,
   directory: string,
   { replace, allowMissing }: RestoreOptions,
 ): Error | null {
   if (kind !== "store") {
     return new BackupError("usage", `${directory} is a backup of a cluster: restore it with plogdb restore`);
   }
-  if (replace !== true && store.stats().keys > 0) {
+  const interrupted = markedBackup(store, id);
+  if (interrupted === "other") {
+    const ways = "repeat that one, or open the store once with `acceptLoss: true` to keep its part";
+    return new StoreError("restoring", `the restore of another backup was interrupted: ${ways}`);
+  }
+  if (replace !== true && interrupted !== "same" && store.stats().keys > 0) {
     return new StoreError("bad-options", "the store has keys: `replace: true` overwrites those of the backup");
   }
   if (unreadable > 0 && allowMissing !== true) {

@@ -9,6 +9,8 @@ import type { Key } from "../base/key.js";
 import { LARGE_VALUE_BYTES, type Store, type StoreStatus } from "../storage/store.js";
 import { StoreError, statusError } from "../storage/errors.js";
 import { setImmediate } from "../storage/real-timers.js";
+import { BatchKeys, countDown, countUp, Isolation } from "./isolation.js";
+import type { Write } from "./values.js";
 
 /** What a record needs besides its key and value: header and overhead. */
 const RECORD_BYTES = 128;
@@ -40,11 +42,8 @@ interface Batch {
   readonly promise: Promise<void>;
   readonly settle: (error: StoreError | null) => void;
   /** The keys that the batch writes. Filled only if its class is OVERTAKEN or FOLLOWING. */
-  readonly keys: Key[];
-  /** The keys that callers have written together with others. */
-  readonly isolated: Key[];
-  /** So many of them are counted in the map of isolated keys. */
-  indexed: number;
+  readonly overtaken: Key[];
+  readonly keys: BatchKeys;
 }
 
 interface Read {
@@ -59,12 +58,13 @@ export interface TurnBounds {
 }
 
 function restoringError(): StoreError {
-  return new StoreError("restoring", "a restore has not ended; await `restore()` before you use the store");
+  return new StoreError("restoring", "a restore has not ended; await `restore()`, or repeat it if it was interrupted");
 }
 
 export class CallBatch {
-  /** While it is true, the calls of the program are rejected, so that none sees a part of the restore. */
-  isRestoring = false;
+  /** Unless it is "none", the calls of the program are rejected, so that none sees a part of a restore. */
+  restore: "none" | "running" | "interrupted" = "none";
+  readonly isolation: Isolation;
   readonly #store: Store;
   readonly #bounds: TurnBounds;
   readonly #maxReads: number;
@@ -72,11 +72,6 @@ export class CallBatch {
   readonly #reads = new Map<number, Read>();
   /** Number of unfinished writes per key, in batches of the classes OVERTAKEN and FOLLOWING. */
   readonly #overtaken = new Map<Key, number>();
-  /** Number of unfinished isolated writes per key. It is filled only when somebody reads, so writers do not pay for it. */
-  readonly #isolated = new Map<Key, number>();
-  /** The unfinished batches with isolated keys, and those of them that have keys outside that map. */
-  #isolating = 0;
-  readonly #unindexed = new Set<Batch>();
   readonly #draining: (() => void)[] = [];
   /** The promises of writes that wait at the gate. */
   readonly #held = new Set<Promise<void>>();
@@ -96,6 +91,7 @@ export class CallBatch {
   #readsWereRefused = false;
 
   constructor(store: Store, bounds: TurnBounds) {
+    this.isolation = new Isolation(store);
     this.#store = store;
     this.#bounds = bounds;
     this.#maxReads = Math.max(LEAST_MAX_READS, Math.floor(bounds.maxPendingBytes / READ_BYTES));
@@ -119,7 +115,7 @@ export class CallBatch {
 
   /** For a step of an earlier call. */
   checkRestoring(): void {
-    if (this.isRestoring) throw restoringError();
+    if (this.restore !== "none") throw restoringError();
   }
 
   /** True if the store is closed, and all earlier calls have ended. */
@@ -175,7 +171,7 @@ export class CallBatch {
   /** The error if writes of `bytes` cannot be accepted now, else null. */
   refusal(bytes: number): StoreError | null {
     if (this.#closed) return statusError("closed");
-    if (this.isRestoring) return restoringError();
+    if (this.restore !== "none") return restoringError();
     if (this.#fits(bytes)) return null;
     this.#refusedBytes = Math.max(this.#refusedBytes, bytes);
     return new StoreError("busy", `${this.#pendingBytes} bytes of writes are unfinished; wait for drain()`);
@@ -188,7 +184,7 @@ export class CallBatch {
 
   /**
    * Reserves `bytes` in the current batch, for writes that belong together. The caller then puts them into the store at
-   * once and calls `note` for each key. The promise is that of the whole batch.
+   * once and calls `note` for each. The promise is that of the whole batch.
    */
   admit(bytes: number, spaceClass: SpaceClass): Promise<void> {
     let batch = this.#current;
@@ -207,48 +203,25 @@ export class CallBatch {
     return batch.promise;
   }
 
-  /** Registers a write to `key` in the current batch. */
-  note(key: Key): void {
+  /** Registers a write in the current batch. */
+  note(write: Write): void {
     const batch = this.#current;
-    if (batch === null || batch.spaceClass < OVERTAKEN) return;
-    batch.keys.push(key);
-    countUp(this.#overtaken, key);
+    assert(batch !== null, "a write is admitted before it is noted");
+    batch.keys.note(write);
+    if (batch.spaceClass < OVERTAKEN) return;
+    batch.overtaken.push(write.key);
+    countUp(this.#overtaken, write.key);
   }
 
-  /** The engine changes the keys of a batch one after the other. Until the current batch ends, readers avoid this one. */
-  isolate(key: Key): void {
-    const batch = this.#current;
-    assert(batch !== null, "a write is admitted before it is isolated");
-    if (batch.isolated.length === 0) this.#isolating++;
-    if (batch.isolated.length === batch.indexed) this.#unindexed.add(batch);
-    batch.isolated.push(key);
-  }
-
-  get hasIsolated(): boolean {
-    return this.#isolating > 0;
-  }
-
-  isIsolated(key: Key): boolean {
-    if (this.#isolating === 0) return false;
-    for (const batch of this.#unindexed) {
-      for (const one of batch.isolated.slice(batch.indexed)) countUp(this.#isolated, one);
-      batch.indexed = batch.isolated.length;
-      this.#unindexed.delete(batch);
-    }
-    return this.#isolated.has(key);
+  /** Until the current batch ends, readers see none of its writes to these keys. */
+  isolate(keys: readonly Key[]): void {
+    assert(this.#current !== null, "a write is admitted before it is isolated");
+    this.isolation.add(this.#current.keys, keys);
   }
 
   /** Calls `run` if the current batch becomes durable. Unlike `then`, this neither handles nor repeats a rejection. */
   afterSuccess(run: () => void): void {
     if (this.#current !== null) (this.#current.onSuccess ??= []).push(run);
-  }
-
-  #forget(batch: Batch): void {
-    for (const key of batch.keys) countDown(this.#overtaken, key);
-    if (batch.isolated.length === 0) return;
-    this.#isolating--;
-    this.#unindexed.delete(batch);
-    for (const key of batch.isolated.slice(0, batch.indexed)) countDown(this.#isolated, key);
   }
 
   /**
@@ -265,7 +238,7 @@ export class CallBatch {
   /** Runs a call that takes several steps. `close` waits for it. */
   call<T>(run: () => Promise<T>): Promise<T> {
     if (this.#closed) return Promise.reject(statusError("closed"));
-    return this.isRestoring ? Promise.reject(restoringError()) : this.keepOpen(run);
+    return this.restore === "none" ? this.keepOpen(run) : Promise.reject(restoringError());
   }
 
   /** Like `call`, for a step of an earlier call. */
@@ -355,7 +328,8 @@ export class CallBatch {
     assert(batch !== undefined, "every result belongs to a submitted batch");
     this.#batches.splice(at, 1);
     this.#pendingBytes -= batch.bytes;
-    this.#forget(batch);
+    for (const key of batch.overtaken) countDown(this.#overtaken, key);
+    this.isolation.end(batch.keys, token, status === "ok");
     if (status === "ok") for (const run of batch.onSuccess ?? []) run();
     batch.settle(status === "ok" ? null : statusError(status, this.#failure));
     if (status !== "ok") this.#full = true; // if the store is not really full, this only splits batches
@@ -389,16 +363,6 @@ export class CallBatch {
   }
 }
 
-function countUp(counts: Map<Key, number>, key: Key): void {
-  counts.set(key, (counts.get(key) ?? 0) + 1);
-}
-
-function countDown(counts: Map<Key, number>, key: Key): void {
-  const count = counts.get(key) ?? 0;
-  if (count > 1) counts.set(key, count - 1);
-  else counts.delete(key);
-}
-
 function larger(a: SpaceClass, b: SpaceClass): SpaceClass {
   return a > b ? a : b;
 }
@@ -411,5 +375,5 @@ function newBatch(spaceClass: SpaceClass): Batch {
       else reject(error);
     };
   });
-  return { token: 0, bytes: 0, spaceClass, promise, settle, keys: [], isolated: [], indexed: 0 };
+  return { token: 0, bytes: 0, spaceClass, promise, settle, overtaken: [], keys: new BatchKeys() };
 }

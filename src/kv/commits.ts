@@ -1,6 +1,8 @@
 /** Validates transactions, and makes their writes durable. Transactions that are ready together share their flushes. */
-import { timedNow } from "./expiry.js";
+import type { Key } from "../base/key.js";
+import { type Expiry, timedNow } from "./expiry.js";
 import { writeAtomically } from "./journal.js";
+import { storedExpiries } from "./reads.js";
 import type { Write } from "./values.js";
 import type { PresentView } from "./views.js";
 import { costOf } from "./writer.js";
@@ -80,7 +82,12 @@ export class Commits {
 /** Reads see all of the writes or none. The caller has the gate, and no write is under way. */
 export async function writeIsolated(present: PresentView, writes: readonly Write[]): Promise<void> {
   let [isApplied, isTorn] = [false, false];
-  const keys = new Map(writes.map(({ key }) => [key, present.storedExpiry(key)]));
+  const keys = new Map<Key, Expiry>();
+  storedExpiries(
+    present.writer.store,
+    writes.map(({ key }) => key),
+    (key, expiry) => keys.set(key, expiry),
+  );
   const writing = writeAtomically(present.writer, writes, {
     onApplied: () => (isApplied = true),
     onTorn: () => (isTorn = true),

@@ -15,6 +15,9 @@ export interface ExpiryOptions {
   readonly expiresAtMs?: number;
 }
 
+/** When a key expires. 0: it is absent. */
+export type Expiry = number | "corrupt";
+
 export const EXPIRY_NAMES: OptionNames<ExpiryOptions> = { ttlMs: true, expiresAtMs: true };
 export const NEVER = Number.POSITIVE_INFINITY;
 /** The first byte of the header of an expiring value. */

@@ -1,6 +1,6 @@
 /**
  * Iteration for users of the storage API. It proceeds in steps of bounded size and lets the event loop run between
- * them. All disk reads of a step run in parallel.
+ * them. A step waits for the batches that are under way. All its disk reads run in parallel.
  */
 import { type Key, rawKey } from "../base/key.js";
 import type { Store } from "../storage/store.js";
@@ -10,6 +10,7 @@ import type { RangeIterator } from "./range.js";
 import { readRecord, stateOf } from "./reads.js";
 import type { CallBatch } from "./call-batch.js";
 import { infoOf, isJournalKey, keyBytes, type RecordInfo } from "./values.js";
+import type { PresentView } from "./views.js";
 import { nextTurn } from "../storage/real-timers.js";
 
 export interface Entry<Value = Uint8Array> {
@@ -35,9 +36,11 @@ async function* callByCall<T>(turn: CallBatch, inner: AsyncGenerator<T>): AsyncG
   }
 }
 
-async function* steps(store: Store): AsyncGenerator<readonly Key[]> {
+async function* steps(present: PresentView): AsyncGenerator<readonly Key[]> {
+  const { store } = present.writer;
   const cursor = store.beginIteration();
   while (!cursor.done) {
+    await present.whenAllWhole();
     const keys: Key[] = [];
     const nowMs = Date.now();
     store.iterate(cursor, KEYS_PER_STEP, (key, _position, header) => {
@@ -48,24 +51,23 @@ async function* steps(store: Store): AsyncGenerator<readonly Key[]> {
   }
 }
 
-export function iterateKeys(store: Store, turn: CallBatch): AsyncGenerator<Uint8Array> {
-  return callByCall(turn, allKeys(store));
+export function iterateKeys(present: PresentView): AsyncGenerator<Uint8Array> {
+  return callByCall(present.writer.turn, allKeys(present));
 }
 
-export function iterateEntries(store: Store, turn: CallBatch): AsyncGenerator<Entry> {
-  return callByCall(turn, allEntries(store, turn, steps(store)));
+export function iterateEntries(present: PresentView): AsyncGenerator<Entry> {
+  return callByCall(present.writer.turn, allEntries(present, steps(present)));
 }
 
 /** The entries of the keys of a range. */
 export function orderedEntries(
-  store: Store,
-  turn: CallBatch,
+  present: PresentView,
   range: RangeIterator<undefined>,
   { values }: { readonly values: boolean },
 ): AsyncGenerator<Entry<Uint8Array | undefined>> {
   return callByCall<Entry<Uint8Array | undefined>>(
-    turn,
-    values ? allEntries(store, turn, pages(range)) : allRecords(store, pages(range)),
+    present.writer.turn,
+    values ? allEntries(present, pages(range)) : allRecords(present.writer.store, pages(range)),
   );
 }
 
@@ -77,44 +79,42 @@ async function* pages(range: RangeIterator<undefined>): AsyncGenerator<readonly 
 
 async function* allRecords(store: Store, source: AsyncGenerator<readonly Key[]>): AsyncGenerator<Entry<undefined>> {
   for await (const keys of source) {
-    for (const key of keys) {
+    // All at once, because a batch can begin while the caller has an entry.
+    const entries = keys.flatMap((key) => {
       const state = stateOf(store, key);
-      if (state !== null)
-        yield { key: keyBytes(key), value: undefined, record: state === "corrupt" ? null : infoOf(state) };
-    }
+      if (state === null) return [];
+      return { key: keyBytes(key), value: undefined, record: state === "corrupt" ? null : infoOf(state) };
+    });
+    for (const entry of entries) yield entry;
   }
 }
 
-async function* allKeys(store: Store): AsyncGenerator<Uint8Array> {
-  for await (const keys of steps(store)) {
+async function* allKeys(present: PresentView): AsyncGenerator<Uint8Array> {
+  for await (const keys of steps(present)) {
     for (const key of keys) yield keyBytes(key);
   }
 }
 
-async function* allEntries(
-  store: Store,
-  turn: CallBatch,
-  source: AsyncGenerator<readonly Key[]>,
-): AsyncGenerator<Entry> {
+async function* allEntries(present: PresentView, source: AsyncGenerator<readonly Key[]>): AsyncGenerator<Entry> {
   for await (const keys of source) {
-    for (const group of groups(keys, store, turn)) {
+    for (const group of groups(keys, present)) {
       for (const entry of await Promise.all(group)) if (entry !== null) yield entry;
     }
   }
 }
 
 /** Starts reading the entries of `keys`, one group at a time. BYTES_PER_GROUP limits the size of a group's values. */
-function* groups(keys: readonly Key[], store: Store, turn: CallBatch): Generator<readonly Promise<Entry | null>[]> {
+function* groups(keys: readonly Key[], present: PresentView): Generator<readonly Promise<Entry | null>[]> {
   let group: Promise<Entry | null>[] = [];
   let bytes = 0;
   for (const key of keys) {
-    const size = sizeOf(key, store);
+    const size = sizeOf(key, present.writer.store);
     if (group.length > 0 && bytes + size > BYTES_PER_GROUP) {
       yield group;
       group = [];
       bytes = 0;
     }
-    group.push(entryOf(key, store, turn));
+    group.push(entryOf(key, present));
     bytes += size;
   }
   yield group;
@@ -126,9 +126,10 @@ function sizeOf(key: Key, store: Store): number {
 }
 
 /** Null: the key was deleted in the meantime. */
-async function entryOf(key: Key, store: Store, turn: CallBatch): Promise<Entry | null> {
+async function entryOf(key: Key, present: PresentView): Promise<Entry | null> {
+  const { store, turn } = present.writer;
   try {
-    const found = await readRecord(store, turn, key, "newest");
+    const found = await present.whenWhole(key, () => readRecord(store, turn, key, "newest"));
     if (found === null) return null;
     const { value, ...record } = found;
     return { key: keyBytes(key), value, record };

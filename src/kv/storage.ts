@@ -58,6 +58,7 @@ import {
 } from "./options.js";
 import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
 import { loadKey, readRecord } from "./reads.js";
+import { openRestoreMark } from "./restore-mark.js";
 import { Snapshot } from "./snapshot.js";
 import { Transaction, Transactions } from "./transaction.js";
 import { Batches } from "./batches.js";
@@ -295,7 +296,7 @@ export class KvStore {
 
   /**
    * Several writes that become durable together. After a crash, all of them are there or none, also with several
-   * volumes. `get` and `peek` never show a part of them. Operations on one key take effect in their order.
+   * volumes. No read shows one of them before all are there. Operations on one key take effect in their order.
    *
    * Rejects like `put`, and with "too-large" above `maxBatchBytes`.
    *
@@ -573,7 +574,7 @@ export class KvStore {
    */
   keys(options?: RangeOptions): Listing<Uint8Array> {
     return listingOf(
-      options === undefined ? iterateKeys(this.#store, this.#turn) : keysIn(this.#present, queryOf("keys", options)),
+      options === undefined ? iterateKeys(this.#present) : keysIn(this.#present, queryOf("keys", options)),
     );
   }
 
@@ -590,10 +591,10 @@ export class KvStore {
     options?: OnlyKnown<Options, RangeOptions>,
   ): Listing<Entry<ValueOf<Options>>>;
   entries(options?: RangeOptions): Listing<Entry<Uint8Array | undefined>> {
-    if (options === undefined) return listingOf(iterateEntries(this.#store, this.#turn));
+    if (options === undefined) return listingOf(iterateEntries(this.#present));
     const query = queryOf("entries", options);
     return listingOf(
-      orderedEntries(this.#store, this.#turn, new RangeIterator(this.#present, { ...query, values: false }), query),
+      orderedEntries(this.#present, new RangeIterator(this.#present, { ...query, values: false }), query),
     );
   }
 
@@ -649,8 +650,8 @@ export class KvStore {
 
   /**
    * Writes the keys of a backup into this store, which must be empty unless `replace` is true. Resolves with the number
-   * of keys when all are durable. A damaged backup is rejected with "bad-backup" before anything changes. After any
-   * other error, repeat the call with `replace`. Meanwhile, other calls on keys are rejected with "restoring".
+   * of keys when all are durable. A damaged backup is rejected with "bad-backup" before anything changes. Until the
+   * restore has ended, other calls on keys are rejected with "restoring". After a crash or an error, repeat the call.
    *
    * @example
    * ```js
@@ -903,6 +904,7 @@ export async function openStore(options: StoreOptions): Promise<KvStore> {
   const opened = new KvStore(present, { merge: native.merge ?? DEFAULT_MERGE, scrub: native.scrub ?? NO_SCRUB });
   try {
     await present.writer.gate.exclusive(() => replayJournal(present.writer, native.acceptLoss === true));
+    await openRestoreMark(present.writer, native.acceptLoss === true);
     if (preload) store.bulk.loadCache();
     if (ordered) await present.order();
     return opened;

@@ -63,7 +63,7 @@ export const NO_HEADER: Uint8Array = new Uint8Array(HEADER_BYTES);
 export const JOURNAL_KEY = rawKey("\xff\xff\0plogdb-journal\0\x8d\x1e\xc4\x57");
 export const JOURNAL_CLASS = 0xe8;
 
-/** Also true for the keys of a large journal's further parts. */
+/** Also true for the keys of a large journal's further parts, and for the mark of a restore. */
 export function isJournalKey(key: Key): boolean {
   return key.charCodeAt(0) === 0xff && key.startsWith(JOURNAL_KEY);
 }

@@ -2,9 +2,9 @@
 import { type Key, rawKey } from "../base/key.js";
 import { StoreError, statusError } from "../storage/errors.js";
 import type { KeySpan, Page, PageFilter } from "../storage/native/ordered-pages.js";
-import { EXPIRING_CLASS, expiryOf } from "./expiry.js";
+import { EXPIRING_CLASS, type Expiry, expiryOf } from "./expiry.js";
 import { type Earlier, stateAt } from "./history.js";
-import { readRecord, stateOf } from "./reads.js";
+import { readRecord, stateOf, storedExpiry } from "./reads.js";
 import { entriesIn, overlay } from "../storage/sorted-keys.js";
 import { JOURNAL_CLASS, isJournalKey, MAX_KEY_BYTES } from "./values.js";
 import type { Writer } from "./writer.js";
@@ -22,9 +22,6 @@ export interface View {
 
 /** Keys that are put in order between two turns of the event loop. */
 const ORDERED_PER_STEP = 4096;
-
-/** When a key expires. 0: it is absent. */
-type Expiry = number | "corrupt";
 
 /** The commits that the engine is applying. Reads of their keys wait, so that they see all of a commit. */
 interface Committing {
@@ -60,9 +57,14 @@ export class PresentView implements View {
   }
 
   prepare(): Promise<unknown> | null {
+    return this.whenAllWhole(this.order());
+  }
+
+  /** Resolves after `first`, when no batch or commit is writing any key. Null: there is nothing to wait for. */
+  whenAllWhole(first: Promise<void> | null = null): Promise<void> | null {
     const { turn } = this.writer;
-    const waiting = this.order() ?? this.committing?.done ?? null;
-    return turn.hasIsolated && !turn.closed ? this.#restAfter(waiting) : waiting;
+    const waiting = first ?? this.committing?.done ?? null;
+    return turn.isolation.isEmpty || turn.hasEnded ? waiting : this.#restAfter(waiting);
   }
 
   async #restAfter(waiting: Promise<void> | null): Promise<void> {
@@ -103,9 +105,9 @@ export class PresentView implements View {
 
   /** As KvStore.peek. */
   peek(key: Key): Uint8Array | null | undefined {
-    const { store, turn, mayExpire } = this.writer;
+    const { store, mayExpire } = this.writer;
     if (key.length > MAX_KEY_BYTES) return null;
-    if (this.committing?.keys.has(key) === true || turn.isIsolated(key)) return undefined;
+    if (this.#isWriting(key)) return undefined;
     const found = mayExpire ? stateOf(store, key) : store.newest(key);
     if (found === "corrupt") throw statusError("corrupt");
     if (found === "on-disk") return undefined;
@@ -117,11 +119,22 @@ export class PresentView implements View {
     return this.writer.turn.keepOpen(() => this.whenWhole(key, () => this.read(key, Date.now())));
   }
 
+  #isWriting(key: Key): boolean {
+    return this.committing?.keys.has(key) === true || this.writer.turn.isolation.has(key);
+  }
+
   /** Calls `read` when no batch or commit is writing the key. The caller keeps the store open. */
   async whenWhole<T>(key: Key, read: () => Promise<T>): Promise<T> {
-    if (this.writer.turn.isIsolated(key)) await this.#rest();
+    if (this.#isWriting(key)) await this.#written(key);
+    const result = await read();
+    // A read from the disk can end with the value of a batch that has begun meanwhile.
+    if (this.#isWriting(key)) await this.#written(key);
+    return result;
+  }
+
+  async #written(key: Key): Promise<void> {
+    if (this.writer.turn.isolation.has(key)) await this.#rest();
     if (this.committing?.keys.has(key) === true) await this.committing.done;
-    return read();
   }
 
   async read(key: Key, nowMs: number): Promise<Uint8Array | null> {
@@ -132,16 +145,12 @@ export class PresentView implements View {
 
   /** Null: the key is absent. */
   expiresAt(key: Key, nowMs: number): number | null {
+    const { store, turn } = this.writer;
+    if (key.length > MAX_KEY_BYTES) return null;
     const earlier = this.committing?.isApplied() === false ? this.committing.keys.get(key) : undefined;
-    const expiry = earlier ?? this.storedExpiry(key);
+    const expiry = earlier ?? turn.isolation.reportedExpiry(key) ?? storedExpiry(store, key);
     if (expiry === "corrupt") throw statusError("corrupt");
     return expiry > nowMs ? expiry : null;
-  }
-
-  storedExpiry(key: Key): Expiry {
-    const state = key.length > MAX_KEY_BYTES ? null : stateOf(this.writer.store, key);
-    if (state === null) return 0;
-    return state === "corrupt" ? state : expiryOf(state.header);
   }
 }
 

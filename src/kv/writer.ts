@@ -102,7 +102,7 @@ export class Writer {
 
   #applyTogether(writes: readonly Write[]): Promise<void> {
     const done = this.apply(writes);
-    if (writes.length > 1) for (const { key } of writes) this.turn.isolate(key);
+    if (writes.length > 1) this.turn.isolate(writes.map(({ key }) => key));
     return done;
   }
 
@@ -119,8 +119,9 @@ export class Writer {
       if (own > spaceClass) spaceClass = own;
     }
     const done = turn.admit(costOf(writes), spaceClass);
-    for (const { kind, key, position, floor, header, value } of writes) {
-      turn.note(key);
+    for (const write of writes) {
+      const { kind, key, position, floor, header, value } = write;
+      turn.note(write);
       if (value !== null) store.put(key, position, floor, header, value);
       else if (kind === "mark") store.updateHeader(key, position, floor, header);
       else store.drop(key);

@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { CallBatch } from "../../../src/kv/call-batch.js";
 import { type BatchOperation, type KvStore, openStore } from "../../../src/kv/storage.js";
+import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { text } from "../outcomes.js";
 
@@ -57,6 +58,38 @@ describe.each([1, 3])("batches on %i volumes", (volumes) => {
     const records = await Promise.all(ENDS.map((key) => store.getRecord(key)));
     expect(records.map((record) => text(record?.value ?? null))).toEqual(["1", "1"]);
     await writing;
+  });
+
+  it("are seen whole by iterations without an order", async () => {
+    const store = await storeOn(volumes);
+    const writing = putAll(store, "new");
+    await new Promise(setImmediate);
+    const [keys, entries] = await Promise.all([store.keys().toArray(), store.entries().toArray()]);
+    expect([keys.length, entries.length]).toEqual([KEYS.length, KEYS.length]);
+    await writing;
+  });
+
+  it("are seen by expiresAt when they have ended, among other writes that are under way", async () => {
+    const store = await storeOn(volumes);
+    const [key = "", other = ""] = ENDS;
+    const expiresAtMs = (step: number): number => 4e12 + step;
+    const steps = fc.array(fc.record({ isBatch: fc.boolean(), deletes: fc.boolean(), waits: fc.boolean() }));
+    const property = fc.asyncProperty(steps, async (all) => {
+      await store.delete(key);
+      const states = [null, ...all.map(({ deletes }, step) => (deletes ? null : expiresAtMs(step)))];
+      const ended: Promise<void>[] = [];
+      for (const [step, { isBatch, deletes, waits }] of all.entries()) {
+        const write: BatchOperation = deletes
+          ? { type: "delete", key }
+          : { type: "put", key, value: "v", expiresAtMs: expiresAtMs(step) };
+        const writing = store.batch(isBatch ? [write, { type: "delete", key: other }] : [write]);
+        ended.push(writing.then(() => expect(states.slice(step + 1)).toContain(store.expiresAt(key))));
+        if (waits) await new Promise(setImmediate);
+      }
+      await Promise.all(ended);
+      expect(store.expiresAt(key)).toBe(states.at(-1));
+    });
+    await fc.assert(property, { numRuns: 60 });
   });
 
   it("take effect in the order of the calls, among puts, deletions and snapshots", async () => {
@@ -121,6 +154,7 @@ it("batches and puts of one turn share a journal", async () => {
 });
 
 describe.each([
+  ["a batch on one volume", 1, (store: KvStore) => putAll(store, "new")],
   ["a batch on three volumes", 3, (store: KvStore) => putAll(store, "new")],
   ["a transaction", 1, (store: KvStore) => store.transaction((tx) => KEYS.forEach((key) => tx.put(key, "new")))],
 ])("has and %s", (_name, volumes, write) => {
@@ -139,6 +173,31 @@ describe.each([
     await write(store);
     expect([[...seen], [...heard], count()]).toEqual([[0], [KEYS.length], KEYS.length]);
   });
+});
+
+it("has shows a put that has ended, while the engine has applied the later batch of its key", async () => {
+  const store = await storeOn(1);
+  const reports: (() => void)[] = [];
+  const { onDurable } = CallBatch.prototype;
+  const spy = vi.spyOn(CallBatch.prototype, "onDurable").mockImplementation(function (this: CallBatch, ...result) {
+    reports.push(() => onDurable.apply(this, result));
+  });
+  onTestFinished(() => spy.mockRestore());
+  const has = (): boolean[] => ["job", "done"].map((key) => store.has(key));
+  // A large value has a batch of its own.
+  const put = store.put("job", new Uint8Array(256 << 10));
+  const batch = store.batch([
+    { type: "delete", key: "job" },
+    { type: "put", key: "done", value: "v" },
+  ]);
+  await until("the engine has applied both", () => reports.length === 2);
+  const seen = [has()];
+  for (const report of reports) {
+    report();
+    seen.push(has());
+  }
+  expect(seen.map(String)).toEqual(["false,false", "true,false", "false,true"]);
+  await Promise.all([put, batch]);
 });
 
 it("a full store that refuses deletions on two volumes names a way that works", async () => {

@@ -1,7 +1,8 @@
 // Goal: the backup of a store is one moment, and a long series of backups stays small and restores to any time.
+import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it, onTestFinished } from "vitest";
+import { describe, expect, it, onTestFinished } from "vitest";
 import { readManifest } from "../../../src/backup/manifest.js";
 import { backupsIn } from "../../../src/backup/rotation.js";
 import { headerWithExpiry } from "../../../src/kv/expiry.js";
@@ -80,6 +81,59 @@ it("shows no part of a restore to the program of the store", { tags: "slow" }, a
     [await snapshot.get("key:0"), await store.get("key:0")].map((value) => Buffer.from(value ?? []).toString()),
   ).toEqual(["wrong", "saved"]);
   snapshot.close();
+});
+
+describe("a restore that was interrupted", () => {
+  const keys = Array.from({ length: 300 }, (_, at) => `key:${at}`);
+
+  /** The volume of a store whose process has died when the first keys of a restore were durable. */
+  async function interrupt(): Promise<{ readonly path: string; readonly from: string; readonly other: string }> {
+    const [saved, home] = [await newStore(), temporaryDirectory()];
+    const [path, from, other] = [join(home, "data"), join(home, "backup"), join(home, "other")];
+    await Promise.all(keys.map((key) => saved.put(key, new Uint8Array(10_000))));
+    await saved.backup(from);
+    await saved.backup(other);
+    const program = `
+      const { openStore } = await import(${JSON.stringify(new URL("../../../dist/api/storage.js", import.meta.url))});
+      const store = await openStore({ path: ${JSON.stringify(path)}, size: "64MiB", maxPending: "256KiB" });
+      store.on("change", () => process.kill(process.pid, "SIGKILL"));
+      await store.restore(${JSON.stringify(from)});`;
+    expect(spawnSync(process.execPath, ["--input-type=module", "-e", program]).signal).toBe("SIGKILL");
+    return { path, from, other };
+  }
+
+  it("keeps the program out after a crash, until the same call has been repeated", { tags: "slow" }, async () => {
+    const { path, from, other } = await interrupt();
+    const store = await openStore({ path });
+    onTestFinished(() => store.close());
+    await expect(store.restore(other, { replace: true })).rejects.toThrow("another backup was interrupted");
+    for (const call of [store.get("key:0"), store.put("key:0", "newer"), store.keys().next(), store.backup(other)])
+      await expect(call).rejects.toMatchObject({ code: "restoring" });
+    expect(await store.restore(from)).toBe(keys.length);
+    await store.close();
+    await using again = await openStore({ path });
+    expect([(await again.keys().toArray()).length, again.stats().keys]).toEqual([keys.length, keys.length]);
+  });
+
+  it("leaves its part to a program that accepts the loss", { tags: "slow" }, async () => {
+    const { path } = await interrupt();
+    await (await openStore({ path, acceptLoss: true })).close();
+    await using store = await openStore({ path });
+    const { length } = await store.keys().toArray();
+    expect([length > 0, length < keys.length, store.stats().keys]).toEqual([true, true, length]);
+  });
+
+  it("keeps the program out after a full disk", { tags: "slow" }, async () => {
+    const [saved, path, from] = [await newStore(), temporaryDirectory(), join(temporaryDirectory(), "backup")];
+    await Promise.all(keys.map((key) => saved.put(key, new Uint8Array(50_000))));
+    await saved.backup(from);
+    const small = await openStore({ path, size: "8MiB" });
+    await expect(small.restore(from)).rejects.toMatchObject({ code: "disk-full" });
+    await expect(small.get("key:0")).rejects.toMatchObject({ code: "restoring" });
+    await small.close();
+    await using store = await openStore({ path, size: "64MiB" });
+    expect([await store.restore(from), store.has("key:0")]).toEqual([keys.length, true]);
+  });
 });
 
 it("overwrites no write that was called just before a restore", async () => {
