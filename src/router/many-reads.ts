@@ -36,18 +36,18 @@ export class ManyReads {
   }
 
   /** See TransactionHost. */
-  read(keys: readonly Key[], wanted: "past" | "strong" | "joint", done: Done): void {
+  read(keys: readonly Key[], wanted: "past" | "strong" | "joint" | "stored", done: Done): void {
     const parts = this.#parts;
     // Single strong reads of all clients share their messages.
     const groupOf = (key: Key): number => (keys.length === 1 && wanted !== "past" ? -1 : parts.localGroupOf(key));
     const groups = wanted === "joint" ? keys.map(groupOf) : [];
     const mayBeJoint = (): boolean => [...new Set(groups)].every((group) => parts.readerOf(group, "strong") !== null);
-    const how = wanted !== "joint" ? wanted : mayBeJoint() ? "strong" : "past";
+    const how = wanted === "past" || (wanted === "joint" && !mayBeJoint()) ? "past" : "strong";
     const entries = firstEntries(
       keys,
       (at) => (groups[at] ??= groupOf(keys[at] as Key)),
       (group) => parts.readerOf(group, how),
-      how,
+      wanted === "stored" ? wanted : how,
     );
     const asked = (at: number): number => (entries[at] === null ? -1 : (groups[at] ?? -1));
     const shares = how === "past" ? [] : [...sharesOf(keys, 0, entries.length, asked)];
@@ -67,7 +67,7 @@ function firstEntries(
   keys: readonly Key[],
   groupAt: (at: number) => number,
   readerOf: (group: number) => ManyKeysReader | null,
-  how: "past" | "strong",
+  how: "past" | "strong" | "stored",
 ): (Entry | null)[] {
   const entries: (Entry | null)[] = [];
   let [exceptions, bytes] = [0, 0];

@@ -124,8 +124,10 @@ export const answerShape = z.object({
   /** Absent: the node has no port for clients. */
   needsLogin: z.boolean().optional(),
   lacksUsers: z.boolean().optional(),
-  /** A restore of all keys has not ended. */
+  /** A restore keeps clients from all keys, or from some. */
   isRestoring: z.boolean().optional(),
+  /** Changes when a restore begins or ends that. */
+  holdVersion: whole.optional(),
   lineage: z.string().optional(),
   /** lost: the session must begin again. exists: the key has a value, which stays. */
   status: z.enum(["ok", "lost", "exists"]).default("ok"),

@@ -123,16 +123,16 @@ export class ClusterBackup {
     }
   }
 
-  /** Users and libraries belong to the moment if they are the same before and after it. */
+  /** Users and libraries belong to the moment if they are the same before and after it. No restore may lie between either. */
   async #settle(corrections: Corrections): Promise<SharedParts> {
     let before = await sharedPartsOf(this.#nodes);
     for (let moments = 0; moments < MOST_MOMENTS; moments++) {
       await corrections.settle();
       const after = await sharedPartsOf(this.#nodes);
-      if (JSON.stringify(after) === JSON.stringify(before)) return after;
+      if (JSON.stringify(after) === JSON.stringify(before)) return after.parts;
       before = after;
     }
-    throw new Outpaced("users or functions change");
+    throw new Outpaced("users, functions or restores change");
   }
 
   async #saveCorrections(corrections: Corrections): Promise<void> {

@@ -6,6 +6,12 @@ import { askerOf, type MemberGroup, type Members } from "./members.js";
 
 export type SharedParts = Pick<Manifest, "libraries" | "users" | "lacksUsers" | "needsLogin" | "lineage">;
 
+interface SharedRead {
+  readonly parts: SharedParts;
+  /** If two reads have the same one, no restore has kept clients out between them. */
+  readonly holdVersion?: number | undefined;
+}
+
 type Cluster = Members & { readonly groups: readonly MemberGroup[] };
 
 const digestOf = (group: MemberGroup) =>
@@ -17,15 +23,16 @@ export async function flushesOf(group: MemberGroup, ask: AskGroup): Promise<read
 }
 
 /** Throws NotServed, or a BackupError while the cluster has only a part of a restore. */
-export async function sharedPartsOf(nodes: Cluster): Promise<SharedParts> {
+export async function sharedPartsOf(nodes: Cluster): Promise<SharedRead> {
   const [group] = nodes.groups;
-  if (group === undefined) return {};
+  if (group === undefined) return { parts: {} };
   const answer = await askerOf(nodes, group, "libraries")({ ...digestOf(group), withLibraries: true, withUsers: true });
   if (answer.isRestoring === true)
     throw new BackupError(
       "refused",
       "nothing was saved: a restore has not ended, so the cluster may have only a part of its keys",
     );
-  const { libraries = [], users, lacksUsers, needsLogin, lineage } = answer;
-  return { ...(libraries.length > 0 ? { libraries } : {}), users, lacksUsers, needsLogin, lineage };
+  const { libraries = [], users, lacksUsers, needsLogin, lineage, holdVersion } = answer;
+  const parts = { ...(libraries.length > 0 ? { libraries } : {}), users, lacksUsers, needsLogin, lineage };
+  return { parts, holdVersion };
 }

@@ -18,10 +18,15 @@ const SETTING = "restore";
 /** A node of 0.9.0 does not know `only`, and holds all keys. */
 const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional(), importing: z.string().optional() });
 
-/** By a strong read, whether a restore holds all keys. A string is an error. */
-export async function holdsAllKeys(service: Parameters<typeof readSetting>[0]): Promise<boolean | string> {
-  const state = await readSetting(service, SETTING, stateShape);
-  return typeof state === "string" ? state : state?.isHeld === true && state.only === undefined;
+/**
+ * By a strong read, whether a restore holds any keys, and a version that each start and end of a hold changes. A string
+ * is an error.
+ */
+export async function readHold(
+  service: SettingHost["service"],
+): Promise<{ readonly isRestoring: boolean; readonly holdVersion: number } | string> {
+  const read = await readSetting(service, SETTING, stateShape);
+  return typeof read === "string" ? read : { isRestoring: read.value?.isHeld === true, holdVersion: read.generation };
 }
 
 export interface UsedKeys {

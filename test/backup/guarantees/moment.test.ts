@@ -7,6 +7,8 @@ import { ChangeNotes } from "../../../src/services/backup/change-notes.js";
 import { Corrections } from "../../../src/backup/cluster/corrections.js";
 import { SpooledMap } from "../../../src/backup/spooled-map.js";
 import { userKey } from "../../../src/base/key.js";
+import { Expiry } from "../../../src/replica/expiry/expiry.js";
+import { until } from "../../support/processes.mjs";
 import { temporaryDirectory } from "../../support/temporary-directory.js";
 import { A, inScene } from "../../verification/nodes/joint/scene.js";
 import { backup, restore } from "../commands.js";
@@ -60,6 +62,24 @@ it("has thousands of keys that were all written after the copy", { tags: "slow" 
   expect(await backup(cluster, to)).toMatchObject({ keys: 3000, keysRead: 0 });
   expect(await restore(target, to)).toMatchObject({ code: 0, written: 3000 });
   expect(await target.connect(0).must("MGET", ...pairs.map(([key]) => key))).toEqual(pairs.map(([, value]) => value));
+});
+
+it("reads keys again that have expired, and writes no tombstones for that", { tags: "slow" }, async () => {
+  const [cluster, keys] = [await TestCluster.start(1), Array.from({ length: 100 }, (_, at) => `session:${at}`)];
+  const client = cluster.connect(0);
+  // Otherwise the node could remove the values first.
+  const sweeps = vi.spyOn(Expiry.prototype, "beat").mockReturnValue();
+  const spy = vi.spyOn(Corrections.prototype, "settle").mockImplementation(async function (this: Corrections) {
+    spy.mockRestore();
+    await client.must("SET", "lasting", "v", "EX", "1000");
+    await Promise.all(keys.map((key) => client.must("SET", key, "v", "PX", "1")));
+    const expiredMs = Date.now() + 50;
+    await until("the values have expired", () => Date.now() > expiredMs);
+    return this.settle();
+  });
+  onTestFinished(() => void [spy, sweeps].map((one) => one.mockRestore()));
+  expect(await backup(cluster, join(temporaryDirectory(), "backup"))).toMatchObject({ keys: 1 });
+  expect(await client.must("INFO", "stats")).toContain("expired_keys:0");
 });
 
 it("lists a key whose vote is from before a restart, until it is decided", () => {

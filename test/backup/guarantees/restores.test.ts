@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { NodeTarget } from "../../../src/api/node/node-target.js";
+import { Corrections } from "../../../src/backup/cluster/corrections.js";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.js";
 import { backupsIn } from "../../../src/backup/rotation.js";
 import { KeyClient } from "../../../src/tools/transfer/backup/key-client.js";
@@ -124,19 +125,46 @@ describe("the library", { tags: "slow" }, () => {
     }
   });
 
-  it("saves no part of a restore in a series of backups", async () => {
+  it.each([{}, { prefix: "k" }])("saves no part of a restore of %o in a series of backups", async (selection) => {
     const [{ first: node }, from, folder] = [await openCluster(1), newPath(), newPath()];
     await node.set("key", "saved");
     await Promise.all([node.backup(from), node.backup(folder, { keep: 1 })]);
     const kept = backupsIn(folder);
     const spy = vi.spyOn(NodeTarget.prototype, "isEmpty").mockRejectedValueOnce(new Error("interrupted"));
     onTestFinished(() => spy.mockRestore());
-    await expect(node.restore(from, { replace: true })).rejects.toThrow("interrupted");
+    await expect(node.restore(from, { replace: true, ...selection })).rejects.toThrow("interrupted");
     await expect(node.backup(folder, { keep: 1 })).rejects.toMatchObject({ code: "REFUSED" });
     expect(backupsIn(folder)).toEqual(kept);
     await node.endRestore();
     await node.backup(folder, { keep: 1 });
     expect(backupsIn(folder)).not.toEqual(kept);
+  });
+
+  it("saves no part of a restore that begins and ends around the last rounds of a backup", async () => {
+    const [{ first: node }, { first: copy }, from, to] = [
+      await openCluster(1),
+      await openCluster(1),
+      newPath(),
+      newPath(),
+    ];
+    await Promise.all([node.set("a/1", "saved"), node.set("a/2", "saved")]);
+    await node.backup(from);
+    await Promise.all([node.set("a/1", "wrong"), node.set("a/2", "wrong")]);
+    const [{ isEmpty }, { settle }] = [NodeTarget.prototype, Corrections.prototype];
+    // The rounds run while the restore has its hold, and has not written yet.
+    const rounds = vi.spyOn(Corrections.prototype, "settle").mockImplementationOnce(async function (this: Corrections) {
+      const held = vi.spyOn(NodeTarget.prototype, "isEmpty");
+      onTestFinished(() => held.mockRestore());
+      const settleNow = (): Promise<void> => settle.call(this);
+      held.mockImplementationOnce(function (this: NodeTarget) {
+        return settleNow().then(() => isEmpty.call(this));
+      });
+      await node.restore(from, { prefix: "a/", replace: true });
+    });
+    onTestFinished(() => rounds.mockRestore());
+    await node.backup(to);
+    await copy.restore(to);
+    expect((await copy.getMany(["a/1", "a/2"])).map(textOf)).toEqual(["saved", "saved"]);
   });
 
   it("keeps a client from the keys of a prefix, on all its ways, and from no others", async () => {
