@@ -21,7 +21,7 @@ class Expiries {
   }
 
   get(key: Key): Expiry | undefined {
-    const byKey = (this.#byKey ??= new Map());
+    const byKey = (this.#byKey ??= new Map<Key, Expiry>());
     for (const one of this.keys.slice(this.#indexed)) byKey.set(one, this.#values[this.#indexed++] ?? 0);
     return byKey.get(key);
   }
