@@ -2,7 +2,7 @@
 import type { Key } from "../base/key.js";
 import { type Expiry, timedNow } from "./expiry.js";
 import { writeAtomically } from "./journal.js";
-import { storedExpiries } from "./reads.js";
+import { storedExpiries } from "./stored-expiries.js";
 import type { Write } from "./values.js";
 import type { PresentView } from "./views.js";
 import { costOf } from "./writer.js";

@@ -5,7 +5,7 @@
 import type { Key } from "../base/key.js";
 import type { Store } from "../storage/store.js";
 import { type Expiry, expiryOf } from "./expiry.js";
-import { storedExpiries } from "./reads.js";
+import { storedExpiries } from "./stored-expiries.js";
 import type { Write } from "./values.js";
 
 /** A list that becomes a map only when somebody reads it, so that writers do not pay for that. The last entry of a key counts. */

@@ -3,16 +3,14 @@
  * again. So a value is never returned with the header of another write.
  */
 import type { Key } from "../base/key.js";
-import { emptyLoadedKey, resultAt } from "../storage/loaded-key.js";
+import { emptyLoadedKey } from "../storage/loaded-key.js";
 import type { LoadedKey, SlotView, Store } from "../storage/store.js";
 import { StoreError, statusError } from "../storage/errors.js";
 import type { CallBatch } from "./call-batch.js";
-import { type Expiry, expiryOf } from "./expiry.js";
 import { infoOf, type StoredRecord } from "./values.js";
 
 /** A key can be rewritten during each read. After this many attempts, the read fails with "busy". */
 const MAX_ROUNDS = 100;
-const KEYS_PER_LOAD = 256;
 
 const results: LoadedKey[] = [emptyLoadedKey()];
 
@@ -29,26 +27,6 @@ export function stateOf(store: Store, key: Key): SlotView | null | "corrupt" {
   store.load([key], results);
   const loaded = results[0] ?? emptyLoadedKey();
   return loaded.corrupt ? "corrupt" : slotOf(loaded, "newest");
-}
-
-/** Reads the expiries of many keys from memory, with few calls of the engine. */
-export function storedExpiries(store: Store, keys: readonly Key[], take: (key: Key, expiry: Expiry) => void): void {
-  for (let first = 0; first < keys.length; first += KEYS_PER_LOAD) {
-    const some = keys.slice(first, first + KEYS_PER_LOAD);
-    store.load(some, results, 0);
-    some.forEach((key, at) => take(key, expiryIn(resultAt(results, at))));
-  }
-}
-
-export function storedExpiry(store: Store, key: Key): Expiry {
-  store.load([key], results, 0);
-  return expiryIn(resultAt(results, 0));
-}
-
-function expiryIn(loaded: LoadedKey): Expiry {
-  if (loaded.corrupt) return "corrupt";
-  const newest = slotOf(loaded, "newest");
-  return newest === null ? 0 : expiryOf(newest.header);
 }
 
 /** The in-memory view of the key's record at a position, or of its newest record. Null: there is none. */
