@@ -13,7 +13,9 @@ import { isPinning } from "../../values/transaction-fields.js";
 import type { InstanceTable } from "./instance-table.js";
 import type { PinnedKeys } from "./pinned-keys.js";
 
-const HEADERS_PER_STEP = 8192;
+/** A look visits all its headers if one is undecided, and a busy node always has such records. So looks are short. */
+const HEADERS_PER_LOOK = 128;
+const LOOKS_PER_STEP = 64;
 /** The search pauses at this many, until the settler has decided some. */
 const MOST_INHERITED = 100_000;
 
@@ -42,18 +44,21 @@ export class ChangingKeys {
 
   /** Takes a step of the one search that `list` needs after a start. True: it has ended. */
   prepare(): boolean {
-    const store = this.#store;
-    const search = (this.#search ??= store.beginIteration());
+    const search = (this.#search ??= this.#store.beginIteration());
     if (this.#inherited.size >= MOST_INHERITED) this.#dropDecided();
-    if (search.done || this.#inherited.size >= MOST_INHERITED) return search.done;
-    const from = search.position;
-    if ([...store.bulk.listUndecided(search, HEADERS_PER_STEP)].length === 0) return search.done;
+    if (this.#inherited.size >= MOST_INHERITED) return search.done;
+    for (let looks = 0; looks < LOOKS_PER_STEP && !search.done; looks++) this.#look(search);
+    return search.done;
+  }
+
+  #look(search: Cursor): void {
+    const [store, from] = [this.#store, search.position];
+    if ([...store.bulk.listUndecided(search, HEADERS_PER_LOOK)].length === 0) return;
     for (const cursor = store.beginIteration(from, search.done ? undefined : search.position); !cursor.done; ) {
-      store.iterate(cursor, HEADERS_PER_STEP, (key, _position, header) => {
+      store.iterate(cursor, HEADERS_PER_LOOK, (key, _position, header) => {
         if (isUserKey(key) && isUndecided(header)) this.#inherited.add(key);
       });
     }
-    return search.done;
   }
 
   /** The keys that can change without a further vote of this replica. */
