@@ -27,6 +27,7 @@ import { followSettings } from "./reload.js";
 import { failureOf } from "./log-output.js";
 import { isReady, settledCheck } from "../services/monitoring/readiness.js";
 import { drillTakeovers } from "./warm-up/drill.js";
+import { rehearseVisit } from "./warm-up/rehearsal.js";
 import { WarmUp } from "./warm-up/warm-up.js";
 import type { HostedNode } from "../services/hosted-node.js";
 import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.js";
@@ -175,7 +176,7 @@ async function attachWithSettings(
   services.executor.unpack = guestCalls(context);
   const warmUp =
     (context.config.warmUp ?? context.source?.startsScripts) === true ? new WarmUp(context, services) : null;
-  const drill = warmUp === null ? null : drillTakeovers(services);
+  const drill = warmUp === null ? null : drillTakeovers(services, () => rehearseVisit(context, services));
   context.sentinel.open(services);
   const detach = (): void => {
     warmUp?.close();

@@ -13,12 +13,14 @@ const ENOUGH = { takeovers: 64, drills: 16 } as const;
 /** Between distant sites, clients would notice the extra round trip. */
 const MOST_WRITE_US = 25_000;
 
-export function drillTakeovers({ service, clock, config, vitals }: Services): TimerHandle {
+/** `onBusy` is called once, before the first drill. */
+export function drillTakeovers({ service, clock, config, vitals }: Services, onBusy: () => void): TimerHandle {
   let [writes, drills] = [0, 0];
   const timer = every(clock, LOOK_MS, () => {
     const before = writes;
     writes = vitals.writeLatency.count;
     if (writes < before + LEAST_WRITES || service.leastWriteUs > MOST_WRITE_US) return;
+    if (drills === 0) onBusy();
     if (++drills > ENOUGH.drills || service.stats().twoPhaseRounds >= ENOUGH.takeovers) {
       timer.cancel();
       return;

@@ -3,6 +3,8 @@
  * state of their own, so no client sees them or their figures. Their keys are hidden, and stay with tiny values.
  */
 import { Socket } from "node:net";
+import { encodeCall } from "../../backup/cluster/calls.js";
+import { FORMAT } from "../../backup/manifest.js";
 import { HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../base/key.js";
 import { ByteStream } from "../../net/byte-stream.js";
 import { CommandTable } from "../../redis/plans/command-table.js";
@@ -27,6 +29,7 @@ const CONNECTIONS = 32;
 const FIRST_ID = 2 ** 32;
 /** Names that are tried for a key of this node's own groups. */
 const MOST_NAMES = 256;
+const VISIT = { ms: 100, replyBytes: 100_000 } as const;
 const VALUE = "v".repeat(100);
 const LIFE = "3600";
 const SCRIPT =
@@ -77,9 +80,55 @@ class NoSocket extends Socket {
   }
 }
 
-interface Line {
+interface PrivateClient {
   readonly connection: Connection;
   readonly stream: ByteStream;
+}
+
+function privateServer(
+  real: ServerContext,
+  node: Services,
+): { readonly context: ServerContext; readonly open: (id: number) => PrivateClient } {
+  const commands = new CommandTable(COMMANDS);
+  const context = new ServerContext(real.config, real.limits, commands, null, real.vitals.platform);
+  const dispatcher = new Dispatcher(context, commands);
+  // V8 compiles for the cases that it has seen, so the kind of user is that of real clients.
+  const user = real.users.initial?.role === "admin" ? real.users.initial : new Users([USER], commands).find(USER.name);
+  context.users = real.users;
+  context.node = node;
+  context.layout = real.layout;
+  context.scriptRuns = real.scriptRuns;
+  const open = (id: number): PrivateClient => {
+    const stream = ByteStream.over(new NoSocket());
+    const connection = new Connection(FIRST_ID + id, "single", stream, context, dispatcher, () => undefined);
+    connection.authenticateAs(user);
+    connection.database = HIDDEN_DATABASE;
+    return { connection, stream };
+  };
+  return { context, open };
+}
+
+/**
+ * A client comes, asks for the map and for a page of a backup, gets a long reply, and leaves (S7). Otherwise the first such
+ * client would make V8 discard the code of all connections. It changes nothing.
+ */
+export function rehearseVisit(real: ServerContext, node: Services): void {
+  const { stream } = privateServer(real, node).open(0);
+  const page = { cursor: "0", isCurrent: true };
+  const request = encodeCall({ call: "buckets", format: FORMAT, group: 0, first: 0, end: 1, page }).toString();
+  const commands = [
+    ["REPLICA", "MAP"],
+    ["REPLICA", "BACKUP", request],
+    ["ECHO", "v".repeat(VISIT.replyBytes)],
+  ];
+  stream.onBytes(encode(commands), true);
+  node.clock.after(VISIT.ms, () => {
+    stream.onEnd();
+    stream.socket.destroy();
+  });
+}
+
+interface Line extends PrivateClient {
   readonly requests: ReturnType<typeof requestsOf>;
   sent: number;
 }
@@ -92,25 +141,13 @@ export class Rehearsal {
   #next = 0;
 
   constructor(real: ServerContext, node: Services) {
-    const commands = new CommandTable(COMMANDS);
-    const context = new ServerContext(real.config, real.limits, commands, null, real.vitals.platform);
-    const dispatcher = new Dispatcher(context, commands);
-    // V8 compiles for the cases that it has seen, so the kind of user is that of real clients.
-    const user =
-      real.users.initial?.role === "admin" ? real.users.initial : new Users([USER], commands).find(USER.name);
-    context.users = real.users;
-    context.node = node;
-    context.layout = real.layout;
-    context.scriptRuns = real.scriptRuns;
+    const { context, open } = privateServer(real, node);
     this.#context = context;
     const name = WARM_UP_PREFIX + real.config.nodeId;
     let tag = 0;
     while (tag < MOST_NAMES && !node.service.holds(settingKey(`{${tag}}`))) tag++;
     this.#lines = Array.from({ length: CONNECTIONS }, (_, id): Line => {
-      const stream = ByteStream.over(new NoSocket());
-      const connection = new Connection(FIRST_ID + id, "single", stream, context, dispatcher, () => undefined);
-      connection.authenticateAs(user);
-      connection.database = HIDDEN_DATABASE;
+      const { connection, stream } = open(id);
       const any = `${name} ${id} `;
       return { connection, stream, requests: requestsOf(name, any, `${any}{${tag}}`), sent: 0 };
     });

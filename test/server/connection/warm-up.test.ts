@@ -1,10 +1,12 @@
 // Goal: a restarted node settles only when it is warm, and its warm-up leaves nothing that a user sees (S6). Method: real
 // servers in this process, which are told that their peers are busy. warm-up-timing.test.ts has the rates.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { clusterMapKey, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
+import { clusterMapKey, HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
 import { LoadSignal } from "../../../src/base/load-signal.js";
 import { Requests } from "../../../src/replica/loop/requests.js";
 import { ProgramCall } from "../../../src/server/calls/program-call.js";
+import { Connection } from "../../../src/server/connection/connection.js";
+import { BackupCalls } from "../../../src/services/backup/calls.js";
 import { PeerLoad } from "../../../src/server/warm-up/peer-load.js";
 import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
 import { until } from "../../support/processes.mjs";
@@ -61,4 +63,20 @@ it("a restarted node runs scripts and transactions before it settles, and no fig
     found: true,
     value: new TextEncoder().encode("0"),
   });
+});
+
+it("a busy node is visited once by a client that reads like a backup, and no figure shows it", {
+  tags: "slow",
+}, async () => {
+  const cluster = await TestCluster.start(1, { change: { warmUp: true } });
+  const [served, closed] = [vi.spyOn(BackupCalls.prototype, "serve"), vi.spyOn(Connection.prototype, "onSocketClosed")];
+  onTestFinished(() => void vi.restoreAllMocks());
+  const [client, keys] = [cluster.connect(0), Array.from({ length: 100 }, (_, at) => `key:${at}`)];
+  const hasLeft = (): boolean => (closed.mock.contexts as Connection[]).some((one) => one.database === HIDDEN_DATABASE);
+  await until("the visitor has left", async () => {
+    await Promise.all(keys.map((key) => cluster.ask(0, "SET", key, "v")));
+    return hasLeft();
+  });
+  expect(served.mock.calls.map(([{ call }]) => call)).toEqual(["buckets"]);
+  expect(await client.must("INFO", "everything")).not.toMatch(/cmdstat_(replica|echo)/);
 });
