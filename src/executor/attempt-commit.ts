@@ -118,7 +118,7 @@ export class AttemptCommit {
         }
       },
       mayDecide: () => {
-        if (refusal !== null || !this.mayDecide(run)) return false;
+        if (refusal !== null || !this.mayDecide()) return false;
         steps.begin(UNDECIDED, branches.length, bytes);
         return true;
       },
@@ -151,20 +151,8 @@ export class AttemptCommit {
     return offers;
   }
 
-  /**
-   * A call that was refused at its deadline, or withdrawn, must not commit (C31, C32). A run whose values have expired meanwhile is repeated
-   * with a new time, but only once: their lives may be shorter than any commit (C30).
-   */
-  mayDecide({ changes }: RunResult): boolean {
-    const { jobs, nowMs: ranMs } = this.#final;
-    if (jobs.some(({ isOver, isWithdrawn }) => isOver || isWithdrawn)) return false;
-    const nowMs = this.#parts.wallMs();
-    if (nowMs - ranMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
-    const isOutdated = [...changes.values()].some(
-      ({ next }) => next !== null && next.expiryMs > ranMs && next.expiryMs <= nowMs,
-    );
-    for (const job of jobs) job.wasOutdated = isOutdated;
-    return !isOutdated;
+  mayDecide(): boolean {
+    return mayDecide(this.#final.jobs, this.#branches, this.#final.nowMs, this.#parts.wallMs());
   }
 
   /** Its pages were written with its keys, or not at all. */
@@ -193,6 +181,20 @@ export class AttemptCommit {
     else if (outcome.status !== "unknown" && run.pages.length > 0) pages.discard(run.pages);
     done(outcome);
   }
+}
+
+/**
+ * A call that was refused at its deadline, or withdrawn, must not commit (C31, C32). A run whose values have expired meanwhile is repeated
+ * with a new time, but only once: their lives may be shorter than any commit (C30).
+ */
+export function mayDecide(jobs: readonly Job[], branches: readonly Branch[], ranMs: number, nowMs: number): boolean {
+  if (jobs.some(({ isOver, isWithdrawn }) => isOver || isWithdrawn)) return false;
+  if (nowMs - ranMs < FRESH_MS || jobs.some(({ wasOutdated }) => wasOutdated)) return true;
+  const isOutdated = branches.some(
+    ({ next }) => next !== null && next !== "unchanged" && next.expiryMs > ranMs && next.expiryMs <= nowMs,
+  );
+  for (const job of jobs) job.wasOutdated = isOutdated;
+  return !isOutdated;
 }
 
 function branchesOf({ run, claimed, loads }: FinalRun): Branch[] {

@@ -5,24 +5,25 @@
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { TransientMap } from "../base/transient-map.js";
-import type { Job } from "./job.js";
+import { type Job, NO_QUEUES } from "./job.js";
 import { MAX_BATCH_BYTES } from "./limits.js";
-import type { CommitOptions } from "./tuning.js";
+import { type CommitOptions, SHARED_ROUND } from "./tuning.js";
 
 type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys">;
 
 export interface Batch {
   readonly jobs: Job[];
   /** The queues that it holds. */
-  readonly held: Key[];
+  readonly held: KeyQueue[];
   bytes: number;
 }
 
-interface KeyQueue {
+export interface KeyQueue {
+  readonly key: Key;
   readonly jobs: Job[];
   holder: Batch | null;
   /** When a batch with this key was last confirmed. */
-  servedTick: number;
+  servedTick: number | null;
 }
 
 export class BatchQueue {
@@ -49,50 +50,63 @@ export class BatchQueue {
     return this.#queues.get(key)?.jobs.length ?? 0;
   }
 
-  /** A job that returns gets its old place. */
   add(job: Job): void {
-    for (const key of job.keys) {
-      const { jobs } = this.#queueOf(key);
-      if ((jobs.at(-1)?.number ?? 0) < job.number) jobs.push(job);
-      else
-        jobs.splice(
-          jobs.findIndex(({ number }) => number > job.number),
-          0,
-          job,
-        );
-    }
+    job.queues = job.keys.map((key) => this.#enter(key, job));
     this.#candidates.add(job);
   }
 
-  /** Removes and returns all batches that can begin. */
+  /** A job that returns gets its old place. */
+  #enter(key: Key, job: Job): KeyQueue {
+    const queue = this.#queues.get(key);
+    if (queue === undefined) return this.#open(key, [job]);
+    const { jobs } = queue;
+    if ((jobs.at(-1)?.number ?? 0) < job.number) jobs.push(job);
+    else
+      jobs.splice(
+        jobs.findIndex(({ number }) => number > job.number),
+        0,
+        job,
+      );
+    return queue;
+  }
+
+  /** Removes and returns all batches that can begin. Small overwrites share one, even without a common key (C54). */
   takeBatches(): Batch[] {
     const candidates = this.#candidates;
     this.#candidates = new Set();
     const batches: Batch[] = [];
+    let shared: Batch | null = null;
     for (const job of candidates) {
-      if (this.#isNext(job, null)) batches.push(this.#gather({ jobs: [], held: [], bytes: 0 }, [job], () => true));
+      if (!this.#isNext(job, null)) continue;
+      const batch: Batch = shared !== null && this.#mayShare(job, shared) ? shared : { jobs: [], held: [], bytes: 0 };
+      if (batch !== shared) batches.push(batch);
+      this.#gather(batch, [job], () => true);
+      if (job.blindGroup >= 0) shared = batch.jobs.at(-1)?.blindGroup === job.blindGroup ? batch : null;
     }
     return batches;
+  }
+
+  #mayShare(job: Job, batch: Batch): boolean {
+    if (job.blindGroup !== batch.jobs[0]?.blindGroup || !fits(job, batch, this.#sizes)) return false;
+    const [keys, bytes] = [batch.held.length + job.keys.length, batch.bytes + (job.call.bytes ?? 0)];
+    return keys <= SHARED_ROUND.keys && bytes <= SHARED_ROUND.bytes;
   }
 
   /** Adds the jobs that wait only for this batch, and returns them. A job that has lost needs claims of its own. */
   extend(batch: Batch): readonly Job[] {
     const { length } = batch.jobs;
-    const next = new Set(batch.held.flatMap((key) => this.#queueOf(key).jobs[0] ?? []));
+    const next = new Set(batch.held.flatMap(({ jobs }) => jobs[0] ?? []));
     return this.#gather(batch, [...next], ({ losses }) => losses === 0).jobs.slice(length);
   }
 
   /** Gives the batch a key that no job has declared, unless another batch has it. The commit checks it either way. */
   hold(batch: Batch, key: Key): void {
-    const queue = this.#queueOf(key);
-    if (queue.holder !== null) return;
-    queue.holder = batch;
-    batch.held.push(key);
+    take(batch, this.#queues.get(key) ?? this.#open(key, []));
   }
 
   /** The batch is confirmed. The jobs behind it have waited until now (C31). */
   onServed({ held }: Batch, tick: number): void {
-    for (const key of held) this.#queueOf(key).servedTick = tick;
+    for (const queue of held) queue.servedTick = tick;
   }
 
   /** When the work last made progress that the job waits for, directly or behind other jobs. */
@@ -110,11 +124,10 @@ export class BatchQueue {
   }
 
   release(batch: Batch): void {
-    for (const key of batch.held) {
-      const queue = this.#queueOf(key);
+    for (const queue of batch.held) {
       assert(queue.holder === batch, "a key belongs to one batch at a time (C10)");
       queue.holder = null;
-      if (queue.jobs[0] === undefined) this.#queues.delete(key);
+      if (queue.jobs[0] === undefined) this.#queues.delete(queue.key);
       else this.#candidates.add(queue.jobs[0]);
     }
   }
@@ -124,14 +137,15 @@ export class BatchQueue {
       if (!this.#isNext(job, batch) || !fits(job, batch, this.#sizes) || !mayJoin(job)) continue;
       batch.jobs.push(job);
       batch.bytes += job.call.bytes ?? 0;
-      for (const key of job.keys) {
-        this.hold(batch, key);
-        const { jobs, servedTick } = this.#queueOf(key);
-        job.clock.onWait(servedTick);
+      for (const queue of job.queues) {
+        take(batch, queue);
+        const { jobs, servedTick } = queue;
+        if (servedTick !== null) job.clock.onWait(servedTick);
         const first = jobs.shift();
         assert(first === job, "a job overtakes no other one on its keys (C10)");
         if (jobs[0] !== undefined && jobs[0] !== next.at(-1)) next.push(jobs[0]);
       }
+      job.queues = NO_QUEUES;
     }
     return batch;
   }
@@ -140,22 +154,24 @@ export class BatchQueue {
   #isNext(job: Job, batch: Batch | null): boolean {
     const { keys } = job;
     for (let checked = 0; checked < keys.length; checked++) {
-      const key = keys[job.heldAt];
-      const queue = key === undefined ? undefined : this.#queues.get(key);
+      const queue = job.queues[job.heldAt];
       if (queue?.jobs[0] !== job || (queue.holder !== null && queue.holder !== batch)) return false;
       job.heldAt = (job.heldAt + 1) % keys.length;
     }
     return true;
   }
 
-  #queueOf(key: Key): KeyQueue {
-    let queue = this.#queues.get(key);
-    if (queue === undefined) {
-      queue = { jobs: [], holder: null, servedTick: -Infinity };
-      this.#queues.set(key, queue);
-    }
+  #open(key: Key, jobs: Job[]): KeyQueue {
+    const queue = { key, jobs, holder: null, servedTick: null };
+    this.#queues.set(key, queue);
     return queue;
   }
+}
+
+function take(batch: Batch, queue: KeyQueue): void {
+  if (queue.holder !== null) return;
+  queue.holder = batch;
+  batch.held.push(queue);
 }
 
 function fits({ call, isAlone, keys }: Job, { jobs, held, bytes }: Batch, sizes: Sizes): boolean {

@@ -1,11 +1,13 @@
 /** A call inside the executor, with what its earlier attempts have shown. */
 import type { TimerHandle } from "../base/clock.js";
 import type { Key } from "../base/key.js";
+import type { KeyQueue } from "./batch-queue.js";
 import type { Call, CallHandle, CallOutcome } from "./call.js";
 import { JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
 
 const NO_KEYS: readonly Key[] = [];
+export const NO_QUEUES: readonly KeyQueue[] = [];
 
 /** What is being done for a job. */
 export interface Errand {
@@ -23,6 +25,10 @@ export class Job implements CallHandle {
   clock: JobClock;
   /** The keys to load: the declared ones, and those that its last run used. */
   keys: readonly Key[] = NO_KEYS;
+  /** While it waits in them, the queues of its keys. */
+  queues: readonly KeyQueue[] = NO_QUEUES;
+  /** The group in which it can commit without a run (C54); -1 = none. */
+  blindGroup = -1;
   /** The index of the queue that held it back last. */
   heldAt = 0;
   /** The keys on which it has lost, which the next attempt claims (C11). */

@@ -23,7 +23,7 @@ import {
 } from "./limits.js";
 import type { LoadedLists, MissedList } from "./lists/list-loads.js";
 import { RunLists } from "./lists/run-lists.js";
-import { isBlind } from "../paxos/outline.js";
+import { isOverwrite } from "./call.js";
 import { checkValueLength, DraftString, isString } from "./draft-string.js";
 import { RunTasks, type TaskInput } from "./tasks/run-tasks.js";
 import type { Task } from "../values/tasks/task.js";
@@ -31,7 +31,7 @@ import { COPY_TREE } from "../values/tasks/copies.js";
 import { rootWithLength } from "../values/structures/paged-string.js";
 import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.js";
 
-const MAX_KEY_BYTES = 16 * 1024;
+export const MAX_KEY_BYTES = 16 * 1024;
 const MAX_WHOLE_MIB = 64;
 
 /** What a run begins with. It is plain data, which can be sent to a thread. */
@@ -289,7 +289,7 @@ export class Workspace implements Keyspace {
       if (!next.exists) draft.replace(null);
       else if (next.kind === "string") this.#putString(draft, next.value, next.expiryMs);
       else draft.setExpiry(next.expiryMs);
-      if (isFirst && step.kind === "set") draft.isOverwritten = step.condition.kind === "none" && isBlind(step);
+      if (isFirst && step.kind === "set") draft.isOverwritten = isOverwrite(step);
     }
     this.statePurpose(stated);
     const refusal = evaluation.applied ? null : evaluation.reason;

@@ -14,7 +14,7 @@ import { SortedSet } from "./structures/sorted-set.js";
 import { MAX_ID } from "./structures/stream-id.js";
 import { Stream } from "./structures/stream.js";
 import { PAGE_MISS } from "./structures/tree.js";
-import { toBytes } from "./structures/byte-string.js";
+import { toBytes, toByteString } from "./structures/byte-string.js";
 
 export class RefusedWrite extends Error {
   readonly reason: FailReason;
@@ -45,14 +45,19 @@ export function addToField(hash: Hash, field: string, delta: bigint): bigint {
   return sum;
 }
 
-const SET = { kind: "set", condition: { kind: "none" }, returnOld: false } as const;
+export type Put = Extract<Step, { readonly kind: "set" }>;
+
+const ALWAYS = { kind: "none" } as const;
+
+export function putOf(value: Uint8Array, expiryMs: number, ttlMs?: number): Put {
+  return { kind: "set", value, expiryMs, ttlMs, condition: ALWAYS, returnOld: false };
+}
 
 const WRITES = {
-  put: (keyspace, key, [value = "", expiryMs]) =>
-    apply(keyspace, key, { ...SET, value: toBytes(value), expiryMs: Number(expiryMs) }),
+  put: (keyspace, key, [value = "", expiryMs]) => apply(keyspace, key, putOf(toBytes(value), Number(expiryMs))),
   // The duration travels with the write (C30).
   "put-for": (keyspace, key, [value = "", expiryMs, ttlMs]) =>
-    apply(keyspace, key, { ...SET, value: toBytes(value), expiryMs: Number(expiryMs), ttlMs: Number(ttlMs) }),
+    apply(keyspace, key, putOf(toBytes(value), Number(expiryMs), Number(ttlMs))),
   delete: (keyspace, key) => keyspace.delete(key),
   increment: (keyspace, key, [delta = ""]) => apply(keyspace, key, { kind: "add", delta }),
   "hash.set": (keyspace, key, [field = "", value = ""]) => new Hash(keyspace.tree(key, "hash")).set(field, value),
@@ -114,6 +119,11 @@ export interface WriteBatch {
   readonly writes: readonly (readonly [type: WriteType, key: Key, words: readonly string[]])[];
 }
 
+export function writeOfPut(key: Key, { value, expiryMs, ttlMs }: Put): WriteBatch["writes"][number] {
+  const words = [toByteString(value), String(expiryMs)];
+  return ttlMs === undefined ? ["put", key, words] : ["put-for", key, [...words, String(ttlMs)]];
+}
+
 /** Tells it from the calls of servers. A wrong form throws in the run. */
 export function isWriteBatch(packed: unknown): packed is WriteBatch {
   return typeof packed === "object" && packed !== null && "writes" in packed;
@@ -146,6 +156,6 @@ export function runWriteBatch(
     }
     keyspace.endCommand();
   }
-  const shown = writes.flatMap(([type, key]) => (type === "version" ? key : []));
-  return shown.length === 0 || shown.map((key) => (keyspace.kindOf(key) === null ? 0 : keyspace.stampOf(key)));
+  const shown = writes.filter(([type]) => type === "version");
+  return shown.length === 0 || shown.map(([, key]) => (keyspace.kindOf(key) === null ? 0 : keyspace.stampOf(key)));
 }

@@ -33,10 +33,12 @@ export interface Expiry {
   readonly ttlMs?: number;
 }
 
+const BEYOND_ASCII = /[\u0080-\uffff]/;
 const CONDITIONS: readonly string[] = ["none", "absent", "present"];
 const SET_NAMES: OptionNames<SetOptions> = { when: true, ...EXPIRY_NAMES };
 
 export function keyOf(key: Bytes): Key {
+  if (typeof key === "string" && key.length <= MAX_KEY_BYTES && !BEYOND_ASCII.test(key)) return userKey(key);
   const bytes = bytesOf(key, "key");
   if (bytes.length > MAX_KEY_BYTES) {
     const text = `a key has at most ${MAX_KEY_BYTES} bytes, not ${bytes.length}`;

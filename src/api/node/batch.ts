@@ -3,9 +3,19 @@ import { PlogError } from "../../base/plog-error.js";
 import { describeCall, namedError, shownName } from "../errors.js";
 import type { Key } from "../../base/key.js";
 import { isOptions, refuseUnknownOptions } from "../../config/known-options.js";
+import { type Call, isOverwrite, type Overwrites } from "../../executor/call.js";
 import type { Bytes } from "../../kv/bytes.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import { type BatchVersions, runWriteBatch, type WriteType } from "../../values/write-batch.js";
+import { NO_EXPIRY } from "../../values/operation.js";
+import {
+  type BatchVersions,
+  type Put,
+  putOf,
+  runWriteBatch,
+  type WriteBatch,
+  writeOfPut,
+  type WriteType,
+} from "../../values/write-batch.js";
 import {
   deltaOf,
   type Expiry,
@@ -91,7 +101,14 @@ const TYPES: Readonly<
 };
 
 /** After these writes, the key holds a string. */
-const STORING: readonly WriteType[] = ["put", "put-for", "increment", "append"];
+const STORING: readonly (string | undefined)[] = ["set", "increment", "append"];
+
+interface OtherWrite {
+  readonly kind: Exclude<WriteType, "put" | "put-for">;
+  readonly words: readonly string[];
+}
+
+const SHOW_VERSION: OtherWrite = { kind: "version", words: [] };
 
 export interface VersionsOptions {
   /** Returns the versions of the keys. */
@@ -103,64 +120,135 @@ export function wantsVersions(call: string, options: VersionsOptions | undefined
   return flagOf("versions", options?.versions);
 }
 
+/** The checked operations of a batch. */
+class CheckedBatch {
+  readonly checks: [Key, number][] = [];
+  /** The key of each write. */
+  readonly keys: Key[] = [];
+  readonly writes: (Put | OtherWrite)[] = [];
+  bytes = 0;
+  /** The writes whose expiry times are set when the batch has its turn, by their indexes. */
+  readonly #timed: [at: number, expiry: Expiry][] = [];
+  #packed: WriteBatch | null = null;
+
+  add(operation: NodeBatchOperation, maxValueBytes: number, showsVersion: boolean): void {
+    checkFields(operation);
+    const key = keyOf(operation.key);
+    this.bytes += key.length + operation.type.length;
+    if (operation.type === "check") this.checks.push([key, versionOf(operation.version)]);
+    else if (operation.type === "put") {
+      const value = valueOf(operation.value, maxValueBytes);
+      const expires = operation.ttlMs !== undefined || operation.expiresAtMs !== undefined;
+      this.#addWrite(key, putOf(value, NO_EXPIRY), expires ? expiryOf(operation) : null);
+      this.bytes += value.length;
+    } else {
+      const words = wordsOf(operation, maxValueBytes);
+      const expiry = operation.type === "expire" ? expiryIn(operation) : null;
+      this.#addWrite(key, { kind: operation.type, words }, expiry);
+      for (const word of words) this.bytes += word.length;
+    }
+    if (showsVersion) this.#addWrite(key, SHOW_VERSION, null);
+  }
+
+  #addWrite(key: Key, write: Put | OtherWrite, expiry: Expiry | null): void {
+    if (expiry !== null) this.#timed.push([this.writes.length, expiry]);
+    this.keys.push(key);
+    this.writes.push(write);
+  }
+
+  setTimes(nowMs: () => number): void {
+    for (const [at, expiry] of this.#timed) {
+      const [write, expiryMs, { ttlMs }] = [this.writes[at], expiry(nowMs), expiry];
+      const words = ttlMs === undefined ? [String(expiryMs)] : [String(expiryMs), String(ttlMs)];
+      this.writes[at] = write?.kind === "set" ? putOf(write.value, expiryMs, ttlMs) : { kind: "expire", words };
+    }
+  }
+
+  /** Null unless it consists of puts that need nothing of the old values. */
+  overwrites(): Overwrites<true> | null {
+    const { checks, keys, writes } = this;
+    if (checks.length > 0 || !writes.every((write) => write.kind === "set")) return null;
+    return writes.every(isOverwrite) ? { keys, steps: writes, result: true } : null;
+  }
+
+  /** The form in which it runs, and travels. */
+  pack(): WriteBatch {
+    return (this.#packed ??= {
+      checks: this.checks,
+      writes: this.writes.map((write, at) => {
+        const key = this.keys[at] as Key;
+        return write.kind === "set" ? writeOfPut(key, write) : [write.kind, key, write.words];
+      }),
+    });
+  }
+
+  /** The keys that hold a string after it. */
+  strings(): readonly Key[] {
+    return this.keys.filter((_, at) => STORING.includes(this.writes[at]?.kind));
+  }
+}
+
 /** Null: a check did not hold. */
 export async function writeBatch(
   calls: ExecutorCalls,
   operations: readonly NodeBatchOperation[],
   { versions }: { readonly versions: boolean },
 ): Promise<WrittenBatch | null> {
-  const batch = { checks: [] as [Key, number][], writes: [] as [WriteType, Key, string[]][] };
-  const timed: [words: string[], expiry: Expiry][] = [];
-  const keys = new Set<Key>();
-  let bytes = 0;
-  const add = (operation: NodeBatchOperation): void => {
-    checkFields(operation);
-    const [key, words] = [keyOf(operation.key), wordsOf(operation, calls.host.maxValueBytes())];
-    keys.add(key);
-    bytes = words.reduce((sum, word) => sum + word.length, bytes + key.length + operation.type.length);
-    if (operation.type === "check") batch.checks.push([key, versionOf(operation.version)]);
-    else if (operation.type === "put") {
-      const expiry = expiryOf(operation);
-      batch.writes.push([expiry.ttlMs === undefined ? "put" : "put-for", key, words]);
-      timed.push([words, expiry]);
-    } else batch.writes.push([operation.type, key, words]);
-    if (operation.type === "expire") timed.push([words, expiryIn(operation)]);
-    if (versions) batch.writes.push(["version", key, []]);
-  };
+  const batch = new CheckedBatch();
+  const maxValueBytes = calls.host.maxValueBytes();
   let at = 0;
   try {
     for (const operation of operations) {
-      add(operation);
+      batch.add(operation, maxValueBytes, versions);
       at++;
     }
   } catch (error) {
     throw wrongOperation(error, operations, at);
   }
-  const addTimes = (): void => {
-    for (const [words, expiry] of timed) {
-      words.push(String(expiry(calls.host.nowMs)));
-      if (expiry.ttlMs !== undefined) words.push(String(expiry.ttlMs));
-    }
-  };
-  const header = {
-    keys: [...keys],
-    hasDistinctKeys: true,
-    access: "write",
-    bytes: versions ? 2 * bytes : bytes,
-  } as const;
-  let thrownAt: readonly [type: string, key: Key] | undefined;
-  const run = (keyspace: Keyspace): boolean | BatchVersions => {
-    thrownAt = undefined;
-    return runWriteBatch(batch, keyspace, (type, key) => (thrownAt = [type === "put-for" ? "put" : type, key]));
-  };
+  const call = new BatchCall(batch, versions);
   try {
-    const result = await calls.run({ ...header, run, pack: () => batch }, addTimes);
-    if (result === false) return null;
-    const strings = batch.writes.filter(([type]) => STORING.includes(type)).map(([, key]) => key);
-    return { versions: result === true ? [] : [...result], strings };
+    const result = await calls.run(call, () => call.prepare(calls.host.nowMs));
+    return result === false ? null : { versions: result === true ? [] : [...result], strings: batch.strings() };
   } catch (error) {
+    const { thrownAt } = call;
     const isOfCluster = error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
-    throw thrownAt === undefined || isOfCluster ? error : namedError(error, thrownAt[0], shownName(thrownAt[1]));
+    throw thrownAt === null || isOfCluster ? error : namedError(error, thrownAt[0], shownName(thrownAt[1]));
+  }
+}
+
+class BatchCall implements Call<boolean | BatchVersions> {
+  readonly access = "write";
+  readonly hasDistinctKeys = true;
+  readonly keys: readonly Key[];
+  readonly bytes: number;
+  overwrites: (() => Overwrites<true>) | undefined;
+  /** The write at which the last run has failed. */
+  thrownAt: readonly [type: string, key: Key] | null = null;
+  readonly #batch: CheckedBatch;
+
+  constructor(batch: CheckedBatch, showsVersions: boolean) {
+    const keys = new Set(batch.keys);
+    for (const [key] of batch.checks) keys.add(key);
+    this.keys = [...keys];
+    this.bytes = showsVersions ? 2 * batch.bytes : batch.bytes;
+    this.#batch = batch;
+  }
+
+  prepare(nowMs: () => number): void {
+    this.#batch.setTimes(nowMs);
+    const overwrites = this.#batch.overwrites();
+    if (overwrites !== null) this.overwrites = () => overwrites;
+  }
+
+  run(keyspace: Keyspace): boolean | BatchVersions {
+    this.thrownAt = null;
+    return runWriteBatch(this.pack(), keyspace, (type, key) => {
+      this.thrownAt = [type === "put-for" ? "put" : type, key];
+    });
+  }
+
+  pack(): WriteBatch {
+    return this.#batch.pack();
   }
 }
 
@@ -187,16 +275,14 @@ function checkFields(operation: NodeBatchOperation): void {
   if (!isOptions(operation) || !Object.hasOwn(TYPES, operation.type))
     throw new TypeError(`the \`type\` of an operation is one of ${Object.keys(TYPES).join(", ")}`);
   const known = TYPES[operation.type].fields;
-  const other = Object.keys(operation).find((name) => name !== "type" && name !== "key" && !known.includes(name));
-  if (other !== undefined)
-    throw new TypeError(
-      `the operation ${operation.type} has no \`${other}\`, but only ${["key", ...known].join(", ")}`,
-    );
+  for (const name of Object.keys(operation)) {
+    if (name === "type" || name === "key" || known.includes(name)) continue;
+    throw new TypeError(`the operation ${operation.type} has no \`${name}\`, but only ${["key", ...known].join(", ")}`);
+  }
 }
 
-function wordsOf(operation: NodeBatchOperation, maxValueBytes: number): string[] {
+function wordsOf(operation: Exclude<NodeBatchOperation, { type: "check" | "put" }>, maxValueBytes: number): string[] {
   switch (operation.type) {
-    case "check":
     case "delete":
     case "expire":
       return [];
@@ -204,7 +290,6 @@ function wordsOf(operation: NodeBatchOperation, maxValueBytes: number): string[]
       if (!Number.isSafeInteger(operation.token) || operation.token < 1)
         throw invalid("a token is a whole number from 1");
       return [String(operation.token)];
-    case "put":
     case "append":
       return [textOf(valueOf(operation.value, maxValueBytes))];
     case "increment":

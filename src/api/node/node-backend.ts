@@ -10,7 +10,7 @@ import type { ChangeReceiver } from "../../services/notifications/change-streams
 import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.js";
 import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.js";
-import { keysOf, operationOf, type RequestName, ruleOf } from "../calls/rules.js";
+import { operationOf, type RequestName, ruleOf } from "../calls/rules.js";
 import { lockAnswers } from "../locks/answers.js";
 import { logAnswers } from "../logs/answers.js";
 import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "./arguments.js";
@@ -26,6 +26,9 @@ import { READY_POLL_MS } from "./start-gate.js";
 import { statusOfCluster } from "./status.js";
 import { transact, type TransactionCalls } from "./transact.js";
 import { versionedIn } from "./versioned.js";
+
+/** Under load every batch is slow, so the slow log looks only at its first keys. */
+const NOTED_KEYS = 32;
 
 /** Who makes the calls, as the slow log shows it. */
 export interface CallerFacts {
@@ -85,11 +88,13 @@ export class NodeBackend implements Backend {
   #noteSlow(name: RequestName, values: readonly unknown[], durationUs: number): void {
     try {
       if (ruleOf(name).waits?.(values) === true) return;
-      const spans = ruleOf(name)
-        .needs(values)
-        .flatMap(([, on]) => (typeof on === "object" && on !== null ? [on.low as Key] : [])); // a bound begins like a key
-      const keys = [...new Set([...keysOf(name, values), ...spans])];
-      this.#node.entrance.noteDuration?.note({ ...this.#facts, name: operationOf(name, values), keys, durationUs });
+      const [first, ...rest] = values;
+      const furtherKeys = Array.isArray(first) ? Math.max(0, first.length - NOTED_KEYS) : 0;
+      const keys = new Set<Key>();
+      for (const [, on] of ruleOf(name).needs(Array.isArray(first) ? [first.slice(0, NOTED_KEYS), ...rest] : values))
+        if (on !== null && on !== undefined) keys.add(typeof on === "string" ? on : (on.low as Key)); // a bound begins like a key
+      const call = { name: operationOf(name, values), keys: [...keys], furtherKeys, durationUs };
+      this.#node.entrance.noteDuration?.note({ ...this.#facts, ...call });
     } catch {
       // Its arguments are wrong, so it has done nothing.
     }

@@ -39,7 +39,7 @@ export class JointRequests {
 
   #send(request: Request, pages: readonly NewPage[], record: JointRecord | null): void {
     const { branches, writer, deadlineTick, terms } = request;
-    const commit = this.#host.jointCommitterOf(branches);
+    const commit = this.#host.jointCommitterOf(this.#host.localGroupOf(branches.map(({ key }) => key)));
     if (commit === null) {
       this.#host.clock.defer(() => request.done(DECLINED));
       return;

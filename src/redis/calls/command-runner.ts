@@ -4,10 +4,11 @@ import type { Key } from "../../base/key.js";
 import type { Now } from "../../replica/service.js";
 import { WrongKind } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
+import type { StepAnswer } from "../../values/steps.js";
 import { DATA_COMMANDS } from "../commands/data-commands.js";
 import { wrongArity } from "../plans/arguments.js";
 import { type Command, CommandTable } from "../plans/command-table.js";
-import type { DataHandler, DataPlan, StepPlan, DatabaseOwner } from "../plans/data-plan.js";
+import type { DatabaseOwner, DataHandler, DataPlan, StepPlan, WriteManyPlan, WritePlan } from "../plans/data-plan.js";
 import { renderSteps, stepsOf } from "../plans/plan-steps.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
@@ -24,6 +25,13 @@ export interface RunOptions {
   readonly resp3: boolean;
   /** See CallPlan. Undefined: the command must not block. */
   readonly note?: string | null | undefined;
+}
+
+const WRITTEN: StepAnswer = { kind: "write", refusal: null, result: null, version: 0 };
+const ONE_WRITTEN = [WRITTEN];
+
+function withoutTime(): never {
+  assert(false, "the reply of a SET does not depend on the time");
 }
 
 let dataCommands: CommandTable<DataHandler> | undefined;
@@ -102,6 +110,15 @@ export class CommandRunner {
       if (error instanceof WrongKind) return { error: `WRONGTYPE ${error.message}` };
       throw error;
     }
+  }
+
+  /** The reply of plain SETs. It depends on no state, so they need not run for it. */
+  replyToOverwrites(plan: WritePlan | WriteManyPlan, { resp3 }: RunOptions): CommandReply {
+    const out = this.#out;
+    out.resp3 = resp3;
+    const answers = plan.kind === "write" ? ONE_WRITTEN : plan.keys.map(() => WRITTEN);
+    renderSteps(out, plan, answers, 0, { limits: this.#limits(), now: withoutTime });
+    return out.takeText();
   }
 
   #runSteps(plan: StepPlan, keyspace: Keyspace): void {

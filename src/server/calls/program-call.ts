@@ -1,12 +1,13 @@
 /** The programs of a round as one call of the executor, and its effects outside of the keys, which follow the commit (C9). */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
-import type { Call, Meter, RunThread, Wait } from "../../executor/call.js";
+import type { Call, Meter, Overwrites, RunThread, Wait } from "../../executor/call.js";
 import type { ScriptTrace } from "../../redis/calls/script-call.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { wordsFrom } from "../../redis/plans/arguments.js";
 import { sendToMonitors } from "../state/monitors.js";
 import type { Unpack } from "../../executor/hosts/guests.js";
+import { onlyOverwrites, overwritesOf } from "./overwrites.js";
 import { packCall, type PackedCall, unpackCall } from "./packed-call.js";
 import type { Part, ProgramPlan } from "./plan.js";
 import type { ServerContext } from "../state/server-context.js";
@@ -43,6 +44,7 @@ export class ProgramCall implements Call<Results> {
   readonly meter: Meter | undefined;
   /** Its share of the admitted operations, unless `meter` counts them. */
   readonly operations: number;
+  readonly overwrites: Call<Results>["overwrites"];
   onChanged: Call["onChanged"];
   readonly resp3: boolean;
   note: string | null | undefined;
@@ -61,6 +63,7 @@ export class ProgramCall implements Call<Results> {
     this.needsThread = plans.some(({ parts }) => parts.some((part) => "script" in part));
     this.meter = this.needsThread || timeoutMs !== null ? context.admission : undefined;
     this.operations = this.meter === undefined ? Math.min(this.keys.length, MAX_OPERATIONS) : 0;
+    this.overwrites = plans.every(onlyOverwrites) ? () => this.#asOverwrites() : undefined;
     this.resp3 = resp3;
     this.note = timeoutMs === null ? undefined : null;
     this.#plans = plans;
@@ -75,6 +78,10 @@ export class ProgramCall implements Call<Results> {
       assert("plan" in part || "error" in part, "scripts run in their thread");
       return "plan" in part ? runner.run(part.plan, keyspace, this, part.purpose) : part;
     });
+  }
+
+  #asOverwrites(): Overwrites<Results> {
+    return overwritesOf(this.#plans, (plan) => runnerOf(this.#context).replyToOverwrites(plan, this));
   }
 
   portable(): PortableCall {

@@ -126,9 +126,9 @@ export function noteSlow(
 export function slowCallsOf({ settings, slowLog }: SlowObservers): NonNullable<Entrance["noteDuration"]> {
   return {
     isSlow: (durationUs) => durationUs >= settings.slowerThanUs && settings.slowLogEntries > 0,
-    note: ({ name, keys, durationUs, address, user }) => {
+    note: ({ name, keys, furtherKeys, durationUs, address, user }) => {
       const [words, atSeconds] = [[`plogdb.${name}`], Math.floor(Date.now() / 1000)];
-      addKeys(words, keys);
+      addKeys(words, keys, furtherKeys);
       slowLog.add({ atSeconds, durationUs, words, address, clientName: "", user }, settings.slowLogEntries);
     },
   };
@@ -139,11 +139,12 @@ function startOf(text: string, characters: number): string {
   return text.length <= characters ? text : Buffer.from(text.slice(0, characters), "latin1").toString("latin1");
 }
 
-function addKeys(words: string[], keys: readonly Key[]): void {
+function addKeys(words: string[], keys: readonly Key[], furtherKeys = 0): void {
   for (const key of keys.length > SHOWN_KEYS ? keys.slice(0, SHOWN_KEYS) : keys) {
     const text = clientBytes(key);
     const more = text.length - SHOWN_CHARACTERS;
     words.push(more > 0 ? `${startOf(text, SHOWN_CHARACTERS)}... (${more} more bytes)` : text);
   }
-  if (keys.length > SHOWN_KEYS) words.push(`... (${keys.length - SHOWN_KEYS} more keys)`);
+  const hidden = Math.max(0, keys.length - SHOWN_KEYS) + furtherKeys;
+  if (hidden > 0) words.push(`... (${hidden} more keys)`);
 }

@@ -21,6 +21,8 @@ export interface EnteringCall {
 export interface TimedCall {
   readonly name: string;
   readonly keys: readonly Key[];
+  /** The number of those that `keys` leaves out. */
+  readonly furtherKeys?: number;
   readonly durationUs: number;
   readonly address: string;
   readonly user?: string | undefined;
