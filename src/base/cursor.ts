@@ -8,6 +8,7 @@ const MAX_SAFE = Number.MAX_SAFE_INTEGER;
 
 /** `ByteWriter.shared` copies byte arrays below this size, because an additional piece costs more than the copy. */
 const SHARED_BYTES = 16 << 10;
+const LOOP_BYTES = 64;
 
 /**
  * The written bytes, in consecutive pieces. The pieces at odd indexes are the arrays given to `ByteWriter.shared`, and
@@ -56,6 +57,14 @@ export class ByteWriter {
     }
     pieces.push(this.#bytes.subarray(from, this.#length));
     return pieces;
+  }
+
+  /** Copies everything written to the start of `target`. For a few bytes that is quicker than a view. */
+  copyInto(target: Uint8Array): void {
+    const bytes = this.#bytes;
+    const length = this.#length;
+    if (length > LOOP_BYTES || this.#shared.length > 0) target.set(this.view());
+    else for (let at = 0; at < length; at++) target[at] = bytes[at] as number;
   }
 
   /** A copy of everything written. */

@@ -7,8 +7,9 @@
  * ends that chain.
  */
 
-/** The Map is replaced after this many deletions, plus one for each entry that has to be copied. */
+/** The Map is replaced after this many deletions, plus some for each entry that has to be copied. */
 const DELETIONS_PER_MAP = 256;
+const DELETIONS_PER_ENTRY = 4;
 
 export class TransientMap<K, V> {
   #map = new Map<K, V>();
@@ -32,7 +33,7 @@ export class TransientMap<K, V> {
 
   delete(key: K): void {
     this.#map.delete(key);
-    if (++this.#deletions < DELETIONS_PER_MAP + this.#map.size) return;
+    if (++this.#deletions < DELETIONS_PER_MAP + DELETIONS_PER_ENTRY * this.#map.size) return;
     this.#deletions = 0;
     this.#map = new Map(this.#map);
   }

@@ -89,6 +89,11 @@ export function makeCommit({ id, members, losses, sinceMs, expiryMs, isBlind, pa
   return { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes: copyOfBytes(out.view()) };
 }
 
+/** The commit of a group of one is neither stored nor sent, so it has no bytes (J9). */
+export function loneCommit({ id, members, losses, sinceMs, expiryMs, isBlind, parts }: CommitFields): Commit {
+  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes: NO_BYTES };
+}
+
 /** Null if the bytes are no commit. Its entries are views of them, so nobody may overwrite them. */
 export function decodeCommit(bytes: Uint8Array): Commit | null {
   const reader = new ByteReader(bytes);

@@ -125,9 +125,8 @@ function loadRecords(records: KeyRecords, context: LoadContext, absent: Entry): 
   const { replicas } = context;
   if (records.corrupt) return damaged("a record is damaged");
   if (records.slots === 0) return { kind: "ready", plog: emptyPLog(absent) };
-  const [first, second] = records.slot;
-  const top = records.slots === 2 ? second : first;
-  const below = records.slots === 2 ? first : null;
+  const top = records.slot[records.slots === 2 ? 1 : 0];
+  const below = records.slots === 2 ? records.slot[0] : null;
   const topHead = headOf(top.header, replicas);
   if (topHead === null || top.position < 1) return damaged("the header of a record is out of range");
   if (below !== null && below.position >= top.position) return damaged("the positions of its records do not rise");

@@ -162,7 +162,8 @@ export function outlineOf(header: Uint8Array, position: number, size: number): E
   const tombstone = code === OUTLINE_TOMBSTONE;
   const version = outlinedVersion(header);
   const expiryMs = tombstone ? 0 : u32At(header, AT_EXPIRY) * 1000 - (code - OUTLINE_VALUE) * EXPIRY_STEP_MS;
-  const [leader, hash] = [header[AT_LEADER] ?? 0, u53At(header, AT_ENTRY_HASH)];
+  const leader = header[AT_LEADER] ?? 0;
+  const hash = u53At(header, AT_ENTRY_HASH);
   return new Outline({ position, tombstone, version, expiryMs, leader, kind: kindOf(header), hash }, size);
 }
 

@@ -157,7 +157,7 @@ export function makeEntry(fields: EntryFields, requests: readonly AppliedRequest
   if (older !== undefined) out.bytes(older.bytes);
   if (transactions !== NO_FIELDS) writeFields(out, transactions);
   const bytes = newBytes(out.length + fields.value.length);
-  bytes.set(out.view());
+  out.copyInto(bytes);
   bytes.set(fields.value, out.length);
   const { position, tombstone, version, expiryMs, leader, coveredFrom } = fields;
   const value = bytes.subarray(out.length);
@@ -312,12 +312,22 @@ function unzigzag(value: number): number {
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
 }
 
-/** A reader at the number of requests. */
+/** The offset of the number of requests. */
+function requestsAt({ bytes }: Entry): number {
+  let at = 3;
+  for (let field = 0; field < 4; field++) while ((bytes[at++] ?? 0) >= 0x80);
+  return at;
+}
+
 function atRequests(entry: Entry): ByteReader {
   const reader = new ByteReader(entry.bytes);
-  reader.rewind(3);
-  for (let field = 0; field < 4; field++) reader.varint();
+  reader.rewind(requestsAt(entry));
   return reader;
+}
+
+/** Joint commits add no request, so the entries of many keys have none. */
+export function hasRequests(entry: Entry): boolean {
+  return !isAbsent(entry) && entry.bytes[requestsAt(entry)] !== 0;
 }
 
 const aged = new Uint8Array(1024);

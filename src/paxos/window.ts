@@ -4,6 +4,7 @@ import {
   carriedBytes,
   type Entry,
   type EntryFields,
+  hasRequests,
   makeEntry,
   requestBytes,
   type RequestId,
@@ -25,6 +26,8 @@ export interface CarriedWindow {
   readonly requests: readonly AppliedRequest[];
   readonly coveredFrom: number;
 }
+
+const NO_REQUESTS: readonly AppliedRequest[] = [];
 
 function lowestCovered(base: Entry): number {
   return Math.max(base.coveredFrom, base.position + 2 - WINDOW_POSITIONS, 1);
@@ -53,8 +56,9 @@ export function entryAbove(
 /** Nothing is carried on from the entry at `restedPosition`. */
 export function carryWindow(base: Entry, restedPosition = 0): CarriedWindow {
   const position = base.position + 1;
-  if (isOutline(base) || base.position === restedPosition) return { requests: [], coveredFrom: position }; // a shorter list is safe
+  if (isOutline(base) || base.position === restedPosition) return { requests: NO_REQUESTS, coveredFrom: position }; // a shorter list is safe
   let coveredFrom = lowestCovered(base);
+  if (!hasRequests(base)) return { requests: NO_REQUESTS, coveredFrom };
   const requests: AppliedRequest[] = [];
   let bytes = 0;
   let newer: AppliedRequest | null = null;

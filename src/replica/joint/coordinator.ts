@@ -3,7 +3,7 @@
  * and counts the votes (J3). An aborted commit is tried again, on the newest entries (J8).
  */
 import type { Key } from "../../base/key.js";
-import { type Commit, makeCommit, type Refusal } from "../../codec/joint.js";
+import { type Commit, loneCommit, makeCommit, type Refusal } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
@@ -13,7 +13,7 @@ import { OPEN } from "../gate/slot-states.js";
 import { type Admission, isInTheWay } from "./admission.js";
 import type { HeldKeys } from "./held-keys.js";
 import type { JointHost } from "./host.js";
-import { hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
+import { dropOldValue, hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
 import { newEntriesOf } from "./new-entries.js";
 import type { ExpectedCommits } from "./expected-commits.js";
 
@@ -158,10 +158,12 @@ export class Coordinator {
     const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
     const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
     const isBlind = request.branches.every((branch) => branch.isBlind === true);
-    const commit = makeCommit({ id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, isBlind, parts });
+    const fields = { id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, isBlind, parts };
+    const commit = context.replicas === 1 ? loneCommit(fields) : makeCommit(fields);
     if (!fits(commit)) return this.answer(proposal, DECLINED);
     if (!request.mayDecide()) return this.answer(proposal, { status: "lost", keys: [] });
     this.#sequence++;
+    for (const view of views) dropOldValue(view);
     const outcome = { status: "ok", stamps, positions } as const;
     return {
       proposal,

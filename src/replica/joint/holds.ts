@@ -106,7 +106,8 @@ export class Holds {
     const views = hold.isRestored ? this.#views.of(hold.commit.parts, "outlines") : hold.views;
     const changes: Change[] = [];
     for (let at = 0; at < views.length; at++) {
-      const [view, held] = [views[at] as KeyView, hold.keys[at] as HeldKey];
+      const view = views[at] as KeyView;
+      const held = hold.keys[at] as HeldKey;
       const { key } = view;
       const entry = hold.commit.parts[at]?.entry ?? null;
       const plog = entry === null ? null : (view.plog ?? this.#fromHeaders(view));

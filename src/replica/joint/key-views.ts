@@ -3,9 +3,11 @@ import type { Key } from "../../base/key.js";
 import { loadPLog } from "../../codec/key-records.js";
 import { isBallot } from "../../paxos/ballot.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
+import { isOutline, Outline } from "../../paxos/outline.js";
 import type { PLog } from "../../paxos/plog.js";
 import { loadKey, resultAt } from "../../storage/loaded-key.js";
 import type { LoadedKey } from "../../storage/store.js";
+import { NO_EXPIRY } from "../../values/operation.js";
 import { restedPositionOf } from "../common/rested-records.js";
 import { rangeOfBucket } from "../gate/survey.js";
 import type { HeldKeys } from "./held-keys.js";
@@ -60,6 +62,14 @@ export class KeyViews {
     const plog = outcome.kind === "ready" ? outcome.plog : null;
     return { key, range, instance, plog, restedPosition: restedPositionOf(found, context.restedLsn) };
   }
+}
+
+/** Keeps only the outline of the chosen entry, unless listeners may need its bytes. The view lives until the next flush. */
+export function dropOldValue({ instance, plog }: KeyView): void {
+  if (instance !== undefined || plog === null) return;
+  const { chosen } = plog;
+  if (chosen.kind === "string" && chosen.expiryMs === NO_EXPIRY && !chosen.tombstone && !isOutline(chosen))
+    plog.chosen = new Outline(chosen, chosen.bytes.length);
 }
 
 /** True if the replica has a vote at the position above `position` (P30, P31). */

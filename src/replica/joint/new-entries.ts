@@ -26,7 +26,8 @@ export interface NewEntries {
 export function newEntriesOf(context: Context, request: JointRequest, views: readonly KeyView[]): NewEntries | null {
   const made: NewEntries = { parts: [], stamps: [], positions: [], expiryMs: NO_EXPIRY, lost: [] };
   for (let at = 0; at < views.length; at++) {
-    const [branch, view] = [request.branches[at] as JointBranch, views[at] as KeyView];
+    const branch = request.branches[at] as JointBranch;
+    const view = views[at] as KeyView;
     const base = view.plog?.chosen;
     if (base === undefined || !isPlain(base, branch, context.wallMs + context.doubtMs)) return null;
     const entry = isBaseOf(branch, base) ? entryAbove(context, request, branch, base, view.restedPosition) : "lost";
