@@ -70,7 +70,7 @@ export class BatchQueue {
     return queue;
   }
 
-  /** Removes and returns all batches that can begin. Small overwrites share one, even without a common key (C54). */
+  /** Removes and returns all batches that can begin. Small calls can share one without a common key (C55). */
   takeBatches(): Batch[] {
     const candidates = this.#candidates;
     this.#candidates = new Set();
@@ -80,14 +80,17 @@ export class BatchQueue {
       if (!this.#isNext(job, null)) continue;
       const batch: Batch = shared !== null && this.#mayShare(job, shared) ? shared : { jobs: [], held: [], bytes: 0 };
       if (batch !== shared) batches.push(batch);
-      this.#gather(batch, [job], () => true);
-      if (job.blindGroup >= 0) shared = batch.jobs.at(-1)?.blindGroup === job.blindGroup ? batch : null;
+      const { length } = batch.jobs;
+      this.#gather(batch, [job], (next) => length === 0 || areAlike(next, job));
+      if (job.jointGroup >= 0)
+        shared = batch.jobs.every((one, at) => at <= length || areAlike(one, job)) ? batch : null;
     }
     return batches;
   }
 
   #mayShare(job: Job, batch: Batch): boolean {
-    if (job.blindGroup !== batch.jobs[0]?.blindGroup || !fits(job, batch, this.#sizes)) return false;
+    const [first] = batch.jobs;
+    if (first === undefined || !areAlike(job, first) || !fits(job, batch, this.#sizes)) return false;
     const [keys, bytes] = [batch.held.length + job.keys.length, batch.bytes + (job.call.bytes ?? 0)];
     return keys <= SHARED_ROUND.keys && bytes <= SHARED_ROUND.bytes;
   }
@@ -166,6 +169,11 @@ export class BatchQueue {
     this.#queues.set(key, queue);
     return queue;
   }
+}
+
+/** A job that needs a run would make overwrites need one too. */
+function areAlike(a: Job, b: Job): boolean {
+  return a.jointGroup === b.jointGroup && (a.call.overwrites === undefined) === (b.call.overwrites === undefined);
 }
 
 function take(batch: Batch, queue: KeyQueue): void {

@@ -27,8 +27,8 @@ export class Job implements CallHandle {
   keys: readonly Key[] = NO_KEYS;
   /** While it waits in them, the queues of its keys. */
   queues: readonly KeyQueue[] = NO_QUEUES;
-  /** The group in which it can commit without a run (C54); -1 = none. */
-  blindGroup = -1;
+  /** For a call that overwrites or is brief, the group of its joint commit; -1 = none (C54, C55). */
+  jointGroup = -1;
   /** The index of the queue that held it back last. */
   heldAt = 0;
   /** The keys on which it has lost, which the next attempt claims (C11). */

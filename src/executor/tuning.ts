@@ -85,7 +85,7 @@ export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as
  */
 export const AMID_INTENTS = { share: 1 / 4, commits: 32, leastKeys: 8 } as const;
 
-/** Overwrites without a common key share a commit up to this size. A larger one would meet more conflicts (C54). */
+/** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55). */
 export const SHARED_ROUND = { keys: 64, bytes: 64 << 10 } as const;
 
 /** Pages up to this size are written beside the intents, or in a joint commit. More would keep other writers waiting (C16). */

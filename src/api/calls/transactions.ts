@@ -84,6 +84,15 @@ interface Outcome {
   isHandled: boolean;
 }
 
+interface Failure {
+  readonly error: unknown;
+  readonly outcome: Outcome;
+}
+
+interface CallEnds {
+  onEnded(failure?: Failure): void;
+}
+
 /** The result of a call in a transaction. It knows whether its error can reach the function. */
 class CallPromise<T> extends Promise<T> {
   #outcome: Outcome = { isHandled: false };
@@ -92,11 +101,27 @@ class CallPromise<T> extends Promise<T> {
     return Promise;
   }
 
-  /** Its rejection is no unhandled one, because the transaction reports it. */
-  static of<T>(result: Promise<T>, outcome: Outcome): CallPromise<T> {
-    const promise = new CallPromise<T>((resolve, reject) => void result.then(resolve, reject));
+  /** `run` learns of the end first. The rejection is no unhandled one, because the transaction reports it. */
+  static of<T>(
+    result: Promise<T>,
+    outcome: Outcome,
+    run: CallEnds,
+    named: (error: unknown) => unknown,
+  ): CallPromise<T> {
+    const promise = new CallPromise<T>((resolve, reject) => {
+      const onValue = (value: T): void => {
+        run.onEnded();
+        resolve(value);
+      };
+      const onError = (cause: unknown): void => {
+        const error = named(cause);
+        run.onEnded({ error, outcome });
+        void Promise.prototype.then.call(promise, undefined, () => undefined);
+        reject(error);
+      };
+      result.then(onValue, onError);
+    });
     promise.#outcome = outcome;
-    void Promise.prototype.then.call(promise, undefined, () => undefined);
     return promise;
   }
 
@@ -123,13 +148,15 @@ class CallPromise<T> extends Promise<T> {
   }
 }
 
-class Run implements Caller {
+class Run implements Caller, CallEnds {
   readonly #backend: Backend;
   readonly #ask: Ask<KeyRequests>;
   readonly #outer: Set<Key> | undefined;
   readonly used: Key[] = [];
-  readonly #pending = new Set<Promise<unknown>>();
-  readonly #failures: { readonly error: unknown; readonly outcome: Outcome }[] = [];
+  /** The number of calls that have not ended. */
+  #pending = 0;
+  #onIdle: (() => void) | null = null;
+  readonly #failures: Failure[] = [];
   #state: "running" | "returned" | "over" = "running";
 
   constructor(backend: Backend, ask: Ask<KeyRequests>, outer: Set<Key> | undefined) {
@@ -148,21 +175,20 @@ class Run implements Caller {
   };
 
   call<Result>(operation: string, key: Bytes | undefined, run: () => Promise<Result>): Promise<Result> {
-    const result = run().catch((error: unknown) => {
-      throw namedError(error, operation, key);
-    });
-    if (this.#state === "over") return result;
-    const outcome = { isHandled: false };
-    const ended: Promise<unknown> = result.then(
-      () => this.#pending.delete(ended),
-      (error: unknown) => {
-        this.#pending.delete(ended);
-        // The result of the function cannot depend on an error that comes after it.
-        this.#failures.push({ error, outcome: this.#state === "running" ? outcome : { isHandled: false } });
-      },
-    );
-    this.#pending.add(ended);
-    return CallPromise.of(result, outcome);
+    const named = (error: unknown): unknown => namedError(error, operation, key);
+    if (this.#state === "over")
+      return run().catch((error: unknown) => {
+        throw named(error);
+      });
+    this.#pending++;
+    return CallPromise.of(run(), { isHandled: false }, this, named);
+  }
+
+  onEnded(failure?: Failure): void {
+    // The result of the function cannot depend on an error that comes after it.
+    if (failure !== undefined)
+      this.#failures.push(this.#state === "running" ? failure : { ...failure, outcome: { isHandled: false } });
+    if (--this.#pending === 0) this.#onIdle?.();
   }
 
   shown(): void {
@@ -174,8 +200,8 @@ class Run implements Caller {
       const result = await body(new NodeTransaction(this));
       this.#state = "returned";
       // Calls that the function has not awaited belong to the transaction too, and so do those that follow from them.
-      while (this.#pending.size > 0) {
-        await Promise.all(this.#pending);
+      while (this.#pending > 0) {
+        await new Promise<void>((resolve) => (this.#onIdle = resolve));
         await nextTurn(this.#backend.clock);
       }
       const unnoticed = this.#failures.find(({ outcome }) => !outcome.isHandled);

@@ -4,6 +4,8 @@ import type { Key } from "../../base/key.js";
 import { refuseUnknownOptions } from "../../config/known-options.js";
 import type { Bytes } from "../../kv/bytes.js";
 import { EXPIRY_NAMES } from "../../kv/expiry.js";
+import type { ShownKind } from "../../values/content.js";
+import type { Keyspace } from "../../values/keyspace.js";
 import { tokenAt } from "../../values/lock-value.js";
 import { type Condition, NO_EXPIRY, type Step } from "../../values/operation.js";
 import type { StepAnswer } from "../../values/steps.js";
@@ -12,10 +14,12 @@ import { answerOnStructure } from "../calls/structures.js";
 import { failureError } from "../errors.js";
 import {
   deltaOf,
+  type ExpiresAt,
   type Expiry,
   expiryOf,
   newExpiryOf,
   type NodeExpiry,
+  type SetOptions,
   setOptionsOf,
   valueOf,
   versionOf,
@@ -43,70 +47,117 @@ export function comparedExpiry(options: NodeExpiry | undefined): Expiry {
   return expiryOf(options ?? {});
 }
 
-/** `versionBefore` is valid within a step on its key. */
-export function draftAnswers(
-  run: RunOnKey,
-  maxValueBytes: () => number,
-  versionBefore: (key: Key) => number,
-): Answers<KeyRequests> {
-  type Write = Exclude<Step, { kind: "read" }>;
-  type Answer = Extract<StepAnswer, { kind: "write" }>;
-  /** Null: `step` has none. */
-  const apply = (key: Key, step: (nowMs: () => number) => Write | null): Promise<Answer | null> =>
-    run(key, "write", (keyspace, nowMs) => {
-      const write = step(nowMs);
-      if (write === null) return null;
-      const answer = keyspace.apply(key, write);
-      assert(answer.kind === "write", "a write has the answer of a write");
-      const error = answer.refusal === null ? null : failureError(answer.refusal);
-      if (error !== null) throw error;
-      return answer;
-    });
-  const set = async (key: Key, given: Bytes, condition: Condition, expiry: Expiry, holds = () => true) => {
-    const value = valueOf(given, maxValueBytes());
-    const answer = await apply(key, (nowMs) =>
-      holds() ? { kind: "set", value, condition, expiryMs: expiry(nowMs), returnOld: false } : null,
-    );
-    return answer?.refusal === null ? 0 : null;
-  };
-  const get = (key: Key): Promise<Versioned | null> =>
-    run(key, "read", (keyspace) => {
+/** One run of a transaction, as its answers need it. */
+export interface Drafts {
+  readonly run: RunOnKey;
+  maxValueBytes(): number;
+  /** Valid within a step on its key. */
+  versionBefore(key: Key): number;
+}
+
+type Write = Exclude<Step, { kind: "read" }>;
+type Answer = Extract<StepAnswer, { kind: "write" }>;
+
+function applyWrite(keyspace: Keyspace, key: Key, write: Write): Answer {
+  const answer = keyspace.apply(key, write);
+  assert(answer.kind === "write", "a write has the answer of a write");
+  const error = answer.refusal === null ? null : failureError(answer.refusal);
+  if (error !== null) throw error;
+  return answer;
+}
+
+/** A class, because each run has its own, and makes few requests. */
+export class DraftAnswers implements Answers<KeyRequests> {
+  readonly #drafts: Drafts;
+
+  constructor(drafts: Drafts) {
+    this.#drafts = drafts;
+  }
+
+  type(key: Key): Promise<ShownKind | null> {
+    return sharedAnswers(this.#drafts.run).type(key);
+  }
+
+  token(key: Key): Promise<number> {
+    return sharedAnswers(this.#drafts.run).token(key);
+  }
+
+  expiresAt(key: Key): Promise<number | undefined | null> {
+    return sharedAnswers(this.#drafts.run).expiresAt(key);
+  }
+
+  structure(key: Key, call: string, values: readonly unknown[]): Promise<unknown> {
+    return answerOnStructure(this.#drafts.run, key, call, values);
+  }
+
+  get(key: Key): Promise<Versioned | null> {
+    return this.#drafts.run(key, "read", (keyspace) => {
       const [value, expiresAtMs] = [keyspace.string(key), expiresAtOf(keyspace.expiryOf(key))];
-      return value && { value: new Uint8Array(value), version: versionBefore(key), expiresAtMs };
+      return value && { value: new Uint8Array(value), version: this.#drafts.versionBefore(key), expiresAtMs };
     });
-  return {
-    ...sharedAnswers(run),
-    get,
-    getMany: async (keys, withVersions) =>
-      (await Promise.all(keys.map(get))).map((found) => (withVersions ? found : (found?.value ?? null))),
-    has: (key) => run(key, "read", (keyspace) => keyspace.kindOf(key) !== null),
-    version: (key) => run(key, "read", () => versionBefore(key)),
-    set: (key, value, options = {}) => {
-      const { condition, expiry } = setOptionsOf(options);
-      return set(key, value, condition, expiry);
-    },
-    compareAndSet: (key, value, version, options) => {
-      const wanted = versionOf(version);
-      return set(key, value, { kind: "none" }, comparedExpiry(options), () => versionBefore(key) === wanted);
-    },
-    delete: (key) => run(key, "write", (keyspace) => keyspace.delete(key)),
-    increment: async (key, by) => {
-      const delta = String(deltaOf(by));
-      const result = (await apply(key, () => ({ kind: "add", delta })))?.result;
+  }
+
+  async getMany(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Uint8Array | null)[]> {
+    const all = await Promise.all(keys.map((key) => this.get(key)));
+    return withVersions ? all : all.map((found) => found?.value ?? null);
+  }
+
+  has(key: Key): Promise<boolean> {
+    return this.#drafts.run(key, "read", (keyspace) => keyspace.kindOf(key) !== null);
+  }
+
+  version(key: Key): Promise<number> {
+    return this.#drafts.run(key, "read", () => this.#drafts.versionBefore(key));
+  }
+
+  set(key: Key, value: Bytes, options: SetOptions = {}): Promise<number | null> {
+    const { condition, expiry } = setOptionsOf(options);
+    return this.#set(key, value, condition, expiry, null);
+  }
+
+  compareAndSet(key: Key, value: Bytes, version: number, options: NodeExpiry | undefined): Promise<number | null> {
+    const wanted = versionOf(version);
+    return this.#set(key, value, { kind: "none" }, comparedExpiry(options), wanted);
+  }
+
+  /** `version`: that which the key must have had before the transaction; null = any. */
+  #set(key: Key, given: Bytes, condition: Condition, expiry: Expiry, version: number | null): Promise<number | null> {
+    const drafts = this.#drafts;
+    const value = valueOf(given, drafts.maxValueBytes());
+    return drafts.run(key, "write", (keyspace, nowMs) => {
+      if (version !== null && drafts.versionBefore(key) !== version) return null;
+      const write = { kind: "set", value, condition, expiryMs: expiry(nowMs), returnOld: false } as const;
+      return applyWrite(keyspace, key, write).refusal === null ? 0 : null;
+    });
+  }
+
+  delete(key: Key): Promise<boolean> {
+    return this.#drafts.run(key, "write", (keyspace) => keyspace.delete(key));
+  }
+
+  increment(key: Key, by: bigint | number): Promise<{ readonly sum: bigint; readonly version: number }> {
+    const delta = String(deltaOf(by));
+    return this.#drafts.run(key, "write", (keyspace) => {
+      const { result } = applyWrite(keyspace, key, { kind: "add", delta });
       return { sum: BigInt(typeof result === "string" ? result : 0), version: 0 };
-    },
-    append: async (key, given) => {
-      const maxBytes = maxValueBytes();
-      const value = valueOf(given, maxBytes);
-      return { length: Number((await apply(key, () => ({ kind: "append", value, maxBytes })))?.result), version: 0 };
-    },
-    expire: (key, when) => {
-      const expiry = newExpiryOf(when);
-      return run(key, "write", (keyspace, nowMs) => {
-        const before = keyspace.expiryOf(key);
-        keyspace.setExpiry(key, expiry(nowMs));
-        return keyspace.expiryOf(key) !== before;
-      });
-    },
-  };
+    });
+  }
+
+  append(key: Key, given: Bytes): Promise<{ readonly length: number; readonly version: number }> {
+    const maxBytes = this.#drafts.maxValueBytes();
+    const value = valueOf(given, maxBytes);
+    return this.#drafts.run(key, "write", (keyspace) => {
+      const { result } = applyWrite(keyspace, key, { kind: "append", value, maxBytes });
+      return { length: Number(result), version: 0 };
+    });
+  }
+
+  expire(key: Key, when: ExpiresAt): Promise<boolean> {
+    const expiry = newExpiryOf(when);
+    return this.#drafts.run(key, "write", (keyspace, nowMs) => {
+      const before = keyspace.expiryOf(key);
+      keyspace.setExpiry(key, expiry(nowMs));
+      return keyspace.expiryOf(key) !== before;
+    });
+  }
 }

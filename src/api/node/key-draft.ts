@@ -12,6 +12,7 @@ import { Workspace } from "../../executor/workspace.js";
 import { type KeyState, shownKind } from "../../values/content.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.js";
+import { PLAIN_BYTES } from "../../values/structures/tree-split.js";
 import { thrownError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
 import type { Step } from "./structures/common.js";
@@ -31,6 +32,8 @@ export class KeyDraft {
   /** Null until it is loaded. */
   base: KeyState | null = null;
   isChanged = false;
+  /** Its changes only set a short string, or delete one. */
+  isPlain = false;
   readonly #run: RunState;
   readonly #pages = new Map<Key, Page>();
   #workspace: Workspace | null = null;
@@ -40,7 +43,9 @@ export class KeyDraft {
   #expiryMs = 0;
   /** The expiry was given as a duration at this time. The commit counts it again from its own. */
   #durationSinceMs: number | undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  /** The number of steps that have not ended, and the last of them. */
+  #unfinished = 0;
+  #last: Promise<unknown> | null = null;
 
   constructor(key: Key, run: RunState) {
     this.key = key;
@@ -61,7 +66,8 @@ export class KeyDraft {
   /** Steps run in the order of their calls. */
   step<Result>(step: Step<Keyspace, Result>): Promise<Result> {
     const run = (): Promise<Result> => this.#step(step);
-    const result = this.#last.then(run, run);
+    const before = this.#unfinished++ === 0 ? null : this.#last;
+    const result = before === null ? run() : before.then(run, run);
     this.#last = result;
     return result;
   }
@@ -79,22 +85,26 @@ export class KeyDraft {
     let atMs: number | undefined; // the commit repeats the step, and must get the same result
     const step: KeyStep<Result> = (keyspace) =>
       timed(keyspace, () => (atMs ??= Math.floor(this.#run.calls.host.nowMs())));
-    this.base ??= await this.#loadKey().catch(this.#fail);
-    for (;;) {
-      const workspace = (this.#workspace ??= this.#open(this.base));
-      workspace.endCall();
-      const expiryMs = workspace.expiryOf(this.key);
-      try {
-        const result = step(workspace);
-        if (workspace.endCall().isChange) this.#note(step, workspace, expiryMs);
-        if (workspace.expiryOf(this.key) !== expiryMs) this.#durationSinceMs = atMs;
-        return result;
-      } catch (error) {
-        if (workspace.endCall().isChange) this.#workspace = null; // undoes half a step
-        if (error !== PAGE_MISS) throw thrownError(error, "not-applied");
+    try {
+      this.base ??= await this.#loadKey();
+      for (;;) {
+        const workspace = (this.#workspace ??= this.#open(this.base));
+        workspace.endCall();
+        const expiryMs = workspace.expiryOf(this.key);
+        try {
+          const result = step(workspace);
+          if (workspace.endCall().isChange) this.#note(step, workspace, expiryMs);
+          if (workspace.expiryOf(this.key) !== expiryMs) this.#durationSinceMs = atMs;
+          return result;
+        } catch (error) {
+          if (workspace.endCall().isChange) this.#workspace = null; // undoes half a step
+          if (error !== PAGE_MISS) throw thrownError(error, "not-applied");
+        }
+        await this.#loadPages([...workspace.missedPages.keys()]).catch((error: unknown) => this.#fail(error));
+        workspace.missedPages.clear();
       }
-      await this.#loadPages([...workspace.missedPages.keys()]).catch(this.#fail);
-      workspace.missedPages.clear();
+    } finally {
+      this.#unfinished--;
     }
   }
 
@@ -113,8 +123,10 @@ export class KeyDraft {
     this.isChanged = true;
     this.#setsString = kind === "string";
     this.#expiryMs = workspace.expiryOf(key);
+    this.isPlain = false;
     if (kind === null || (kind === "string" && workspace.parts(key).plain !== null)) {
       const value = workspace.string(key);
+      this.isPlain = (value?.length ?? 0) <= PLAIN_BYTES && (this.base?.content?.kind ?? "string") === "string";
       this.#changes = [
         value === null ? (keyspace) => keyspace.delete(key) : (keyspace) => keyspace.setString(key, value),
       ];
@@ -122,13 +134,17 @@ export class KeyDraft {
   }
 
   async #loadKey(): Promise<KeyState> {
-    const [loaded] = await this.#run.calls.ask<readonly Loaded[]>(({ commits }, done) =>
-      commits.load([this.key], "strong", done),
-    );
-    assert(loaded !== undefined, "each key has an answer");
-    if (loaded.status === "refused") throw new PlogError(loaded.code, loaded.message, "not-applied");
-    this.#count(loaded.content?.value.length ?? 0);
-    return loaded;
+    try {
+      const [loaded] = await this.#run.calls.ask<readonly Loaded[]>(({ commits }, done) =>
+        commits.load([this.key], "strong", done),
+      );
+      assert(loaded !== undefined, "each key has an answer");
+      if (loaded.status === "refused") throw new PlogError(loaded.code, loaded.message, "not-applied");
+      this.#count(loaded.content?.value.length ?? 0);
+      return loaded;
+    } catch (error) {
+      return this.#fail(error);
+    }
   }
 
   async #loadPages(names: readonly Key[]): Promise<void> {
@@ -150,8 +166,8 @@ export class KeyDraft {
     if (this.#run.loadedBytes > MAX_CALL_BYTES) throw tooManyBytes();
   }
 
-  readonly #fail = (error: unknown): never => {
+  #fail(error: unknown): never {
     this.#run.failure ??= thrownError(error, "not-applied");
     throw this.#run.failure;
-  };
+  }
 }

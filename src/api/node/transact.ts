@@ -10,7 +10,7 @@ import { thrownError } from "../errors.js";
 import type { ExecutorCalls } from "./calls.js";
 import { KeyDraft, type RunState } from "./key-draft.js";
 import type { RunOnKey, Step } from "./structures/common.js";
-import { draftAnswers } from "./key-answers.js";
+import { DraftAnswers, type Drafts } from "./key-answers.js";
 import { askOf, type Committed, type RunBody as Body } from "../calls/backend.js";
 import { invalid } from "./arguments.js";
 
@@ -92,7 +92,7 @@ function withOutcome(error: unknown): never {
   throw lacksOutcome ? new PlogError(error.code, error.message, "not-applied") : error;
 }
 
-class Run implements RunState {
+class Run implements RunState, Drafts {
   readonly calls: ExecutorCalls;
   loadedBytes = 0;
   failure: unknown = null;
@@ -111,12 +111,18 @@ class Run implements RunState {
   readonly keys = (): readonly Key[] => [...this.#drafts.keys()];
 
   async end<Result>(body: Body<Result>): Promise<Ending<Result>> {
-    const [settled] = await Promise.allSettled([this.#run(body)]);
-    this.#isOver = true;
+    let settled: PromiseSettledResult<Result>;
     try {
-      const lost = await this.#confirm(settled.status === "fulfilled" && this.failure === null);
+      settled = { status: "fulfilled", value: await body(askOf(new DraftAnswers(this)), () => this.loadedBytes) };
+    } catch (reason) {
+      settled = { status: "rejected", reason };
+    }
+    this.#isOver = true;
+    const drafts = [...this.#drafts.values()];
+    try {
+      const lost = await this.#confirm(drafts, settled.status === "fulfilled" && this.failure === null);
       if (lost.length > 0) return { lost };
-      const strings = [...this.#drafts.values()].filter((draft) => draft.hasHeldString).map(({ key }) => key);
+      const strings = drafts.filter((draft) => draft.hasHeldString).map(({ key }) => key);
       if (this.failure === null && settled.status === "fulfilled") return { result: settled.value, strings };
       const error: unknown = this.failure ?? (settled.status === "rejected" ? settled.reason : null);
       throw error;
@@ -125,14 +131,17 @@ class Run implements RunState {
     }
   }
 
-  async #run<Result>(body: Body<Result>): Promise<Result> {
-    const { maxValueBytes } = this.calls.host;
-    const run: RunOnKey = (key, _access, step, waiting) => {
-      if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
-      return this.#step(key, step);
-    };
-    const answers = draftAnswers(run, maxValueBytes, (key) => this.#drafts.get(key)?.version ?? 0);
-    return body(askOf(answers), () => this.loadedBytes);
+  readonly run: RunOnKey = (key, _access, step, waiting) => {
+    if (waiting !== undefined) throw invalid("a call in a transaction cannot wait; omit timeoutMs and signal");
+    return this.#step(key, step);
+  };
+
+  maxValueBytes(): number {
+    return this.calls.host.maxValueBytes();
+  }
+
+  versionBefore(key: Key): number {
+    return this.#drafts.get(key)?.version ?? 0;
   }
 
   #step<Result>(key: Key, step: Step<Keyspace, Result>): Promise<Result> {
@@ -144,24 +153,23 @@ class Run implements RunState {
   }
 
   /** Returns the keys that have changed. If there are none, the run is confirmed, and with `commits` also applied. */
-  async #confirm(commits: boolean): Promise<readonly Key[]> {
-    const stamps = [...this.#drafts.values()].flatMap(({ key, base }) =>
-      base === null ? [] : { key, stamp: base.stamp },
-    );
-    const changed = commits ? [...this.#drafts.values()].filter(({ isChanged }) => isChanged) : [];
-    if (stamps.length <= 1 && changed.length === 0 && this.failure === null) return []; // one strong read
-    const taken = changed
-      .map(({ key }) => key)
-      .filter((key) => !this.#reserved.has(key) && this.calls.turns.isReserved(key));
-    if (taken.length > 0) return taken;
+  async #confirm(drafts: readonly KeyDraft[], commits: boolean): Promise<readonly Key[]> {
+    const loaded = drafts.filter(({ base }) => base !== null);
+    const changed = commits ? drafts.filter(({ isChanged }) => isChanged) : [];
+    if (loaded.length <= 1 && changed.length === 0 && this.failure === null) return []; // one strong read
+    const taken = changed.filter(({ key }) => !this.#reserved.has(key) && this.calls.turns.isReserved(key));
+    if (taken.length > 0) return taken.map(({ key }) => key);
     const run = (keyspace: Keyspace): readonly Key[] => {
-      const outdated = stamps.filter(({ key, stamp }) => !keyspace.isUnchanged(key, stamp));
+      const outdated = loaded.filter(({ key, base }) => !keyspace.isUnchanged(key, base?.stamp ?? 0));
       if (outdated.length === 0) for (const draft of changed) draft.repeatOn(keyspace);
       return outdated.map(({ key }) => key);
     };
-    const keys = stamps.map(({ key }) => key);
+    const keys = loaded.map(({ key }) => key);
     const access = changed.length > 0 ? "write" : "read";
-    const lost = await this.calls.run({ keys, access, hasClaims: this.#claimed.size > 0, run }).catch(withOutcome);
+    const hasClaims = this.#claimed.size > 0;
+    const isBrief = access === "write" && !hasClaims && changed.every(({ isPlain }) => isPlain);
+    const call = { keys, hasDistinctKeys: true, access, hasClaims, isBrief, run } as const;
+    const lost = await this.calls.run(call).catch(withOutcome);
     if (lost.length === 0 && changed.length > 0) for (const key of keys) this.#claimed.delete(key);
     // After a second loss it reserves all its keys, because it could otherwise lose once on each of them.
     return lost.length > 0 && this.#reserved.size > 0 ? keys : lost;
