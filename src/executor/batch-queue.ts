@@ -5,26 +5,11 @@
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { TransientMap } from "../base/transient-map.js";
-import { type Job, NO_QUEUES } from "./job.js";
+import { type Batch, type Job, type KeyQueue, NO_QUEUES } from "./job.js";
 import { MAX_BATCH_BYTES } from "./limits.js";
 import { type CommitOptions, SHARED_ROUND } from "./tuning.js";
 
 type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys">;
-
-export interface Batch {
-  readonly jobs: Job[];
-  /** The queues that it holds. */
-  readonly held: KeyQueue[];
-  bytes: number;
-}
-
-export interface KeyQueue {
-  readonly key: Key;
-  readonly jobs: Job[];
-  holder: Batch | null;
-  /** When a batch with this key was last confirmed. */
-  servedTick: number | null;
-}
 
 export class BatchQueue {
   readonly #queues = new TransientMap<Key, KeyQueue>();
@@ -78,12 +63,13 @@ export class BatchQueue {
     let shared: Batch | null = null;
     for (const job of candidates) {
       if (!this.#isNext(job, null)) continue;
-      const batch: Batch = shared !== null && this.#mayShare(job, shared) ? shared : { jobs: [], held: [], bytes: 0 };
-      if (batch !== shared) batches.push(batch);
-      const { length } = batch.jobs;
-      this.#gather(batch, [job], (next) => length === 0 || areAlike(next, job));
-      if (job.jointGroup >= 0)
-        shared = batch.jobs.every((one, at) => at <= length || areAlike(one, job)) ? batch : null;
+      if (shared !== null && this.#mayShare(job, shared)) {
+        this.#gather(shared, [job], (next) => areAlike(next, job));
+        continue;
+      }
+      const batch = this.#gather({ jobs: [], held: [], bytes: 0 }, [job], () => true);
+      batches.push(batch);
+      if (job.jointGroup >= 0 && batch.jobs.every((one) => areAlike(one, job))) shared = batch;
     }
     return batches;
   }

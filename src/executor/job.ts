@@ -1,13 +1,28 @@
 /** A call inside the executor, with what its earlier attempts have shown. */
 import type { TimerHandle } from "../base/clock.js";
 import type { Key } from "../base/key.js";
-import type { KeyQueue } from "./batch-queue.js";
 import type { Call, CallHandle, CallOutcome } from "./call.js";
 import { JobClock } from "./deadlines.js";
 import type { Guest } from "./hosts/guest.js";
 
 const NO_KEYS: readonly Key[] = [];
 export const NO_QUEUES: readonly KeyQueue[] = [];
+
+/** The places of a job in batch-queue.ts. */
+export interface Batch {
+  readonly jobs: Job[];
+  /** The queues that it holds. */
+  readonly held: KeyQueue[];
+  bytes: number;
+}
+
+export interface KeyQueue {
+  readonly key: Key;
+  readonly jobs: Job[];
+  holder: Batch | null;
+  /** When a batch with this key was last confirmed. */
+  servedTick: number | null;
+}
 
 /** What is being done for a job. */
 export interface Errand {

@@ -6,10 +6,10 @@ import type { Key } from "../base/key.js";
 import type { SeenKey } from "../codec/call-message.js";
 import type { KeyState } from "../values/content.js";
 import { evaluate } from "../values/evaluate.js";
-import { type LiveValue, NO_EXPIRY } from "../values/operation.js";
+import { type LiveValue, NO_EXPIRY, type SetOperation } from "../values/operation.js";
 import { ageOf } from "./attempt-claims.js";
 import { type CommitParts, mayDecide } from "./attempt-commit.js";
-import { type Overwrite, type Overwrites, STALLED, UNDECIDED } from "./call.js";
+import { type Overwrites, STALLED, UNDECIDED } from "./call.js";
 import type { Steps } from "./deadlines.js";
 import { NO_BYTES } from "./draft.js";
 import type { Job } from "./job.js";
@@ -54,7 +54,7 @@ export class OverwriteCommit {
     this.#firstBranches?.push(this.#branches.length);
     for (let at = 0; at < keys.length; at++) {
       const key = keys[at] as Key;
-      const evaluation = evaluate(steps[at] as Overwrite, ABSENT, this.#nowMs);
+      const evaluation = evaluate(steps[at] as SetOperation, ABSENT, this.#nowMs);
       // A time in the past deletes the key, if it exists.
       if (!evaluation.applied || !evaluation.next.exists || key.length - 1 > MAX_KEY_BYTES) return false;
       this.#branches.push({ key, base: ANY_STRING, next: evaluation.next, isBlind: true });

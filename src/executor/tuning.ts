@@ -86,7 +86,7 @@ export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as
 export const AMID_INTENTS = { share: 1 / 4, commits: 32, leastKeys: 8 } as const;
 
 /** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55). */
-export const SHARED_ROUND = { keys: 64, bytes: 64 << 10 } as const;
+export const SHARED_ROUND = { keys: 32, bytes: 64 << 10 } as const;
 
 /** Pages up to this size are written beside the intents, or in a joint commit. More would keep other writers waiting (C16). */
 export const PAGE_BYTES_BESIDE = 1 << 20;

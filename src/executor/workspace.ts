@@ -23,7 +23,7 @@ import {
 } from "./limits.js";
 import type { LoadedLists, MissedList } from "./lists/list-loads.js";
 import { RunLists } from "./lists/run-lists.js";
-import { isOverwrite } from "./call.js";
+import { isOverwrite } from "../paxos/outline.js";
 import { checkValueLength, DraftString, isString } from "./draft-string.js";
 import { RunTasks, type TaskInput } from "./tasks/run-tasks.js";
 import type { Task } from "../values/tasks/task.js";

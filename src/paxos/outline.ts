@@ -5,7 +5,7 @@
  */
 import { AssertionFailed } from "../base/assert.js";
 import type { Kind } from "../values/content.js";
-import { type AnyOperation, type Condition, KEEP_EXPIRY } from "../values/operation.js";
+import { type AnyOperation, type Condition, KEEP_EXPIRY, type SetOperation } from "../values/operation.js";
 import { NO_FIELDS } from "../values/transaction-fields.js";
 import type { ReplicaId } from "./ballot.js";
 import type { Effects } from "./effects.js";
@@ -93,6 +93,11 @@ export function isBlind(operation: AnyOperation): boolean {
     default:
       return false;
   }
+}
+
+/** True for a SET that has no condition, and sees nothing of the old value. */
+export function isOverwrite(operation: AnyOperation): operation is SetOperation {
+  return operation.kind === "set" && operation.condition.kind === "none" && isBlind(operation);
 }
 
 function ignoresBytes({ kind }: Condition): boolean {

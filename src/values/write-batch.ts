@@ -6,7 +6,7 @@ import { isInt64 } from "./int64.js";
 import type { Key } from "../base/key.js";
 import type { Keyspace } from "./keyspace.js";
 import { tokenAt } from "./lock-value.js";
-import type { FailReason, Step } from "./operation.js";
+import type { FailReason, SetOperation, Step } from "./operation.js";
 import { Hash } from "./structures/hash.js";
 import { List } from "./structures/list.js";
 import { MemberSet } from "./structures/set.js";
@@ -45,11 +45,9 @@ export function addToField(hash: Hash, field: string, delta: bigint): bigint {
   return sum;
 }
 
-export type Put = Extract<Step, { readonly kind: "set" }>;
-
 const ALWAYS = { kind: "none" } as const;
 
-export function putOf(value: Uint8Array, expiryMs: number, ttlMs?: number): Put {
+export function putOf(value: Uint8Array, expiryMs: number, ttlMs?: number): SetOperation {
   return { kind: "set", value, expiryMs, ttlMs, condition: ALWAYS, returnOld: false };
 }
 
@@ -119,7 +117,7 @@ export interface WriteBatch {
   readonly writes: readonly (readonly [type: WriteType, key: Key, words: readonly string[]])[];
 }
 
-export function writeOfPut(key: Key, { value, expiryMs, ttlMs }: Put): WriteBatch["writes"][number] {
+export function writeOfPut(key: Key, { value, expiryMs, ttlMs }: SetOperation): WriteBatch["writes"][number] {
   const words = [toByteString(value), String(expiryMs)];
   return ttlMs === undefined ? ["put", key, words] : ["put-for", key, [...words, String(ttlMs)]];
 }

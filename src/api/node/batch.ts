@@ -3,13 +3,13 @@ import { PlogError } from "../../base/plog-error.js";
 import { describeCall, namedError, shownName } from "../errors.js";
 import type { Key } from "../../base/key.js";
 import { isOptions, refuseUnknownOptions } from "../../config/known-options.js";
-import { type Call, isOverwrite, type Overwrites } from "../../executor/call.js";
+import type { Call, Overwrites } from "../../executor/call.js";
 import type { Bytes } from "../../kv/bytes.js";
+import { isOverwrite } from "../../paxos/outline.js";
 import type { Keyspace } from "../../values/keyspace.js";
-import { NO_EXPIRY } from "../../values/operation.js";
+import { NO_EXPIRY, type SetOperation } from "../../values/operation.js";
 import {
   type BatchVersions,
-  type Put,
   putOf,
   runWriteBatch,
   type WriteBatch,
@@ -125,7 +125,7 @@ class CheckedBatch {
   readonly checks: [Key, number][] = [];
   /** The key of each write. */
   readonly keys: Key[] = [];
-  readonly writes: (Put | OtherWrite)[] = [];
+  readonly writes: (SetOperation | OtherWrite)[] = [];
   bytes = 0;
   /** The writes whose expiry times are set when the batch has its turn, by their indexes. */
   readonly #timed: [at: number, expiry: Expiry][] = [];
@@ -150,7 +150,7 @@ class CheckedBatch {
     if (showsVersion) this.#addWrite(key, SHOW_VERSION, null);
   }
 
-  #addWrite(key: Key, write: Put | OtherWrite, expiry: Expiry | null): void {
+  #addWrite(key: Key, write: SetOperation | OtherWrite, expiry: Expiry | null): void {
     if (expiry !== null) this.#timed.push([this.writes.length, expiry]);
     this.keys.push(key);
     this.writes.push(write);

@@ -11,7 +11,7 @@ import type { ExecutorCalls } from "./calls.js";
 import { KeyDraft, type RunState } from "./key-draft.js";
 import type { RunOnKey, Step } from "./structures/common.js";
 import { DraftAnswers, type Drafts } from "./key-answers.js";
-import { askOf, type Committed, type RunBody as Body } from "../calls/backend.js";
+import { askOf, type Committed, type KeyRequests, type RunBody as Body } from "../calls/backend.js";
 import { invalid } from "./arguments.js";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
@@ -113,7 +113,10 @@ class Run implements RunState, Drafts {
   async end<Result>(body: Body<Result>): Promise<Ending<Result>> {
     let settled: PromiseSettledResult<Result>;
     try {
-      settled = { status: "fulfilled", value: await body(askOf(new DraftAnswers(this)), () => this.loadedBytes) };
+      settled = {
+        status: "fulfilled",
+        value: await body(askOf<KeyRequests>(new DraftAnswers(this)), () => this.loadedBytes),
+      };
     } catch (reason) {
       settled = { status: "rejected", reason };
     }

@@ -1,9 +1,11 @@
 /** Finds the programs that consist of plain SETs and MSETs. The executor commits them without a run (C54). */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
-import { isOverwrite, type Overwrite, type Overwrites } from "../../executor/call.js";
+import type { Overwrites } from "../../executor/call.js";
+import { isOverwrite } from "../../paxos/outline.js";
 import type { CommandReply, ProgramResult } from "../../redis/calls/program.js";
 import type { WriteManyPlan, WritePlan } from "../../redis/plans/data-plan.js";
+import type { Operation, SetOperation } from "../../values/operation.js";
 import type { Part, ProgramPlan } from "./plan.js";
 
 type OverwritingPlan = WritePlan | WriteManyPlan;
@@ -27,8 +29,8 @@ export function overwritesOf(
   replyTo: (plan: OverwritingPlan) => CommandReply,
 ): Overwrites<readonly ProgramResult[]> {
   const keys: Key[] = [];
-  const steps: Overwrite[] = [];
-  const add = (key: Key, operation: WritePlan["operation"] | undefined): void => {
+  const steps: SetOperation[] = [];
+  const add = (key: Key, operation: Operation | undefined): void => {
     assert(operation !== undefined && isOverwrite(operation), "each key is overwritten");
     keys.push(key);
     steps.push(operation);
