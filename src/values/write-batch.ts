@@ -2,7 +2,7 @@
  * A write batch of the library: checks of versions, and writes that depend on no result. It is JSON data, so any node can run
  * it (H1). The form is part of the wire format. Bytes are text with one character per byte.
  */
-import { isInt64 } from "./int64.js";
+import { addInt64, isInt64 } from "./int64.js";
 import type { Key } from "../base/key.js";
 import type { Keyspace } from "./keyspace.js";
 import { tokenAt } from "./lock-value.js";
@@ -37,12 +37,13 @@ export function sliceOf(size: number, start: number, end: number): [from: number
 }
 
 export function addToField(hash: Hash, field: string, delta: bigint): bigint {
-  const old = hash.get(field) ?? "0";
-  if (!isInt64(old)) throw new RefusedWrite("not-integer");
-  const sum = BigInt(old) + delta;
-  if (BigInt.asIntN(64, sum) !== sum) throw new RefusedWrite("overflow");
-  hash.set(field, String(sum));
-  return sum;
+  const sum = hash.update(field, (old = "0") => {
+    if (!isInt64(old)) throw new RefusedWrite("not-integer");
+    const digits = addInt64(old, String(delta));
+    if (digits === null) throw new RefusedWrite("overflow");
+    return digits;
+  });
+  return BigInt(sum);
 }
 
 const ALWAYS = { kind: "none" } as const;

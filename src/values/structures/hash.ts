@@ -70,10 +70,23 @@ export class Hash {
   /** Returns true if the field is new. */
   set(field: string, value: string): boolean {
     const key = hashed(field);
-    const old = this.#tree.get(key);
-    if (old === undefined) this.append(key, value);
-    else this.#tree.set(key, old.slice(0, serialBytes(old)) + value);
-    return old === undefined;
+    const stored = this.#tree.get(key);
+    this.#store(key, stored, value);
+    return stored === undefined;
+  }
+
+  /** Like `get` and `set`, with one lookup. Returns the new value. If `next` throws, nothing changes. */
+  update(field: string, next: (old: string | undefined) => string): string {
+    const key = hashed(field);
+    const stored = this.#tree.get(key);
+    const value = next(stored?.slice(serialBytes(stored)));
+    this.#store(key, stored, value);
+    return value;
+  }
+
+  #store(key: string, stored: string | undefined, value: string): void {
+    if (stored === undefined) this.append(key, value);
+    else this.#tree.replace(key, stored, stored.slice(0, serialBytes(stored)) + value);
   }
 
   /** Sets the field only if it is new, and returns true then. */

@@ -66,9 +66,10 @@ export class List {
   /** Removes up to `count` elements, and returns them with the outermost one first. */
   pop(end: End, count: number): string[] {
     const from = end === "left" ? 0 : Math.max(0, this.size - count);
-    const popped = this.range(from, from + count);
-    if (popped.length > 0) this.#tree.deleteRange(from, from + popped.length);
-    return end === "left" ? popped : popped.reverse();
+    const popped = this.#tree.range(from, from + count);
+    if (popped.length > 1) this.#tree.deleteRange(from, from + popped.length);
+    else for (const element of popped) this.#tree.remove(element);
+    return (end === "left" ? popped : popped.toReversed()).map(valueOf);
   }
 
   /** The elements from index `from` to below `to`. */
@@ -79,7 +80,7 @@ export class List {
   /** Returns false if the list has no such index. */
   set(index: number, element: string): boolean {
     const [old] = this.#tree.range(index, index + 1);
-    if (old !== undefined) this.#tree.set(old[0], element);
+    if (old !== undefined) this.#tree.replace(old[0], old[1], element);
     return old !== undefined;
   }
 

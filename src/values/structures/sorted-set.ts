@@ -103,7 +103,7 @@ export class SortedSet {
     if (old === undefined) tree.add(key, stored);
     else {
       tree.delete(BY_SCORE + old + member);
-      tree.set(key, stored);
+      tree.replace(key, old, stored);
     }
     tree.add(BY_SCORE + stored + member, "");
     return old === undefined;

@@ -167,9 +167,14 @@ export class Tree {
   /** Returns the old value. */
   set(key: string, value: string): string | undefined {
     const old = this.get(key);
+    this.replace(key, old, value);
+    return old;
+  }
+
+  /** Like `set` for a key whose value is known. It reads no page. */
+  replace(key: string, old: string | undefined, value: string): void {
     if (old === value) this.#changes++;
     else this.#change(key, old, value);
-    return old;
   }
 
   /** Like `set` for a key that is certainly absent. It reads no page. */

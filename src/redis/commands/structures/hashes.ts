@@ -1,10 +1,10 @@
 /** Commands on hashes. */
-import { fitsInt64, isInt64 } from "../../../values/int64.js";
+import { addInt64, isInt64 } from "../../../values/int64.js";
 import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.js";
 import type { Field, Hash } from "../../../values/structures/hash.js";
 import type { DataHandler } from "../../plans/data-plan.js";
 import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { wrongArity } from "../../plans/arguments.js";
+import { NOT_INTEGER, wrongArity } from "../../plans/arguments.js";
 import { entries } from "../../plans/command-entry.js";
 import { HASH } from "./data-types.js";
 import { randomPairs } from "./sampling.js";
@@ -50,15 +50,15 @@ const hdel = command((words) =>
 );
 
 const hincrby = command((words) => {
-  const delta = words.bigInteger(3);
+  const delta = words.text(3);
+  if (!isInt64(delta)) refuse(NOT_INTEGER.text);
   return HASH.plan(words, (hash, out, notify) => {
-    const old = hash.get(words.text(2)) ?? "0";
-    if (!isInt64(old)) refuse("ERR hash value is not an integer");
-    const sum = BigInt(old) + delta;
-    if (!fitsInt64(sum)) refuse("ERR increment or decrement would overflow");
-    hash.set(words.text(2), String(sum));
+    const sum = hash.update(words.text(2), (old = "0") => {
+      if (!isInt64(old)) refuse("ERR hash value is not an integer");
+      return addInt64(old, delta) ?? refuse("ERR increment or decrement would overflow");
+    });
     notify("hincrby");
-    out.integerDigits(String(sum));
+    out.integerDigits(sum);
   });
 });
 
@@ -66,9 +66,10 @@ const hincrbyfloat = command((words) => {
   const delta = parseLongDouble(words.text(3)) ?? refuse(NOT_A_FLOAT);
   if (delta === "infinite") refuse("ERR value is NaN or Infinity");
   return HASH.plan(words, (hash, out, notify) => {
-    const old = parseLongDouble(hash.get(words.text(2)) ?? "0") ?? refuse("ERR hash value is not a float");
-    const sum = formatLongDouble(addLongDoubles(old, delta) ?? refuse("ERR increment would produce NaN or Infinity"));
-    hash.set(words.text(2), sum);
+    const sum = hash.update(words.text(2), (text = "0") => {
+      const old = parseLongDouble(text) ?? refuse("ERR hash value is not a float");
+      return formatLongDouble(addLongDoubles(old, delta) ?? refuse("ERR increment would produce NaN or Infinity"));
+    });
     notify("hincrbyfloat");
     out.latin1(sum);
   });
