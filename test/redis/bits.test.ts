@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.js";
 import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.js";
+import { LocalCommands } from "../support/local-commands.js";
 
 it("adds to a dense sketch as the unpacked sketch does", () => {
   const sketch = new Sketch();
@@ -36,4 +37,23 @@ it("counts the ones of any range of bits", () => {
     expect(countOnes(bytes, from, from + length)).toBe(ones.length);
   });
   fc.assert(isAlike);
+});
+
+it.each([0, 8191, 8192, 8200, 799_999])("BITPOS finds the bit %i of a long bitmap", (offset) => {
+  const local = new LocalCommands();
+  local.run("SETBIT", "b", 800_000, 0);
+  local.run("SETBIT", "b", offset, 1);
+  const found = [0, offset + 1].map((from) => local.run("BITPOS", "b", 1, from, -1, "BIT"));
+  expect(found).toEqual([offset, -1]);
+});
+
+it("reads and combines long strings that have gaps", () => {
+  const local = new LocalCommands();
+  const [dense, gap, last] = ["abc".repeat(20_001), "\0".repeat(1000), "end"];
+  local.run("SETRANGE", "b", 0, dense);
+  local.run("SETRANGE", "b", dense.length + gap.length, last);
+  local.run("SET", "spaces", " ".repeat(dense.length));
+  local.run("BITOP", "XOR", "upper", "b", "spaces");
+  expect(local.run("GETRANGE", "b", 5, -2)).toBe((dense + gap + last).slice(5, -1));
+  expect(local.run("GET", "upper")).toBe(dense.toUpperCase() + gap + last);
 });

@@ -8,6 +8,7 @@
 import { uint32, uint32At } from "./big-endian.js";
 import { toByteString, writeByteString } from "./byte-string.js";
 import { decodeRoot, EMPTY_LEAF, encodeRoot } from "./page.js";
+import type { Element } from "./tree-range.js";
 import type { Tree } from "./tree.js";
 
 /** As in Redis. */
@@ -15,6 +16,7 @@ export const MAX_STRING_BYTES = 512 * 2 ** 20;
 export const STRING_TOO_LONG = "string exceeds maximum allowed size (512 MiB)";
 /** So small that many changed chunks wait in a buffer, and share the write of a page (C14). */
 export const CHUNK_BYTES = 128;
+const JOINED_BYTES = 16 << 10;
 
 /** A string of which only parts are needed. */
 export interface ByteRanges {
@@ -69,8 +71,7 @@ export class PagedString implements ByteRanges {
     if (to - first <= this.#chunkBytes) writeByteString(bytes, first - from, tree.get(uint32(first)) ?? "");
     else {
       tree.need([uint32(first), uint32(to)]);
-      for (const [key, chunk] of tree.range(tree.rank(uint32(first)), tree.rank(uint32(to))))
-        writeByteString(bytes, uint32At(key, 0) - from, chunk);
+      writeChunks(bytes, from, tree.range(tree.rank(uint32(first)), tree.rank(uint32(to))));
     }
     return bytes;
   }
@@ -91,10 +92,24 @@ export class PagedString implements ByteRanges {
       if (chunk === old) continue;
       if (old === "") tree.add(key, chunk);
       else if (chunk === "") tree.delete(key);
-      else tree.set(key, chunk);
+      else tree.replace(key, old, chunk);
     }
     tree.meta = uint32(Math.max(length, end)) + uint32(size);
   }
+}
+
+/** `bytes` begin at the offset `from`. Chunks that follow each other without a gap are copied together. */
+function writeChunks(bytes: Uint8Array, from: number, chunks: readonly Element[]): void {
+  let [joined, joinedAt] = ["", 0];
+  for (const [key, chunk] of chunks) {
+    const at = uint32At(key, 0) - from;
+    if (at !== joinedAt + joined.length || joined.length > JOINED_BYTES) {
+      writeByteString(bytes, joinedAt, joined);
+      [joined, joinedAt] = ["", at];
+    }
+    joined += chunk;
+  }
+  writeByteString(bytes, joinedAt, joined);
 }
 
 function withoutLastZeros(text: string): string {

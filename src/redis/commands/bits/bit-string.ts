@@ -27,6 +27,10 @@ export function bytesAround(text: ByteRanges, offset: number, bits: number): Uin
   return bytes;
 }
 
+export function wordsOf(bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
 /** Adds neighbouring bits, then pairs, then nibbles. The multiplication adds the four bytes. */
 function onesOf(word: number): number {
   const pairs = (word - ((word >>> 1) & 0x55555555)) | 0;
@@ -36,7 +40,7 @@ function onesOf(word: number): number {
 
 /** From bit `from` to below `to`. */
 export function countOnes(bytes: Uint8Array, from: number, to: number): number {
-  const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+  const words = wordsOf(bytes);
   const end = Math.min(to, 8 * bytes.length);
   let [ones, at] = [0, Math.max(0, from)];
   for (; at < end && (at & 7) !== 0; at++) ones += bitAt(bytes, at);
