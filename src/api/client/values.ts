@@ -2,6 +2,7 @@
  * The arguments and results of requests as bytes: a tag, and then the content. An argument keeps as much of its type as the
  * checks of a node look at, so a client gets the same errors as a node's own program. The tags are part of the wire format.
  */
+import { shortText } from "../../base/cursor.js";
 import { PlogError } from "../../base/plog-error.js";
 import { isOptions } from "../../config/known-options.js";
 
@@ -18,7 +19,8 @@ export const MOST_ITEMS = 4 << 20;
 const MORE_ITEMS = { object: 2, field: 1, prototype: 6 } as const;
 export const MOST_REQUEST_BYTES = 288 << 20;
 const MOST_DIGITS = 1000;
-const SHORT_TEXT = 32;
+/** Up to this length a loop copies faster than a call. */
+const LOOP_BYTES = 32;
 const WIDE = /[^\0-\xff]/;
 const FIRST_BYTES = 256;
 /** What arrives for values of no use. They are shared, because each takes only one byte of a request. */
@@ -142,7 +144,7 @@ export class Encoder {
     const isWide = WIDE.test(text);
     const length = isWide ? 2 * text.length : text.length;
     const at = this.#head(isWide ? UTF16 : LATIN1, length, length);
-    if (isWide || length > SHORT_TEXT) this.#out.write(text, at, isWide ? "utf16le" : "latin1");
+    if (isWide || length > LOOP_BYTES) this.#out.write(text, at, isWide ? "utf16le" : "latin1");
     else for (let i = 0; i < length; i++) this.#out[at + i] = text.charCodeAt(i);
   }
 
@@ -223,10 +225,11 @@ export class Decoder {
       case BIGINT:
         return BigInt(bytes.toString("latin1", this.#take(this.#count(MOST_DIGITS)), this.#at));
       case LATIN1:
+        return this.#latin1();
       case UTF16:
-        return bytes.toString(tag === LATIN1 ? "latin1" : "utf16le", this.#take(this.#count()), this.#at);
+        return bytes.toString("utf16le", this.#take(this.#count()), this.#at);
       case BYTES:
-        return new Uint8Array(bytes.subarray(this.#take(this.#count()), this.#at));
+        return this.#copy();
       case BUFFER:
         return Buffer.from(bytes.subarray(this.#take(this.#count()), this.#at));
       case ARRAY:
@@ -251,6 +254,20 @@ export class Decoder {
   #spend(items: number): void {
     this.#itemsLeft -= items;
     if (this.#itemsLeft < 0) throw new RangeError("too many values");
+  }
+
+  #latin1(): string {
+    const from = this.#take(this.#count());
+    return shortText(this.#bytes, from, this.#at) ?? this.#bytes.toString("latin1", from, this.#at);
+  }
+
+  #copy(): Uint8Array {
+    const [bytes, length] = [this.#bytes, this.#count()];
+    const from = this.#take(length);
+    if (length > LOOP_BYTES) return new Uint8Array(bytes.subarray(from, this.#at));
+    const copy = new Uint8Array(length);
+    for (let at = 0; at < length; at++) copy[at] = bytes[from + at] ?? 0;
+    return copy;
   }
 
   #items(depth: number): unknown[] {

@@ -3,6 +3,7 @@ import { sliceOf } from "../../../values/write-batch.js";
 import type { Key } from "../../../base/key.js";
 import type { Keyspace } from "../../../values/keyspace.js";
 import type { StructureKind } from "../../../values/content.js";
+import { toByteString, writeByteString } from "../../../values/structures/byte-string.js";
 import type { Tree } from "../../../values/structures/tree.js";
 import type { ScanStep } from "../../../values/structures/member-hash.js";
 import { type Bytes, bytesOf } from "../../../kv/bytes.js";
@@ -65,6 +66,7 @@ export const waiting = (call: StructureCall): StructureCall => ({ ...call, mayWa
 
 export const WAIT_NAMES = { timeoutMs: true, signal: true } as const;
 const SCAN_COUNT = 50;
+const ASCII = /^[\0-\x7f]*$/;
 
 export function useOf<Structure>(
   run: RunOnKey,
@@ -104,8 +106,7 @@ export function pairsOf(fields: Fields): (readonly [field: string, value: string
 
 /** The result has one character per byte. */
 export function textOf(given: Bytes): string {
-  const { buffer, byteOffset, length } = bytesOf(given, "value");
-  return Buffer.from(buffer, byteOffset, length).toString("latin1");
+  return typeof given === "string" && ASCII.test(given) ? given : toByteString(bytesOf(given, "value"));
 }
 
 export function textsOf(given: Bytes | readonly Bytes[], more: readonly Bytes[]): readonly string[] {
@@ -113,7 +114,9 @@ export function textsOf(given: Bytes | readonly Bytes[], more: readonly Bytes[])
 }
 
 export function bufferOf(text: string): Uint8Array {
-  return new Uint8Array(Buffer.from(text, "latin1"));
+  const bytes = new Uint8Array(text.length);
+  writeByteString(bytes, 0, text);
+  return bytes;
 }
 
 /** Counts the names for which `change` returns true. */
