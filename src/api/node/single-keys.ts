@@ -47,8 +47,9 @@ export class SingleKeys {
 
   /** 0: the key is absent. */
   async version(key: Key): Promise<number> {
-    const { found, version } = await this.#read(key);
-    return found ? version : 0;
+    const read = await this.#read(key);
+    endLoan(read);
+    return read.found ? read.version : 0;
   }
 
   /** Returns the new version. Null: the condition did not hold. */
