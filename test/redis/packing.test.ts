@@ -26,3 +26,9 @@ it("sends a part of a large buffer once, and without the rest", () => {
   expect(first?.buffer.byteLength).toBe(5000);
   expect(second).toBe(first);
 });
+
+it("sends a short text once in each message", () => {
+  const packer = new Packer();
+  expect(packer.pack(["a", { name: "b" }, "a", "b"]).others).toEqual(["a", "b"]);
+  expect(packer.pack(["b", "b"]).others).toEqual(["b"]);
+});

@@ -65,7 +65,7 @@ export function pushNamed(lua: LuaStack, name: string, text: string): 1 {
 
 function pushItems(lua: LuaStack, text: string, from: number, count: number): number {
   let at = from;
-  lua.pushTable();
+  lua.pushTable(count);
   for (let item = 1; item <= count; item++) {
     at = pushReply(lua, text, at);
     lua.setItem(item);

@@ -18,6 +18,8 @@ const TAG_BITS = 3;
 const CONSTANTS = [undefined, null, false, true];
 /** Larger arrays go to V8, which copies each only once, however often a message has it. */
 const SMALL_BYTES = 64;
+/** A text of up to this length travels once in a message. The calls of a batch repeat most names of keys and commands. */
+const SHARED_TEXT = 128;
 /** Objects that are used as tables can have any number of shapes. Further ones go to V8. */
 const MOST_SHAPES = 4096;
 const KEPT_LENGTH = 16 << 10;
@@ -39,6 +41,8 @@ export class Packer {
   #byteCount = 0;
   #others: unknown[] = [];
   #newShapes: string[][] = [];
+  /** The index of each short text in `#others`. */
+  readonly #texts = new Map<string, number>();
   readonly #copies = new Map<Uint8Array, Uint8Array>();
 
   pack(value: unknown): Packed {
@@ -48,6 +52,7 @@ export class Packer {
     if (words.length > KEPT_LENGTH) this.#words = new Int32Array(KEPT_LENGTH);
     if (bytes.length > KEPT_LENGTH) this.#bytes = new Uint8Array(KEPT_LENGTH);
     [this.#wordCount, this.#byteCount, this.#others, this.#newShapes] = [0, 0, [], []];
+    this.#texts.clear();
     if (this.#copies.size > 0) this.#copies.clear();
     return packed;
   }
@@ -70,7 +75,14 @@ export class Packer {
     else if (typeof value === "boolean") this.#word(CONSTANT, value ? 3 : 2);
     else if (value === undefined || value === null) this.#word(CONSTANT, value === null ? 1 : 0);
     else if (typeof value === "number" && Object.is((value << TAG_BITS) >> TAG_BITS, value)) this.#word(INTEGER, value);
+    else if (typeof value === "string" && value.length <= SHARED_TEXT) this.#addText(value);
     else this.#other(value);
+  }
+
+  #addText(text: string): void {
+    let index = this.#texts.get(text);
+    if (index === undefined) this.#texts.set(text, (index = this.#others.push(text) - 1));
+    this.#word(OTHER, index);
   }
 
   #addComposite(value: object): void {

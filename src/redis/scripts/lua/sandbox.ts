@@ -60,6 +60,8 @@ const COLLECTOR_PERCENT = 200;
 /** A script or library that is compiled. All items are those of FUNCTIONS. */
 interface Compiled {
   readonly text: Buffer;
+  /** The array that last had this text. The calls of a batch share one, which is compared once. */
+  given: Uint8Array;
   readonly item: number;
   /** The item with the registered functions of a library, and what each function that was called can reach. */
   readonly registeredItem: number;
@@ -141,7 +143,8 @@ export class Sandbox {
   compile(sha: string, text: Uint8Array, name = SCRIPT_NAME): boolean {
     const { lua } = this;
     const known = this.#compiled.get(sha);
-    if (known?.text.equals(text) === true) {
+    if (known !== undefined && (known.given === text || known.text.equals(text))) {
+      known.given = text;
       lua.getItem(known.item, FUNCTIONS);
       return true;
     }
@@ -150,7 +153,7 @@ export class Sandbox {
     lua.copy(-1);
     lua.setItem(item, FUNCTIONS);
     this.#compiledCount++;
-    this.#compiled.set(sha, { text: Buffer.from(text), item, registeredItem, registered: null });
+    this.#compiled.set(sha, { text: Buffer.from(text), given: text, item, registeredItem, registered: null });
     this.#compiledBytes += text.length;
     return true;
   }
@@ -320,7 +323,7 @@ function setList(lua: LuaStack, name: string, all: readonly string[]): void {
 }
 
 function pushList(lua: LuaStack, all: readonly string[]): void {
-  lua.pushTable();
+  lua.pushTable(all.length);
   let item = 0;
   for (const text of all) {
     lua.pushText(text);

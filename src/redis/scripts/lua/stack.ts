@@ -2,6 +2,7 @@
  * The stack of one Lua coroutine: Lua's C API in the types of TypeScript. Texts have one character per byte. Positive
  * indexes count from the first argument of the running function, negative ones from the top.
  */
+import { shortText } from "../../../base/cursor.js";
 import { toLong } from "./c-numbers.js";
 import { LuaBroken, type LuaExports, LuaRuntime, type LuaState } from "./runtime.js";
 
@@ -178,7 +179,8 @@ export class LuaStack {
   toText(index: number): string {
     const at = this.addressOf(index);
     const { runtime, scratch } = this.#shared;
-    return runtime.memory.toString("latin1", at, at + runtime.memory.readUInt32LE(scratch));
+    const end = at + runtime.memory.readUInt32LE(scratch);
+    return shortText(runtime.memory, at, end) ?? runtime.memory.toString("latin1", at, end);
   }
 
   /** The text up to its first zero byte, as functions of C see it. */
@@ -241,9 +243,11 @@ export class LuaStack {
   }
 
   pushText(text: string): 1 {
-    if (text.length > LOOP_BYTES) return this.pushBytes(Buffer.from(text, "latin1"));
+    if (text.length > SCRATCH_BYTES) return this.pushBytes(Buffer.from(text, "latin1"));
     const { runtime, scratch } = this.#shared;
-    for (let i = 0; i < text.length; i++) runtime.memory[scratch + i] = text.charCodeAt(i);
+    const { memory } = runtime;
+    if (text.length > LOOP_BYTES) memory.write(text, scratch, "latin1");
+    else for (let i = 0; i < text.length; i++) memory[scratch + i] = text.charCodeAt(i);
     return this.pushPart(scratch, text.length);
   }
 
@@ -265,8 +269,9 @@ export class LuaStack {
     return 1;
   }
 
-  pushTable(): 1 {
-    this.#api.lua_createtable(this.#state, 0, 0);
+  /** The table has room for `items` from the start. */
+  pushTable(items = 0): 1 {
+    this.#api.lua_createtable(this.#state, items, 0);
     return 1;
   }
 
