@@ -118,6 +118,18 @@ export class Changes {
     return reader.withLength();
   }
 
+  /** Appends the keys and values in a half-open range of indexes, apart from those that are removed. */
+  appendTo(elements: (readonly [key: string, value: string])[], from: number, to: number): void {
+    const { text } = this;
+    reader.moveTo(text, this.offsetAt(from));
+    for (let index = from; index < to; index++) {
+      const head = reader.varint();
+      const key = text.slice(reader.at, (reader.at += head >>> 2));
+      const value = reader.withLength();
+      if ((head & 3) !== 0) elements.push([key, value]);
+    }
+  }
+
   /** Negative, zero or positive as the key at `index` is below, equal to or above `key`. */
   compareAt(index: number, key: string): number {
     const length = this.#seekKey(index);

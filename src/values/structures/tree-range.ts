@@ -48,11 +48,12 @@ function whole(changes: Changes): Window {
 
 /** Ranks count from the start of the node's range. */
 function visit(reading: Reading, node: TreeNode, windows: Window[], from: number, to: number): void {
-  windows.push(whole(node.changes));
+  const own = whole(node.changes);
+  windows.push(own);
   if (node.height === 0) {
     if (reading.hasMissed) return;
     skipTo(windows, from);
-    collect(windows, to - from, reading.elements);
+    collect(windows.slice(0, -1), own, to - from, reading.elements);
     return;
   }
   let index = 0;
@@ -129,21 +130,33 @@ function skipTo(windows: readonly Window[], rank: number): void {
   }
 }
 
-/** Merges the windows until `count` elements are found. The newest change of a key counts. */
-function collect(windows: readonly Window[], count: number, elements: Element[]): void {
+/** Merges the window of a leaf with those above it, until `count` elements are found. The newest change of a key counts. */
+function collect(above: readonly Window[], own: Window, count: number, elements: Element[]): void {
   for (const end = elements.length + count; elements.length < end; ) {
-    let lowest: Window | null = null;
-    let key = "";
-    for (const window of windows) {
-      if (window.from >= window.to) continue;
-      const order = lowest === null ? -1 : window.changes.compareAt(window.from, key);
-      if (order === 0) window.from++;
-      if (order >= 0) continue;
-      lowest = window;
-      key = window.changes.keyAt(window.from);
-    }
-    if (lowest === null) return;
-    const value = lowest.changes.valueAt(lowest.from++);
-    if (value !== undefined) elements.push([key, value]);
+    const lowest = lowestOf(above);
+    const last = Math.min(own.to, own.from + end - elements.length);
+    // The leaf has most elements. Those before the next change are taken in one go.
+    const found = lowest === null ? ~last : own.changes.find(lowest.changes.keyAt(lowest.from), own.from, last);
+    const until = found < 0 ? ~found : found;
+    own.changes.appendTo(elements, own.from, until);
+    own.from = found < 0 ? until : until + 1;
+    if (lowest === null || elements.length === end) return;
+    lowest.changes.appendTo(elements, lowest.from, ++lowest.from);
   }
+}
+
+/** The newest window that begins with the lowest key. Older windows can lose changes that it overrides. */
+function lowestOf(windows: readonly Window[]): Window | null {
+  let lowest: Window | null = null;
+  let key: string | null = null;
+  for (const window of windows) {
+    if (window.from >= window.to) continue;
+    const order =
+      lowest === null ? -1 : window.changes.compareAt(window.from, (key ??= lowest.changes.keyAt(lowest.from)));
+    if (order === 0) window.from++;
+    if (order >= 0) continue;
+    lowest = window;
+    key = null;
+  }
+  return lowest;
 }
