@@ -95,7 +95,7 @@ export function isBlind(operation: AnyOperation): boolean {
   }
 }
 
-/** True for a SET that has no condition, and sees nothing of the old value. */
+/** True for a new value that has no condition, and needs nothing of the old value. */
 export function isOverwrite(operation: AnyOperation): operation is SetOperation {
   return operation.kind === "set" && operation.condition.kind === "none" && isBlind(operation);
 }
