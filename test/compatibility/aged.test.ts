@@ -45,7 +45,10 @@ describe.each(releases)("after long use of %s", { tags: "slow" }, (release) => {
     // Blocks without headers get a verdict only at the path to which they were written.
     const state = join(dir, readdirSync(dir).find((name) => name.endsWith(".state")) ?? "");
     const path = JSON.stringify(join(dir, "data"));
-    writeFileSync(state, readFileSync(state, "utf8").replace(/(?<="path":)"[^"]*"/, path));
+    // Writes without a flush get one only until the machine restarts.
+    const boot = JSON.stringify(readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
+    const text = readFileSync(state, "utf8");
+    writeFileSync(state, text.replace(/(?<="path":)"[^"]*"/, path).replace(/(?<="boot":)"[^"]*"/, boot));
     const check = async (): Promise<string> => {
       const { exitCode, stdout, stderr } = await runCommand(wordsOfJob(`${job} verify_only verify_state_load=1`), dir);
       return `${exitCode} ${stdout}${stderr}`;

@@ -16,6 +16,12 @@ it.each([
 
 it("notices a host that waits for a late node", { tags: "slow" }, () => {
   const profile = sicknessProfile("no processor");
-  for (const mutant of profile.mutants ?? []) if (mutant.rule.startsWith("H6")) onTestFinished(mutant.apply());
-  expect(runNodes(profile, 1, { nodes: 3 }).violations.join()).toMatch(/^sickness.* takes /);
+  const violationsOf = (seed: number): string => runNodes(profile, seed, { nodes: 3 }).violations.join();
+  const undo = profile.mutants?.find(({ rule }) => rule.startsWith("H6"))?.apply() ?? expect.fail("no such mutant");
+  onTestFinished(undo);
+  const seed = Array.from({ length: 12 }, (_, at) => at + 1).find((one) =>
+    /^sickness.* takes /.test(violationsOf(one)),
+  );
+  undo();
+  expect(violationsOf(seed ?? expect.fail("no seed shows the mutant"))).toBe("");
 });
