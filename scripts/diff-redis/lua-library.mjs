@@ -310,7 +310,8 @@ const TOPICS = [
     ...calls("", "setmetatable", "<library>, {}"),
     ...calls("", "getmetatable table.remove table.sort table.maxn unpack", "<library>"),
     "local t = <library> return show(rawget(t, 'pack'), #t, type(next(t)))",
-    "local all = {} for k, v in pairs(<library>) do all[#all + 1] = k:match('^%a.*') end table.sort(all) return all",
+    // Only later versions have `os` and `server`.
+    "local all = {} for k, v in pairs(<library>) do all[#all + 1] = k ~= 'os' and k ~= 'server' and k:match('^%a.*') or nil end table.sort(all) return all",
   ],
 ];
 

@@ -16,7 +16,7 @@ function besideStartingNode() {
   const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
   const [reads, lateness]: [ReplySink[], boolean[]] = [[], []];
   const answers = new Map<string, Uint8Array>();
-  let serve = (_copy: object): Task<unknown> => expect.fail("the node does not serve");
+  let serve: (copy: object) => Task<unknown> = () => expect.fail("the node does not serve");
   const host = {
     clock,
     notes: undefined,
