@@ -12,6 +12,7 @@ import {
   type TreeLimits,
 } from "../values/structures/tree.js";
 import type { CallFailure, Meter } from "./call.js";
+import type { Steps } from "./deadlines.js";
 import type { Commits, Loaded, LoadKind } from "./transactions/commits.js";
 import { STILL_LOCKED } from "./transactions/resolver.js";
 import { LOAD_PORTION } from "./tuning.js";
@@ -46,8 +47,6 @@ export class Loads implements PageSource {
   readonly states = new Map<Key, KeyState>();
   /** All states were current at one moment after all calls of this attempt had arrived (T12). */
   areJoint = false;
-  /** Called for each portion that has arrived whole. */
-  onAnswer: (from: "majority" | "anywhere") => void = () => undefined;
   /** Keys that could not be read, or whose pages could not. */
   readonly refused = new Map<Key, Refusal>();
   /** They stay here, because the cache can drop them before the next run. */
@@ -55,12 +54,15 @@ export class Loads implements PageSource {
   readonly #commits: Commits;
   readonly #store: PageStore;
   readonly #meter: Meter | undefined;
+  /** It learns of each portion that has arrived whole. */
+  readonly #steps: Steps;
   #bytes = 0;
 
-  constructor(commits: Commits, store: PageStore, meter: Meter | undefined) {
+  constructor(commits: Commits, store: PageStore, meter: Meter | undefined, steps: Steps) {
     this.#commits = commits;
     this.#store = store;
     this.#meter = meter;
+    this.#steps = steps;
   }
 
   get bytes(): number {
@@ -103,7 +105,7 @@ export class Loads implements PageSource {
         let refusal: Refusal | null = null;
         for (let at = 0; at < all.length; at++) refusal = this.#take(wanted[at] as Key, all[at], changed) ?? refusal;
         if (refusal !== null) for (const key of keys.slice(from + all.length)) this.#refuse(key, refusal);
-        else this.onAnswer(isStrong ? "majority" : "anywhere");
+        else this.#steps.onAnswer(isStrong ? "majority" : "anywhere");
         this.areJoint =
           all.length === this.states.size && refusal === null && (areJoint || (all.length === 1 && isStrong));
         loadFrom(refusal === null ? from + all.length : keys.length);
@@ -143,7 +145,7 @@ export class Loads implements PageSource {
             this.#bytes += page.length;
           } else this.#refuse(owner, { status: "not-applied", code: page.code, message: page.message });
         }
-        if (this.refused.size === 0) this.onAnswer("anywhere");
+        if (this.refused.size === 0) this.#steps.onAnswer("anywhere");
         loadFrom(from + LOAD_PORTION);
       };
       this.#store.load(names, take, this.#commits.options.limits.bytes - this.#bytes);
