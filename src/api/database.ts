@@ -33,7 +33,7 @@ import {
 import { type NodeBatchOperation, type VersionsOptions, wantsVersions } from "./node/batch.js";
 import type { Encoding } from "./calls/encodings.js";
 import { deleteAll, type KeyList, keyList, type KeysOptions } from "./node/keys.js";
-import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
+import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
 import type { NodeStatus } from "./node/status.js";
 import type { WaitOptions } from "./node/structures/common.js";
 import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.js";
@@ -321,7 +321,7 @@ export class PlogDatabase extends KeyCalls<number | null> {
     options?: OnlyKnown<Options, NodeRangeOptions>,
   ): NodeRange<NodeEntry<Options>>;
   range(options: NodeRangeOptions = {}): NodeRange<unknown> {
-    return rangeOf(this.#listings, options, (key, found) => ({ key, value: undefined, ...found }));
+    return rangeOf(this.#listings, options, entryOf);
   }
 
   /**

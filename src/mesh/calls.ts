@@ -3,6 +3,7 @@
  * waiting for a node that is silent for too long. Each user has its own channel of the relay, and its own bytes.
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
+import { TransientMap } from "../base/transient-map.js";
 
 /** While this many calls are open, a new call sends its request but does not wait for answers. */
 const MAX_CALLS = 10_000;
@@ -17,7 +18,7 @@ interface Call<Answer> {
 
 export class Calls<Answer> {
   readonly #clock: Clock;
-  readonly #open = new Map<number, Call<Answer>>();
+  readonly #open = new TransientMap<number, Call<Answer>>();
   #last: number;
 
   /** `first` must differ after each start, so that answers for an earlier process match no call. */

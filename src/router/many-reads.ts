@@ -24,6 +24,7 @@ type Done = (first: readonly (Entry | null)[], isStrong: boolean) => void;
 
 /** The keys of one group, and their indexes among all. */
 interface Share {
+  readonly group: number;
   readonly keys: Key[];
   readonly indexes: number[];
 }
@@ -36,12 +37,17 @@ export class ManyReads {
   }
 
   /** See TransactionHost. */
-  read(keys: readonly Key[], wanted: "past" | "strong" | "joint" | "stored", done: Done): void {
+  read(
+    keys: readonly Key[],
+    wanted: "past" | "strong" | "joint" | "stored",
+    done: Done,
+    when: "later" | "at-once" = "later",
+  ): void {
     const parts = this.#parts;
     // Single strong reads of all clients share their messages.
     const groupOf = (key: Key): number => (keys.length === 1 && wanted !== "past" ? -1 : parts.localGroupOf(key));
     const groups = wanted === "joint" ? keys.map(groupOf) : [];
-    const mayBeJoint = (): boolean => [...new Set(groups)].every((group) => parts.readerOf(group, "strong") !== null);
+    const mayBeJoint = (): boolean => distinct(groups).every((group) => parts.readerOf(group, "strong") !== null);
     const how = wanted === "past" || (wanted === "joint" && !mayBeJoint()) ? "past" : "strong";
     const entries = firstEntries(
       keys,
@@ -49,10 +55,13 @@ export class ManyReads {
       (group) => parts.readerOf(group, how),
       wanted === "stored" ? wanted : how,
     );
+    const needsPeers = (group: number): boolean => parts.readerOf(group, how)?.isMajority() !== true;
     const asked = (at: number): number => (entries[at] === null ? -1 : (groups[at] ?? -1));
-    const shares = how === "past" ? [] : [...sharesOf(keys, 0, entries.length, asked)];
+    const mustAsk = how === "strong" && distinct(groups).some(needsPeers);
+    const shares = mustAsk ? [...sharesOf(keys, 0, entries.length, asked)] : [];
     let left = shares.length;
-    if (left === 0) parts.clock.defer(() => done(entries, how === "strong"));
+    if (left === 0 && when === "at-once") done(entries, how === "strong");
+    else if (left === 0) parts.clock.defer(() => done(entries, how === "strong"));
     for (const [group, share] of shares) {
       const positions = share.indexes.map((at) => entries[at]?.position ?? 0);
       parts.readerOf(group, how)?.confirm(share.keys, positions, (doubted) => {
@@ -61,6 +70,13 @@ export class ManyReads {
       });
     }
   }
+}
+
+/** A node has few groups, and neighbours usually have the same one. */
+function distinct(groups: readonly number[]): number[] {
+  const all: number[] = [];
+  for (const group of groups) if (group !== all[0] && !all.includes(group)) all.push(group);
+  return all;
 }
 
 function firstEntries(
@@ -95,12 +111,13 @@ function sharesOf(
   groupAt: (at: number) => number,
 ): Map<number, Share> {
   const shares = new Map<number, Share>();
+  let share: Share | undefined;
   for (let at = from; at < end; at++) {
     const key = keys[at];
     const group = groupAt(at);
     if (key === undefined || group < 0) continue;
-    let share = shares.get(group);
-    if (share === undefined) shares.set(group, (share = { keys: [], indexes: [] }));
+    if (share?.group !== group) share = shares.get(group);
+    if (share === undefined) shares.set(group, (share = { group, keys: [], indexes: [] }));
     share.keys.push(key);
     share.indexes.push(at);
   }

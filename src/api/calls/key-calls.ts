@@ -86,7 +86,9 @@ export class KeyCalls<Written = number | null | boolean> {
     const inner = Array.from(keys, keyOf);
     const distinct = [...new Set(inner)];
     const found = await this.#caller.ask("getMany", distinct, wantsVersions("getMany", options));
-    for (const [at, key] of distinct.entries()) if (found[at] !== null) this.#caller.shown(key);
+    distinct.forEach((key, at) => {
+      if (found[at] !== null) this.#caller.shown(key);
+    });
     if (distinct.length === inner.length) return found;
     const byKey = new Map(distinct.map((key, at) => [key, found[at] ?? null]));
     return inner.map((key) => copyOf(byKey.get(key) ?? null));

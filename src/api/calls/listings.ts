@@ -126,10 +126,13 @@ export class Listings implements RangeSource, WatchHost {
   }
 
   #behindWatches<Page>(operation: string, { low, high }: NameSpan, ask: () => Promise<Page>): Promise<Page> {
-    return tracedCall(operation, shownName(rawKey(low)), async () => {
+    return tracedCall(operation, shownName(rawKey(low)), () => {
       const watches = [...this.#starting].filter(([span]) => span.low < high && low < span.high);
-      if (watches.length > 0) await this.#backend.started().then(() => Promise.all(watches.map(([, wait]) => wait())));
-      return ask();
+      if (watches.length === 0) return ask();
+      return this.#backend
+        .started()
+        .then(() => Promise.all(watches.map(([, wait]) => wait())))
+        .then(ask);
     });
   }
 }

@@ -5,6 +5,7 @@
 import { getHeapStatistics } from "node:v8";
 import { PlogError } from "../../base/plog-error.js";
 import type { Waiter } from "../../services/common/admission.js";
+import type { OnEnded } from "../../services/common/run-admitted.js";
 import type { EnteringCall, Entrance } from "../../services/monitoring/entrance.js";
 
 /** What a waiting call takes besides its key and values: promises, closures and suspended functions. */
@@ -64,16 +65,16 @@ export class Backlog implements Waiter {
     this.onAdmitted();
   }
 
-  async #begin<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
-    try {
-      const result = await this.#entrance.begin(call, run);
-      if (this.#first !== null) this.#servedTick = this.#entrance.clock.tick();
-      return result;
-    } catch (error) {
-      if (error instanceof PlogError && (error.retryable || error.code === "UNKNOWN")) this.#refuseOverdue(error);
-      throw error;
-    }
+  #begin<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
+    return this.#entrance.begin(call, run, this.#onEnded);
   }
+
+  readonly #onEnded: OnEnded = (failure) => {
+    if (this.#first === null) return;
+    const error = failure?.error;
+    if (failure === null) this.#servedTick = this.#entrance.clock.tick();
+    else if (error instanceof PlogError && (error.retryable || error.code === "UNKNOWN")) this.#refuseOverdue(error);
+  };
 
   /** Without this, a node that serves nobody would spend a time limit on each part of the backlog. */
   #refuseOverdue(cause: PlogError): void {

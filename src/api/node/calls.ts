@@ -3,6 +3,7 @@ import type { Clock } from "../../base/clock.js";
 import { PlogError } from "../../base/plog-error.js";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
 import type { Reach, ReachedParts } from "../../executor/reach.js";
+import type { Found } from "../../executor/transactions/commits.js";
 import type { UsedKeys } from "../../services/backup/restore-hold.js";
 import type { EnteringCall } from "../../services/monitoring/entrance.js";
 import { callError } from "../errors.js";
@@ -100,6 +101,20 @@ export class ExecutorCalls {
     return this.#admitted(call, () => {
       prepare?.();
       return this.#resultOf(call);
+    });
+  }
+
+  /** Like `run`. If the keys of the call are plain strings or absent, `show` gives the same result without a run. */
+  read<Result>(call: Call<Result>, show: (all: readonly Found[]) => Result): Promise<Result> {
+    return this.#admitted(call, async () => {
+      const answer = await new Promise<{ readonly all: readonly Found[] | null } | string>((resolve) =>
+        this.host.reach<{ readonly all: readonly Found[] | null }>(
+          ({ executor }, done) => executor.plainReads.read(call.keys, Infinity, (all) => done({ all })),
+          resolve,
+        ),
+      );
+      const all = typeof answer === "string" ? null : answer.all;
+      return all?.every(({ kind }) => kind === "string") === true ? show(all) : this.#resultOf(call);
     });
   }
 

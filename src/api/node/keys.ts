@@ -28,8 +28,14 @@ export interface KeyList extends AsyncIterableIterator<Uint8Array> {
 /** Reads the pages of one listing. The first cursor is 0. Rejects with a PlogError. */
 export type Pages = (cursor: number) => Promise<KeyPage>;
 
+/** Up to this length, a loop copies a name faster than a call into Node does. */
+const SHORT_NAME = 48;
+
 export function nameOf(key: Key): Uint8Array {
-  return Buffer.from(clientBytes(key), "latin1");
+  if (key.length > SHORT_NAME) return Buffer.from(clientBytes(key), "latin1");
+  const name = Buffer.allocUnsafe(key.length - 1);
+  for (let at = 1; at < key.length; at++) name[at - 1] = key.charCodeAt(at);
+  return name;
 }
 
 /** `checkOpen` throws if the node is closed. */

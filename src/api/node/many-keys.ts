@@ -1,18 +1,21 @@
-/** The way of listings, ranges and watches of prefixes to the services of their node, real or simulated. */
+/** The way of `getMany`, listings, ranges and watches of prefixes to the services of their node, real or simulated. */
 import { clientBytes, type Key, rawKey } from "../../base/key.js";
 import { runTask, type Task } from "../../base/task.js";
 import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { Loaded } from "../../executor/transactions/commits.js";
+import type { Found, Loaded } from "../../executor/transactions/commits.js";
 import { ALL_SLOTS } from "../../replica/group-names.js";
 import { sleep } from "../../services/common/timers.js";
 import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.js";
 import type { Services } from "../../services/services.js";
 import { type KeyPage, patternOfPrefix } from "../../values/key-lists.js";
+import type { Keyspace } from "../../values/keyspace.js";
 import { problemError } from "../errors.js";
+import { copyForCaller } from "./caller-bytes.js";
 import type { ExecutorCalls } from "./calls.js";
 import { RESTORING } from "./lifetime.js";
 import type { ServingNode } from "./serving.js";
 import { READY_POLL_MS, type StartGate } from "./start-gate.js";
+import { type Versioned, versionedIn, versionedOf } from "./versioned.js";
 
 const KEYS_PER_PAGE = 1000;
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;
@@ -32,6 +35,17 @@ export class ManyKeys {
     this.#node = node;
     this.#calls = calls;
     this.#gate = gate;
+  }
+
+  /** The strings of the keys, at one moment. */
+  async values(keys: readonly Key[], withVersions: boolean): Promise<(Versioned | Uint8Array | null)[]> {
+    const read = withVersions ? versionedIn : (all: Keyspace, key: Key) => all.string(key);
+    const show = (one: Found): Versioned | Uint8Array => (withVersions ? versionedOf(one, one.version) : one.value);
+    const found = await this.#calls.read(
+      { keys, access: "read", run: (all) => keys.map((key) => read(all, key)) },
+      (all) => all.map((one) => (one.found ? show(one) : null)),
+    );
+    return found.map((one) => (one instanceof Uint8Array ? copyForCaller(one) : one));
   }
 
   /** A page of a listing without an order. */

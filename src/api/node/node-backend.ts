@@ -7,7 +7,6 @@ import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import { LogCalls } from "../../executor/logs/log-calls.js";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.js";
 import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.js";
 import { operationOf, type RequestName, ruleOf } from "../calls/rules.js";
@@ -25,7 +24,6 @@ import { SingleKeys } from "./single-keys.js";
 import { READY_POLL_MS } from "./start-gate.js";
 import { statusOfCluster } from "./status.js";
 import { transact, type TransactionCalls } from "./transact.js";
-import { versionedIn } from "./versioned.js";
 
 /** Under load every batch is slow, so the slow log looks only at its first keys. */
 const NOTED_KEYS = 32;
@@ -174,11 +172,7 @@ function answersOf(node: ServingNode, life: Lifetime, calls: ExecutorCalls, most
     ...lockAnswers(node, life, calls),
     ...logAnswers(new LogCalls(calls.submit), node.maxValueBytes),
     get: (key) => single.get(key),
-    getMany: async (keys, withVersions) => {
-      const read = withVersions ? versionedIn : (all: Keyspace, key: Key) => all.string(key);
-      const found = await calls.run({ keys, access: "read", run: (all) => keys.map((key) => read(all, key)) });
-      return found.map((one) => (one instanceof Uint8Array ? new Uint8Array(one) : one));
-    },
+    getMany: (keys, withVersions) => many.values(keys, withVersions),
     has: async (key) => (await single.version(key)) > 0,
     version: (key) => single.version(key),
     set: (key, value, options = {}) => {

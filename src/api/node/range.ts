@@ -1,6 +1,5 @@
 /** `node.range`: reads a span page by page, and knows where its caller is. */
 import { type Key, userKey } from "../../base/key.js";
-import { listingOf } from "../../kv/listing.js";
 import { queryOf, RANGE_NAMES, type RangeOptions } from "../../kv/range.js";
 import { type NameSpan, restOf } from "../../replica/group-names.js";
 import { MOST_NAMES } from "../../services/keys/questions.js";
@@ -48,54 +47,168 @@ export interface RangeSource {
 const FIRST_PAGE_KEYS = 32;
 const NAMES = { ...RANGE_NAMES, cursor: true } as const;
 
-/** `show` makes an entry; it gets no value if none is wanted. All keys and bounds are those behind `start`. */
+/** Makes an entry. It gets no value if none is wanted. */
+type Show<Entry> = (key: Uint8Array, found: Versioned | undefined) => Entry;
+type Step<Entry> = IteratorResult<Entry, undefined>;
+
+/** All keys and bounds are those behind `start`. */
 export function rangeOf<Entry>(
   source: RangeSource,
   options: NodeRangeOptions,
-  show: (key: Uint8Array, found: Versioned | undefined) => Entry,
+  show: Show<Entry>,
   start: Key = userKey(""),
 ): NodeRange<Entry> {
   const { span, limit, values } = queryOf("range", options, NAMES);
   const high = span.high === null ? spanOfPrefix(start).high : start + span.high;
-  /** What the caller has not got yet. */
-  let rest = unlessEmpty(spanFrom({ ...span, low: start + span.low, high }, options.cursor));
-  async function* generate(): AsyncGenerator<Entry> {
-    for (let [left, size] = [limit, limit <= MOST_NAMES ? limit : FIRST_PAGE_KEYS]; left > 0 && rest !== null; ) {
-      const asked: NameSpan = rest;
-      const page = await source.page({ span: asked, limit: size, needed: left, wants: values ? "values" : "names" });
-      for (const entry of page.entries) {
-        if (left === 0) return;
-        source.closed.throwIfAborted();
-        const completing = values ? source.complete(entry) : undefined;
-        const found = completing instanceof Promise ? await completing : completing;
-        const behind = asked.reverse ? entry.key : `${entry.key}\0`;
-        rest = entry === page.entries.at(-1) && page.rest === null ? null : unlessEmpty(restOf(asked, behind));
-        if (found === null) continue;
-        left--;
-        yield show(nameOf(entry.key), found);
-      }
-      if (left > 0) rest = page.rest;
-      // Keys that yield nothing, such as structures, are passed in ever larger steps.
-      size = Math.min(MOST_NAMES, 4 * size, page.entries.length === 0 ? Infinity : left);
-    }
+  const rest = spanFrom({ low: start + span.low, high, reverse: span.reverse }, options.cursor);
+  return new PagedRange(source, show, unlessEmpty(rest), limit, values);
+}
+
+/** It behaves like an async generator, but an entry of a page that has arrived costs only one promise. */
+class PagedRange<Entry> implements NodeRange<Entry> {
+  readonly #source: RangeSource;
+  readonly #show: Show<Entry>;
+  readonly #withValues: boolean;
+  /** It begins with `#page`, or else with the next page. */
+  #span: NameSpan | null;
+  #page: RangePage | null = null;
+  /** The number of entries of `#page` that the caller has passed. */
+  #passed = 0;
+  #left: number;
+  #pageKeys: number;
+  /** The end of the last call that waits. Later ones wait for it. */
+  #lastCall: Promise<void> | null = null;
+  #failure: { readonly error: unknown } | null = null;
+
+  constructor(source: RangeSource, show: Show<Entry>, span: NameSpan | null, limit: number, withValues: boolean) {
+    this.#source = source;
+    this.#show = show;
+    this.#withValues = withValues;
+    this.#span = span;
+    this.#left = limit;
+    this.#pageKeys = limit <= MOST_NAMES ? limit : FIRST_PAGE_KEYS;
   }
-  const entries = listingOf(generate());
-  const range: NodeRange<Entry> = {
-    [Symbol.asyncIterator]: () => range,
-    next: () => entries.next(),
-    return: () => entries.return(undefined),
-    toArray: () => {
-      const before = rest;
-      return entries.toArray().catch((error: unknown) => {
-        rest = before;
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  get cursor(): string | null {
+    const rest = this.#rest();
+    return rest === null ? null : cursorOf(rest);
+  }
+
+  next(): Promise<Step<Entry>> {
+    if (this.#lastCall !== null) return this.#inTurn(() => this.#step());
+    try {
+      const step = this.#step();
+      return step instanceof Promise ? this.#track(step) : Promise.resolve(step);
+    } catch (error) {
+      return this.#inTurn(() => {
         throw error;
       });
-    },
-    get cursor() {
-      return rest === null ? null : cursorOf(rest);
-    },
-  };
-  return range;
+    }
+  }
+
+  return(): Promise<Step<Entry>> {
+    return this.#inTurn(() => {
+      this.#left = 0;
+      return { done: true, value: undefined };
+    });
+  }
+
+  toArray(): Promise<Entry[]> {
+    return this.#inTurn(async () => {
+      const [before, all]: [NameSpan | null, Entry[]] = [this.#rest(), []];
+      try {
+        for (;;) {
+          const begun = this.#step();
+          const step = begun instanceof Promise ? await begun : begun;
+          if (step.done === true) return all;
+          all.push(step.value);
+        }
+      } catch (error) {
+        this.#continueAt(before);
+        throw error;
+      }
+    });
+  }
+
+  #inTurn<Result>(call: () => Result | Promise<Result>): Promise<Result> {
+    return this.#track(this.#lastCall?.then(call) ?? new Promise<Result>((resolve) => resolve(call())));
+  }
+
+  /** Later calls wait for this one, and share its failure. */
+  #track<Result>(call: Promise<Result>): Promise<Result> {
+    const end = (): void => {
+      if (this.#lastCall === ended) this.#lastCall = null;
+    };
+    const ended = call.then(end, (error: unknown) => {
+      this.#failure ??= { error };
+      end();
+    });
+    this.#lastCall = ended;
+    return call.then(); // a rejection that the caller ignores must still count as unhandled
+  }
+
+  #step(): Step<Entry> | Promise<Step<Entry>> {
+    if (this.#failure !== null) throw this.#failure.error;
+    while (this.#left > 0 && this.#span !== null) {
+      if (this.#page === null) return this.#stepOnNextPage(this.#span);
+      const entry = this.#page.entries[this.#passed];
+      if (entry === undefined) {
+        // Keys that yield nothing, such as structures, are passed in ever larger steps.
+        this.#pageKeys = Math.min(MOST_NAMES, 4 * this.#pageKeys, this.#passed === 0 ? Infinity : this.#left);
+        this.#continueAt(this.#page.rest);
+        continue;
+      }
+      this.#source.closed.throwIfAborted();
+      const found = this.#withValues ? this.#source.complete(entry) : undefined;
+      if (found instanceof Promise) return this.#stepOnLongValue(entry, found);
+      const step = this.#pass(entry, found);
+      if (step !== null) return step;
+    }
+    return { done: true, value: undefined };
+  }
+
+  async #stepOnNextPage(span: NameSpan): Promise<Step<Entry>> {
+    const wants = this.#withValues ? "values" : "names";
+    this.#page = await this.#source.page({ span, limit: this.#pageKeys, needed: this.#left, wants });
+    return this.#step();
+  }
+
+  async #stepOnLongValue(entry: KeyVersion, found: Promise<Versioned | null>): Promise<Step<Entry>> {
+    return this.#pass(entry, await found) ?? this.#step();
+  }
+
+  /** Null: the key yields nothing. */
+  #pass({ key }: KeyVersion, found: Versioned | null | undefined): Step<Entry> | null {
+    this.#passed++;
+    if (found === null) return null;
+    this.#left--;
+    return { done: false, value: this.#show(nameOf(key), found) };
+  }
+
+  #continueAt(span: NameSpan | null): void {
+    this.#span = span;
+    this.#page = null;
+    this.#passed = 0;
+  }
+
+  /** What the caller has not got yet. */
+  #rest(): NameSpan | null {
+    const [span, page] = [this.#span, this.#page];
+    const last = page?.entries[this.#passed - 1];
+    if (span === null || page === null || last === undefined) return span;
+    if (this.#passed === page.entries.length && page.rest === null) return null;
+    return unlessEmpty(restOf(span, span.reverse ? last.key : `${last.key}\0`));
+  }
+}
+
+/** An entry of a node or a client. */
+export function entryOf(key: Uint8Array, found: Versioned | undefined): NodeEntry | NodeEntry<{ values: false }> {
+  if (found === undefined) return { key, value: undefined };
+  return { key, value: found.value, version: found.version, expiresAtMs: found.expiresAtMs };
 }
 
 function unlessEmpty(span: NameSpan): NameSpan | null {

@@ -5,7 +5,7 @@ import type { Key } from "../../base/key.js";
 import { PlogError } from "../../base/plog-error.js";
 import { needsPages } from "../../executor/paged-calls.js";
 import type { Bytes } from "../../kv/bytes.js";
-import { readKey, writeKey } from "../../node/promises.js";
+import { writeKey } from "../../node/promises.js";
 import {
   type Condition,
   type Operation,
@@ -41,8 +41,8 @@ export class SingleKeys {
     this.#shortLives = new ShortLives(node, calls);
   }
 
-  async get(key: Key): Promise<Versioned | null> {
-    return this.#versionedOf(key, await this.#read(key));
+  get(key: Key): Promise<Versioned | null> {
+    return this.#read(key).then((read) => this.#versionedOf(key, read));
   }
 
   /** 0: the key is absent. */
@@ -132,11 +132,13 @@ export class SingleKeys {
   }
 
   #read(key: Key): Promise<ReadAnswer> {
-    return this.#life.run({ access: "read", keys: [key] }, async () => {
-      const outcome = await this.#shortLives.after(key, () => readKey(this.#node.service, key));
-      if (outcome.status === "refused") throw readError(outcome);
-      return outcome;
-    });
+    const read = (): Promise<ReadAnswer> =>
+      new Promise((resolve, reject) => {
+        const onRead = (_tag: number, outcome: ReadOutcome): void =>
+          outcome.status === "refused" ? reject(readError(outcome)) : resolve(outcome);
+        this.#node.service.read(key, { onRead, onWrite: () => undefined }, 0);
+      });
+    return this.#life.run({ access: "read", keys: [key] }, () => this.#shortLives.after(key, read));
   }
 }
 

@@ -4,6 +4,7 @@ import type { Content } from "../../values/content.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { wrongTypeError } from "../errors.js";
+import { copyForCaller } from "./caller-bytes.js";
 import type { RunOnKey } from "./structures/common.js";
 
 export interface Versioned<Value = Uint8Array> {
@@ -17,7 +18,7 @@ export interface Versioned<Value = Uint8Array> {
 /** Copies the value, because the entry's bytes may still be needed for messages to peers. */
 export function versionedOf({ kind, value, expiryMs }: Content, version: number): Versioned {
   if (kind !== "string") throw wrongTypeError(undefined);
-  return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
+  return { value: copyForCaller(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
 }
 
 /** Null: the key is absent. */

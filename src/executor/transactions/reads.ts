@@ -9,7 +9,8 @@ import type { Content } from "../../values/content.js";
 import type { ReplySink } from "../../values/keys.js";
 import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import { isList } from "./hidden-keys.js";
-import { type Found, pause, type TransactionHost } from "./host.js";
+import type { Found } from "./commits.js";
+import { pause, type TransactionHost } from "./host.js";
 import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
 import { HOLDING, type Transaction, type Verdict } from "../../values/transaction-fields.js";
 

@@ -46,16 +46,18 @@ export class KeyStates {
   /** The chosen entry of each key, or null. For a strong read, this replica must have accepted nothing above it (P19). */
   entries(keys: readonly Key[], how: "past" | "strong", wallMs: number): (Entry | null)[] {
     this.#parts.held.load(keys, this.#records, keys.length);
-    return keys.map((key, at) => {
-      const records = resultAt(this.#records, at);
-      if (!this.takesPart(key, records)) return null;
-      const held = this.inMemory(key);
-      if (held === null || (how === "strong" && held !== undefined && this.hasAccepted(held))) return null;
-      const entry = held?.chosen ?? this.#stored(key, records);
-      if (entry === null || isOutline(entry) || this.isPastExpiry(entry, wallMs)) return null;
-      keep(entry.bytes); // a flight may own it
-      return entry;
-    });
+    return keys.map((key, at) => this.entryOf(key, resultAt(this.#records, at), how, wallMs));
+  }
+
+  /** The same for a key whose records were just loaded. */
+  entryOf(key: Key, records: LoadedKey, how: "past" | "strong", wallMs: number): Entry | null {
+    if (!this.takesPart(key, records)) return null;
+    const held = this.inMemory(key);
+    if (held === null || (how === "strong" && held !== undefined && this.hasAccepted(held))) return null;
+    const entry = held?.chosen ?? this.#stored(key, records);
+    if (entry === null || isOutline(entry) || this.isPastExpiry(entry, wallMs)) return null;
+    keep(entry.bytes); // a flight may own it
+    return entry;
   }
 
   /** The indexes of the keys for which this replica cannot say that it has accepted nothing above the position. */

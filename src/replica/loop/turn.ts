@@ -13,6 +13,8 @@ import type { JointMessage } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { type Context, isAside } from "../../paxos/context.js";
 import { Effects, SAME_WAKE } from "../../paxos/effects.js";
+import { readOutcome } from "../../paxos/reader.js";
+import type { ReadOutcome } from "../../values/operation.js";
 import type { Entry } from "../../paxos/entry.js";
 import { hasExpired } from "../../paxos/expiry.js";
 import { forgetVotes } from "../../paxos/fence.js";
@@ -674,7 +676,18 @@ export class TurnLoop {
       }
       rest.push(input);
     }
-    if (rest.length > 0) this.#loader.open(key, records, rest);
+    if (rest.length > 0 && !this.#answerAlone(key, records, rest)) this.#loader.open(key, records, rest);
+  }
+
+  /** The only replica of a group is its majority, so its chosen entry answers reads (P39). False: they need an instance. */
+  #answerAlone(key: Key, records: LoadedKey, inputs: readonly Input[]): boolean {
+    const { context, time } = this.#host;
+    if (context.replicas > 1 || this.#stopped || !inputs.every((input) => input.type === "read")) return false;
+    const entry = this.states.entryOf(key, records, "strong", time.latestMs());
+    if (entry === null) return false;
+    const outcome = readOutcome(entry);
+    for (const { client } of inputs) this.#replyToRead(client, outcome);
+    return true;
   }
 
   #step(open: OpenInstance, given: Input): void {
@@ -762,11 +775,14 @@ export class TurnLoop {
       const tag = clients.tagOf(client);
       clients.take(client).onWrite(tag, outcome);
     }
-    for (const { client, outcome } of effects.readReplies) {
-      if (this.#stopped) return;
-      const tag = clients.tagOf(client);
-      clients.take(client).onRead(tag, outcome);
-    }
+    for (const { client, outcome } of effects.readReplies) this.#replyToRead(client, outcome);
+  }
+
+  #replyToRead(client: number, outcome: ReadOutcome): void {
+    if (this.#stopped) return;
+    const { clients } = this.#host;
+    const tag = clients.tagOf(client);
+    clients.take(client).onRead(tag, outcome);
   }
 
   /** Sends a message at once. A message to this replica becomes an input of this turn. */

@@ -3,17 +3,42 @@ import type { Admission } from "./admission.js";
 
 const FAILURES: ReadonlySet<unknown> = new Set(["refused", "not-applied", "unknown"]);
 
+/** Learns the end of a call, before its caller does. Null: it has succeeded. */
+export type OnEnded = (failure: { readonly error: unknown } | null) => void;
+
 /** Calls `run` at once, not in a later microtask, so that calls on one key keep their order. It counts until it has ended. */
-export async function runCounted<T>(admission: Admission, bytes: number, run: () => Promise<T>): Promise<T> {
-  admission.begin();
-  admission.addBytes(bytes);
-  try {
-    const result = await run();
-    if (!FAILURES.has((result as { status?: unknown } | null | undefined)?.status)) admission.onServed();
-    return result;
-  } finally {
+export function runCounted<T>(
+  admission: Admission,
+  bytes: number,
+  run: () => Promise<T>,
+  onEnded?: OnEnded,
+): Promise<T> {
+  const end: OnEnded = (failure) => {
     admission.end();
     admission.removeBytes(bytes);
+    onEnded?.(failure);
+  };
+  admission.begin();
+  admission.addBytes(bytes);
+  const call = begun(run);
+  call.then(
+    (result) => {
+      if (!FAILURES.has((result as { status?: unknown } | null | undefined)?.status)) admission.onServed();
+      end(null);
+    },
+    (error: unknown) => end({ error }),
+  );
+  return call;
+}
+
+/** It never throws, but rejects. */
+function begun<T>(run: () => Promise<T>): Promise<T> {
+  try {
+    return run();
+  } catch (error) {
+    return new Promise(() => {
+      throw error;
+    });
   }
 }
 

@@ -51,8 +51,8 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
   const listed = yield* clusterKeys.namesIn(span, filter, query.limit);
   if ("code" in listed) return listed;
   const doubtful = listed.keys.filter((_, at) => listed.versions[at] === DOUBTFUL);
-  const dead = yield* clusterKeys.deadAmong(doubtful, filter, "skip");
-  const names = without(listed, dead);
+  const names =
+    doubtful.length === 0 ? listed : without(listed, yield* clusterKeys.deadAmong(doubtful, filter, "skip"));
   const reach = reachOf(names, Math.min(query.limit, query.needed ?? Infinity));
   const leastKnown = { names: 0, versions: 1, values: Infinity }[wants];
   const versionAt = (at: number): number => names.versions[at] ?? DOUBTFUL;
@@ -60,7 +60,8 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
   const [entries, loaded]: [KeyVersion[], Loaded[]] = [[], []];
   const endBefore = (key: Key): RangePage => ({ entries, rest: restOf(span, span.reverse ? `${key}\0` : key) });
   let [taken, bytes] = [0, 0];
-  for (const [at, key] of names.keys.entries()) {
+  for (let at = 0; at < names.keys.length; at++) {
+    const key = names.keys[at] as Key;
     const needsRead = key === unread[taken];
     if (at === reach || entries.length === query.limit) return endBefore(key);
     if (needsRead && taken === loaded.length && bytes >= PAGE_BYTES) return endBefore(key);
@@ -87,7 +88,7 @@ export function* readRange({ clusterKeys, commits }: RangeHost, query: PageQuery
 /** The number of first keys that surely hold `needed` entries. Doubtful keys do not count, so expired ones are read together. */
 function reachOf({ versions }: MemberRange, needed: number): number {
   let sure = 0;
-  for (const [at, version] of versions.entries()) if (version !== DOUBTFUL && ++sure >= needed) return at + 1;
+  for (let at = 0; at < versions.length; at++) if (versions[at] !== DOUBTFUL && ++sure >= needed) return at + 1;
   return Infinity;
 }
 

@@ -6,7 +6,7 @@ import type { Clock } from "../../base/clock.js";
 import { isUserKey, type Key } from "../../base/key.js";
 import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
 import type { Admission } from "../common/admission.js";
-import { inTurn, runCounted } from "../common/run-admitted.js";
+import { inTurn, type OnEnded, runCounted } from "../common/run-admitted.js";
 import type { Vitals } from "./vitals.js";
 
 export interface EnteringCall {
@@ -60,21 +60,23 @@ export class Entrance {
   pass<T>(call: EnteringCall, run: () => Promise<T>): Promise<T | null> {
     const sinceUs = this.clock.microseconds();
     this.admission.adapt(sinceUs);
-    return inTurn(this.admission, call.bytes ?? 0, () => this.begin(call, run, sinceUs));
+    return inTurn(this.admission, call.bytes ?? 0, () => this.begin(call, run, undefined, sinceUs));
   }
 
   /** For a call that has its turn, or for which other calls wait. */
-  async begin<T>(call: EnteringCall, run: () => Promise<T>, sinceUs = this.clock.microseconds()): Promise<T> {
-    const vitals = this.#vitals;
+  begin<T>(
+    call: EnteringCall,
+    run: () => Promise<T>,
+    onEnded?: OnEnded,
+    sinceUs = this.clock.microseconds(),
+  ): Promise<T> {
+    const latency = call.access === "read" ? this.#vitals?.readLatency : this.#vitals?.writeLatency;
     if (call.isInspection !== true) for (const key of call.keys) this.noteKey(key);
-    try {
-      return await runCounted(this.admission, call.bytes ?? 0, run);
-    } catch (error) {
-      if (error instanceof PlogError) this.count(error);
-      throw error;
-    } finally {
-      vitals?.[call.access === "read" ? "readLatency" : "writeLatency"].record(this.clock.microseconds() - sinceUs);
-    }
+    return runCounted(this.admission, call.bytes ?? 0, run, (failure) => {
+      if (failure?.error instanceof PlogError) this.count(failure.error);
+      latency?.record(this.clock.microseconds() - sinceUs);
+      onEnded?.(failure);
+    });
   }
 
   /** Counts a use for the hot keys. */

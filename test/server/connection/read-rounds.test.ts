@@ -15,7 +15,7 @@ async function readAll(cluster: TestCluster): Promise<void> {
   expect(await client.receiveMany(PAIRS.length)).toEqual(PAIRS.map(([, value]) => bulk(value)));
 }
 
-it("needs no message about a single key (P39)", async () => {
+it("needs no run, and no message about a single key (P39)", async () => {
   const cluster = await TestCluster.start(3);
   await cluster.fill(0, PAIRS);
   const { service } = cluster.node(0);
@@ -26,10 +26,33 @@ it("needs no message about a single key (P39)", async () => {
     before = steps();
     load.mockClear();
     await readAll(cluster);
-    return steps() - before < PAIRS.length / 10 && load.mock.calls.every(([, how]) => how === "joint");
+    return steps() - before < PAIRS.length / 10 && load.mock.calls.length === 0;
   };
   const loads = (): string[] => load.mock.calls.map(([keys, how]) => `${keys.length} ${how}`);
   await until("the keys are at rest", isAtRest, undefined, () => `${steps() - before} steps; ${loads().join(", ")}`);
+});
+
+it("answers as single reads do, whatever its keys hold", async () => {
+  const cluster = await TestCluster.start(1);
+  const client = cluster.connect(0);
+  await client.must("SET", "text", "a");
+  await client.must("SET", "brief", "b", "PX", "1");
+  await client.must("RPUSH", "list", "c");
+  await client.must("SETRANGE", "long", "300000", "d");
+  await until("a value has expired", async () => (await client.must("EXISTS", "brief")) === 0);
+  for (const keys of [
+    ["text", "none", "text", "list", "brief"],
+    ["text", "long"],
+  ]) {
+    const reads = keys.flatMap((key) => ["GET", "STRLEN"].map((name) => [name, key]));
+    const singles: unknown[] = [];
+    for (const read of reads) {
+      client.send(read);
+      singles.push(...(await client.receiveMany(1)));
+    }
+    client.send(...reads);
+    expect(await client.receiveMany(reads.length)).toEqual(singles);
+  }
 });
 
 it("stays within the limit of the output", async () => {

@@ -12,6 +12,7 @@ const ROUTES: Readonly<Record<Route["kind"], string>> = {
   operation: "route operation",
   steps: "route steps",
   "key-by-key": "route key by key",
+  reads: "route reads",
   call: "route call",
   lookup: "route lookup",
 };
