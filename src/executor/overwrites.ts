@@ -30,8 +30,8 @@ export class OverwriteCommit {
   readonly results: unknown[] = [];
   #branches: Branch[] = [];
   #states: readonly KeyState[] = [];
-  /** For each job, the index of its first branch. Null if a key is written twice. */
-  #firstBranches: number[] | null = [];
+  /** By key, its new stamp, or 0 if several jobs have written it. Null until somebody asks. */
+  #stamps: Map<Key, number> | null = null;
 
   constructor(parts: CommitParts, jobs: readonly Job[]) {
     this.#parts = parts;
@@ -42,16 +42,12 @@ export class OverwriteCommit {
   /** False if the batch needs a run. `keyCount`: the number of its different keys. */
   prepare(keyCount: number): boolean {
     for (const { call } of this.#jobs) if (call.overwrites === undefined || !this.#add(call.overwrites())) return false;
-    if (this.#branches.length > keyCount) {
-      this.#branches = [...new Map(this.#branches.map((branch) => [branch.key, branch])).values()];
-      this.#firstBranches = null;
-    }
+    if (this.#branches.length > keyCount) this.#branches = lastOfEachKey(this.#branches);
     return keyCount > 1 && this.#parts.commits.mayBeJoint(this.#branches, false);
   }
 
   #add({ keys, steps, result }: Overwrites): boolean {
     this.results.push(result);
-    this.#firstBranches?.push(this.#branches.length);
     for (let at = 0; at < keys.length; at++) {
       const key = keys[at] as Key;
       const evaluation = evaluate(steps[at] as SetOperation, ABSENT, this.#nowMs);
@@ -86,11 +82,28 @@ export class OverwriteCommit {
 
   /** See `changesOf` of a run. */
   changesOf(index: number): SeenKey[] {
-    const keys = this.#jobs[index]?.keys ?? [];
-    const first = this.#jobs.length === 1 ? 0 : this.#firstBranches?.[index];
-    return keys.map((key, at) => {
-      const isOwn = first !== undefined && this.#branches[first + at]?.key === key;
-      return { key, stamp: isOwn ? (this.#states[first + at]?.stamp ?? 0) : 0, exists: true };
-    });
+    const states = this.#states;
+    if (this.#jobs.length === 1) return this.#branches.map(({ key }, at) => seenKey(key, states[at]?.stamp ?? 0));
+    const stamps = (this.#stamps ??= this.#ownStamps());
+    return (this.#jobs[index]?.keys ?? []).map((key) => seenKey(key, stamps.get(key) ?? 0));
   }
+
+  #ownStamps(): Map<Key, number> {
+    const stamps = new Map<Key, number>();
+    for (const { keys } of this.#jobs) for (const key of keys) stamps.set(key, stamps.has(key) ? 0 : -1);
+    this.#branches.forEach(({ key }, at) => {
+      if (stamps.get(key) !== 0) stamps.set(key, this.#states[at]?.stamp ?? 0);
+    });
+    return stamps;
+  }
+}
+
+function seenKey(key: Key, stamp: number): SeenKey {
+  return { key, stamp, exists: true };
+}
+
+function lastOfEachKey(branches: readonly Branch[]): Branch[] {
+  const last = new Map<Key, Branch>();
+  for (const branch of branches) last.set(branch.key, branch);
+  return [...last.values()];
 }

@@ -180,8 +180,9 @@ class Run implements Caller, CallEnds {
       return run().catch((error: unknown) => {
         throw named(error);
       });
+    const result = run();
     this.#pending++;
-    return CallPromise.of(run(), { isHandled: false }, this, named);
+    return CallPromise.of(result, { isHandled: false }, this, named);
   }
 
   onEnded(failure?: Failure): void {

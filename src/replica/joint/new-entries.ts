@@ -45,6 +45,7 @@ export function newEntriesOf(context: Context, request: JointRequest, views: rea
 
 function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
   if (isOutline(base) || isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
+  if (branch.isBlind === true && base.kind !== "string") return false; // only a run frees its pages (C54)
   return base.transactions === NO_FIELDS || (base.transactions.intents.length === 0 && !isCrowded(base.transactions));
 }
 

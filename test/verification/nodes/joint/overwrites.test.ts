@@ -53,6 +53,7 @@ describe.each([1, 3])("with %i nodes", (nodes) => {
       scene.run(10);
       expect(pipe(scene, "MSET short 1 long 1")).toEqual(["OK"]);
       expect(pipe(scene, "MSET hash 1 other 1")).toEqual(["OK"]);
+      expect(scene.node("n1").commits.figures.conflicts).toBe(0);
       expect(pipe(scene, "SET other 2", "SET gone new PXAT 1000")).toEqual(["OK", "OK"]);
       expect(pipe(scene, "MGET hash short long other gone", "TTL long")).toEqual(["1,1,1,2,null", "-1"]);
     });
