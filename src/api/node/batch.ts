@@ -237,7 +237,7 @@ class BatchCall implements Call<boolean | BatchVersions> {
   prepare(nowMs: () => number): void {
     this.#batch.setTimes(nowMs);
     const overwrites = this.#batch.overwrites();
-    if (overwrites !== null) this.overwrites = () => overwrites;
+    this.overwrites = overwrites === null ? undefined : () => overwrites;
   }
 
   run(keyspace: Keyspace): boolean | BatchVersions {
