@@ -3,7 +3,8 @@
 import { expect, it } from "vitest";
 import { lineOf, projectFiles, withoutCommentsAndStrings } from "./project.js";
 
-const OF_REQUESTS = /^src\/(api\/(node(?!\/simulated)|calls)|executor(?!\/flushes)|replica|router|server\/calls|services\/keys)\/.*\.ts$/;
+const OF_REQUESTS =
+  /^src\/(api\/(node(?!\/simulated)|calls)|executor(?!\/flushes)|replica|router|server\/calls|services\/keys)\/.*\.ts$/;
 const ASSIGNED_FUNCTION = /(?<!typeof \w+)\.#?\w+ =\s+(async )?(\([^()]*\)(: [^=;]+)? =>|function\b)/g;
 
 it("assigns no function literal to a property on the path of a request", () => {

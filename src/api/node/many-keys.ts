@@ -10,7 +10,6 @@ import type { Services } from "../../services/services.js";
 import { type KeyPage, patternOfPrefix } from "../../values/key-lists.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { problemError } from "../errors.js";
-import { copyForCaller } from "./caller-bytes.js";
 import type { ExecutorCalls } from "./calls.js";
 import { RESTORING } from "./lifetime.js";
 import type { ServingNode } from "./serving.js";
@@ -45,7 +44,7 @@ export class ManyKeys {
       { keys, access: "read", run: (all) => keys.map((key) => read(all, key)) },
       (all) => all.map((one) => (one.found ? show(one) : null)),
     );
-    return found.map((one) => (one instanceof Uint8Array ? copyForCaller(one) : one));
+    return found.map((one) => (one instanceof Uint8Array ? new Uint8Array(one) : one));
   }
 
   /** A page of a listing without an order. */

@@ -4,7 +4,6 @@ import type { Content } from "../../values/content.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import { wrongTypeError } from "../errors.js";
-import { copyForCaller } from "./caller-bytes.js";
 import type { RunOnKey } from "./structures/common.js";
 
 export interface Versioned<Value = Uint8Array> {
@@ -15,10 +14,13 @@ export interface Versioned<Value = Uint8Array> {
   readonly expiresAtMs: number | undefined;
 }
 
-/** Copies the value, because the entry's bytes may still be needed for messages to peers. */
+/**
+ * Copies the value, because the entry's bytes may still be needed for messages to peers. The copy has a buffer of its own:
+ * callers use `value.buffer`, and a byte stream detaches it.
+ */
 export function versionedOf({ kind, value, expiryMs }: Content, version: number): Versioned {
   if (kind !== "string") throw wrongTypeError(undefined);
-  return { value: copyForCaller(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
+  return { value: new Uint8Array(value), version, expiresAtMs: expiryMs === NO_EXPIRY ? undefined : expiryMs };
 }
 
 /** Null: the key is absent. */

@@ -1,7 +1,6 @@
-// Goal: a range answers its calls as an async generator would, and callers own the bytes that they get. Method: a source
-// with fixed pages. node-ranges.test.ts has real nodes.
+// Goal: a range answers its calls as an async generator would. Method: a source with fixed pages.
+// node-ranges.test.ts has real nodes.
 import { expect, it } from "vitest";
-import { copyForCaller } from "../../../src/api/node/caller-bytes.js";
 import { type NodeRange, rangeOf, type RangeSource } from "../../../src/api/node/range.js";
 import { userKey } from "../../../src/base/key.js";
 
@@ -42,22 +41,4 @@ it("keeps rejecting after a failure, with the cursor from before `toArray`", asy
   await expect(range.toArray()).rejects.toThrow("no majority");
   await expect(range.next()).rejects.toThrow("no majority");
   expect(await letters(range.cursor).toArray()).toEqual(["b", "c", "e"]);
-});
-
-it("gives each value bytes of its own", () => {
-  const values = Array.from({ length: 600 }, (_, length) => new Uint8Array(length).fill(length));
-  const copies = values.map(copyForCaller);
-  for (const copy of copies.filter(({ length }) => length % 2 === 1)) copy.fill(0);
-  expect(copies.filter(({ length }) => length % 2 === 0)).toEqual(values.filter(({ length }) => length % 2 === 0));
-  expect(values.every((value) => value.every((byte) => byte === value.length % 256))).toBe(true);
-});
-
-it("keeps other values when a caller tries to transfer the buffer of one", () => {
-  const [first, second] = [1, 2].map((byte) => copyForCaller(new Uint8Array(100).fill(byte)));
-  try {
-    structuredClone(first, { transfer: [first?.buffer as ArrayBuffer] });
-  } catch (error) {
-    expect(error).toHaveProperty("name", "DataCloneError"); // Node 20 copies instead
-  }
-  expect(second).toEqual(new Uint8Array(100).fill(2));
 });

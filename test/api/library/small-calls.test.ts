@@ -66,3 +66,12 @@ it("watches on behind a value or a key that its view cannot read", async () => {
     for (const watch of watches) expect((await watch.next()).value).toEqual({ key: "a", value: 7, version: 2 });
   });
 });
+
+it("returns each value in a buffer of its own", async () => {
+  const { first: node } = await openCluster(1);
+  await node.batch(["a", "b"].map((key) => ({ type: "put", key, value: key.repeat(100) })));
+  const inRange = (await node.range({}).toArray()).map(({ value }) => value);
+  const values = [await node.get("a"), ...(await node.getMany(["a", "b"])), ...inRange];
+  expect(values.map((value) => value?.buffer.byteLength)).toEqual([100, 100, 100, 100, 100]);
+  expect(new Set(values.map((value) => value?.buffer)).size).toBe(5);
+});
