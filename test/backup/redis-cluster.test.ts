@@ -100,8 +100,15 @@ class RedisCluster {
       const place = ["127.0.0.1", String(target.server.port)];
       await this.ask(from, "MIGRATE", ...place, "", "0", "5000", "KEYS", ...keys);
     }
+    // Otherwise an older message of the source can take the slot back, and Redis ends up with no owner for it.
+    const epoch = await this.#epochOf(from);
+    await until("the target knows the epoch of the source", async () => (await this.#epochOf(to)) >= epoch);
     for (const i of [to, from]) await this.ask(i, "CLUSTER", "SETSLOT", String(slot), "NODE", target.id);
     this.owners[slot] = to;
+  }
+
+  async #epochOf(master: number): Promise<number> {
+    return Number(/cluster_current_epoch:(\d+)/.exec(String(await this.ask(master, "CLUSTER", "INFO")))?.[1]);
   }
 }
 
