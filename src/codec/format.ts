@@ -4,7 +4,17 @@
  * request needs (message.ts) are written by hand instead, because that is faster.
  */
 import type { ByteReader, ByteWriter } from "../base/cursor.js";
-import { readChoice, readFlag, readOwnBytes, readText, writeChoice, writeFlag, writeText } from "./fields.js";
+import type { Key } from "../base/key.js";
+import {
+  readChoice,
+  readDataKey,
+  readFlag,
+  readOwnBytes,
+  readText,
+  writeChoice,
+  writeFlag,
+  writeText,
+} from "./fields.js";
 
 export interface Format<T> {
   readonly write: (out: ByteWriter, value: T) => void;
@@ -18,6 +28,7 @@ export const varint: Format<number> = {
 export const flag: Format<boolean> = { write: writeFlag, read: readFlag };
 export const blob: Format<Uint8Array> = { write: (out, bytes) => out.blob(bytes), read: readOwnBytes };
 export const text: Format<string> = { write: writeText, read: readText };
+export const dataKey: Format<Key> = { write: (out, key) => out.latin1(key), read: readDataKey };
 
 export function choice<T extends string>(choices: readonly [T, ...T[]]): Format<T> {
   return {

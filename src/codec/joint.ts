@@ -5,7 +5,7 @@ import { copyOfBytes } from "../base/small-bytes.js";
 import type { ReplicaId } from "../paxos/ballot.js";
 import { decodeEntry, type Entry, isAbsent } from "../paxos/entry.js";
 import { readDataKey, readOwnBytes } from "./fields.js";
-import { checked, choice, flag, type Format, list, messages, readMessage, record, varint } from "./format.js";
+import { checked, choice, dataKey, flag, type Format, list, messages, readMessage, record, varint } from "./format.js";
 
 /** A place in the series of one coordinator's commits. A higher incarnation comes later. */
 export interface Serial {
@@ -135,7 +135,9 @@ export type JointMessage =
   | { readonly type: "inquiry"; readonly id: CommitId; readonly loss: number }
   | { readonly type: "testimony"; readonly id: CommitId; readonly testimony: Testimony }
   /** By replica and coordinator, up to where the sender knows all commits to be settled (J6). It `asks` for the same in return. */
-  | { readonly type: "settled"; readonly reports: readonly (readonly Serial[])[]; readonly asks: boolean };
+  | { readonly type: "settled"; readonly reports: readonly (readonly Serial[])[]; readonly asks: boolean }
+  /** A blind request of the sender waits for one of its keys, and will begin when that is free (J8). It needs level 18. */
+  | { readonly type: "waiting"; readonly sinceMs: number; readonly keys: readonly Key[] };
 
 const UNREADABLE: Commit = makeCommit({
   ...{ id: { coordinator: 0, ...NO_SERIAL }, members: 0, losses: [] },
@@ -159,6 +161,7 @@ const MESSAGES = messages<JointMessage>({
   inquiry: record({ id: idFormat, loss: varint }),
   testimony: record({ id: idFormat, testimony: choice(["held", "not-held", "lost", "at-work"]) }),
   settled: record({ reports: list(list(record<Serial>({ incarnation: varint, sequence: varint }))), asks: flag }),
+  waiting: record({ sinceMs: varint, keys: list(dataKey) }),
 });
 
 export const encodeJoint = MESSAGES.write;
@@ -167,6 +170,7 @@ export const encodeJoint = MESSAGES.write;
 export function decodeJoint(reader: ByteReader, replicas: number): JointMessage | null {
   const message = readMessage(MESSAGES, reader);
   if (message === null) return null;
+  if (message.type === "waiting") return message;
   if (message.type === "hold") return message.commit.losses.length === replicas ? message : null;
   if (message.type === "settled")
     return [message.reports, ...message.reports].every(({ length }) => length === replicas) ? message : null;

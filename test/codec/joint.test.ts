@@ -53,6 +53,7 @@ const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
     reports: byReplica(byReplica(fc.record({ incarnation: wide, sequence: wide }))),
     asks: fc.boolean(),
   }),
+  waiting: fc.record({ type: typed("waiting"), sinceMs: wide, keys: fc.array(key) }),
 };
 const messages = fc.array(fc.oneof(...Object.values(MESSAGES)), { minLength: 1, maxLength: 4 });
 const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, isCommitted: fc.boolean() }));
@@ -164,7 +165,7 @@ describe("a frame of joint commits", () => {
           if (message.type === "hold") expectUsable(message.commit);
           if (message.type === "hold") expect(message.commit.losses).toHaveLength(REPLICAS);
           else if (message.type === "settled") expect(message.reports.map(({ length }) => length)).toEqual([3, 3, 3]);
-          else expect(message.id.coordinator).toBeLessThan(REPLICAS);
+          else if (message.type !== "waiting") expect(message.id.coordinator).toBeLessThan(REPLICAS);
         }
       }),
       { numRuns: 500 },

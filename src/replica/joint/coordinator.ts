@@ -3,6 +3,7 @@
  * and counts the votes (J3). An aborted commit is tried again, on the newest entries (J8).
  */
 import type { Key } from "../../base/key.js";
+import { PROTOCOL_18 } from "../../base/levels.js";
 import { type Commit, loneCommit, makeCommit, type Refusal } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
@@ -147,6 +148,15 @@ export class Coordinator {
     return this.answer(proposal, this.#parts.held.isHeld(key) ? { status: "lost", keys: [key] } : DECLINED);
   }
 
+  /** Tells the peers of a request that has begun to wait, if it will be made on whatever its keys have by then. */
+  announce({ request }: Proposal): void {
+    const { host } = this.#parts;
+    if (host.context.level < PROTOCOL_18 || !isBlind(request)) return;
+    const [{ sinceMs }, keys] = [request.writer, request.branches.map(({ key }) => key)];
+    for (const peer of host.context.peerOrder)
+      if (host.isReady(peer)) host.send(peer, { type: "waiting", sinceMs, keys });
+  }
+
   #newRound(proposal: Proposal, views: readonly KeyView[], members: number): Start {
     const { host, fits } = this.#parts;
     const { context } = host;
@@ -157,8 +167,7 @@ export class Coordinator {
     if (lost.length > 0) return this.answer(proposal, { status: "lost", keys: lost });
     const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
     const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
-    const isBlind = request.branches.every((branch) => branch.isBlind === true);
-    const fields = { id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, isBlind, parts };
+    const fields = { id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, isBlind: isBlind(request), parts };
     const commit = context.replicas === 1 ? loneCommit(fields) : makeCommit(fields);
     if (!fits(commit)) return this.answer(proposal, DECLINED);
     if (!request.mayDecide()) return this.answer(proposal, { status: "lost", keys: [] });
@@ -234,6 +243,10 @@ export class Coordinator {
     proposal.isAnswered = true;
     return null;
   }
+}
+
+function isBlind({ branches }: JointRequest): boolean {
+  return branches.every((branch) => branch.isBlind === true);
 }
 
 /** Writes that are under way go first. But those behind a claim wait themselves, perhaps for this very commit (C4). */

@@ -1,10 +1,11 @@
 /**
- * The commits of peers that will soon need their keys here: those that wait for one of them, and blind ones that have lost a
- * conflict, which are tried again. Younger requests of this node wait for them, because they would only lose (J8). Safety does
+ * The commits of peers that will soon need their keys here: those that wait for one of them, and blind ones that wait at their
+ * coordinators or have lost a conflict. Younger requests of this node wait for them, because they would only lose (J8). Safety does
  * not depend on this.
  */
 import type { Key } from "../../base/key.js";
 import { type Commit, type CommitId, isSame } from "../../codec/joint.js";
+import type { ReplicaId } from "../../paxos/ballot.js";
 import type { Context } from "../../paxos/context.js";
 import type { JointRequest } from "../../values/joint-request.js";
 
@@ -12,7 +13,9 @@ import type { JointRequest } from "../../values/joint-request.js";
 const MOST_EXPECTED = 16;
 
 interface Expected {
-  readonly id: CommitId;
+  readonly coordinator: ReplicaId;
+  /** Null if it has not begun. */
+  readonly id: CommitId | null;
   /** With the coordinator, this names the request in all its tries. */
   readonly sinceMs: number;
   readonly keys: ReadonlySet<Key>;
@@ -29,39 +32,55 @@ export class ExpectedCommits {
 
   /** The commit waits here for another key. */
   onWaiting(commit: Commit): void {
-    if (!this.#expected.some((one) => isSame(one.id, commit.id))) this.#expect(commit);
+    if (!this.#expected.some((one) => isOf(one, commit.id))) this.#expectCommit(commit);
   }
 
   /** This replica has refused the commit for a conflict, or it was aborted. Only a blind one is likely to come again. */
   onLost(commit: Commit): void {
-    if (commit.isBlind && commit.id.coordinator !== this.#context.self) this.#expect(commit);
+    if (commit.isBlind && commit.id.coordinator !== this.#context.self) this.#expectCommit(commit);
     else this.forget(commit);
   }
 
-  #expect(commit: Commit): void {
-    const { id, sinceMs, parts } = commit;
+  /** A request waits at its coordinator. Without this, all that wait for one commit would begin at the same moment. */
+  onAnnounced(coordinator: ReplicaId, sinceMs: number, keys: readonly Key[]): void {
+    this.#expect(coordinator, null, sinceMs, keys);
+  }
+
+  #expectCommit({ id, sinceMs, parts }: Commit): void {
+    this.#expect(
+      id.coordinator,
+      id,
+      sinceMs,
+      parts.map(({ key }) => key),
+    );
+  }
+
+  #expect(coordinator: ReplicaId, id: CommitId | null, sinceMs: number, keys: readonly Key[]): void {
     const { tick, retryTimeoutTicks } = this.#context;
-    this.forget(commit);
-    const keys = new Set(parts.map(({ key }) => key));
-    this.#expected.push({ id, sinceMs, keys, untilTick: tick + retryTimeoutTicks });
+    this.#forget(coordinator, sinceMs);
+    this.#expected.push({ coordinator, id, sinceMs, keys: new Set(keys), untilTick: tick + retryTimeoutTicks });
     if (this.#expected.length > MOST_EXPECTED) this.#expected.shift();
   }
 
   forget({ id, sinceMs }: Commit): void {
-    this.#drop((one) => one.sinceMs === sinceMs && one.id.coordinator === id.coordinator);
+    this.#forget(id.coordinator, sinceMs);
+  }
+
+  #forget(coordinator: ReplicaId, sinceMs: number): void {
+    this.#drop((one) => one.sinceMs === sinceMs && one.coordinator === coordinator);
   }
 
   /** A majority has held the commit without this replica. */
   onCommitted(id: CommitId): void {
-    this.#drop((one) => isSame(one.id, id));
+    this.#drop((one) => isOf(one, id));
   }
 
   /** A key of the request that an older commit is about to need; null if there is none. */
   keyInTheWay({ branches, writer }: JointRequest): Key | null {
     const { self, tick } = this.#context;
     this.#drop(({ untilTick }) => tick >= untilTick);
-    for (const { id, sinceMs, keys } of this.#expected) {
-      const isOlder = (sinceMs - writer.sinceMs || id.coordinator - self) < 0;
+    for (const { coordinator, sinceMs, keys } of this.#expected) {
+      const isOlder = (sinceMs - writer.sinceMs || coordinator - self) < 0;
       const shared = isOlder ? branches.find(({ key }) => keys.has(key)) : undefined;
       if (shared !== undefined) return shared.key;
     }
@@ -71,4 +90,8 @@ export class ExpectedCommits {
   #drop(isOver: (one: Expected) => boolean): void {
     if (this.#expected.length > 0) this.#expected = this.#expected.filter((one) => !isOver(one));
   }
+}
+
+function isOf({ id }: Expected, other: CommitId): boolean {
+  return id !== null && isSame(id, other);
 }

@@ -178,6 +178,9 @@ export class JointCommits {
       case "testimony":
         this.#onTestimony(from, message.id, message.testimony);
         return;
+      case "waiting":
+        this.#expected.onAnnounced(from, message.sinceMs, message.keys);
+        return;
       case "settled":
         this.ledger.onReports(message.reports);
         if (message.asks) this.ledger.report(from, false);
@@ -333,6 +336,7 @@ export class JointCommits {
       const start = isBlocked ? this.#coordinator.wait(item, waitsFor) : this.#coordinator.start(item);
       queued.waitsFor = start !== null && "waitsFor" in start ? start.waitsFor : null;
       if (start !== null && "commit" in start) this.#begin(start);
+      else if (start !== null && waitsFor === null) this.#coordinator.announce(item);
     }
     queued.behind = queued.waitsFor === null ? null : (this.#held.get(queued.waitsFor)?.grips ?? null);
     return queued.waitsFor !== null;
