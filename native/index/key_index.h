@@ -231,6 +231,10 @@ class KeyIndex {
   void SplitNames();  // the caller holds no lock
   template <typename Visit>
   void VisitLeaf(const NameIndex::LeafCopy& leaf, Visit visit) const;
+  template <typename Visit>
+  void VisitHash(const NameIndex::LeafCopy& leaf, uint32_t hash, Visit visit) const;
+  void SortLeaf(NameIndex::LeafCopy* leaf) const;
+  void NarrowLeaf(std::string_view from, bool reverse, size_t keys, NameIndex::LeafCopy* leaf) const;
   void PrefetchNames(std::span<const uint32_t> hashes) const;
   static void LoadAnother(KeyShard* shard, uint64_t hash, const uint8_t* packed, LoadObserver* observer);
 

@@ -1,6 +1,6 @@
 // Lists of names (D33). The hash table has the order of ranks, so a walk of it serves a prefix that many keys have. For
 // any other prefix, the index of names says which entries to visit. A range sorts the names of each leaf that it
-// reaches.
+// reaches. If another one finds the leaf unchanged, the leaf keeps its order, and later ones look only at their keys.
 #include <algorithm>
 #include <numeric>
 
@@ -84,17 +84,57 @@ void KeyIndex::PrefetchNames(std::span<const uint32_t> hashes) const {
   for (const uint32_t hash : hashes) Lock(uint64_t{hash} << 32)->PrefetchFrom(TagOfHash(uint64_t{hash} << 32));
 }
 
-// In the order of hashes. It finds each key that has been in the bounds of the leaf since the copy was made.
+template <typename Visit>
+void KeyIndex::VisitHash(const NameIndex::LeafCopy& leaf, uint32_t hash, Visit visit) const {
+  Walk(uint64_t{hash} << 32, uint64_t{hash} << 32 | UINT32_MAX, UINT64_MAX, [&](const KeyEntry& entry) {
+    const bool in_leaf = entry.key >= leaf.low && (!leaf.high || entry.key < *leaf.high);
+    if (in_leaf && PresenceOf(entry) != Presence::kAbsent) visit(entry);
+    return true;
+  });
+}
+
+// In the order of its hashes. It finds each key that has been in the bounds of the leaf since the copy was made.
 template <typename Visit>
 void KeyIndex::VisitLeaf(const NameIndex::LeafCopy& leaf, Visit visit) const {
   PrefetchNames(leaf.hashes);
-  for (const uint32_t hash : leaf.hashes) {
-    Walk(uint64_t{hash} << 32, uint64_t{hash} << 32 | UINT32_MAX, UINT64_MAX, [&](const KeyEntry& entry) {
-      const bool in_leaf = entry.key >= leaf.low && (!leaf.high || entry.key < *leaf.high);
-      if (in_leaf && PresenceOf(entry) != Presence::kAbsent) visit(entry);
-      return true;
-    });
-  }
+  for (const uint32_t hash : leaf.hashes) VisitHash(leaf, hash, visit);
+}
+
+// A leaf in which two keys share their short hash gets no order.
+void KeyIndex::SortLeaf(NameIndex::LeafCopy* leaf) const {
+  if (leaf->hashes.size() > NameIndex::kLeafKeys) return;
+  KeyList keys;
+  VisitLeaf(*leaf, [&](const KeyEntry& entry) { keys.Add(entry.key); });
+  if (keys.size() != leaf->hashes.size()) return;
+  leaf->order.resize(keys.size());
+  std::iota(leaf->order.begin(), leaf->order.end(), 0);
+  std::ranges::sort(leaf->order, {}, [&](uint8_t i) { return keys[i]; });
+  names_.KeepOrder(*leaf);
+}
+
+// Reduces a copy with an order to the bounds and hashes of its first `keys` keys from a name on, or below it. The names
+// that it looks up are those of the order only if the leaf is still the same afterwards. Otherwise the copy stays
+// whole.
+void KeyIndex::NarrowLeaf(std::string_view from, bool reverse, size_t keys, NameIndex::LeafCopy* leaf) const {
+  const std::span<const uint8_t> order = leaf->order;
+  std::string name;
+  const auto name_of = [&](uint8_t i) -> const std::string& {
+    VisitHash(*leaf, leaf->hashes[i], [&](const KeyEntry& entry) { name = entry.key; });
+    return name;
+  };
+  size_t at = reverse ? order.size() : 0;
+  if (from != (reverse ? leaf->high : leaf->low))
+    at = static_cast<size_t>(std::ranges::lower_bound(order, from, {}, name_of) - order.begin());
+  const size_t first = reverse ? at - std::min(at, keys) : at;
+  const size_t end = reverse ? at : std::min(order.size(), at + keys);
+  const bool is_cut = reverse ? first > 0 : end < order.size();
+  if (is_cut) name_of(order[reverse ? first : end]);
+  if (!names_.IsCurrent(*leaf)) return;
+  if (is_cut && reverse) leaf->low = name;
+  if (is_cut && !reverse) leaf->high = name;
+  std::vector<uint32_t> hashes(end - first);
+  for (size_t i = first; i < end; ++i) hashes[i - first] = leaf->hashes[order[i]];
+  leaf->hashes = std::move(hashes);
 }
 
 void KeyIndex::SplitNames() {
@@ -159,6 +199,8 @@ bool KeyIndex::RangeNames(const NameRangeQuery& query, NameRange* out) const {
       break;
     }
     NameIndex::LeafCopy leaf = names_.LeafAt(next, query.reverse);
+    if (leaf.was_reached && leaf.order.empty()) SortLeaf(&leaf);
+    if (!leaf.order.empty()) NarrowLeaf(next, query.reverse, query.limit - out->keys.size() + 1, &leaf);
     leaf.low = std::max(leaf.low, low);
     leaf.high = std::min(leaf.high.value_or(high), high);
     NameRange found;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstring>
 #include <iterator>
+#include <utility>
 
 #include "base/assert.h"
 #include "include/heap_bytes.h"
@@ -20,7 +21,7 @@ constexpr size_t kOutlineCodeAt = 39;
 
 constexpr size_t kSpareHashes = 16;  // a leaf grows in such steps
 constexpr uint64_t kMostDoubtfulBytes = 256 << 10;
-constexpr uint64_t kMapNodeBytes = 112;
+constexpr uint64_t kMapNodeBytes = 144;
 
 // False if the class of the record may be wrong, or if the replica has lost a vote above the record (P31).
 bool IsPlain(const Slot& slot) {
@@ -88,7 +89,7 @@ void NameIndex::Divide(const KeyList& sample) {
   constexpr size_t kSamplesPerLeaf = kLeafKeys / 2 / kKeysPerSample;
   std::vector<std::string_view> names = ViewsOf(sample);
   std::ranges::sort(names);
-  Leaves leaves{{"", Leaf{{}, 0}}};
+  Leaves leaves{{"", Leaf{}}};
   uint64_t bytes = 0;
   for (size_t i = kSamplesPerLeaf; i < names.size(); i += kSamplesPerLeaf)
     bytes += kMapNodeBytes + leaves.try_emplace(leaves.end(), Separator(names[i - 1], names[i]))->first.size();
@@ -152,14 +153,21 @@ void NameIndex::Assign(Leaf* leaf, std::span<const uint32_t> hashes) {
   fitted.reserve(hashes.size() + kSpareHashes);
   fitted.assign(hashes.begin(), hashes.end());
   memory_bytes_ += (fitted.capacity() - leaf->hashes.capacity()) * sizeof(uint32_t);
-  *leaf = {std::move(fitted), ++version_};
+  leaf->hashes = std::move(fitted);
+  OnChanged(leaf);
+}
+
+void NameIndex::OnChanged(Leaf* leaf) {
+  leaf->version = ++version_;
+  leaf->was_reached = false;
+  order_bytes_ -= std::exchange(leaf->order, {}).size();
 }
 
 void NameIndex::Insert(std::string_view key, uint32_t hash) {
   auto& [name, leaf] = *std::prev(leaves_.upper_bound(key));
   if (leaf.hashes.size() == leaf.hashes.capacity()) Assign(&leaf, leaf.hashes);
   leaf.hashes.insert(std::ranges::lower_bound(leaf.hashes, hash), hash);
-  leaf.version = ++version_;
+  OnChanged(&leaf);
   if (leaf.hashes.size() <= kLeafKeys) return;
   crowded_.insert(name);
   has_crowded_.store(true, std::memory_order_relaxed);
@@ -171,7 +179,7 @@ void NameIndex::Erase(std::string_view key, uint32_t hash) {
   const auto found = std::ranges::lower_bound(hashes, hash);
   PLOGDB_ASSERT(found != hashes.end() && *found == hash, "D33");
   hashes.erase(found);
-  named->second.version = ++version_;
+  OnChanged(&named->second);
   if (named == leaves_.begin() || hashes.size() > kLeafKeys / 4) return;
   Leaf& previous = std::prev(named)->second;
   if (!hashes.empty() && hashes.size() + previous.hashes.size() > kLeafKeys * 3 / 4) return;
@@ -183,7 +191,7 @@ void NameIndex::Erase(std::string_view key, uint32_t hash) {
 }
 
 NameIndex::LeafCopy NameIndex::CopyOf(Leaves::const_iterator named) const {
-  LeafCopy copy{named->first, std::nullopt, named->second.version, named->second.hashes};
+  LeafCopy copy{named->first, std::nullopt, named->second.version, named->second.hashes, named->second.order};
   copy.hashes.erase(std::ranges::unique(copy.hashes).begin(), copy.hashes.end());
   if (++named != leaves_.end()) copy.high = named->first;
   return copy;
@@ -191,7 +199,28 @@ NameIndex::LeafCopy NameIndex::CopyOf(Leaves::const_iterator named) const {
 
 NameIndex::LeafCopy NameIndex::LeafAt(std::string_view name, bool below) const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return CopyOf(std::prev(below ? leaves_.lower_bound(name) : leaves_.upper_bound(name)));
+  const auto named = std::prev(below ? leaves_.lower_bound(name) : leaves_.upper_bound(name));
+  LeafCopy copy = CopyOf(named);
+  copy.was_reached = std::exchange(named->second.was_reached, true);
+  return copy;
+}
+
+const NameIndex::Leaf* NameIndex::CurrentOf(const LeafCopy& leaf) const {
+  const auto named = leaves_.find(leaf.low);
+  return named != leaves_.end() && named->second.version == leaf.version ? &named->second : nullptr;
+}
+
+void NameIndex::KeepOrder(const LeafCopy& leaf) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  const Leaf* current = CurrentOf(leaf);
+  if (current == nullptr || !current->order.empty()) return;
+  current->order = leaf.order;
+  order_bytes_ += leaf.order.size();
+}
+
+bool NameIndex::IsCurrent(const LeafCopy& leaf) const {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  return CurrentOf(leaf) != nullptr;
 }
 
 bool NameIndex::NextCrowded(LeafCopy* out) {
@@ -275,7 +304,7 @@ void NameIndex::Tally(std::string_view database, NameTally* out) const {
 
 uint64_t NameIndex::memory_bytes() const {
   const std::lock_guard<std::mutex> lock(mutex_);
-  return memory_bytes_ + doubtful_bytes_;
+  return memory_bytes_ + doubtful_bytes_ + order_bytes_;
 }
 
 }  // namespace plogdb

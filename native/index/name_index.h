@@ -47,6 +47,8 @@ class NameIndex {
     std::optional<std::string> high;
     uint64_t version = 0;
     std::vector<uint32_t> hashes;
+    std::vector<uint8_t> order;  // see KeepOrder; empty if it is not known
+    bool was_reached = false;    // by an earlier range, since its last change
   };
 
   // Makes the leaves of an empty index, from the names of one key in kKeysPerSample.
@@ -63,6 +65,10 @@ class NameIndex {
 
   // The leaf of a name. With `below`, that of the names just below it, and the name must not be empty.
   LeafCopy LeafAt(std::string_view name, bool below) const;
+  // Keeps the order of a copy until the leaf changes: the indexes of its hashes, sorted by the names of their keys.
+  // That has no effect if the leaf has changed meanwhile.
+  void KeepOrder(const LeafCopy& leaf) const;
+  bool IsCurrent(const LeafCopy& leaf) const;
 
   bool HasMoreLeaves(std::string_view prefix, size_t leaves) const;
   // The lowest short hashes from `from` on, each once, in the leaves that can have keys with the prefix.
@@ -77,6 +83,8 @@ class NameIndex {
   struct Leaf {
     std::vector<uint32_t> hashes;  // sorted; one for each key
     uint64_t version = 0;
+    mutable std::vector<uint8_t> order;
+    mutable bool was_reached = false;
   };
   // A leaf has the keys from its name up to the name of the next one. The first leaf has the empty name.
   using Leaves = std::map<std::string, Leaf, std::less<>>;
@@ -87,6 +95,8 @@ class NameIndex {
   using Chunks = std::array<std::unique_ptr<Chunk>, kHashSlots / kChunkSlots>;
 
   LeafCopy CopyOf(Leaves::const_iterator named) const;
+  const Leaf* CurrentOf(const LeafCopy& leaf) const;
+  void OnChanged(Leaf* leaf);
   void Insert(std::string_view key, uint32_t hash);
   void Erase(std::string_view key, uint32_t hash);
   void Assign(Leaf* leaf, std::span<const uint32_t> hashes);
@@ -95,13 +105,14 @@ class NameIndex {
 
   std::atomic<bool> has_crowded_{false};
   mutable std::mutex mutex_;  // guards the rest
-  Leaves leaves_{{"", Leaf{{}, 0}}};
+  Leaves leaves_{{"", Leaf{}}};
   Names crowded_;
   uint64_t version_ = 0;
   std::map<std::string, Chunks, std::less<>> tallies_;  // by database
   Names doubtful_;
   uint64_t doubtful_bytes_ = 0;
   uint64_t memory_bytes_ = 0;
+  mutable uint64_t order_bytes_ = 0;
 };
 
 }  // namespace plogdb

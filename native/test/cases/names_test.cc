@@ -1,4 +1,6 @@
 // Lists and counts of names (D33), against a model.
+#include <algorithm>
+#include <atomic>
 #include <map>
 #include <set>
 #include <thread>
@@ -107,6 +109,42 @@ CASE("threads: names that are indexed during writes are listed and counted exact
       CHECK(keys == all.size() && doubtful == 0);
     }
   }
+}
+
+CASE("threads: ranges of leaves that keep their order find each key that stays, beside others that change (D33)") {
+  constexpr uint64_t kKeys = 600;
+  constexpr uint64_t kPages = 20'000;
+  const auto name_of = [](uint64_t number) { return "u" + std::to_string(10'000 + number); };
+  KeyIndex index(0, kHashOffset);
+  for (uint64_t i = 0; i < kKeys; i += 2) SetPresence(&index, name_of(i), i + 1, Presence::kLive);
+  while (!index.IndexNames(1000)) {
+  }
+  std::atomic<uint64_t> pages = 0;
+  std::thread writer([&] {
+    SimRandom random(settings().seed);
+    for (uint64_t lsn = kKeys; pages < kPages; ++lsn) {
+      const Presence presence = random.Chance(50) ? Presence::kLive : Presence::kAbsent;
+      SetPresence(&index, name_of(random.Below(kKeys) | 1), lsn, presence);
+      for (const uint64_t seen = pages; pages == seen && seen < kPages;) std::this_thread::yield();
+    }
+  });
+  SimRandom random(settings().seed + 1);
+  for (; pages < kPages; ++pages) {
+    const uint64_t low = random.Below(kKeys);
+    const uint64_t high = low + 1 + random.Below(kKeys - low);
+    const bool reverse = random.Chance(50);
+    NameRange page;
+    CHECK(index.RangeNames({name_of(low), name_of(high), reverse, 1 + random.Below(30), {}}, &page));
+    std::vector<std::string> expected;
+    for (uint64_t i = low + low % 2; i < high; i += 2)
+      if (!page.rest || (name_of(i) < *page.rest) != reverse) expected.push_back(name_of(i));
+    if (reverse) std::ranges::reverse(expected);
+    std::vector<std::string> found;
+    for (size_t i = 0; i < page.keys.size(); ++i)
+      if (page.keys[i].back() % 2 == 0) found.emplace_back(page.keys[i]);
+    CHECK(found == expected);
+  }
+  writer.join();
 }
 
 CASE("names with a rare prefix come in one page, and long names cost a few bytes each (D33)") {

@@ -14,7 +14,7 @@ import type { ReplicaId } from "../../paxos/ballot.js";
 import { type Context, isAside } from "../../paxos/context.js";
 import { Effects, SAME_WAKE } from "../../paxos/effects.js";
 import { readOutcome } from "../../paxos/reader.js";
-import type { ReadOutcome } from "../../values/operation.js";
+import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
 import type { Entry } from "../../paxos/entry.js";
 import { hasExpired } from "../../paxos/expiry.js";
 import { forgetVotes } from "../../paxos/fence.js";
@@ -683,8 +683,9 @@ export class TurnLoop {
   #answerAlone(key: Key, records: LoadedKey, inputs: readonly Input[]): boolean {
     const { context, time } = this.#host;
     if (context.replicas > 1 || this.#stopped || !inputs.every((input) => input.type === "read")) return false;
-    const entry = this.states.entryOf(key, records, "strong", time.latestMs());
-    if (entry === null) return false;
+    const entry = this.states.entryOf(key, records, "strong", context.wallMs);
+    // The read can be younger than the turn, and the clocks are slow to read.
+    if (entry === null || (entry.expiryMs !== NO_EXPIRY && entry.expiryMs <= time.latestMs())) return false;
     const outcome = readOutcome(entry);
     for (const { client } of inputs) this.#replyToRead(client, outcome);
     return true;
