@@ -200,7 +200,8 @@ bool KeyIndex::RangeNames(const NameRangeQuery& query, NameRange* out) const {
     }
     NameIndex::LeafCopy leaf = names_.LeafAt(next, query.reverse);
     if (leaf.was_reached && leaf.order.empty()) SortLeaf(&leaf);
-    if (!leaf.order.empty()) NarrowLeaf(next, query.reverse, query.limit - out->keys.size() + 1, &leaf);
+    const size_t passed = examined - std::min(examined, out->keys.size());  // as many may be of other slots again
+    if (!leaf.order.empty()) NarrowLeaf(next, query.reverse, query.limit - out->keys.size() + 1 + passed, &leaf);
     leaf.low = std::max(leaf.low, low);
     leaf.high = std::min(leaf.high.value_or(high), high);
     NameRange found;

@@ -136,7 +136,7 @@ export type JointMessage =
   | { readonly type: "testimony"; readonly id: CommitId; readonly testimony: Testimony }
   /** By replica and coordinator, up to where the sender knows all commits to be settled (J6). It `asks` for the same in return. */
   | { readonly type: "settled"; readonly reports: readonly (readonly Serial[])[]; readonly asks: boolean }
-  /** A blind request of the sender waits for one of its keys, and will begin when that is free (J8). It needs level 18. */
+  /** A blind request of the sender waits for one of its keys, and will begin when that is free (J8). Without keys: no longer. It needs level 18. */
   | { readonly type: "waiting"; readonly sinceMs: number; readonly keys: readonly Key[] };
 
 const UNREADABLE: Commit = makeCommit({

@@ -5,6 +5,7 @@
 #include <set>
 #include <thread>
 
+#include "index/slot_counts.h"
 #include "test/cases/index_fixture.h"
 #include "test/fixture.h"
 #include "test/harness.h"
@@ -129,15 +130,23 @@ CASE("threads: ranges of leaves that keep their order find each key that stays, 
     }
   });
   SimRandom random(settings().seed + 1);
+  std::vector<uint8_t> few_slots(kHashSlots);
+  for (uint8_t& is_wanted : few_slots) is_wanted = random.Chance(10) ? 1 : 0;
   for (; pages < kPages; ++pages) {
     const uint64_t low = random.Below(kKeys);
     const uint64_t high = low + 1 + random.Below(kKeys - low);
     const bool reverse = random.Chance(50);
+    const size_t limit = 1 + random.Below(30);
+    const auto slots = random.Chance(30) ? std::span(few_slots) : std::span<uint8_t>();
+    const auto is_wanted = [&](const std::string& key) {
+      return slots.empty() || slots[SlotOfKey(key.substr(1))] != 0;
+    };
     NameRange page;
-    CHECK(index.RangeNames({name_of(low), name_of(high), reverse, 1 + random.Below(30), {}}, &page));
+    CHECK(index.RangeNames({name_of(low), name_of(high), reverse, limit, slots}, &page));
+    CHECK(page.rest ? page.keys.size() == limit : page.keys.size() <= limit);
     std::vector<std::string> expected;
     for (uint64_t i = low + low % 2; i < high; i += 2)
-      if (!page.rest || (name_of(i) < *page.rest) != reverse) expected.push_back(name_of(i));
+      if (is_wanted(name_of(i)) && (!page.rest || (name_of(i) < *page.rest) != reverse)) expected.push_back(name_of(i));
     if (reverse) std::ranges::reverse(expected);
     std::vector<std::string> found;
     for (size_t i = 0; i < page.keys.size(); ++i)
@@ -145,6 +154,23 @@ CASE("threads: ranges of leaves that keep their order find each key that stays, 
     CHECK(found == expected);
   }
   writer.join();
+}
+
+CASE("repeated ranges find both of two keys that have the same short hash (D33)") {
+  std::map<uint32_t, std::string> by_hash;
+  Presences expected;
+  for (uint64_t i = 0; expected.empty(); ++i) {
+    const std::string key = "u" + std::to_string(i);
+    const auto [known, is_new] = by_hash.emplace(ShortHash(HashOf(key)), key);
+    if (!is_new) expected = {{key, Presence::kLive}, {known->second, Presence::kLive}};
+  }
+  for (char digit = '0'; digit <= '9'; ++digit) expected[{'u', digit, 'x'}] = Presence::kLive;
+  KeyIndex index(0, kHashOffset);
+  uint64_t lsn = 0;
+  for (const auto& [key, presence] : expected) SetPresence(&index, key, ++lsn, presence);
+  while (!index.IndexNames(1000)) {
+  }
+  for (const bool reverse : {false, true}) CHECK(RangeAll(index, "u", reverse, 1) == expected);
 }
 
 CASE("names with a rare prefix come in one page, and long names cost a few bytes each (D33)") {

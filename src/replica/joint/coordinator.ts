@@ -8,7 +8,7 @@ import { type Commit, loneCommit, makeCommit, type Refusal } from "../../codec/j
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
-import { addVote, countVotes, majorityOf } from "../../paxos/quorum.js";
+import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import type { JointOutcome, JointRequest } from "../../values/joint-request.js";
 import { OPEN } from "../gate/slot-states.js";
 import { type Admission, isInTheWay } from "./admission.js";
@@ -22,6 +22,8 @@ import type { ExpectedCommits } from "./expected-commits.js";
 const PATIENCE_RETRY_TIMEOUTS = 8;
 /** After so many aborts that no older commit has caused, a request takes intents. */
 const MOST_FAILURES = 2;
+/** More names would delay the votes and verdicts behind them. */
+const MOST_ANNOUNCED_BYTES = 64 << 10;
 
 const DECLINED: JointOutcome = { status: "declined" };
 const UNKNOWN: JointOutcome = {
@@ -148,13 +150,18 @@ export class Coordinator {
     return this.answer(proposal, this.#parts.held.isHeld(key) ? { status: "lost", keys: [key] } : DECLINED);
   }
 
-  /** Tells the peers of a request that has begun to wait, if it will be made on whatever its keys have by then. */
-  announce({ request }: Proposal): void {
+  /**
+   * Tells the members that a request has begun to wait, if it will be made on whatever its keys have by then. After its answer,
+   * this takes that back.
+   */
+  announce({ request, isAnswered }: Proposal): void {
     const { host } = this.#parts;
     if (host.context.level < PROTOCOL_18 || !isBlind(request)) return;
-    const [{ sinceMs }, keys] = [request.writer, request.branches.map(({ key }) => key)];
-    for (const peer of host.context.peerOrder)
-      if (host.isReady(peer)) host.send(peer, { type: "waiting", sinceMs, keys });
+    const keys = request.branches.map(({ key }) => key);
+    if (keys.reduce((bytes, key) => bytes + key.length, 0) > MOST_ANNOUNCED_BYTES) return;
+    const message = { type: "waiting", sinceMs: request.writer.sinceMs, keys: isAnswered ? [] : keys } as const;
+    const members = this.#members();
+    for (const peer of host.context.peerOrder) if (hasVote(members, peer)) host.send(peer, message);
   }
 
   #newRound(proposal: Proposal, views: readonly KeyView[], members: number): Start {

@@ -43,7 +43,8 @@ export class ExpectedCommits {
 
   /** A request waits at its coordinator. Without this, all that wait for one commit would begin at the same moment. */
   onAnnounced(coordinator: ReplicaId, sinceMs: number, keys: readonly Key[]): void {
-    this.#expect(coordinator, null, sinceMs, keys);
+    if (keys.length === 0) this.#forget(coordinator, sinceMs);
+    else this.#expect(coordinator, null, sinceMs, keys);
   }
 
   #expectCommit({ id, sinceMs, parts }: Commit): void {

@@ -336,7 +336,7 @@ export class JointCommits {
       const start = isBlocked ? this.#coordinator.wait(item, waitsFor) : this.#coordinator.start(item);
       queued.waitsFor = start !== null && "waitsFor" in start ? start.waitsFor : null;
       if (start !== null && "commit" in start) this.#begin(start);
-      else if (start !== null && waitsFor === null) this.#coordinator.announce(item);
+      else if ((start === null) !== (waitsFor === null)) this.#coordinator.announce(item);
     }
     queued.behind = queued.waitsFor === null ? null : (this.#held.get(queued.waitsFor)?.grips ?? null);
     return queued.waitsFor !== null;

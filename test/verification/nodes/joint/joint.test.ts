@@ -2,9 +2,10 @@
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
 import { setImmediate as afterPromises } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { clusterKey, nodeKey } from "../../../../src/base/key.js";
+import { clusterKey, type Key, nodeKey, userKey } from "../../../../src/base/key.js";
 import { Random } from "../../../../src/base/random.js";
 import type { CommitId } from "../../../../src/codec/joint.js";
+import type { Branch } from "../../../../src/executor/transactions/commits.js";
 import { isSmallOfCluster } from "../../../../src/paxos/learner.js";
 import { SLOTS } from "../../../../src/replica/joint/ledger.js";
 import { ExpectedCommits } from "../../../../src/replica/joint/expected-commits.js";
@@ -17,7 +18,7 @@ import type { RespValue } from "../../../support/reply.js";
 import { RespFailure } from "../../../support/resp.mjs";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { Words } from "../connections/server.js";
-import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf } from "./scene.js";
+import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf, writes } from "./scene.js";
 
 /** A connection that sends its next command `pauseMs` after each reply, as long as the scene runs. */
 class Stream {
@@ -325,6 +326,33 @@ describe("conflicts", () => {
       scene.hand({ from: "n3", to: "n1", message: { type: "verdict", id, isCommitted: false } });
       scene.run(2);
       expect(scene.letters.map(({ name }) => name)).toContain("n1>n2 vote older");
+    });
+  });
+
+  describe("an overwrite that waits at its coordinator (J8)", () => {
+    /** The commit of n1 gets no verdict, so that of n2 waits. Returns the keys of each announcement that n3 has got. */
+    function announcedBy(branches: readonly Branch[], ms: number): (readonly Key[])[] {
+      return inScene((scene) => {
+        scene.stops = /vote|verdict|inquiry|testimony/;
+        scene.commit("n1");
+        scene.arrival(/>n1 vote/);
+        scene.commit("n2", branches);
+        scene.run(ms);
+        return scene.letters.flatMap(({ to, message }) =>
+          to === "n3" && message.type === "waiting" ? [message.keys] : [],
+        );
+      });
+    }
+
+    it("is announced, and taken back when it gives up", () => {
+      expect(announcedBy([overwrites(A), overwrites(C)], 5)).toEqual([[A, C]]);
+      expect(announcedBy([overwrites(A), overwrites(C)], 2000)).toEqual([[A, C], []]);
+    });
+
+    it("is not announced if it depends on an old state, or has very long names", () => {
+      expect(announcedBy([overwrites(A), writes(C)], 5)).toEqual([]);
+      const long = Array.from({ length: 10 }, (_, at) => overwrites(userKey(String(at).repeat(8000))));
+      expect(announcedBy([overwrites(A), ...long], 5)).toEqual([]);
     });
   });
 
