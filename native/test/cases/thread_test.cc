@@ -237,6 +237,8 @@ CASE("threads: a failed large run fails all later ones, and acknowledged records
   for (const bool write : {true, false}) {
     for (uint64_t nth = 1; nth <= 9; nth += 2) {
       ThreadedStore sim(512);
+      // No end mark becomes due. It could take the fault, and would just go to another copy (D45).
+      sim.options.now_us = [](void*) { return uint64_t{1}; };
       REQUIRE(sim.Open());
       REQUIRE(sim.Put(0, 0, 0, kValue));
       sim.WaitForAll();
