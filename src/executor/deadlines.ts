@@ -6,8 +6,8 @@
  */
 import type { Clock } from "../base/clock.js";
 import { TransientMap } from "../base/transient-map.js";
-import { type CallFailure, STALLED } from "./call.js";
-import { LONG_WORK_SHARE, MOST_TIMEOUTS, STEP_BYTES_PER_MS, STEP_MS_PER_KEY } from "./tuning.js";
+import { type CallFailure, STALLED, UNDECIDED } from "./call.js";
+import { LONG_WORK_SHARE, MOST_TIMEOUTS, SHARE_FOR_WRITE, STEP_BYTES_PER_MS, STEP_MS_PER_KEY } from "./tuning.js";
 
 /** Checks in the time of one request. A job is overdue one check late, so that the more exact error of a replica wins. */
 const CHECKS = 30;
@@ -101,9 +101,13 @@ export class Steps {
     return this.#worksUntilTick;
   }
 
-  /** Null: the step must not be interrupted. */
-  get stalledAs(): CallFailure | null {
-    return this.#stalledAs;
+  /**
+   * Null: the step must not be interrupted. A commit that has begun late gets the time in which a replica, also of another
+   * group, refuses a write for lack of space (D12).
+   */
+  outcomeAt(tick: number): CallFailure | null {
+    const mayBeRefused = this.#stalledAs === UNDECIDED && tick < this.#beganTick + this.#requestTicks * SHARE_FOR_WRITE;
+    return mayBeRefused ? null : this.#stalledAs;
   }
 }
 

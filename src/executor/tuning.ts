@@ -47,7 +47,7 @@ export const MOST_TIMEOUTS = 3;
 export const MOST_TIMEOUTS_OF_LONG_RUNS = 40;
 /** Work that takes longer counts as progress, also without an answer of the replicas. */
 export const LONG_WORK_SHARE = 1 / 10;
-/** A staged attempt repeats an intent on a new stamp only while it has this much left. */
+/** A write can wait for space for nearly so long. A staged attempt repeats an intent on a new stamp only while it has this much left. */
 export const SHARE_FOR_WRITE = 3 / 4;
 /** The expected time of a step. */
 export const STEP_MS_PER_KEY = 1;

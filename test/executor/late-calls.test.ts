@@ -4,7 +4,7 @@ import { userKey } from "../../src/base/key.js";
 import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.js";
 import { Loads } from "../../src/executor/loads.js";
 import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
-import { NO_MEMORY } from "../../src/paxos/space/waits.js";
+import { NO_MEMORY, SHARE_FOR_MERGE } from "../../src/paxos/space/waits.js";
 import { Replica } from "../../src/replica/replica.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
 import { Scene, text } from "./transactions/scene.js";
@@ -88,4 +88,28 @@ it.each([
       all[1].kind === "commit" ? void scene.cluster.time.after(1_300_000, () => write(...all)) : write(...all);
   });
   expect(outcome.status).toBe(status);
+});
+
+it("a commit that begins late gets the refusal of a group that has let it wait for space, and no UNKNOWN (D12)", () => {
+  const ended = append(false, (scene) => {
+    const node = scene.node(1);
+    const [commit, write] = [node.commits.commit.bind(node.commits), node.write.bind(node)];
+    node.commits.commit = (...all) => void scene.cluster.time.after(600_000, () => commit(...all));
+    node.write = (key, operation, sink, tag) =>
+      operation.kind === "commit"
+        ? void scene.cluster.time.after(SHARE_FOR_MERGE * 1_000_000, () => sink.onWrite(tag, NO_MEMORY))
+        : write(key, operation, sink, tag);
+  });
+  expect(ended).toMatchObject([{ status: "not-applied" }, "old"]);
+});
+
+it("a node names the lack of space after another one has refused any write of its transactions (D12)", () => {
+  let node: ReturnType<Scene["node"]> | undefined;
+  append(false, (scene) => {
+    node = scene.node(1);
+    const write = node.write.bind(node);
+    node.write = (key, operation, sink, tag) =>
+      operation.kind === "commit" ? sink.onWrite(tag, NO_MEMORY) : write(key, operation, sink, tag);
+  });
+  expect(node?.commits.lackedSpaceTick).toBeGreaterThan(0);
 });

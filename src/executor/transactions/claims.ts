@@ -19,8 +19,6 @@ const LOOK_TICKS = 2;
 const MAX_LOOKS = 32;
 
 export class Claims {
-  /** When a full store, of any node, last refused a claim. Its call may then lose to others until its time is up (T16). */
-  lackedSpaceTick = -Infinity;
   readonly #host: TransactionHost;
   readonly #resolver: Resolver;
   readonly #figures: TransactionFigures;
@@ -83,10 +81,7 @@ export class Claims {
     host.write(key, { kind: "claim", writer, durationMs }, (outcome) => {
       if (outcome.status === "ok") this.#figures.claims++;
       if (outcome.status !== "not-applied") done(outcome.status === "ok" ? null : "taken");
-      else if (isOutOfSpace(outcome.code)) {
-        this.lackedSpaceTick = host.clock.tick();
-        done(null);
-      } else done({ ...outcome, status: "refused" });
+      else done(isOutOfSpace(outcome.code) ? null : { ...outcome, status: "refused" });
     });
   }
 
