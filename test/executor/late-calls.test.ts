@@ -4,6 +4,7 @@ import { userKey } from "../../src/base/key.js";
 import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.js";
 import { Loads } from "../../src/executor/loads.js";
 import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
+import type { CommitOptions } from "../../src/executor/tuning.js";
 import { NO_MEMORY, SHARE_FOR_MERGE } from "../../src/paxos/space/waits.js";
 import { Replica } from "../../src/replica/replica.js";
 import type { Keyspace } from "../../src/values/keyspace.js";
@@ -13,8 +14,12 @@ import { INTENTS } from "../verification/nodes/transactions/tuning.js";
 const KEYS = ["a", "b"].map(userKey);
 
 /** `hinder` prepares node 1, which then appends to both keys. */
-function append(hasAwaitedSpace: boolean, hinder: (scene: Scene) => void): [CallOutcome, string | null] {
-  const scene = new Scene({ tuning: { requestMs: 1000, commits: INTENTS } });
+function append(
+  hasAwaitedSpace: boolean,
+  hinder: (scene: Scene) => void,
+  commits: Partial<CommitOptions> = INTENTS,
+): [CallOutcome, string | null] {
+  const scene = new Scene({ tuning: { requestMs: 1000, commits } });
   scene.change(1, { a: text("old"), b: text("old") });
   onTestFinished(() => void vi.restoreAllMocks());
   vi.spyOn(Replica.prototype, "awaitedSpaceTick", "get").mockReturnValue(hasAwaitedSpace ? Infinity : 0);
@@ -90,17 +95,17 @@ it.each([
   expect(outcome.status).toBe(status);
 });
 
-it("a commit that begins late gets the refusal of a group that has let it wait for space, and no UNKNOWN (D12)", () => {
-  const ended = append(false, (scene) => {
+it("a staged commit that begins late gets the refusal of a group that has let it wait for space, and no UNKNOWN (D12)", () => {
+  const hinder = (scene: Scene): void => {
     const node = scene.node(1);
     const [commit, write] = [node.commits.commit.bind(node.commits), node.write.bind(node)];
     node.commits.commit = (...all) => void scene.cluster.time.after(600_000, () => commit(...all));
     node.write = (key, operation, sink, tag) =>
-      operation.kind === "commit"
+      operation.kind === "stage"
         ? void scene.cluster.time.after(SHARE_FOR_MERGE * 1_000_000, () => sink.onWrite(tag, NO_MEMORY))
         : write(key, operation, sink, tag);
-  });
-  expect(ended).toMatchObject([{ status: "not-applied" }, "old"]);
+  };
+  expect(append(false, hinder, { ...INTENTS, stagedBytes: 1000 })).toMatchObject([{ status: "not-applied" }, "old"]);
 });
 
 it("a node names the lack of space after another one has refused any write of its transactions (D12)", () => {
