@@ -76,12 +76,8 @@ function* flood(
   }
 }
 
-// With 100 connections, each has an operation at the node. With 400, they also wait for their turns.
-it.each([
-  [100, "CONNECTION"],
-  [400, "CONNECTION"],
-  [100, "KEY"],
-])("sheds a lasting flood on %i connections with the order %s", { tags: "slow" }, (connections, order) => {
+/** Counts the commands that were served in the first second, and those served in time in the last one. */
+function served(connections: number, order: string, seed: number): { first: number; last: number } {
   const replies: Reply[] = [];
   const servers: SimulatedServer[] = [];
   const { violations } = runNodes(
@@ -97,7 +93,7 @@ it.each([
         };
       },
     },
-    1,
+    seed,
   );
   expect(violations).toEqual([]);
   expect(servers[0]?.counters.busy).toBe(replies.filter(({ isRefused }) => isRefused).length);
@@ -106,7 +102,18 @@ it.each([
   expect((firstRefusal?.atMs ?? 0) - startMs).toBeGreaterThan(OVERLOAD_MS);
   const servedIn = (second: number): Reply[] =>
     replies.filter(({ atMs, isRefused }) => !isRefused && Math.floor((atMs - startMs) / 1000) === second);
-  // Shedding comes in waves: a single second has 0.4 to 1.0 of the first one, by the seed. Without it, no reply is in time.
-  const inTime = [2, 3].flatMap(servedIn).filter(({ sentMs, atMs }) => atMs - sentMs < 1000);
-  expect(inTime.length / 2).toBeGreaterThan(0.5 * servedIn(0).length);
+  const inTime = servedIn(3).filter(({ sentMs, atMs }) => atMs - sentMs < 1000);
+  return { first: servedIn(0).length, last: inTime.length };
+}
+
+// With 100 connections, each has an operation at the node. With 400, they also wait for their turns.
+it.each([
+  [100, "CONNECTION"],
+  [400, "CONNECTION"],
+  [100, "KEY"],
+])("sheds a lasting flood on %i connections with the order %s", { tags: "slow" }, (connections, order) => {
+  // Shedding comes in waves, so the last second of a single seed can be a low one.
+  const runs = [1, 2, 3].map((seed) => served(connections, order, seed));
+  const sumOf = (second: "first" | "last"): number => runs.reduce((sum, run) => sum + run[second], 0);
+  expect(sumOf("last")).toBeGreaterThan(0.7 * sumOf("first"));
 });
