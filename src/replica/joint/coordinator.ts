@@ -151,8 +151,8 @@ export class Coordinator {
   }
 
   /**
-   * Tells the members that a request has begun to wait, if it will be made on whatever its keys have by then. After its answer,
-   * this takes that back.
+   * Reports the keys of a blind request that waits to the members (J8). For a request that has its answer, the report has no
+   * keys, and cancels the earlier one.
    */
   announce({ request, isAnswered }: Proposal): void {
     const { host } = this.#parts;

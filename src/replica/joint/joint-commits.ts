@@ -335,8 +335,10 @@ export class JointCommits {
       if (item.turn > this.#host.context.turn) return true;
       const start = isBlocked ? this.#coordinator.wait(item, waitsFor) : this.#coordinator.start(item);
       queued.waitsFor = start !== null && "waitsFor" in start ? start.waitsFor : null;
+      const beginsToWait = waitsFor === null && queued.waitsFor !== null;
+      const hasGivenUp = waitsFor !== null && start === null;
       if (start !== null && "commit" in start) this.#begin(start);
-      else if ((start === null) !== (waitsFor === null)) this.#coordinator.announce(item);
+      else if (beginsToWait || hasGivenUp) this.#coordinator.announce(item);
     }
     queued.behind = queued.waitsFor === null ? null : (this.#held.get(queued.waitsFor)?.grips ?? null);
     return queued.waitsFor !== null;
