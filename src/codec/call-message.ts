@@ -4,6 +4,7 @@ import type { Key } from "../base/key.js";
 import type { Receipt } from "../values/transaction-fields.js";
 import { readDataKey } from "./fields.js";
 import { choice, flag, type Format, list, messages, optional, record, text, varint } from "./format.js";
+import { GROUP_CALLS, type GroupCall } from "./group-call.js";
 import { transaction } from "./transactional.js";
 
 /** What a confirmed run has left of a key. */
@@ -59,7 +60,8 @@ export type CallMessage =
   /** When the sender's process began, by its own clock (H1). With `asks`, it wants the same of the receiver. */
   | { readonly type: "started"; readonly atMs: number; readonly asks: boolean }
   /** What the sender observes of the other nodes (S2). */
-  | ({ readonly type: "health" } & HealthReport);
+  | ({ readonly type: "health" } & HealthReport)
+  | GroupCall;
 
 /**
  * - unfit: the call cannot run as a guest, or has thrown
@@ -116,4 +118,5 @@ export const CALL_MESSAGE = messages<CallMessage>({
   received: record({ id: text }),
   started: record({ atMs: varint, asks: flag }),
   health: record({ complaints: list(record({ node: text, sickness: choice(SICKNESSES) })), isBusy: flag }),
+  ...GROUP_CALLS,
 });

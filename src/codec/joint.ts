@@ -1,4 +1,5 @@
 /** Joint commits as bytes: the commit itself, which is also the value of its record, the messages, and the list of verdicts. */
+import { assert } from "../base/assert.js";
 import { ByteReader, ByteWriter } from "../base/cursor.js";
 import type { Key } from "../base/key.js";
 import { copyOfBytes } from "../base/small-bytes.js";
@@ -48,6 +49,8 @@ export interface CommitFields {
   /** It only overwrites its keys, so it can be tried again on any newer entries (J8). */
   readonly isBlind: boolean;
   readonly parts: readonly Part[];
+  /** Makes the commit a share: for each part, its entry under the verdict "intents", by `packEntries` (G1). */
+  readonly intents: Uint8Array | null;
 }
 
 export interface Commit extends CommitFields {
@@ -55,6 +58,8 @@ export interface Commit extends CommitFields {
 }
 
 const FORMAT = 1;
+/** It needs level 18. */
+const FORMAT_OF_SHARE = 2;
 const NO_BYTES = new Uint8Array(0);
 /** Each message has an id, so this format is written by hand. */
 const idFormat = checked<CommitId>(
@@ -71,35 +76,61 @@ const idFormat = checked<CommitId>(
 const numbers = list(varint);
 const scratch = new ByteWriter(4096);
 
-export function makeCommit({ id, members, losses, sinceMs, expiryMs, isBlind, parts }: CommitFields): Commit {
+export function makeCommit({ id, members, losses, sinceMs, expiryMs, isBlind, parts, intents }: CommitFields): Commit {
   const out = scratch;
   out.reset();
-  out.u8(FORMAT);
+  out.u8(intents === null ? FORMAT : FORMAT_OF_SHARE);
   idFormat.write(out, id);
   out.varint(members);
   numbers.write(out, losses);
   out.varint(sinceMs);
   out.varint(expiryMs);
   flag.write(out, isBlind);
+  if (intents !== null) out.blob(intents);
   for (const { key, position, entry } of parts) {
     out.latin1(key);
     out.varint(position);
     out.blob(entry?.bytes ?? NO_BYTES);
   }
-  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes: copyOfBytes(out.view()) };
+  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, intents, bytes: copyOfBytes(out.view()) };
 }
 
 /** The commit of a group of one is neither stored nor sent, so it has no bytes (J9). */
 export function loneCommit({ id, members, losses, sinceMs, expiryMs, isBlind, parts }: CommitFields): Commit {
-  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes: NO_BYTES };
+  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, intents: null, bytes: NO_BYTES };
+}
+
+export function packEntries(entries: readonly Entry[]): Uint8Array {
+  scratch.reset();
+  for (const { bytes } of entries) scratch.blob(bytes);
+  return copyOfBytes(scratch.view());
+}
+
+/** A share can end with an intent on a key that it only reads (G1). */
+export function mayWrite({ intents }: Commit, { entry }: Part): boolean {
+  return entry !== null || intents !== null;
+}
+
+/** The parts with the entries that a verdict makes chosen. Few shares end as intents, so those are decoded only here. */
+export function partsUnder({ parts, intents }: Commit, verdict: "commit" | "intents"): readonly Part[] {
+  if (verdict === "commit") return parts;
+  assert(intents !== null, "only a share ends as intents");
+  const reader = new ByteReader(intents);
+  return parts.map(({ key, position }) => {
+    const entry = decodeEntry(reader.blob());
+    assert(entry?.position === position + 1, "a share has an intent for each of its keys");
+    return { key, position, entry };
+  });
 }
 
 /** Null if the bytes are no commit. Its entries are views of them, so nobody may overwrite them. */
 export function decodeCommit(bytes: Uint8Array): Commit | null {
   const reader = new ByteReader(bytes);
-  if (reader.u8() !== FORMAT) return null;
+  const format = reader.u8();
+  if (format !== FORMAT && format !== FORMAT_OF_SHARE) return null;
   const [id, members, losses] = [idFormat.read(reader), reader.varint(), numbers.read(reader)];
   const [sinceMs, expiryMs, isBlind] = [reader.varint(), reader.varint(), flag.read(reader)];
+  const intents = format === FORMAT_OF_SHARE ? reader.blob() : null;
   const parts: Part[] = [];
   while (reader.remaining > 0 && !reader.failed) {
     const key = readDataKey(reader);
@@ -110,7 +141,7 @@ export function decodeCommit(bytes: Uint8Array): Commit | null {
     parts.push({ key, position, entry });
   }
   const isValid = !reader.failed && id.coordinator < losses.length && members < 2 ** losses.length;
-  return isValid ? { id, members, losses, sinceMs, expiryMs, isBlind, parts, bytes } : null;
+  return isValid ? { id, members, losses, sinceMs, expiryMs, isBlind, parts, intents, bytes } : null;
 }
 
 /**
@@ -127,10 +158,19 @@ export type Refusal = "older" | "changed" | "unfit";
  */
 export type Testimony = "held" | "not-held" | "lost" | "at-work";
 
+/** "commit" makes the entries of the parts chosen. Only a share can get "intents" (G2). */
+export type Verdict = "abort" | "commit" | "intents";
+
+/** What a register has for a commit. "sure": the share has no verdict yet, but that cannot be "abort" (G2). */
+export type Ruling = Verdict | "sure";
+
+const ruling = choice<Ruling>(["abort", "commit", "intents", "sure"]);
+
 export type JointMessage =
   | { readonly type: "hold"; readonly commit: Commit }
   | { readonly type: "vote"; readonly id: CommitId; readonly vote: "held" | Refusal }
-  | { readonly type: "verdict"; readonly id: CommitId; readonly isCommitted: boolean }
+  /** Only a replica itself gets "sure", from its register. */
+  | { readonly type: "verdict"; readonly id: CommitId; readonly verdict: Ruling }
   /** `loss`: what the commit names for the receiver. */
   | { readonly type: "inquiry"; readonly id: CommitId; readonly loss: number }
   | { readonly type: "testimony"; readonly id: CommitId; readonly testimony: Testimony }
@@ -141,7 +181,7 @@ export type JointMessage =
 
 const UNREADABLE: Commit = makeCommit({
   ...{ id: { coordinator: 0, ...NO_SERIAL }, members: 0, losses: [] },
-  ...{ sinceMs: 0, expiryMs: 0, isBlind: false, parts: [] },
+  ...{ sinceMs: 0, expiryMs: 0, isBlind: false, parts: [], intents: null },
 });
 
 const commitFormat: Format<Commit> = {
@@ -157,7 +197,7 @@ const commitFormat: Format<Commit> = {
 const MESSAGES = messages<JointMessage>({
   hold: record({ commit: commitFormat }),
   vote: record({ id: idFormat, vote: choice(["held", "older", "changed", "unfit"]) }),
-  verdict: record({ id: idFormat, isCommitted: flag }),
+  verdict: record({ id: idFormat, verdict: ruling }),
   inquiry: record({ id: idFormat, loss: varint }),
   testimony: record({ id: idFormat, testimony: choice(["held", "not-held", "lost", "at-work"]) }),
   settled: record({ reports: list(list(record<Serial>({ incarnation: varint, sequence: varint }))), asks: flag }),
@@ -182,10 +222,10 @@ export interface VerdictRun {
   readonly incarnation: number;
   readonly first: number;
   readonly last: number;
-  readonly isCommitted: boolean;
+  readonly verdict: Ruling;
 }
 
-const RUNS = list(record<VerdictRun>({ incarnation: varint, first: varint, last: varint, isCommitted: flag }));
+const RUNS = list(record<VerdictRun>({ incarnation: varint, first: varint, last: varint, verdict: ruling }));
 
 export function encodeVerdicts(runs: readonly VerdictRun[]): Uint8Array {
   const out = new ByteWriter();

@@ -15,6 +15,7 @@ export class BatchQueue {
   readonly #queues = new TransientMap<Key, KeyQueue>();
   /** Jobs that may have become the first in all their queues. */
   #candidates = new Set<Job>();
+  #postponed: Job[] = [];
 
   readonly #sizes: Sizes;
 
@@ -55,28 +56,38 @@ export class BatchQueue {
     return queue;
   }
 
-  /** Removes and returns all batches that can begin. Small calls can share one without a common key (C55). */
-  takeBatches(): Batch[] {
+  /** The jobs that have waited for a wave can begin. */
+  onWaveEnded(): void {
+    this.#candidates = new Set([...this.#postponed, ...this.#candidates]);
+    this.#postponed = [];
+  }
+
+  /** Removes and returns all batches that can begin. Small calls can share one without a common key (C55), or wait to do so (C56). */
+  takeBatches(isInWave: boolean): Batch[] {
     const candidates = this.#candidates;
     this.#candidates = new Set();
     const batches: Batch[] = [];
-    let shared: Batch | null = null;
+    const open: Batch[] = [];
     for (const job of candidates) {
       if (!this.#isNext(job, null)) continue;
-      if (shared !== null && this.#mayShare(job, shared)) {
+      if (isInWave && isSmall(job)) {
+        this.#postponed.push(job);
+        continue;
+      }
+      const shared = open.findLast(({ jobs: [first] }) => first !== undefined && areAlike(job, first));
+      if (shared !== undefined && this.#mayShare(job, shared)) {
         this.#gather(shared, [job], (next) => areAlike(next, job));
         continue;
       }
       const batch = this.#gather({ jobs: [], held: [], bytes: 0 }, [job], () => true);
       batches.push(batch);
-      if (job.jointGroup >= 0 && batch.jobs.every((one) => areAlike(one, job))) shared = batch;
+      if (job.jointGroups !== null && batch.jobs.every((one) => areAlike(one, job))) open.push(batch);
     }
     return batches;
   }
 
   #mayShare(job: Job, batch: Batch): boolean {
-    const [first] = batch.jobs;
-    if (first === undefined || !areAlike(job, first) || !fits(job, batch, this.#sizes)) return false;
+    if (!fits(job, batch, this.#sizes)) return false;
     const [keys, bytes] = [batch.held.length + job.keys.length, batch.bytes + (job.call.bytes ?? 0)];
     return keys <= SHARED_ROUND.keys && bytes <= SHARED_ROUND.bytes;
   }
@@ -157,9 +168,14 @@ export class BatchQueue {
   }
 }
 
+/** Another call like it would fit into its commit. */
+export function isSmall({ jointGroups, keys, isAlone }: Job): boolean {
+  return jointGroups !== null && !isAlone && 2 * keys.length <= SHARED_ROUND.keys;
+}
+
 /** A job that needs a run would make overwrites need one too. */
 function areAlike(a: Job, b: Job): boolean {
-  return a.jointGroup === b.jointGroup && (a.call.overwrites === undefined) === (b.call.overwrites === undefined);
+  return a.jointGroups === b.jointGroups && (a.call.overwrites === undefined) === (b.call.overwrites === undefined);
 }
 
 function take(batch: Batch, queue: KeyQueue): void {
@@ -172,6 +188,6 @@ function fits({ call, isAlone, keys }: Job, { jobs, held, bytes }: Batch, sizes:
   const [first] = jobs;
   if (first === undefined) return true;
   if (isAlone || first.isAlone || call.thread !== first.call.thread) return false;
-  const isSmall = held.length + keys.length <= sizes.batchKeys && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
-  return isSmall && jobs.length < sizes.batchCalls;
+  const hasRoom = held.length + keys.length <= sizes.batchKeys && bytes + (call.bytes ?? 0) <= MAX_BATCH_BYTES;
+  return hasRoom && jobs.length < sizes.batchCalls;
 }

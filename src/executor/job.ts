@@ -42,8 +42,8 @@ export class Job implements CallHandle {
   keys: readonly Key[] = NO_KEYS;
   /** While it waits in them, the queues of its keys. */
   queues: readonly KeyQueue[] = NO_QUEUES;
-  /** For a call that overwrites or is brief, the group of its joint commit; -1 = none (C54, C55). */
-  jointGroup = -1;
+  /** If the call can share a commit with unrelated ones, the name of its groups (C54, C55). */
+  jointGroups: string | null = null;
   /** The index of the queue that held it back last. */
   heldAt = 0;
   /** The keys on which it has lost, which the next attempt claims (C11). */

@@ -79,14 +79,14 @@ export const KEYS_PER_WAIT = 4;
 
 /** Other nodes leave a transaction alone for so many retry timeouts, plus the time that its size needs at this pace (T6). */
 export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as const;
-/**
- * While this share of the last commits needs intents, as with keys all over several groups, only one with pages or many keys is
- * joint. A small one costs no less than intents that share their frames with others, and V8 would compile both ways.
- */
-export const AMID_INTENTS = { share: 1 / 4, commits: 32, leastKeys: 8 } as const;
+/** After a conflict, a node places shares one after the other for this time (G7). */
+export const IN_ORDER_TICKS = 1000;
 
 /** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55). */
-export const SHARED_ROUND = { keys: 32, bytes: 64 << 10 } as const;
+export const SHARED_ROUND = { keys: 64, bytes: 64 << 10 } as const;
+
+/** Calls wait for a wave for twice its usual time, within these bounds. `gain`: the weight of each wave in that time (C56). */
+export const WAVE = { leastTicks: 2, longestShare: 1 / 30, gain: 1 / 4 } as const;
 
 /** Pages up to this size are written beside the intents, or in a joint commit. More would keep other writers waiting (C16). */
 export const PAGE_BYTES_BESIDE = 1 << 20;

@@ -18,19 +18,41 @@ export interface JointRecord {
   readonly keys: Uint8Array;
 }
 
+/** How a share has ended. With "intents", its keys have those of its transaction. "unknown": no verdict has come in time. */
+export type ShareEnd = "commit" | "abort" | "intents" | "unknown";
+
+/** Gives a share the outcome of its transaction (G5). `done` is called once, and not during this call. */
+export type EndShare = (isCommitted: boolean, done: (end: ShareEnd) => void) => void;
+
 export type JointOutcome =
-  /** The stamp and the position of each branch's key after the commit. */
-  | { readonly status: "ok"; readonly stamps: readonly number[]; readonly positions: readonly number[] }
+  /** The stamp and the position of each branch's key after the commit. A share is only placed, and has `end` (G3). */
+  | {
+      readonly status: "ok";
+      readonly stamps: readonly number[];
+      readonly positions: readonly number[];
+      readonly end?: EndShare;
+    }
   /** Not applied: these keys had other stamps, or other writers were at work there. None: `mayDecide` has refused. */
   | { readonly status: "lost"; readonly keys: readonly Key[] }
   /** Not applied: something is unusual, so the commit needs intents. */
   | { readonly status: "declined" }
   | { readonly status: "unknown"; readonly message: string };
 
+export const JOINT_WITHDRAWN: JointOutcome = { status: "lost", keys: [] };
+export const JOINT_DECLINED: JointOutcome = { status: "declined" };
+export const JOINT_UNKNOWN: JointOutcome = {
+  status: "unknown",
+  message: "the transaction was not decided in time; all of it may be applied, or nothing; read before you repeat it",
+};
+
 export interface JointRequest {
   readonly branches: readonly JointBranch[];
   readonly writer: Writer;
   readonly record: JointRecord | null;
+  /** Makes the request a share of this transaction (G1). */
+  readonly shareOf: Transaction | null;
+  /** False: it must not wait for a share, because its transaction may hold keys of a later group (G7). */
+  readonly mayWait: boolean;
   /** The ids of the records that changed keys no longer need (T5). */
   readonly finished: ReadonlyMap<Key, readonly string[]>;
   readonly deadlineTick: number;

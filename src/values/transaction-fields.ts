@@ -49,6 +49,13 @@ export const HOLDING = "!";
 /** The end of the id of a staged transaction, which holds its keys too. */
 export const STAGED = `+${HOLDING}`;
 
+/** The end of the id of a transaction that commits by shares (G1). */
+export const BY_SHARES = "=";
+
+export function isOfShares({ id }: Pick<Transaction, "id">): boolean {
+  return id.endsWith(BY_SHARES);
+}
+
 export function isStaged({ id }: Pick<Transaction, "id">): boolean {
   return id.endsWith(STAGED);
 }

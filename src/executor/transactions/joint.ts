@@ -1,7 +1,7 @@
 /** Passes a commit whose keys all lie in one group to this node's replica, which needs one round for it (J1 to J9). */
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
-import type { JointBranch, JointOutcome, JointRecord } from "../../values/joint-request.js";
+import { JOINT_DECLINED, type JointBranch, type JointOutcome, type JointRecord, type JointRequest } from "../../values/joint-request.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import type { NewPage } from "../../values/structures/tree.js";
 import { packKeys } from "../../values/transaction-fields.js";
@@ -27,7 +27,7 @@ export class JointRequests {
   begin(request: Request, pages: readonly NewPage[]): void {
     const record = request.terms.receipt === undefined ? null : this.#recordOf(request);
     if (record !== null) issueReceipt(this.#host, record.transaction, request.terms);
-    request.terms.whenReady(() => this.#send(request, pages, record));
+    request.terms.whenReady(() => this.#commit(request, pages, record));
   }
 
   /** The origins of calls find the outcome at the primary key, as for a transaction without intents (H3 to H5). */
@@ -37,11 +37,26 @@ export class JointRequests {
     return { transaction, keys: packKeys([witnessOf(transaction)]) };
   }
 
-  #send(request: Request, pages: readonly NewPage[], record: JointRecord | null): void {
+  #commit(request: Request, pages: readonly NewPage[], record: JointRecord | null): void {
     const { branches, writer, deadlineTick, terms } = request;
-    const commit = this.#host.jointCommitterOf(this.#host.localGroupOf(branches.map(({ key }) => key)));
+    this.send(this.#host.localGroupOf(branches.map(({ key }) => key)), {
+      branches: pages.length === 0 ? branches : [...branches, ...pages.map(branchOf)],
+      writer,
+      deadlineTick,
+      record,
+      shareOf: null,
+      mayWait: true,
+      mayDecide: () => terms.mayDecide(),
+      done: (outcome) => this.#onOutcome(request, record, outcome),
+    });
+  }
+
+  /** Gives the request to a member of the group, with what this node has left to do at its keys. */
+  send(group: number, request: Omit<JointRequest, "finished">): void {
+    const { branches, writer, deadlineTick, record, shareOf, mayWait, mayDecide } = request;
+    const commit = this.#host.jointCommitterOf(group);
     if (commit === null) {
-      this.#host.clock.defer(() => request.done(DECLINED));
+      this.#host.clock.defer(() => request.done(JOINT_DECLINED));
       return;
     }
     const finished = new Map<Key, readonly string[]>();
@@ -51,23 +66,14 @@ export class JointRequests {
       if (ids.length > 0) finished.set(key, ids);
     }
     this.#resolutions.flush();
-    commit({
-      branches: pages.length === 0 ? branches : [...branches, ...pages.map(branchOf)],
-      writer,
-      record,
-      finished,
-      deadlineTick,
-      mayDecide: () => terms.mayDecide(),
-      done: (outcome) => this.#onOutcome(request, record, finished, outcome),
-    });
+    const done = (outcome: JointOutcome): void => {
+      if (outcome.status !== "ok") for (const [key, ids] of finished) for (const id of ids) this.#finished.add(key, id);
+      request.done(outcome);
+    };
+    commit({ branches, writer, record, shareOf, mayWait, finished, deadlineTick, mayDecide, done });
   }
 
-  #onOutcome(
-    { branches, terms, done }: Request,
-    record: JointRecord | null,
-    finished: ReadonlyMap<Key, readonly string[]>,
-    outcome: JointOutcome,
-  ): void {
+  #onOutcome({ branches, terms, done }: Request, record: JointRecord | null, outcome: JointOutcome): void {
     if (outcome.status === "ok") {
       const { id, primary } = record?.transaction ?? {};
       if (id !== undefined && primary !== undefined) terms.receipt?.whenReceived(() => this.#finished.add(primary, id));
@@ -76,10 +82,7 @@ export class JointRequests {
         status: "ok",
         states: branches.map((branch, at) => stateOf(branch, stamps[at] ?? 0, positions[at] ?? 0)),
       });
-      return;
-    }
-    for (const [key, ids] of finished) for (const id of ids) this.#finished.add(key, id);
-    if (outcome.status === "declined") done(DECLINED);
+    } else if (outcome.status === "declined") done(DECLINED);
     else done(outcome.status === "lost" && outcome.keys.length === 0 ? WITHDRAWN : outcome);
   }
 }
@@ -90,7 +93,7 @@ function branchOf({ name, bytes }: NewPage): JointBranch {
   return { key: name, base: { stamp: 0 }, next, needsOnlyAbsence: true };
 }
 
-function stateOf({ base, next }: Branch, stamp: number, position: number): KeyState {
+export function stateOf({ base, next }: Branch, stamp: number, position: number): KeyState {
   if (next !== "unchanged") return { content: next, stamp, position };
   return position === base.position ? base : { content: base.content, stamp, position };
 }

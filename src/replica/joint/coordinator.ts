@@ -4,18 +4,20 @@
  */
 import type { Key } from "../../base/key.js";
 import { PROTOCOL_18 } from "../../base/levels.js";
-import { type Commit, loneCommit, makeCommit, type Refusal } from "../../codec/joint.js";
+import { type Commit, loneCommit, makeCommit, packEntries, type Refusal, type Ruling, type Verdict } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
+import type { Entry } from "../../paxos/entry.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
-import type { JointOutcome, JointRequest } from "../../values/joint-request.js";
+import { JOINT_DECLINED as DECLINED, JOINT_UNKNOWN, JOINT_WITHDRAWN, type JointOutcome, type JointRequest } from "../../values/joint-request.js";
 import { OPEN } from "../gate/slot-states.js";
 import { type Admission, isInTheWay } from "./admission.js";
 import type { HeldKeys } from "./held-keys.js";
 import type { JointHost } from "./host.js";
 import { dropOldValue, hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
 import { newEntriesOf } from "./new-entries.js";
+import { PlacedShare } from "./placed-share.js";
 import type { ExpectedCommits } from "./expected-commits.js";
 
 /** A request waits for its keys for so many retry timeouts. Then its batch claims them (C11). */
@@ -24,12 +26,6 @@ const PATIENCE_RETRY_TIMEOUTS = 8;
 const MOST_FAILURES = 2;
 /** More names would delay the votes and verdicts behind them. */
 const MOST_ANNOUNCED_BYTES = 64 << 10;
-
-const DECLINED: JointOutcome = { status: "declined" };
-const UNKNOWN: JointOutcome = {
-  status: "unknown",
-  message: "the transaction was not decided in time; all of it may be applied, or nothing; read before you repeat it",
-};
 
 export interface Proposal {
   readonly request: JointRequest;
@@ -45,21 +41,23 @@ export interface Round {
   readonly proposal: Proposal;
   readonly commit: Commit;
   readonly views: readonly KeyView[];
-  readonly outcome: JointOutcome;
+  readonly outcome: Extract<JointOutcome, { readonly status: "ok" }>;
   /** Sets of replicas (quorum.ts). */
   holders: number;
   refusers: number;
   hasMetOlder: boolean;
   /** What the coordinator has proposed to the register. */
-  verdict: "commit" | "abort" | null;
+  verdict: Ruling | null;
+  /** Set when a share was reported as placed (G3). */
+  share: PlacedShare | null;
   /** When it stops waiting for the last votes; Infinity until a majority holds. */
   lateTick: number;
 }
 
 export type Start = Round | { readonly waitsFor: Key } | null;
 
-/** "chosen": the commit needs no register. */
-export type Count = "chosen" | "commit" | "abort" | null;
+/** "unanimous": the commit needs no register, and a share needs none to be placed. */
+export type Count = "unanimous" | Ruling | null;
 
 export interface CoordinatorParts {
   readonly host: JointHost;
@@ -69,6 +67,8 @@ export interface CoordinatorParts {
   readonly expected: ExpectedCommits;
   /** The replica can store the commit. */
   readonly fits: (commit: Commit) => boolean;
+  /** Asks the register of a commit that is held here. */
+  readonly propose: (commit: Commit, verdict: Verdict) => void;
 }
 
 export class Coordinator {
@@ -104,7 +104,10 @@ export class Coordinator {
     if (host.context.tick >= request.deadlineTick) return this.answer(proposal, DECLINED);
     if (!this.isPossible || countVotes(members) < majorityOf(host.context.replicas))
       return this.answer(proposal, DECLINED);
-    const taken = request.branches.find(({ key, next }) => this.#isTaken(key, next !== "unchanged"));
+    const isShare = request.shareOf !== null;
+    const taken = request.branches.find(({ key, next }) => this.#isTaken(key, isShare || next !== "unchanged"));
+    if (taken !== undefined && !request.mayWait && this.#parts.held.get(taken.key)?.grips?.commit.intents !== null)
+      return this.answer(proposal, { status: "lost", keys: [taken.key] });
     if (taken !== undefined) return this.wait(proposal, taken.key);
     const wanted = host.context.tick < proposal.untilTick ? expected.keyInTheWay(request) : null;
     if (wanted !== null) return { waitsFor: wanted };
@@ -174,10 +177,13 @@ export class Coordinator {
     if (lost.length > 0) return this.answer(proposal, { status: "lost", keys: lost });
     const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
     const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
-    const fields = { id, members, losses, sinceMs: request.writer.sinceMs, expiryMs, isBlind: isBlind(request), parts };
+    if (request.shareOf !== null && !this.#mayHoldShare(made.intents)) return this.answer(proposal, DECLINED);
+    const intents = request.shareOf === null ? null : packEntries(made.intents);
+    const { sinceMs } = request.writer;
+    const fields = { id, members, losses, sinceMs, expiryMs, isBlind: isBlind(request), parts, intents };
     const commit = context.replicas === 1 ? loneCommit(fields) : makeCommit(fields);
     if (!fits(commit)) return this.answer(proposal, DECLINED);
-    if (!request.mayDecide()) return this.answer(proposal, { status: "lost", keys: [] });
+    if (!request.mayDecide()) return this.answer(proposal, JOINT_WITHDRAWN);
     this.#sequence++;
     for (const view of views) dropOldValue(view);
     const outcome = { status: "ok", stamps, positions } as const;
@@ -190,8 +196,16 @@ export class Coordinator {
       refusers: 0,
       hasMetOlder: false,
       verdict: null,
+      share: null,
       lateTick: Infinity,
     };
+  }
+
+  /** A share needs a register, and its intents have the same limit as other entries of a joint commit. */
+  #mayHoldShare(intents: readonly Entry[]): boolean {
+    const { context, store } = this.#parts.host;
+    const areSmall = intents.every(({ bytes }) => bytes.length < store.facts.largeValueBytes);
+    return areSmall && context.replicas > 1 && context.level >= PROTOCOL_18;
   }
 
   onVote(round: Round, from: ReplicaId, vote: "held" | Refusal): void {
@@ -205,14 +219,14 @@ export class Coordinator {
     const { replicas, tick, lateTicks } = this.#parts.host.context;
     const { holders, refusers, commit } = round;
     const majority = majorityOf(replicas);
-    if (this.isUnanimous(round)) return "chosen";
+    if (this.isUnanimous(round)) return "unanimous";
     if (round.verdict !== null) return null;
     if (round.hasMetOlder || countVotes(commit.members & ~refusers) < majority) return (round.verdict = "abort");
     if (!this.hasEnoughHolders(round)) return null;
     round.lateTick = Math.min(round.lateTick, tick + lateTicks);
     const mayBecomeUnanimous = refusers === 0 && countVotes(commit.members) === replicas;
     if (mayBecomeUnanimous && tick < round.lateTick && holders !== commit.members) return null;
-    return (round.verdict = "commit");
+    return (round.verdict = commit.intents === null ? "commit" : "sure");
   }
 
   /** Then no recovery can find a replica that does not hold the commit, and only the coordinator could have aborted it. */
@@ -224,12 +238,23 @@ export class Coordinator {
     return countVotes(holders) >= majorityOf(this.#parts.host.context.replicas);
   }
 
+  /** From now on, only the origin of the share can make it abort (G3). */
+  onPlaced(round: Round): void {
+    const { host, propose } = this.#parts;
+    if (round.proposal.isAnswered) return;
+    const share = (round.share = new PlacedShare(host.clock, (verdict) => propose(round.commit, verdict)));
+    this.answer(round.proposal, { ...round.outcome, end: (isCommitted, done) => share.end(isCommitted, done) });
+  }
+
   /** Returns true if the proposal is to be tried again. */
-  onVerdict({ proposal, outcome, hasMetOlder, commit }: Round, isCommitted: boolean): boolean {
+  onVerdict(round: Round, verdict: Verdict): boolean {
     const { context, counters } = this.#parts.host;
-    if (isCommitted) counters.jointCommits++;
-    else counters.jointAborts++;
-    if (isCommitted) this.answer(proposal, outcome);
+    const { proposal, outcome, hasMetOlder, commit } = round;
+    if (verdict === "abort") counters.jointAborts++;
+    else counters.jointCommits++;
+    if (verdict === "intents") this.onPlaced(round);
+    if (round.share !== null) round.share.onEnd(verdict);
+    else if (verdict !== "abort") this.answer(proposal, outcome);
     else if (!hasMetOlder && ++proposal.failures >= MOST_FAILURES) this.answer(proposal, DECLINED);
     else if (context.tick >= proposal.untilTick && hasMetOlder)
       this.answer(proposal, { status: "lost", keys: commit.parts.slice(0, 1).map(({ key }) => key) });
@@ -237,8 +262,9 @@ export class Coordinator {
   }
 
   /** The verdict has not come in time, or will not come here. */
-  giveUp({ proposal }: Round): void {
-    this.answer(proposal, UNKNOWN);
+  giveUp({ proposal, share }: Round): void {
+    share?.onEnd("unknown");
+    this.answer(proposal, JOINT_UNKNOWN);
   }
 
   decline(proposal: Proposal): void {

@@ -6,7 +6,7 @@ import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { TransientMap } from "../../base/transient-map.js";
 import type { KeyEntry } from "../../codec/entry-page.js";
-import type { Commit, Part } from "../../codec/joint.js";
+import { type Commit, mayWrite, type Part } from "../../codec/joint.js";
 import type { Entry } from "../../paxos/entry.js";
 import type { VotingRights } from "../../paxos/plog.js";
 import { resultAt, newestRecord } from "../../storage/loaded-key.js";
@@ -51,7 +51,7 @@ export class HeldKeys {
   /** True if a commit that holds the key would change it. */
   mayChange(key: Key): boolean {
     let grip = this.get(key)?.grips ?? null;
-    while (grip !== null && grip.part.entry === null) grip = grip.next;
+    while (grip !== null && !mayWrite(grip.commit, grip.part)) grip = grip.next;
     return grip !== null;
   }
 

@@ -2,7 +2,7 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import { heldState } from "../../codec/key-records.js";
-import type { Commit } from "../../codec/joint.js";
+import { type Commit, mayWrite, type Part } from "../../codec/joint.js";
 import { headOf } from "../../codec/record.js";
 import type { Entry } from "../../paxos/entry.js";
 import { takeStored } from "../../paxos/learner.js";
@@ -15,6 +15,8 @@ import type { KeyView, KeyViews } from "./key-views.js";
 
 export interface Hold {
   readonly commit: Commit;
+  /** Those of the commit, until a verdict puts its intents in their place (G2). */
+  parts: readonly Part[];
   /** Later holds have higher numbers. */
   readonly number: number;
   /** For each part. */
@@ -62,7 +64,7 @@ export class Holds {
     const keys = commit.parts.map((part, at) => {
       const held = this.#keys.hold(commit, part);
       held.isAwaited ||= views?.[at]?.instance !== undefined;
-      if (part.entry !== null) {
+      if (mayWrite(commit, part)) {
         ranges.databases.onRecord(part.key);
         host.onHeld(part.key);
       }
@@ -72,6 +74,7 @@ export class Holds {
     const isRestored = views === null;
     const hold = {
       commit,
+      parts: commit.parts,
       number,
       keys,
       views: views ?? this.#views.of(commit.parts, "outlines"),
@@ -109,7 +112,7 @@ export class Holds {
       const view = views[at] as KeyView;
       const held = hold.keys[at] as HeldKey;
       const { key } = view;
-      const entry = hold.commit.parts[at]?.entry ?? null;
+      const entry = hold.parts[at]?.entry ?? null;
       const plog = entry === null ? null : (view.plog ?? this.#fromHeaders(view));
       // A repair brings the entry of a key without a vote.
       if (entry === null || plog === null || plog.learner || entry.position <= plog.chosen.position) continue;
@@ -168,9 +171,9 @@ export class Holds {
   }
 
   #end(hold: Hold): void {
-    const { keys, commit } = hold;
+    const { keys, parts } = hold;
     for (let at = 0; at < keys.length; at++) {
-      const entry = commit.parts[at]?.entry ?? null;
+      const entry = parts[at]?.entry ?? null;
       if (entry !== null) this.#keys.onSaved(keys[at] as HeldKey, entry);
     }
     const wasOpen = this.#open.delete(hold);
@@ -198,7 +201,7 @@ export class Holds {
   /** The keys that the holds change. */
   changedKeys(): Key[] {
     return [...this.#open].flatMap(({ commit }) =>
-      commit.parts.flatMap(({ key, entry }) => (entry === null ? [] : key)),
+      commit.parts.flatMap((part) => (mayWrite(commit, part) ? part.key : [])),
     );
   }
 

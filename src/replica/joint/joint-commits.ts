@@ -10,8 +10,12 @@ import {
   type CommitId,
   isSame,
   type JointMessage,
+  type Part,
+  partsUnder,
   type Refusal,
+  type Ruling,
   type Testimony,
+  type Verdict,
 } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isAside } from "../../paxos/context.js";
@@ -88,7 +92,12 @@ export class JointCommits {
     const fits = (commit: Commit): boolean =>
       host.context.replicas === 1 ? this.#lone.fits(commit) : ledger.mayAdd(commit.id) && admission.hasSpaceFor(commit);
     const expected = (this.#expected = new ExpectedCommits(host.context));
-    this.#coordinator = new Coordinator({ host, held, views, admission, expected, fits });
+    const propose = (commit: Commit, verdict: Verdict): void => {
+      const verdicts = this.#verdictsOf(commit);
+      verdicts.propose(commit, verdict);
+      verdicts.advance();
+    };
+    this.#coordinator = new Coordinator({ host, held, views, admission, expected, fits, propose });
     this.#recovery = new Recovery(host, ledger);
   }
 
@@ -144,18 +153,19 @@ export class JointCommits {
     const inbox = this.#inbox;
     this.#inbox = [];
     for (const { from, message } of inbox) {
-      if (message.type === "verdict" && this.#stopsAt(from, message.id, message.isCommitted)) return;
+      if (message.type === "verdict" && this.#stopsAt(from, message.id, message.verdict)) return;
       this.#onMessage(from, message);
     }
     this.ledger.saveClosed();
   }
 
-  /** Stops the node if the commit has the other verdict here. One of them is wrong, and nobody can tell which (J3). */
-  #stopsAt(from: ReplicaId, id: CommitId, isCommitted: boolean): boolean {
+  /** Stops the node if the commit has another verdict here. One of them is wrong, and nobody can tell which (J3). */
+  #stopsAt(from: ReplicaId, id: CommitId, verdict: Ruling): boolean {
     const remembered = this.ledger.get(id);
-    if (remembered?.isCommitted !== !isCommitted) return false;
+    const own = remembered?.verdict ?? null;
+    if (remembered === undefined || own === null || verdict === own || verdict === "sure") return false;
     const source = from === this.#host.context.self ? "its register" : `replica ${from}`;
-    this.#host.onContradiction(contradictionOf(commitOf(remembered), source, isCommitted));
+    this.#host.onContradiction(contradictionOf(commitOf(remembered), source, own, verdict));
     return true;
   }
 
@@ -169,7 +179,7 @@ export class JointCommits {
         return;
       case "verdict":
         if (this.#host.context.replicas === 1) this.#lone.onWritten(message.id, this.#coordinator);
-        else this.#onVerdict(from, message.id, message.isCommitted);
+        else this.#onVerdict(from, message.id, message.verdict);
         return;
       case "inquiry":
         if (this.#isCoordinating(message.id)) this.#recovery.sayAtWork(from, message.id);
@@ -216,7 +226,7 @@ export class JointCommits {
   #onVote(from: ReplicaId, id: CommitId, vote: "held" | Refusal): void {
     const remembered = this.ledger.get(id);
     const pending = remembered === undefined ? undefined : this.#pending.get(remembered);
-    if (remembered?.isCommitted === true && vote !== "held") this.#sendEntries(commitOf(remembered), 1 << from);
+    if (remembered !== undefined && vote !== "held") this.#sendEntries(chosenPartsOf(remembered), 1 << from);
     if (pending === undefined || pending.round === null || pending.remembered.stage !== "held") return;
     this.#coordinator.onVote(pending.round, from, vote);
     this.#count(pending, pending.round);
@@ -224,8 +234,9 @@ export class JointCommits {
 
   #count(pending: Pending, round: Round): void {
     const count = this.#coordinator.count(round);
-    if (count === "chosen") this.#decide(pending, true, true);
-    else if (count !== null) this.#verdictsOf(round.commit).propose(round.commit, count === "commit");
+    if (count === "unanimous" && round.commit.intents === null) this.#decide(pending, "commit", true);
+    else if (count === "unanimous") this.#coordinator.onPlaced(round);
+    else if (count !== null) this.#verdictsOf(round.commit).propose(round.commit, count);
     else if (round.verdict === null) this.#dueTick = Math.min(this.#dueTick, round.lateTick);
   }
 
@@ -251,47 +262,53 @@ export class JointCommits {
 
   #proposeFinding({ hold: { commit }, inquiry: { finding, proposeTick } }: Pending): void {
     if (finding === null) return;
-    if (this.#host.context.tick >= proposeTick) this.#verdictsOf(commit).propose(commit, finding === "commit");
+    if (this.#host.context.tick >= proposeTick)
+      this.#verdictsOf(commit).propose(commit, this.#recovery.verdictFor(commit, finding));
     else this.#dueTick = Math.min(this.#dueTick, proposeTick);
   }
 
-  #onVerdict(from: ReplicaId, id: CommitId, isCommitted: boolean): void {
+  #onVerdict(from: ReplicaId, id: CommitId, verdict: Ruling): void {
     const pending = this.#pendingOf(id);
+    if (verdict === "sure") {
+      if (pending !== undefined && pending.round !== null) this.#coordinator.onPlaced(pending.round);
+      return;
+    }
     if (pending !== undefined) {
-      if (pending.remembered.stage === "held") this.#decide(pending, isCommitted, from === this.#host.context.self);
+      if (pending.remembered.stage === "held") this.#decide(pending, verdict, from === this.#host.context.self);
       return;
     }
     const at = this.#queue.findIndex(({ item }) => "id" in item && isSame(item.id, id));
     for (const { item } of at < 0 ? [] : this.#queue.splice(at, 1)) if ("id" in item) this.#refuse(item, "changed");
-    if (isCommitted) this.#expected.onCommitted(id);
+    if (verdict !== "abort") this.#expected.onCommitted(id);
   }
 
   /** `isFirst`: the verdict has not come from a peer, so this replica sends it to them. */
-  #decide(pending: Pending, isCommitted: boolean, isFirst: boolean): void {
+  #decide(pending: Pending, verdict: Verdict, isFirst: boolean): void {
     const { remembered, round, inquiry, hold } = pending;
     const { id, members } = hold.commit;
-    takeVerdict(remembered, isCommitted);
-    if (!isCommitted) this.#expected.onLost(hold.commit);
+    takeVerdict(remembered, verdict);
+    if (verdict === "abort") this.#expected.onLost(hold.commit);
+    else hold.parts = partsUnder(hold.commit, verdict);
     for (const peer of isFirst ? this.#host.context.peerOrder : [])
-      if (hasVote(members, peer)) this.#host.send(peer, { type: "verdict", id, isCommitted });
-    if (isCommitted && (isFirst || round !== null))
-      this.#sendEntries(hold.commit, ~members | (round?.refusers ?? 0) | inquiry.witnesses["not-held"]);
+      if (hasVote(members, peer)) this.#host.send(peer, { type: "verdict", id, verdict });
+    if (verdict !== "abort" && (isFirst || round !== null))
+      this.#sendEntries(hold.parts, ~members | (round?.refusers ?? 0) | inquiry.witnesses["not-held"]);
     this.#apply(pending);
-    if (round !== null && this.#coordinator.onVerdict(round, isCommitted)) this.#enqueueOwn(round.proposal);
+    if (round !== null && this.#coordinator.onVerdict(round, verdict)) this.#enqueueOwn(round.proposal);
   }
 
   /** Replicas that do not hold the commit learn its entries like any others (J5). */
-  #sendEntries(commit: Commit | null, replicas: number): void {
+  #sendEntries(parts: readonly Part[], replicas: number): void {
     const { context, keys } = this.#host;
     for (const peer of context.peerOrder) {
       if (!hasVote(replicas, peer) || !this.#host.isReady(peer)) continue;
-      for (const { key, entry } of commit?.parts ?? []) if (entry !== null) keys.sendChosen(peer, key, entry);
+      for (const { key, entry } of parts) if (entry !== null) keys.sendChosen(peer, key, entry);
     }
   }
 
   #apply(pending: Pending): void {
     const { context } = this.#host;
-    const isCommitted = pending.remembered.isCommitted === true;
+    const isCommitted = pending.remembered.verdict !== "abort";
     if (!isCommitted || this.#mayWrite(pending.hold)) this.#end(pending, isCommitted);
     else this.#dueTick = Math.min(this.#dueTick, context.tick + context.retryTimeoutTicks);
   }
@@ -448,4 +465,12 @@ export class JointCommits {
     this.ledger.clear();
     this.#planSettling();
   }
+}
+
+/** None unless a verdict has made entries chosen. */
+function chosenPartsOf(remembered: Remembered): readonly Part[] {
+  const { verdict } = remembered;
+  if (verdict === null || verdict === "abort") return [];
+  const commit = commitOf(remembered);
+  return commit === null ? [] : partsUnder(commit, verdict);
 }

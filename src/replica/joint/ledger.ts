@@ -245,7 +245,7 @@ export class Ledger {
     const bytes = commit?.bytes ?? null;
     const losses = commit?.losses ?? [];
     const stage = commit === null ? "settled" : "held";
-    const remembered: Remembered = { id, members, slot, bytes, losses, token: 0, stage, isCommitted: null };
+    const remembered: Remembered = { id, members, slot, bytes, losses, token: 0, stage, verdict: null };
     this.#commits.set(nameOf(id), remembered);
     this.#bytes += bytes?.length ?? 0;
     this.see(id);

@@ -48,7 +48,7 @@ export class LoneCommits {
     this.#writing.set(id.sequence, { round, hold, changes });
     // So listeners and the client learn of the commit in the same turn.
     this.#ledger.whenDurable(batches.nextToken, () =>
-      this.#host.send(id.coordinator, { type: "verdict", id, isCommitted: true }),
+      this.#host.send(id.coordinator, { type: "verdict", id, verdict: "commit" }),
     );
   }
 
@@ -57,7 +57,7 @@ export class LoneCommits {
     if (writing === undefined) return;
     this.#writing.delete(sequence);
     this.#holds.release(writing.hold, writing.changes);
-    coordinator.onVerdict(writing.round, true);
+    coordinator.onVerdict(writing.round, "commit");
   }
 
   endTurn(): void {

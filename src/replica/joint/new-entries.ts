@@ -8,11 +8,13 @@ import { carryWindow } from "../../paxos/window.js";
 import { Draft } from "../../values/draft.js";
 import type { JointBranch, JointRequest } from "../../values/joint-request.js";
 import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.js";
-import { isCrowded, NO_FIELDS } from "../../values/transaction-fields.js";
+import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.js";
 import type { KeyView } from "./key-views.js";
 
 export interface NewEntries {
   readonly parts: Part[];
+  /** For a share, the entry of each part under the verdict "intents" (G1). */
+  readonly intents: Entry[];
   /** See JointOutcome. */
   readonly stamps: number[];
   readonly positions: number[];
@@ -24,23 +26,36 @@ export interface NewEntries {
 
 /** Null if a key is not plain: it has an intent, has expired, is not in memory, or this replica is behind. */
 export function newEntriesOf(context: Context, request: JointRequest, views: readonly KeyView[]): NewEntries | null {
-  const made: NewEntries = { parts: [], stamps: [], positions: [], expiryMs: NO_EXPIRY, lost: [] };
+  const made: NewEntries = { parts: [], intents: [], stamps: [], positions: [], expiryMs: NO_EXPIRY, lost: [] };
   for (let at = 0; at < views.length; at++) {
     const branch = request.branches[at] as JointBranch;
     const view = views[at] as KeyView;
     const base = view.plog?.chosen;
-    if (base === undefined || !isPlain(base, branch, context.wallMs + context.doubtMs)) return null;
-    const entry = isBaseOf(branch, base) ? entryAbove(context, request, branch, base, view.restedPosition) : "lost";
-    if (entry === "lost") {
+    if (base !== undefined && base.transactions.intents.length > 0 && losesAtIntents(request)) {
       made.lost.push(branch.key);
       continue;
     }
+    if (base === undefined || !isPlain(base, branch, context.wallMs + context.doubtMs)) return null;
+    const finished = base.transactions === NO_FIELDS ? undefined : request.finished.get(branch.key);
+    const [operation, placing] = [operationOf(request, branch, base), placingOf(request, branch, base)];
+    const entry = isBaseOf(branch, base) ? entryAbove(context, view, base, operation, finished) : "lost";
+    const intent = entryAbove(context, view, base, placing, finished);
+    if (entry === "lost" || intent === "lost") {
+      made.lost.push(branch.key);
+      continue;
+    }
+    if (intent !== null) made.intents.push(intent);
     made.parts.push({ key: branch.key, position: base.position, entry });
     made.stamps.push((entry ?? base).version);
     made.positions.push((entry ?? base).position);
     if (base.expiryMs !== NO_EXPIRY) made.expiryMs = Math.min(made.expiryMs || Infinity, base.expiryMs);
   }
   return made;
+}
+
+/** Otherwise one transaction with intents would make the next ones take intents too, and so on (G7). */
+function losesAtIntents({ shareOf, record }: JointRequest): boolean {
+  return shareOf !== null || (record !== null && isOfShares(record.transaction));
 }
 
 function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
@@ -60,16 +75,14 @@ export function isBaseOf(
 /** Null: the key stays as it is. */
 function entryAbove(
   { wallMs, nextLeader }: Context,
-  request: JointRequest,
-  branch: JointBranch,
+  { restedPosition }: KeyView,
   base: Entry,
-  restedPosition: number,
+  operation: TransactionalOperation | null,
+  finished: readonly string[] | undefined,
 ): Entry | null | "lost" {
-  const operation = operationOf(request, branch, base);
   if (operation === null) return null;
   const draft = new Draft(liveValueOf(base, wallMs), base.transactions, wallMs);
   if (!draft.apply(operation).applied) return "lost";
-  const finished = base.transactions === NO_FIELDS ? undefined : request.finished.get(branch.key);
   if (finished !== undefined) draft.apply({ kind: "drop-records", ids: finished });
   const { exists, version, expiryMs, value, kind } = draft.live;
   const { coveredFrom, requests } = carryWindow(base, restedPosition);
@@ -87,4 +100,8 @@ function operationOf(request: JointRequest, { key, next }: JointBranch, base: En
     return base.transactions.claim?.name === writer.name ? { kind: "release", name: writer.name } : null;
   if (key === record?.transaction.primary) return { kind: "commit", ...record, writer, finished: [], next };
   return { kind: "replace", stamp: base.version, writer, next };
+}
+
+function placingOf({ shareOf, writer }: JointRequest, { next }: JointBranch, base: Entry): TransactionalOperation | null {
+  return shareOf === null ? null : { kind: "place", stamp: base.version, writer, transaction: shareOf, next };
 }

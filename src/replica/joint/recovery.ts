@@ -1,6 +1,6 @@
 /** What a holder does when the verdict does not come: it asks all replicas whether they have held the commit (J4, J7). */
 import { PROTOCOL_18 } from "../../base/levels.js";
-import type { Commit, CommitId, Testimony } from "../../codec/joint.js";
+import type { Commit, CommitId, Testimony, Verdict } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isAside } from "../../paxos/context.js";
 import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
@@ -71,8 +71,8 @@ export class Recovery {
     const [host, ledger] = [this.#host, this.#ledger];
     const testify = (testimony: Testimony): void => host.send(from, { type: "testimony", id, testimony });
     const remembered = ledger.get(id);
-    const isCommitted = remembered?.isCommitted ?? null;
-    if (isCommitted !== null) host.send(from, { type: "verdict", id, isCommitted });
+    const verdict = remembered?.verdict ?? null;
+    if (verdict !== null) host.send(from, { type: "verdict", id, verdict });
     else if (remembered !== undefined) ledger.whenDurable(remembered.token, () => testify("held"));
     else if (this.mayHaveForgotten(loss)) testify("lost");
     else ledger.close(id, () => testify("not-held"));
@@ -91,6 +91,11 @@ export class Recovery {
   onAtWork(inquiry: Inquiry, coordinator: ReplicaId): void {
     if (isAside(this.#host.context, coordinator)) return;
     inquiry.proposeTick = Math.min(inquiry.nextTick, inquiry.askedTick + PATIENCE_TICKS);
+  }
+
+  /** Only its origin can know that the transaction of a share has committed (G3). */
+  verdictFor({ intents }: Commit, finding: "commit" | "abort"): Verdict {
+    return finding === "commit" && intents !== null ? "intents" : finding;
   }
 
   mayHaveForgotten(loss: number): boolean {

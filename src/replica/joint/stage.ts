@@ -1,5 +1,6 @@
 /** The stages of a commit at a replica that holds it, and their legal changes (J1, J5, J6). */
 import { assert } from "../../base/assert.js";
+import type { Verdict } from "../../codec/joint.js";
 
 /**
  * - held: its keys are held, and its verdict is unknown here
@@ -23,18 +24,18 @@ const NEXT_STAGE: Readonly<Record<Stage, Stage | null>> = {
 export interface Staged {
   stage: Stage;
   /** Null until it is decided. A commit that was settled before the start has no verdict here either. */
-  isCommitted: boolean | null;
+  verdict: Verdict | null;
 }
 
 export function enterStage(commit: Staged, stage: Stage): void {
   assert(NEXT_STAGE[commit.stage] === stage, `a commit that is ${commit.stage} does not become ${stage}`);
-  assert(stage !== "decided" || commit.isCommitted !== null, "a decided commit has a verdict");
+  assert(stage !== "decided" || commit.verdict !== null, "a decided commit has a verdict");
   commit.stage = stage;
 }
 
-export function takeVerdict(commit: Staged, isCommitted: boolean): void {
-  assert(commit.isCommitted === null, "a commit gets one verdict");
-  commit.isCommitted = isCommitted;
+export function takeVerdict(commit: Staged, verdict: Verdict): void {
+  assert(commit.verdict === null, "a commit gets one verdict");
+  commit.verdict = verdict;
   enterStage(commit, "decided");
 }
 

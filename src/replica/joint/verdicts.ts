@@ -1,9 +1,9 @@
 /**
  * A register: an ordinary key of the group, which decides each commit that not all replicas have held (J3). The first verdict
- * that is written counts. One write takes all proposals that have gathered.
+ * that is written counts. It also decides each share, which can be "sure" before that (G2). One write takes all proposals that have gathered.
  */
 import { clusterKey, type Key } from "../../base/key.js";
-import { type Commit, type CommitId, decodeVerdicts, encodeVerdicts, type VerdictRun } from "../../codec/joint.js";
+import { type Commit, type CommitId, decodeVerdicts, encodeVerdicts, type Ruling, type Verdict, type VerdictRun } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import { IGNORE_REPLIES } from "../../values/keys.js";
@@ -19,6 +19,8 @@ const PROPOSALS_WITHOUT_SPACE = 8;
 
 /** A message names at most so many keys of a commit. */
 const NAMED_KEYS = 5;
+
+const PARTICIPLES = { abort: "aborted", commit: "committed", intents: "left undecided" } as const;
 
 interface State {
   /** 0 if the key was never written. */
@@ -49,10 +51,9 @@ export function verdictRegisters(replicas: number): Key[] {
 }
 
 /** The message of a node that stops because `source` gives the other verdict than the one that it has acted on. */
-export function contradictionOf(commit: Commit | null, source: string, isCommitted: boolean): string {
+export function contradictionOf(commit: Commit | null, source: string, own: Verdict, other: Verdict): string {
   const keys = commit?.parts.slice(0, NAMED_KEYS).map(({ key }) => JSON.stringify(key.slice(1))) ?? [];
-  const here = isCommitted ? "aborted" : "committed";
-  const there = isCommitted ? "committed" : "aborted";
+  const [here, there] = [PARTICIPLES[own], PARTICIPLES[other]];
   return (
     `a write of several keys, among them ${keys.join(", ")}, was ${here} at this node, but ${source} says that it was ` +
     `${there}. The replicas may differ in these keys. Keep the volumes and logs of all nodes, and report this fault. ` +
@@ -66,7 +67,7 @@ export class Verdicts {
   readonly #coordinator: ReplicaId;
   readonly #members: number;
   readonly #key: Key;
-  readonly #proposals = new Map<Commit, boolean>();
+  readonly #proposals = new Map<Commit, Ruling>();
   /** Any past state is safe, because a write has the condition of its version. Null: it is known to be outdated. */
   #state: State | null = null;
   #isBusy = false;
@@ -80,9 +81,9 @@ export class Verdicts {
     this.#key = registerOf(commit);
   }
 
-  /** The verdict, which can be the other one, comes as a message of this replica to itself. */
-  propose(commit: Commit, isCommitted: boolean): void {
-    if (!this.#proposals.has(commit)) this.#proposals.set(commit, isCommitted);
+  /** The verdict, which can be another one, comes as a message of this replica to itself. */
+  propose(commit: Commit, verdict: Ruling): void {
+    if ((this.#proposals.get(commit) ?? "sure") === "sure") this.#proposals.set(commit, verdict);
   }
 
   /** The replica no longer holds the commit. */
@@ -102,13 +103,21 @@ export class Verdicts {
   }
 
   #announce({ runs }: State): void {
-    for (const commit of this.#proposals.keys()) {
+    for (const [commit, proposed] of this.#proposals) {
       const { id } = commit;
-      const run = runs.find((one) => covers(one, id));
-      if (run === undefined) continue;
-      this.#proposals.delete(commit);
-      this.#host.send(this.#host.context.self, { type: "verdict", id, isCommitted: run.isCommitted });
+      const verdict = rulingOn(id, runs);
+      if (verdict === null) continue;
+      if (verdict === "sure" && proposed !== "sure") this.#proposals.set(commit, this.afterSure(proposed));
+      else {
+        this.#proposals.delete(commit);
+        this.#host.send(this.#host.context.self, { type: "verdict", id, verdict });
+      }
     }
+  }
+
+  /** The origin of a share that is sure may have committed its transaction. */
+  afterSure(proposed: Verdict): Verdict {
+    return proposed === "abort" ? "intents" : proposed;
   }
 
   #read(): void {
@@ -134,7 +143,7 @@ export class Verdicts {
     const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
     const { space } = this.#host.context;
     const most = space.mayPropose && space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
-    for (const [{ id }, isCommitted] of proposals.slice(0, most)) addTo(runs, id, isCommitted);
+    for (const [{ id }, verdict] of proposals.slice(0, most)) addTo(runs, id, verdict);
     const operation = {
       kind: "set",
       value: encodeVerdicts(runs),
@@ -173,10 +182,16 @@ function covers({ incarnation, first, last }: VerdictRun, id: CommitId): boolean
   return id.incarnation === incarnation && id.sequence >= first && id.sequence <= last;
 }
 
-function addTo(runs: VerdictRun[], { incarnation, sequence }: CommitId, isCommitted: boolean): void {
+/** A verdict takes the place of "sure", whose run stays. */
+function rulingOn(id: CommitId, runs: readonly VerdictRun[]): Ruling | null {
+  const all = runs.filter((run) => covers(run, id));
+  return (all.find(({ verdict }) => verdict !== "sure") ?? all[0])?.verdict ?? null;
+}
+
+function addTo(runs: VerdictRun[], { incarnation, sequence }: CommitId, verdict: Ruling): void {
   const at = runs.findLastIndex(
-    (run) => run.last + 1 === sequence && run.incarnation === incarnation && run.isCommitted === isCommitted,
+    (run) => run.last + 1 === sequence && run.incarnation === incarnation && run.verdict === verdict,
   );
-  const run = { incarnation, first: runs[at]?.first ?? sequence, last: sequence, isCommitted };
+  const run = { incarnation, first: runs[at]?.first ?? sequence, last: sequence, verdict };
   runs[at < 0 ? runs.length : at] = run;
 }

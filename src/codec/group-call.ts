@@ -1,0 +1,85 @@
+/** A joint commit that a node asks of a member of another group, and the answers (G1 to G5). All of this needs level 18. */
+import type { Key } from "../base/key.js";
+import type { JointBranch, JointOutcome, JointRecord, ShareEnd } from "../values/joint-request.js";
+import { readNext, type Transaction, writeNext, type Writer } from "../values/transaction-fields.js";
+import { readDataKey, readOwnBytes } from "./fields.js";
+import { blob, choice, dataKey, flag, type Format, list, optional, record, text, varint } from "./format.js";
+import { transaction, writer } from "./transactional.js";
+
+export interface FinishedIds {
+  readonly key: Key;
+  readonly ids: readonly string[];
+}
+
+/** `number` names a commit among all that its origin ever sends. The other fields are those of JointRequest and JointOutcome. */
+export type GroupCall =
+  | {
+      readonly type: "joint";
+      readonly number: number;
+      readonly branches: readonly JointBranch[];
+      readonly writer: Writer;
+      readonly record: JointRecord | null;
+      readonly shareOf: Transaction | null;
+      readonly mayWait: boolean;
+      readonly finished: readonly FinishedIds[];
+      /** The time until its deadline. */
+      readonly leftMs: number;
+    }
+  | {
+      readonly type: "joint-outcome";
+      readonly number: number;
+      readonly status: JointOutcome["status"];
+      readonly stamps: readonly number[];
+      readonly positions: readonly number[];
+      readonly keys: readonly Key[];
+    }
+  | { readonly type: "end-share"; readonly number: number; readonly isCommitted: boolean }
+  | { readonly type: "share-ended"; readonly number: number; readonly end: ShareEnd };
+
+const NEEDS_ONLY_ABSENCE = 1;
+const IS_BLIND = 2;
+
+/** A commit has many, so this format is written by hand. */
+const branch: Format<JointBranch> = {
+  write: (out, { key, base, next, needsOnlyAbsence, isBlind }) => {
+    out.latin1(key);
+    out.varint(base.stamp);
+    out.u8((needsOnlyAbsence === true ? NEEDS_ONLY_ABSENCE : 0) | (isBlind === true ? IS_BLIND : 0));
+    writeNext(out, next);
+  },
+  read: (reader) => {
+    const key = readDataKey(reader);
+    const base = { stamp: reader.varint() };
+    const flags = reader.u8();
+    if (flags > NEEDS_ONLY_ABSENCE + IS_BLIND) reader.failed = true;
+    const next = readNext(reader, readOwnBytes);
+    return { key, base, next, needsOnlyAbsence: (flags & NEEDS_ONLY_ABSENCE) !== 0, isBlind: (flags & IS_BLIND) !== 0 };
+  },
+};
+
+/** The bodies of these messages in CALL_MESSAGE. */
+export const GROUP_CALLS = {
+  joint: record({
+    number: varint,
+    branches: list(branch),
+    writer,
+    record: optional(record<JointRecord>({ transaction, keys: blob })),
+    shareOf: optional(transaction),
+    mayWait: flag,
+    finished: list(record<FinishedIds>({ key: dataKey, ids: list(text) })),
+    leftMs: varint,
+  }),
+  "joint-outcome": record({
+    number: varint,
+    status: choice<JointOutcome["status"]>(["ok", "lost", "declined", "unknown"]),
+    stamps: list(varint),
+    positions: list(varint),
+    keys: list(dataKey),
+  }),
+  "end-share": record({ number: varint, isCommitted: flag }),
+  "share-ended": record({ number: varint, end: choice<ShareEnd>(["commit", "abort", "intents", "unknown"]) }),
+} as const;
+
+export function isGroupCall(message: { readonly type: string }): message is GroupCall {
+  return message.type in GROUP_CALLS;
+}

@@ -1,0 +1,235 @@
+/**
+ * Commits keys of any groups with one joint commit for each group (docs/internals/shares.md). One group decides. Before that,
+ * each of the others holds its keys as a share. All state here may be lost at any time.
+ */
+import { assert } from "../../base/assert.js";
+import type { Key } from "../../base/key.js";
+import type { KeyState } from "../../values/content.js";
+import type { EndShare, JointOutcome, JointRequest } from "../../values/joint-request.js";
+import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../values/transaction-fields.js";
+import { IN_ORDER_TICKS } from "../tuning.js";
+import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "./commits.js";
+import { graceOf, issueReceipt, type Request, UNKNOWN } from "./coordinator.js";
+import type { FinishedRecords } from "./finished-records.js";
+import { witnessOf } from "./hidden-keys.js";
+import { mapWindowed, type TransactionHost } from "./host.js";
+import { type JointRequests, stateOf } from "./joint.js";
+import { isChange } from "./limits.js";
+import type { Resolver } from "./resolver.js";
+
+/** The keys of a transaction in one group, and what has become of them. */
+export interface Portion {
+  readonly group: number;
+  readonly branches: Branch[];
+  outcome: JointOutcome | null;
+}
+
+export interface Attempt {
+  readonly request: Request;
+  readonly transaction: Transaction;
+  /** By rising groups. */
+  readonly shares: readonly Portion[];
+  readonly deciding: Portion;
+}
+
+export interface SharesParts {
+  readonly host: TransactionHost;
+  readonly joint: JointRequests;
+  readonly resolver: Resolver;
+  readonly finished: FinishedRecords;
+}
+
+export class Shares {
+  readonly #parts: SharesParts;
+  #last = 0;
+  /** Until this tick, shares are placed one after the other, so that each may wait (G7). */
+  #inOrderUntilTick = -Infinity;
+
+  constructor(parts: SharesParts) {
+    this.#parts = parts;
+  }
+
+  begin(given: Omit<Request, "primary">): void {
+    const { host } = this.#parts;
+    const portions = portionsOf(given.branches, host);
+    const deciding = portions.findLast(({ branches }) => branches.some(isChange));
+    const primary = deciding?.branches.find(isChange);
+    assert(deciding !== undefined && primary !== undefined, "a commit changes a key");
+    const request = { ...given, primary };
+    const open = ({ stamp, position }: Omit<KeyState, "content">): void => {
+      const id = host.name + (++this.#last).toString(36) + BY_SHARES;
+      const transaction = { id, primary: primary.key, stamp, position, graceMs: graceOf(request, host) };
+      const attempt = { request, transaction, deciding, shares: portions.filter((one) => one !== deciding) };
+      if (given.terms.receipt !== undefined) issueReceipt(host, transaction, given.terms);
+      given.terms.whenReady(() => this.#placeAll(attempt));
+    };
+    // An overwrite has loaded nothing (C54), but a transaction names a state of its primary key (T4).
+    if (primary.isBlind !== true || primary.base.stamp > 0) open(primary.base);
+    else host.read(primary.key, "past", (found) => (found.status === "ok" ? open(found) : given.done(DECLINED)));
+  }
+
+  #placeAll(attempt: Attempt): void {
+    const { clock } = this.#parts.host;
+    const { shares, request } = attempt;
+    const isInOrder = shares.length <= 1 || clock.tick() < this.#inOrderUntilTick;
+    const failures: JointOutcome[] = [];
+    const place = (share: Portion, next: (nothing: null) => void): void => {
+      if (failures.length > 0) next(null);
+      else {
+        this.place(attempt, share, isInOrder, (outcome) => {
+          share.outcome = outcome;
+          if (outcome.status === "ok") request.terms.onAnswer?.();
+          else failures.push(outcome);
+          next(null);
+        });
+      }
+    };
+    const onPlaced = (): void => {
+      const lost = failures.flatMap((failure) => (failure.status === "lost" ? failure.keys : []));
+      if (lost.length > 0) this.#inOrderUntilTick = clock.tick() + IN_ORDER_TICKS;
+      if (failures.length === 0) this.decide(attempt);
+      else if (lost.length === 0) this.rollBack(attempt, DECLINED);
+      else this.rollBack(attempt, isInOrder ? { status: "lost", keys: lost } : WITHDRAWN);
+    };
+    mapWindowed(shares, place, onPlaced, isInOrder ? 1 : shares.length);
+  }
+
+  place({ request, transaction }: Attempt, share: Portion, mayWait: boolean, done: JointRequest["done"]): void {
+    const { writer, deadlineTick } = request;
+    const { group, branches } = share;
+    const terms = { record: null, shareOf: transaction, mayWait, mayDecide: () => true };
+    this.#parts.joint.send(group, { branches, writer, deadlineTick, ...terms, done });
+  }
+
+  /** All shares are placed. The transaction is committed when this joint commit is (G4). */
+  decide(attempt: Attempt): void {
+    const { request, transaction, shares, deciding } = attempt;
+    const { writer, deadlineTick, terms } = request;
+    const named = shares.flatMap(changedKeysOf);
+    // A record that names nothing would not be written, and a lost answer could then not be explained.
+    if (terms.receipt !== undefined) named.push(witnessOf(transaction));
+    else if (named.length === 0) named.push(transaction.primary);
+    this.#parts.joint.send(deciding.group, {
+      branches: deciding.branches,
+      writer,
+      deadlineTick,
+      record: { transaction, keys: packKeys(named) },
+      shareOf: null,
+      mayWait: shares.every(({ group }) => group < deciding.group),
+      mayDecide: () => terms.mayDecide(),
+      done: (outcome) => {
+        deciding.outcome = outcome;
+        if (outcome.status === "ok") this.finish(attempt);
+        else if (outcome.status === "unknown") this.#inquire(attempt);
+        else if (outcome.status === "declined") this.rollBack(attempt, DECLINED);
+        else this.rollBack(attempt, outcome.keys.length === 0 ? WITHDRAWN : outcome);
+      },
+    });
+  }
+
+  /** The decision has no answer. The primary key shows the outcome, once no later commit is possible (T4, T7). */
+  #inquire(attempt: Attempt): void {
+    const { host, resolver } = this.#parts;
+    const { request, transaction } = attempt;
+    const isLate = (): boolean => host.clock.tick() >= request.deadlineTick || host.isClosing();
+    const follow = (verdict: Verdict): void => {
+      if (verdict === "committed") this.finish(attempt);
+      else if (verdict === "aborted") this.rollBack(attempt, WITHDRAWN);
+      else if (verdict === "over") this.explainOver(attempt);
+      else if (isLate()) request.done(UNKNOWN);
+      else host.clock.after(host.retryTimeoutTicks(), () => this.#inquire(attempt));
+    };
+    if (isLate()) request.done(UNKNOWN);
+    else resolver.abort(transaction, follow);
+  }
+
+  /** Another node may have finished the transaction, and dropped its record. Then all changed keys have new stamps. */
+  explainOver(attempt: Attempt): void {
+    const { request, shares, deciding } = attempt;
+    const [witness] = [
+      ...shares.flatMap(oldStampsOf),
+      ...deciding.branches
+        .filter((branch) => isChange(branch) && branch !== request.primary)
+        .map(({ key, base }) => ({ key, stamp: base.stamp })),
+    ];
+    if (witness === undefined) request.done(UNKNOWN);
+    else {
+      this.#parts.host.read(witness.key, "strong", (found) => {
+        if (found.status === "ok" && found.stamp === witness.stamp) this.rollBack(attempt, WITHDRAWN);
+        else request.done(UNKNOWN);
+      });
+    }
+  }
+
+  /** The transaction can never commit, because its decision was not sent, or has failed. */
+  rollBack(attempt: Attempt, outcome: CommitOutcome): void {
+    this.endShares(attempt, "aborted", () => undefined);
+    attempt.request.done(outcome);
+  }
+
+  finish(attempt: Attempt): void {
+    const { request, transaction, shares, deciding } = attempt;
+    const { receipt } = request.terms;
+    const drop = (): void => this.#parts.finished.add(transaction.primary, transaction.id);
+    this.endShares(attempt, "committed", () => (receipt === undefined ? drop() : receipt.whenReceived(drop)));
+    const states = new Map<Branch, KeyState>();
+    for (const portion of [...shares, deciding])
+      portion.branches.forEach((branch, at) => states.set(branch, stateIn(portion, branch, at)));
+    request.done({ status: "ok", states: request.branches.map((branch) => states.get(branch) ?? branch.base) });
+  }
+
+  /** Calls `onEnded` if no intent of the transaction is left, or can still appear (G6). Otherwise the sweep does the rest. */
+  endShares({ transaction: { id }, shares }: Attempt, verdict: "committed" | "aborted", onEnded: () => void): void {
+    const { resolver } = this.#parts;
+    resolver.remember(id, verdict);
+    const endOne = (share: Portion, done: (isEnded: boolean) => void): void => {
+      endOf(share)(verdict === "committed", (end) => {
+        if (end === "commit" || end === "abort") done(true);
+        else resolver.resolveAll(id, keysOf(share.branches), verdict, done);
+      });
+    };
+    mapWindowed(shares, endOne, (areEnded) => {
+      if (!areEnded.includes(false)) onEnded();
+    });
+  }
+}
+
+/** By rising groups. */
+function portionsOf(branches: readonly Branch[], host: TransactionHost): Portion[] {
+  const portions = new Map<number, Portion>();
+  for (const branch of branches) {
+    const group = host.groupOf(branch.key);
+    const portion = portions.get(group);
+    if (portion === undefined) portions.set(group, { group, branches: [branch], outcome: null });
+    else portion.branches.push(branch);
+  }
+  return [...portions.values()].sort((a, b) => a.group - b.group);
+}
+
+function keysOf(branches: readonly Branch[]): Key[] {
+  return branches.map(({ key }) => key);
+}
+
+function changedKeysOf({ branches }: Portion): Key[] {
+  return keysOf(branches.filter(isChange));
+}
+
+/** The changed keys of a placed share, with the stamps on which it is based. */
+function oldStampsOf({ branches, outcome }: Portion): { key: Key; stamp: number }[] {
+  const stamps = outcome?.status === "ok" ? outcome.stamps : [];
+  return branches.flatMap((branch, at) => (isChange(branch) ? { key: branch.key, stamp: (stamps[at] ?? 0) - 1 } : []));
+}
+
+/** A share without an answer may be placed. One that was not sent, or has failed, has left nothing. */
+function endOf({ outcome }: Portion): EndShare {
+  if (outcome?.status === "ok" && outcome.end !== undefined) return outcome.end;
+  return (_isCommitted, done) => done(outcome?.status === "unknown" ? "unknown" : "abort");
+}
+
+/** Without the answer of the decision, a key that could take another base gets the stamp 0, which no commit builds on. */
+function stateIn({ outcome }: Portion, branch: Branch, at: number): KeyState {
+  if (outcome?.status === "ok") return stateOf(branch, outcome.stamps[at] ?? 0, outcome.positions[at] ?? 0);
+  if (!isChange(branch)) return branch.base;
+  const isExact = branch.isBlind !== true && branch.needsOnlyAbsence !== true;
+  return stateOf(branch, isExact ? branch.base.stamp + 1 : 0, branch.base.position);
+}

@@ -1,0 +1,147 @@
+/**
+ * Joint commits in groups of which this node is no member: a member coordinates them (commit-host.ts). Each is sent once and to
+ * one member, because a second share of a transaction could be applied a second time (G1).
+ */
+import type { Clock, TimerHandle } from "../base/clock.js";
+import { TransientMap } from "../base/transient-map.js";
+import type { GroupCall } from "../codec/group-call.js";
+import {
+  JOINT_DECLINED,
+  JOINT_UNKNOWN,
+  JOINT_WITHDRAWN,
+  type JointCommitter,
+  type JointOutcome,
+  type JointRequest,
+  type ShareEnd,
+} from "../values/joint-request.js";
+import { MemberOrder, type MemberOrderParts } from "./member-order.js";
+
+/** Interval at which the members with open commits are checked. */
+const CHECK_TICKS = 10;
+/** A busy node often looks unreachable for a moment. */
+const GONE_TICKS = 60;
+/** A member that is silent for this part of a request's time is given up, and avoided as long. Then the request can still succeed. */
+const SILENCE_SHARE = 1 / 4;
+
+export type Answer = Extract<GroupCall, { readonly type: "joint-outcome" | "share-ended" }>;
+
+export interface RemoteCommitsParts extends MemberOrderParts {
+  readonly clock: Clock;
+  readonly requestTicks: number;
+  /** See RemoteKeysParts. */
+  readonly firstCall: number;
+  /** See CallChannel. */
+  readonly send: (node: string, message: GroupCall, onUnsent?: () => void) => void;
+}
+
+/** A message that waits for its answer. */
+interface Question {
+  readonly number: number;
+  readonly member: string;
+  readonly untilTick: number;
+  reachedTick: number;
+  /** Null: no answer has come. */
+  readonly done: (answer: Answer | null) => void;
+}
+
+export class RemoteCommits {
+  readonly #parts: RemoteCommitsParts;
+  readonly #members: MemberOrder;
+  readonly #open = new TransientMap<number, Question>();
+  /** The members that have left a commit without an answer, and until when they get no further one. */
+  readonly #avoided = new Map<string, number>();
+  #last: number;
+  #refreshedTick = -Infinity;
+  #timer: TimerHandle | null = null;
+
+  constructor(parts: RemoteCommitsParts) {
+    this.#parts = parts;
+    this.#members = new MemberOrder(parts);
+    this.#last = parts.firstCall;
+  }
+
+  /** Null unless most of these members can be reached, and one is fit. Use the result at once. */
+  committerOf(members: readonly string[]): JointCommitter | null {
+    const { clock, health, nodeId } = this.#parts;
+    const tick = clock.tick();
+    if (tick >= this.#refreshedTick + CHECK_TICKS) this.#refresh(tick);
+    const reached = this.#members.of(members).filter((id) => this.#members.isReached(id));
+    const member = reached.find((id) => id !== nodeId && !health.isAside(id) && tick >= (this.#avoided.get(id) ?? 0));
+    if (member === undefined || 2 * reached.length <= members.length) return null;
+    return (request) => this.#commit(member, request);
+  }
+
+  #refresh(tick: number): void {
+    this.#members.refresh();
+    this.#refreshedTick = tick;
+  }
+
+  #commit(member: string, request: JointRequest): void {
+    const { clock, send, requestTicks } = this.#parts;
+    const { branches, writer, record, shareOf, mayWait, deadlineTick, done } = request;
+    if (!request.mayDecide()) {
+      clock.defer(() => done(JOINT_WITHDRAWN));
+      return;
+    }
+    const number = ++this.#last;
+    const finished = [...request.finished].map(([key, ids]) => ({ key, ids }));
+    const leftMs = Math.max(0, Math.floor(deadlineTick - clock.tick()));
+    const untilTick = Math.min(deadlineTick, clock.tick() + requestTicks * SILENCE_SHARE);
+    this.#ask(number, member, untilTick, (answer) => done(this.#outcomeOf(member, request, answer)));
+    send(member, { type: "joint", number, branches, writer, record, shareOf, mayWait, finished, leftMs }, () => {
+      this.#avoid(member, GONE_TICKS);
+      if (this.#take(number) !== undefined) done(JOINT_DECLINED);
+    });
+  }
+
+  #outcomeOf(member: string, { shareOf }: JointRequest, answer: Answer | null): JointOutcome {
+    if (answer?.type !== "joint-outcome" || answer.status === "unknown") return JOINT_UNKNOWN;
+    const { number, status, stamps, positions, keys } = answer;
+    if (status === "declined") return JOINT_DECLINED;
+    if (status === "lost") return { status, keys };
+    if (shareOf === null) return { status, stamps, positions };
+    return { status, stamps, positions, end: (isCommitted, done) => this.#end(member, number, isCommitted, done) };
+  }
+
+  #end(member: string, number: number, isCommitted: boolean, done: (end: ShareEnd) => void): void {
+    const { clock, requestTicks, send } = this.#parts;
+    this.#ask(number, member, clock.tick() + requestTicks, (answer) =>
+      done(answer?.type === "share-ended" ? answer.end : "unknown"),
+    );
+    send(member, { type: "end-share", number, isCommitted });
+  }
+
+  #ask(number: number, member: string, untilTick: number, done: Question["done"]): void {
+    const { clock } = this.#parts;
+    this.#open.set(number, { number, member, untilTick, reachedTick: clock.tick(), done });
+    this.#timer ??= clock.after(CHECK_TICKS, this.#checkAll);
+  }
+
+  receive(from: string, answer: Answer): void {
+    if (this.#open.get(answer.number)?.member === from) this.#take(answer.number)?.done(answer);
+  }
+
+  #take(number: number): Question | undefined {
+    const question = this.#open.get(number);
+    if (question !== undefined) this.#open.delete(number);
+    return question;
+  }
+
+  #avoid(member: string, ticks: number): void {
+    this.#avoided.set(member, this.#parts.clock.tick() + ticks);
+  }
+
+  readonly #checkAll = (): void => {
+    const { clock, health, requestTicks } = this.#parts;
+    const tick = clock.tick();
+    this.#refresh(tick);
+    for (const question of [...this.#open.values()]) {
+      const { number, member, untilTick } = question;
+      if (this.#members.isReached(member) && !health.isAside(member)) question.reachedTick = tick;
+      if (tick < untilTick && tick <= question.reachedTick + GONE_TICKS) continue;
+      this.#avoid(member, requestTicks * SILENCE_SHARE);
+      this.#take(number)?.done(null);
+    }
+    this.#timer = this.#open.size > 0 ? clock.after(CHECK_TICKS, this.#checkAll) : null;
+  };
+}
