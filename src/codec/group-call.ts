@@ -1,10 +1,10 @@
 /** A joint commit that a node asks of a member of another group, and the answers (G1 to G5). All of this needs level 18. */
 import type { Key } from "../base/key.js";
-import type { JointBranch, JointOutcome, JointRecord, ShareEnd } from "../values/joint-request.js";
+import type { JointBranch, JointOutcome, JointRecord, SeenValue, ShareEnd } from "../values/joint-request.js";
 import { readNext, type Transaction, writeNext, type Writer } from "../values/transaction-fields.js";
 import { readDataKey, readOwnBytes } from "./fields.js";
 import { blob, choice, dataKey, flag, type Format, list, optional, record, text, varint } from "./format.js";
-import { transaction, writer } from "./transactional.js";
+import { change, transaction, writer } from "./transactional.js";
 
 export interface FinishedIds {
   readonly key: Key;
@@ -31,6 +31,7 @@ export type GroupCall =
       readonly status: JointOutcome["status"];
       readonly stamps: readonly number[];
       readonly positions: readonly number[];
+      readonly seen: readonly SeenValue[];
       readonly keys: readonly Key[];
     }
   | { readonly type: "end-share"; readonly number: number; readonly isCommitted: boolean }
@@ -38,23 +39,33 @@ export type GroupCall =
 
 const NEEDS_ONLY_ABSENCE = 1;
 const IS_BLIND = 2;
+const IS_SEEN = 4;
 
 /** A commit has many, so this format is written by hand. */
 const branch: Format<JointBranch> = {
-  write: (out, { key, base, next, needsOnlyAbsence, isBlind }) => {
+  write: (out, { key, base, next, needsOnlyAbsence, isBlind, isSeen }) => {
     out.latin1(key);
     out.varint(base.stamp);
-    out.u8((needsOnlyAbsence === true ? NEEDS_ONLY_ABSENCE : 0) | (isBlind === true ? IS_BLIND : 0));
+    out.u8((needsOnlyAbsence === true ? NEEDS_ONLY_ABSENCE : 0) | (isBlind === true ? IS_BLIND : 0) | (isSeen === true ? IS_SEEN : 0));
     writeNext(out, next);
   },
   read: (reader) => {
     const key = readDataKey(reader);
     const base = { stamp: reader.varint() };
     const flags = reader.u8();
-    if (flags > NEEDS_ONLY_ABSENCE + IS_BLIND) reader.failed = true;
+    if (flags > NEEDS_ONLY_ABSENCE + IS_BLIND + IS_SEEN) reader.failed = true;
     const next = readNext(reader, readOwnBytes);
-    return { key, base, next, needsOnlyAbsence: (flags & NEEDS_ONLY_ABSENCE) !== 0, isBlind: (flags & IS_BLIND) !== 0 };
+    const needsOnlyAbsence = (flags & NEEDS_ONLY_ABSENCE) !== 0;
+    return { key, base, next, needsOnlyAbsence, isBlind: (flags & IS_BLIND) !== 0, isSeen: (flags & IS_SEEN) !== 0 };
   },
+};
+
+const seenValue: Format<SeenValue> = {
+  write: (out, { key, content }) => {
+    out.latin1(key);
+    change.write(out, content);
+  },
+  read: (reader) => ({ key: readDataKey(reader), content: change.read(reader) }),
 };
 
 /** The bodies of these messages in CALL_MESSAGE. */
@@ -74,6 +85,7 @@ export const GROUP_CALLS = {
     status: choice<JointOutcome["status"]>(["ok", "lost", "declined", "unknown"]),
     stamps: list(varint),
     positions: list(varint),
+    seen: list(seenValue),
     keys: list(dataKey),
   }),
   "end-share": record({ number: varint, isCommitted: flag }),

@@ -8,7 +8,7 @@ import { STALLED, UNDECIDED } from "./call.js";
 import type { Steps } from "./deadlines.js";
 import { hasPages } from "./guesses.js";
 import { Offers } from "./hosts/guest.js";
-import type { Job } from "./job.js";
+import { areUnrelated, type Job } from "./job.js";
 import { runTask } from "../base/task.js";
 import type { ListGuard } from "./lists/list-guard.js";
 import { Latch } from "./latch.js";
@@ -40,6 +40,7 @@ export interface FinalRun {
   readonly steps: Steps;
   /** Called just before the keys are committed. */
   readonly onBegin: () => void;
+  /** DECLINED: unrelated calls would need intents, or one has used a key that it has not declared (C56). */
   readonly done: (outcome: CommitOutcome) => void;
 }
 
@@ -56,16 +57,21 @@ export class AttemptCommit {
   }
 
   begin(): void {
-    const { run, guard } = this.#final;
+    const { run, guard, jobs, done } = this.#final;
     const branches = this.#branches;
     const isSeveral = branches.length + run.pages.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE;
-    if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches, run.pages.length > 0))
+    if (areUnrelated(jobs) && run.usedKeys.length > new Set(jobs.flatMap(({ keys }) => keys)).size) done(DECLINED);
+    else if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches, run.pages.length > 0))
       this.#commit([], { pages: run.pages });
     else this.#beginWithIntents();
   }
 
   #beginWithIntents(): void {
-    const { run, steps } = this.#final;
+    const { run, steps, jobs, done } = this.#final;
+    if (areUnrelated(jobs)) {
+      done(DECLINED);
+      return;
+    }
     if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE)) {
       this.#commit(run.pages);
       return;

@@ -18,8 +18,10 @@ export class BatchQueue {
   #postponed: Job[] = [];
 
   readonly #sizes: Sizes;
+  readonly #hasSeveralGroups: () => boolean;
 
-  constructor(sizes: Sizes) {
+  constructor(sizes: Sizes, hasSeveralGroups: () => boolean = () => false) {
+    this.#hasSeveralGroups = hasSeveralGroups;
     this.#sizes = sizes;
   }
 
@@ -76,12 +78,13 @@ export class BatchQueue {
       }
       const shared = open.findLast(({ jobs: [first] }) => first !== undefined && areAlike(job, first));
       if (shared !== undefined && this.#mayShare(job, shared)) {
+        job.isUnrelated = this.#hasSeveralGroups();
         this.#gather(shared, [job], (next) => areAlike(next, job));
         continue;
       }
       const batch = this.#gather({ jobs: [], held: [], bytes: 0 }, [job], () => true);
       batches.push(batch);
-      if (job.jointGroups !== null && batch.jobs.every((one) => areAlike(one, job))) open.push(batch);
+      if (job.jointGroup >= 0 && batch.jobs.every((one) => areAlike(one, job))) open.push(batch);
     }
     return batches;
   }
@@ -169,13 +172,13 @@ export class BatchQueue {
 }
 
 /** Another call like it would fit into its commit. */
-export function isSmall({ jointGroups, keys, isAlone }: Job): boolean {
-  return jointGroups !== null && !isAlone && 2 * keys.length <= SHARED_ROUND.keys;
+export function isSmall({ jointGroup, keys, isAlone }: Job): boolean {
+  return jointGroup >= 0 && !isAlone && 2 * keys.length <= SHARED_ROUND.keys;
 }
 
 /** A job that needs a run would make overwrites need one too. */
 function areAlike(a: Job, b: Job): boolean {
-  return a.jointGroups === b.jointGroups && (a.call.overwrites === undefined) === (b.call.overwrites === undefined);
+  return a.jointGroup === b.jointGroup && (a.call.overwrites === undefined) === (b.call.overwrites === undefined);
 }
 
 function take(batch: Batch, queue: KeyQueue): void {

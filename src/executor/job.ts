@@ -42,8 +42,11 @@ export class Job implements CallHandle {
   keys: readonly Key[] = NO_KEYS;
   /** While it waits in them, the queues of its keys. */
   queues: readonly KeyQueue[] = NO_QUEUES;
-  /** If the call can share a commit with unrelated ones, the name of its groups (C54, C55). */
-  jointGroups: string | null = null;
+  /** If the call can share a commit with unrelated ones, the group that would decide it; otherwise -1 (C54, C55). */
+  jointGroup = -1;
+  /** With several groups, it has joined its present batch without a common key (C56). */
+  isUnrelated = false;
+  mayShareCommit = true;
   /** The index of the queue that held it back last. */
   heldAt = 0;
   /** The keys on which it has lost, which the next attempt claims (C11). */
@@ -106,4 +109,8 @@ export class Job implements CallHandle {
       used.length === 0 && (keys.length <= 1 || hasDistinctKeys === true) ? keys : [...new Set(keys.concat(used))];
     this.heldAt = 0;
   }
+}
+
+export function areUnrelated(jobs: readonly Job[]): boolean {
+  return jobs.some(({ isUnrelated }) => isUnrelated);
 }

@@ -1,12 +1,12 @@
 /**
- * Commits a batch whose calls only overwrite keys, without a load and without a run (C54). Their results depend on no old
- * state, so the replica takes whatever string each key has as its base (T22).
+ * Commits a batch whose calls only overwrite and get strings, without a load and without a run (C54). Their changes depend on
+ * no old state, so the replica takes whatever string each key has as its base (T22), and shows those that are wanted.
  */
 import type { Key } from "../base/key.js";
 import type { SeenKey } from "../codec/call-message.js";
-import type { KeyState } from "../values/content.js";
+import type { Content, KeyState } from "../values/content.js";
 import { evaluate } from "../values/evaluate.js";
-import { type LiveValue, NO_EXPIRY, type SetOperation } from "../values/operation.js";
+import { type LiveValue, NO_EXPIRY } from "../values/operation.js";
 import { ageOf } from "./attempt-claims.js";
 import { type CommitParts, mayDecide } from "./attempt-commit.js";
 import { type Overwrites, STALLED, UNDECIDED } from "./call.js";
@@ -20,15 +20,20 @@ import { MAX_KEY_BYTES } from "./workspace.js";
 const ABSENT: LiveValue = { exists: false, kind: "string", value: NO_BYTES, version: 0, expiryMs: NO_EXPIRY };
 /** The replica replaces it by the key's newest entry. */
 const ANY_STRING: KeyState = { content: null, stamp: 0, position: 0 };
+const NO_BRANCH: Partial<Branch> = {};
+const NOTHING_SEEN: ReadonlyMap<Key, Content | null> = new Map();
 const WITHOUT_PAGES: Terms["joint"] = { pages: [] };
 
 export class OverwriteCommit {
   readonly #parts: CommitParts;
   readonly #jobs: readonly Job[];
   readonly #nowMs: number;
-  /** For each job. */
-  readonly results: unknown[] = [];
-  #branches: Branch[] = [];
+  /** For each job: what it does, and for each of its GETs the value of an earlier SET, or the key whose old value it needs. */
+  readonly #calls: { readonly overwrites: Overwrites; readonly gets: (Content | Key)[] }[] = [];
+  readonly #branches: Branch[] = [];
+  /** By key, the index of its branch. Null if no key stands twice. */
+  #indexes: Map<Key, number> | null = null;
+  #seen: ReadonlyMap<Key, Content | null> = NOTHING_SEEN;
   #states: readonly KeyState[] = [];
   /** By key, its new stamp, or 0 if several jobs have written it. Null until somebody asks. */
   #stamps: Map<Key, number> | null = null;
@@ -41,21 +46,40 @@ export class OverwriteCommit {
 
   /** False if the batch needs a run. `keyCount`: the number of its different keys. */
   prepare(keyCount: number): boolean {
-    for (const { call } of this.#jobs) if (call.overwrites === undefined || !this.#add(call.overwrites())) return false;
-    if (this.#branches.length > keyCount) this.#branches = lastOfEachKey(this.#branches);
-    return keyCount > 1 && this.#parts.commits.mayBeJoint(this.#branches, false);
+    for (const { call } of this.#jobs) {
+      if (call.overwrites === undefined) return false;
+      this.#calls.push({ overwrites: call.overwrites(), gets: [] });
+    }
+    if (this.#calls.reduce((sum, { overwrites }) => sum + overwrites.keys.length, 0) > keyCount) this.#indexes = new Map();
+    const arePlain = this.#calls.every(({ overwrites, gets }) => this.#add(overwrites, gets));
+    return arePlain && keyCount > 1 && this.#parts.commits.mayBeJoint(this.#branches, false);
   }
 
-  #add({ keys, steps, result }: Overwrites): boolean {
-    this.results.push(result);
+  #add({ keys, steps }: Overwrites, gets: (Content | Key)[]): boolean {
+    const branches = this.#branches;
     for (let at = 0; at < keys.length; at++) {
-      const key = keys[at] as Key;
-      const evaluation = evaluate(steps[at] as SetOperation, ABSENT, this.#nowMs);
-      // A time in the past deletes the key, if it exists.
-      if (!evaluation.applied || !evaluation.next.exists || key.length - 1 > MAX_KEY_BYTES) return false;
-      this.#branches.push({ key, base: ANY_STRING, next: evaluation.next, isBlind: true });
+      const [key, step] = [keys[at] as Key, steps[at] as Overwrites["steps"][number]];
+      const index = this.#indexes?.get(key) ?? branches.length;
+      let { next = "unchanged", isSeen = false } = branches[index] ?? NO_BRANCH;
+      if (key.length - 1 > MAX_KEY_BYTES) return false;
+      if (step === "get") {
+        isSeen ||= next === "unchanged";
+        gets.push(next === "unchanged" || next === null ? key : next);
+      } else {
+        const evaluation = evaluate(step, ABSENT, this.#nowMs);
+        if (!evaluation.applied || !evaluation.next.exists) return false; // a time in the past deletes the key, if it exists
+        next = evaluation.next;
+      }
+      this.#indexes?.set(key, index);
+      branches[index] = { key, base: ANY_STRING, next, isBlind: true, isSeen };
     }
     return true;
+  }
+
+  /** Of a job, after the commit. */
+  resultOf(index: number): unknown {
+    const call = this.#calls[index];
+    return call?.overwrites.resultOf(call.gets.map((got) => (typeof got === "string" ? (this.#seen.get(got) ?? null) : got)));
   }
 
   commit(steps: Steps, done: (outcome: CommitOutcome) => void): void {
@@ -72,7 +96,9 @@ export class OverwriteCommit {
       },
     };
     const onOutcome = (outcome: CommitOutcome): void => {
-      if (outcome.status === "ok") this.#states = outcome.states;
+      const { states = [], seen = [] } = outcome.status === "ok" ? outcome : {};
+      this.#states = states;
+      if (seen.length > 0) this.#seen = new Map(seen.map(({ key, content }) => [key, content]));
       done(outcome);
     };
     steps.begin(STALLED, branches.length, bytes);
@@ -82,15 +108,23 @@ export class OverwriteCommit {
 
   /** See `changesOf` of a run. */
   changesOf(index: number): SeenKey[] {
-    const states = this.#states;
-    if (this.#jobs.length === 1) return this.#branches.map(({ key }, at) => seenKey(key, states[at]?.stamp ?? 0));
+    if (this.#jobs.length === 1) {
+      const all = this.#branches.map(({ key }, at) => seenKey(key, this.#states[at]?.stamp ?? 0));
+      return all.filter((_, at) => this.#branches[at]?.next !== "unchanged");
+    }
     const stamps = (this.#stamps ??= this.#ownStamps());
-    return (this.#jobs[index]?.keys ?? []).map((key) => seenKey(key, stamps.get(key) ?? 0));
+    return this.#setKeysOf(index).map((key) => seenKey(key, stamps.get(key) ?? 0));
+  }
+
+  #setKeysOf(index: number): Key[] {
+    const { keys = [], steps = [] } = this.#calls[index]?.overwrites ?? {};
+    return [...new Set(keys.filter((_, at) => steps[at] !== "get"))];
   }
 
   #ownStamps(): Map<Key, number> {
     const stamps = new Map<Key, number>();
-    for (const { keys } of this.#jobs) for (const key of keys) stamps.set(key, stamps.has(key) ? 0 : -1);
+    for (const index of this.#calls.keys())
+      for (const key of this.#setKeysOf(index)) stamps.set(key, stamps.has(key) ? 0 : -1);
     this.#branches.forEach(({ key }, at) => {
       if (stamps.get(key) !== 0) stamps.set(key, this.#states[at]?.stamp ?? 0);
     });
@@ -100,10 +134,4 @@ export class OverwriteCommit {
 
 function seenKey(key: Key, stamp: number): SeenKey {
   return { key, stamp, exists: true };
-}
-
-function lastOfEachKey(branches: readonly Branch[]): Branch[] {
-  const last = new Map<Key, Branch>();
-  for (const branch of branches) last.set(branch.key, branch);
-  return [...last.values()];
 }

@@ -82,6 +82,11 @@ export const GRACE = { retryTimeouts: 4, keysPerMs: 4, bytesPerMs: 16 << 10 } as
 /** After a conflict, a node places shares one after the other for this time (G7). */
 export const IN_ORDER_TICKS = 1000;
 
+/** A share that is not placed within this part of `timeouts.requestMs` is given up. Calls on other groups may share its batch (C56). */
+export const SHARE_FOR_PLACING = 1 / 4;
+/** A hidden primary key loses its last record when it was not used for one or two times this long (G4). */
+export const IDLE_PRIMARY_TICKS = 200;
+
 /** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55). */
 export const SHARED_ROUND = { keys: 64, bytes: 64 << 10 } as const;
 

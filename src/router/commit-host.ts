@@ -40,10 +40,10 @@ export class CommitHost {
   }
 
   #answer(to: string, number: number, outcome: JointOutcome): void {
-    const { stamps = [], positions = [], end } = outcome.status === "ok" ? outcome : {};
+    const { stamps = [], positions = [], seen = [], end } = outcome.status === "ok" ? outcome : {};
     const keys = outcome.status === "lost" ? outcome.keys : [];
     if (end !== undefined) this.#keep(`${number} ${to}`, end);
-    this.#parts.send(to, { type: "joint-outcome", number, status: outcome.status, stamps, positions, keys });
+    this.#parts.send(to, { type: "joint-outcome", number, status: outcome.status, stamps, positions, seen, keys });
   }
 
   #keep(name: string, end: EndShare): void {

@@ -6,6 +6,7 @@ import type { Clock, TimerHandle } from "../base/clock.js";
 import { TransientMap } from "../base/transient-map.js";
 import type { GroupCall } from "../codec/group-call.js";
 import {
+  type EndShare,
   JOINT_DECLINED,
   JOINT_UNKNOWN,
   JOINT_WITHDRAWN,
@@ -96,11 +97,12 @@ export class RemoteCommits {
 
   #outcomeOf(member: string, { shareOf }: JointRequest, answer: Answer | null): JointOutcome {
     if (answer?.type !== "joint-outcome" || answer.status === "unknown") return JOINT_UNKNOWN;
-    const { number, status, stamps, positions, keys } = answer;
+    const { number, status, stamps, positions, seen, keys } = answer;
     if (status === "declined") return JOINT_DECLINED;
     if (status === "lost") return { status, keys };
-    if (shareOf === null) return { status, stamps, positions };
-    return { status, stamps, positions, end: (isCommitted, done) => this.#end(member, number, isCommitted, done) };
+    if (shareOf === null) return { status, stamps, positions, seen };
+    const end: EndShare = (isCommitted, done) => this.#end(member, number, isCommitted, done);
+    return { status, stamps, positions, seen, end };
   }
 
   #end(member: string, number: number, isCommitted: boolean, done: (end: ShareEnd) => void): void {

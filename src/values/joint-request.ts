@@ -1,5 +1,6 @@
 /** What the executor asks of a replica that commits several keys of its group in one round, and what it gets back (J1 to J9). */
 import type { Key } from "../base/key.js";
+import type { Content } from "./content.js";
 import type { Next, Transaction, Writer } from "./transaction-fields.js";
 
 export interface JointBranch {
@@ -10,6 +11,14 @@ export interface JointBranch {
   readonly needsOnlyAbsence?: boolean;
   /** So can any string (T22). */
   readonly isBlind?: boolean;
+  /** The outcome shows the string that a blind branch has found (C54). */
+  readonly isSeen?: boolean;
+}
+
+/** What a key had right before the commit. */
+export interface SeenValue {
+  readonly key: Key;
+  readonly content: Content | null;
 }
 
 /** The record of a transaction at its primary key, by which other nodes find the outcome (H3). */
@@ -30,6 +39,7 @@ export type JointOutcome =
       readonly status: "ok";
       readonly stamps: readonly number[];
       readonly positions: readonly number[];
+      readonly seen: readonly SeenValue[];
       readonly end?: EndShare;
     }
   /** Not applied: these keys had other stamps, or other writers were at work there. None: `mayDecide` has refused. */

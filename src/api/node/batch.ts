@@ -168,7 +168,7 @@ class CheckedBatch {
   overwrites(): Overwrites<true> | null {
     const { checks, keys, writes } = this;
     if (checks.length > 0 || !writes.every((write) => write.kind === "set")) return null;
-    return writes.every(isOverwrite) ? { keys, steps: writes, result: true } : null;
+    return writes.every(isOverwrite) ? { keys, steps: writes, resultOf: () => true } : null;
   }
 
   /** The form in which it runs, and travels. */

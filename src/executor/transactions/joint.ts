@@ -77,10 +77,11 @@ export class JointRequests {
     if (outcome.status === "ok") {
       const { id, primary } = record?.transaction ?? {};
       if (id !== undefined && primary !== undefined) terms.receipt?.whenReceived(() => this.#finished.add(primary, id));
-      const { stamps, positions } = outcome;
+      const { stamps, positions, seen } = outcome;
       done({
         status: "ok",
         states: branches.map((branch, at) => stateOf(branch, stamps[at] ?? 0, positions[at] ?? 0)),
+        seen,
       });
     } else if (outcome.status === "declined") done(DECLINED);
     else done(outcome.status === "lost" && outcome.keys.length === 0 ? WITHDRAWN : outcome);

@@ -7,14 +7,15 @@ import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
 import type { EndShare, JointOutcome, JointRequest } from "../../values/joint-request.js";
 import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../values/transaction-fields.js";
-import { IN_ORDER_TICKS } from "../tuning.js";
+import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../tuning.js";
 import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "./commits.js";
 import { graceOf, issueReceipt, type Request, UNKNOWN } from "./coordinator.js";
 import type { FinishedRecords } from "./finished-records.js";
-import { witnessOf } from "./hidden-keys.js";
+import { LENGTH_BYTES, witnessOf } from "./hidden-keys.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
 import { type JointRequests, stateOf } from "./joint.js";
 import { isChange } from "./limits.js";
+import { PrimaryKeys } from "./primary-keys.js";
 import type { Resolver } from "./resolver.js";
 
 /** The keys of a transaction in one group, and what has become of them. */
@@ -29,6 +30,7 @@ export interface Attempt {
   readonly transaction: Transaction;
   /** By rising groups. */
   readonly shares: readonly Portion[];
+  /** That of the highest group. */
   readonly deciding: Portion;
 }
 
@@ -41,31 +43,49 @@ export interface SharesParts {
 
 export class Shares {
   readonly #parts: SharesParts;
+  readonly #primaries: PrimaryKeys;
   #last = 0;
   /** Until this tick, shares are placed one after the other, so that each may wait (G7). */
   #inOrderUntilTick = -Infinity;
 
   constructor(parts: SharesParts) {
     this.#parts = parts;
+    this.#primaries = new PrimaryKeys(parts.host, parts.finished);
+  }
+
+  /** -1 if these keys need intents. Where flushes or round trips are slow, a staged commit answers sooner (T23). */
+  decidingGroupOf(keys: readonly Key[]): number {
+    const { host } = this.#parts;
+    if (!host.hasSeveralGroups() || host.hasSlowDisk() || host.isDistant()) return -1;
+    const groups: number[] = [];
+    let nameBytes = 0;
+    for (const key of keys) {
+      const group = host.groupOf(key);
+      if (!groups.includes(group)) groups.push(group);
+      nameBytes += key.length + LENGTH_BYTES;
+    }
+    const areFit = groups.every((group) => host.jointCommitterOf(group) !== null);
+    return areFit && nameBytes <= host.options.recordBytes ? Math.max(-1, ...groups) : -1;
   }
 
   begin(given: Omit<Request, "primary">): void {
     const { host } = this.#parts;
-    const portions = portionsOf(given.branches, host);
-    const deciding = portions.findLast(({ branches }) => branches.some(isChange));
-    const primary = deciding?.branches.find(isChange);
-    assert(deciding !== undefined && primary !== undefined, "a commit changes a key");
-    const request = { ...given, primary };
-    const open = ({ stamp, position }: Omit<KeyState, "content">): void => {
+    const shares = portionsOf(given.branches, host);
+    const deciding = shares.pop();
+    assert(deciding?.branches[0] !== undefined, "a commit has keys");
+    this.#primaries.take(deciding.branches[0].key, (taken) => {
+      if (taken === null) {
+        given.done(DECLINED);
+        return;
+      }
+      const { key, base } = taken;
+      const request = { ...given, primary: { key, base, next: null } };
       const id = host.name + (++this.#last).toString(36) + BY_SHARES;
-      const transaction = { id, primary: primary.key, stamp, position, graceMs: graceOf(request, host) };
-      const attempt = { request, transaction, deciding, shares: portions.filter((one) => one !== deciding) };
+      const graceMs = graceOf(request, host);
+      const transaction = { id, primary: key, stamp: base.stamp, position: base.position, graceMs };
       if (given.terms.receipt !== undefined) issueReceipt(host, transaction, given.terms);
-      given.terms.whenReady(() => this.#placeAll(attempt));
-    };
-    // An overwrite has loaded nothing (C54), but a transaction names a state of its primary key (T4).
-    if (primary.isBlind !== true || primary.base.stamp > 0) open(primary.base);
-    else host.read(primary.key, "past", (found) => (found.status === "ok" ? open(found) : given.done(DECLINED)));
+      given.terms.whenReady(() => this.#placeAll({ request, transaction, shares, deciding }));
+    });
   }
 
   #placeAll(attempt: Attempt): void {
@@ -95,10 +115,17 @@ export class Shares {
   }
 
   place({ request, transaction }: Attempt, share: Portion, mayWait: boolean, done: JointRequest["done"]): void {
-    const { writer, deadlineTick } = request;
-    const { group, branches } = share;
-    const terms = { record: null, shareOf: transaction, mayWait, mayDecide: () => true };
-    this.#parts.joint.send(group, { branches, writer, deadlineTick, ...terms, done });
+    const { clock, requestTicks } = this.#parts.host;
+    this.#parts.joint.send(share.group, {
+      branches: share.branches,
+      writer: request.writer,
+      deadlineTick: Math.min(request.deadlineTick, clock.tick() + requestTicks * SHARE_FOR_PLACING),
+      record: null,
+      shareOf: transaction,
+      mayWait,
+      mayDecide: () => true,
+      done,
+    });
   }
 
   /** All shares are placed. The transaction is committed when this joint commit is (G4). */
@@ -110,19 +137,22 @@ export class Shares {
     if (terms.receipt !== undefined) named.push(witnessOf(transaction));
     else if (named.length === 0) named.push(transaction.primary);
     this.#parts.joint.send(deciding.group, {
-      branches: deciding.branches,
+      branches: [...deciding.branches, request.primary],
       writer,
       deadlineTick,
       record: { transaction, keys: packKeys(named) },
       shareOf: null,
-      mayWait: shares.every(({ group }) => group < deciding.group),
+      mayWait: true,
       mayDecide: () => terms.mayDecide(),
       done: (outcome) => {
         deciding.outcome = outcome;
         if (outcome.status === "ok") this.finish(attempt);
         else if (outcome.status === "unknown") this.#inquire(attempt);
         else if (outcome.status === "declined") this.rollBack(attempt, DECLINED);
-        else this.rollBack(attempt, outcome.keys.length === 0 ? WITHDRAWN : outcome);
+        else {
+          const keys = outcome.keys.filter((key) => key !== transaction.primary);
+          this.rollBack(attempt, keys.length === 0 ? WITHDRAWN : { status: "lost", keys });
+        }
       },
     });
   }
@@ -148,9 +178,7 @@ export class Shares {
     const { request, shares, deciding } = attempt;
     const [witness] = [
       ...shares.flatMap(oldStampsOf),
-      ...deciding.branches
-        .filter((branch) => isChange(branch) && branch !== request.primary)
-        .map(({ key, base }) => ({ key, stamp: base.stamp })),
+      ...deciding.branches.filter(isChange).map(({ key, base }) => ({ key, stamp: base.stamp })),
     ];
     if (witness === undefined) request.done(UNKNOWN);
     else {
@@ -164,18 +192,26 @@ export class Shares {
   /** The transaction can never commit, because its decision was not sent, or has failed. */
   rollBack(attempt: Attempt, outcome: CommitOutcome): void {
     this.endShares(attempt, "aborted", () => undefined);
+    this.#primaries.onAborted(attempt.transaction.primary);
     attempt.request.done(outcome);
   }
 
   finish(attempt: Attempt): void {
     const { request, transaction, shares, deciding } = attempt;
     const { receipt } = request.terms;
-    const drop = (): void => this.#parts.finished.add(transaction.primary, transaction.id);
+    const isAnswered = deciding.outcome?.status === "ok";
+    const primary = isAnswered ? stateIn(deciding, request.primary, deciding.branches.length) : null;
+    const drop = (): void => this.#primaries.onFinished(transaction.primary, transaction.id, primary);
     this.endShares(attempt, "committed", () => (receipt === undefined ? drop() : receipt.whenReceived(drop)));
     const states = new Map<Branch, KeyState>();
     for (const portion of [...shares, deciding])
       portion.branches.forEach((branch, at) => states.set(branch, stateIn(portion, branch, at)));
-    request.done({ status: "ok", states: request.branches.map((branch) => states.get(branch) ?? branch.base) });
+    request.done({
+      status: "ok",
+      states: request.branches.map((branch) => states.get(branch) ?? branch.base),
+      seen: [...shares, deciding].flatMap(({ outcome }) => (outcome?.status === "ok" ? outcome.seen : [])),
+      hasStaleLooks: !isAnswered && deciding.branches.some(({ isSeen }) => isSeen === true),
+    });
   }
 
   /** Calls `onEnded` if no intent of the transaction is left, or can still appear (G6). Otherwise the sweep does the rest. */

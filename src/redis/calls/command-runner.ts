@@ -2,13 +2,16 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Now } from "../../replica/service.js";
+import { NO_BYTES } from "../../executor/draft.js";
+import type { Content } from "../../values/content.js";
+import { NO_EXPIRY } from "../../values/operation.js";
 import { WrongKind } from "../../values/errors.js";
 import type { Keyspace } from "../../values/keyspace.js";
 import type { StepAnswer } from "../../values/steps.js";
 import { DATA_COMMANDS } from "../commands/data-commands.js";
 import { wrongArity } from "../plans/arguments.js";
 import { type Command, CommandTable } from "../plans/command-table.js";
-import type { DatabaseOwner, DataHandler, DataPlan, StepPlan, WriteManyPlan, WritePlan } from "../plans/data-plan.js";
+import type { DatabaseOwner, DataHandler, DataPlan, ReadPlan, StepPlan, WriteManyPlan, WritePlan } from "../plans/data-plan.js";
 import { renderSteps, stepsOf } from "../plans/plan-steps.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
@@ -31,7 +34,7 @@ const WRITTEN: StepAnswer = { kind: "write", refusal: null, result: null, versio
 const ONE_WRITTEN = [WRITTEN];
 
 function withoutTime(): never {
-  assert(false, "the reply of a SET does not depend on the time");
+  assert(false, "the reply of a SET or GET does not depend on the time");
 }
 
 let dataCommands: CommandTable<DataHandler> | undefined;
@@ -118,6 +121,16 @@ export class CommandRunner {
     out.resp3 = resp3;
     const answers = plan.kind === "write" ? ONE_WRITTEN : plan.keys.map(() => WRITTEN);
     renderSteps(out, plan, answers, 0, { limits: this.#limits(), now: withoutTime });
+    return out.takeText();
+  }
+
+  /** The reply of a GET that has found this string. */
+  replyToGet(plan: ReadPlan, content: Content | null, { resp3 }: RunOptions): CommandReply {
+    const out = this.#out;
+    out.resp3 = resp3;
+    const { value = NO_BYTES, expiryMs = NO_EXPIRY } = content ?? {};
+    const live = { exists: content !== null, kind: "string", value, version: 0, expiryMs } as const;
+    renderSteps(out, plan, [{ kind: "read", live }], 0, { limits: this.#limits(), now: withoutTime });
     return out.takeText();
   }
 

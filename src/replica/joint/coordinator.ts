@@ -18,10 +18,8 @@ import type { JointHost } from "./host.js";
 import { dropOldValue, hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
 import { newEntriesOf } from "./new-entries.js";
 import { PlacedShare } from "./placed-share.js";
-import type { ExpectedCommits } from "./expected-commits.js";
+import { type ExpectedCommits, PATIENCE_RETRY_TIMEOUTS } from "./expected-commits.js";
 
-/** A request waits for its keys for so many retry timeouts. Then its batch claims them (C11). */
-const PATIENCE_RETRY_TIMEOUTS = 8;
 /** After so many aborts that no older commit has caused, a request takes intents. */
 const MOST_FAILURES = 2;
 /** More names would delay the votes and verdicts behind them. */
@@ -173,7 +171,7 @@ export class Coordinator {
     const { request } = proposal;
     const made = newEntriesOf(context, request, views);
     if (made === null) return this.answer(proposal, DECLINED);
-    const { parts, stamps, positions, expiryMs, lost } = made;
+    const { parts, stamps, positions, seen, expiryMs, lost } = made;
     if (lost.length > 0) return this.answer(proposal, { status: "lost", keys: lost });
     const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
     const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
@@ -186,7 +184,7 @@ export class Coordinator {
     if (!request.mayDecide()) return this.answer(proposal, JOINT_WITHDRAWN);
     this.#sequence++;
     for (const view of views) dropOldValue(view);
-    const outcome = { status: "ok", stamps, positions } as const;
+    const outcome = { status: "ok", stamps, positions, seen } as const;
     return {
       proposal,
       commit,

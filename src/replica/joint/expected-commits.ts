@@ -11,6 +11,8 @@ import type { JointRequest } from "../../values/joint-request.js";
 
 /** Beyond this number, the first ones are dropped. */
 const MOST_EXPECTED = 16;
+/** A request waits for its keys for so many retry timeouts. Then its batch claims them (C11). */
+export const PATIENCE_RETRY_TIMEOUTS = 8;
 
 interface Expected {
   readonly coordinator: ReplicaId;
@@ -19,7 +21,9 @@ interface Expected {
   /** With the coordinator, this names the request in all its tries. */
   readonly sinceMs: number;
   readonly keys: ReadonlySet<Key>;
-  readonly untilTick: number;
+  untilTick: number;
+  /** Until then, the end of a share renews it. */
+  readonly lastTick: number;
 }
 
 export class ExpectedCommits {
@@ -59,7 +63,8 @@ export class ExpectedCommits {
   #expect(coordinator: ReplicaId, id: CommitId | null, sinceMs: number, keys: readonly Key[]): void {
     const { tick, retryTimeoutTicks } = this.#context;
     this.#forget(coordinator, sinceMs);
-    this.#expected.push({ coordinator, id, sinceMs, keys: new Set(keys), untilTick: tick + retryTimeoutTicks });
+    const [untilTick, lastTick] = [tick + retryTimeoutTicks, tick + PATIENCE_RETRY_TIMEOUTS * retryTimeoutTicks];
+    this.#expected.push({ coordinator, id, sinceMs, keys: new Set(keys), untilTick, lastTick });
     if (this.#expected.length > MOST_EXPECTED) this.#expected.shift();
   }
 
@@ -76,13 +81,19 @@ export class ExpectedCommits {
     this.#drop((one) => isOf(one, id));
   }
 
+  /** A share holds its keys for several rounds. Those that have waited for it are about to begin only now. */
+  onShareEnded({ parts }: Commit): void {
+    const { tick, retryTimeoutTicks } = this.#context;
+    for (const one of this.#expected) if (parts.some(({ key }) => one.keys.has(key))) one.untilTick = tick + retryTimeoutTicks;
+  }
+
   /** A key of the request that an older commit is about to need; null if there is none. */
   keyInTheWay({ branches, writer }: JointRequest): Key | null {
     const { self, tick } = this.#context;
-    this.#drop(({ untilTick }) => tick >= untilTick);
-    for (const { coordinator, sinceMs, keys } of this.#expected) {
+    this.#drop(({ lastTick }) => tick >= lastTick);
+    for (const { coordinator, sinceMs, keys, untilTick } of this.#expected) {
       const isOlder = (sinceMs - writer.sinceMs || coordinator - self) < 0;
-      const shared = isOlder ? branches.find(({ key }) => keys.has(key)) : undefined;
+      const shared = isOlder && tick < untilTick ? branches.find(({ key }) => keys.has(key)) : undefined;
       if (shared !== undefined) return shared.key;
     }
     return null;

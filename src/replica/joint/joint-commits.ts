@@ -323,6 +323,7 @@ export class JointCommits {
     enterStage(remembered, "released");
     this.#pending.delete(remembered);
     for (const verdicts of this.#verdicts.values()) verdicts.withdraw(hold.commit);
+    if (hold.commit.intents !== null) this.#expected.onShareEnded(hold.commit);
     if (isCommitted) this.holds.commit(hold);
     else this.holds.release(hold);
   }

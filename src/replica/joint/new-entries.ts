@@ -5,11 +5,15 @@ import type { Context } from "../../paxos/context.js";
 import { type Entry, isExpired, liveValueOf, makeEntry } from "../../paxos/entry.js";
 import { isOutline } from "../../paxos/outline.js";
 import { carryWindow } from "../../paxos/window.js";
+import type { Content } from "../../values/content.js";
 import { Draft } from "../../values/draft.js";
-import type { JointBranch, JointRequest } from "../../values/joint-request.js";
+import type { JointBranch, JointRequest, SeenValue } from "../../values/joint-request.js";
 import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.js";
 import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.js";
 import type { KeyView } from "./key-views.js";
+
+/** Only a run bounds the size of all replies of a round. */
+const MOST_SEEN_BYTES = 16 << 10;
 
 export interface NewEntries {
   readonly parts: Part[];
@@ -18,6 +22,7 @@ export interface NewEntries {
   /** See JointOutcome. */
   readonly stamps: number[];
   readonly positions: number[];
+  readonly seen: SeenValue[];
   /** See Commit. */
   expiryMs: number;
   /** If there are any, the rest is incomplete. */
@@ -26,7 +31,7 @@ export interface NewEntries {
 
 /** Null if a key is not plain: it has an intent, has expired, is not in memory, or this replica is behind. */
 export function newEntriesOf(context: Context, request: JointRequest, views: readonly KeyView[]): NewEntries | null {
-  const made: NewEntries = { parts: [], intents: [], stamps: [], positions: [], expiryMs: NO_EXPIRY, lost: [] };
+  const made: NewEntries = { parts: [], intents: [], stamps: [], positions: [], seen: [], expiryMs: NO_EXPIRY, lost: [] };
   for (let at = 0; at < views.length; at++) {
     const branch = request.branches[at] as JointBranch;
     const view = views[at] as KeyView;
@@ -44,6 +49,7 @@ export function newEntriesOf(context: Context, request: JointRequest, views: rea
       made.lost.push(branch.key);
       continue;
     }
+    if (branch.isSeen === true) made.seen.push({ key: branch.key, content: contentOf(base) });
     if (intent !== null) made.intents.push(intent);
     made.parts.push({ key: branch.key, position: base.position, entry });
     made.stamps.push((entry ?? base).version);
@@ -58,9 +64,14 @@ function losesAtIntents({ shareOf, record }: JointRequest): boolean {
   return shareOf !== null || (record !== null && isOfShares(record.transaction));
 }
 
+function contentOf({ tombstone, kind, value, expiryMs }: Entry): Content | null {
+  return tombstone ? null : { kind, value, expiryMs };
+}
+
 function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
   if (isOutline(base) || isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
   if (branch.isBlind === true && base.kind !== "string") return false; // only a run frees its pages (C54)
+  if (branch.isSeen === true && base.value.length > MOST_SEEN_BYTES) return false;
   return base.transactions === NO_FIELDS || (base.transactions.intents.length === 0 && !isCrowded(base.transactions));
 }
 

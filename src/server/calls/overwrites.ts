@@ -1,52 +1,66 @@
-/** Finds the programs that consist of plain SETs and MSETs. The executor commits them without a run (C54). */
+/** Finds the programs that consist of plain SETs and MSETs, or of one GET. The executor commits them without a run (C54). */
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { Overwrites } from "../../executor/call.js";
 import { isOverwrite } from "../../paxos/outline.js";
 import type { CommandReply, ProgramResult } from "../../redis/calls/program.js";
-import type { WriteManyPlan, WritePlan } from "../../redis/plans/data-plan.js";
+import type { ReadPlan, WriteManyPlan, WritePlan } from "../../redis/plans/data-plan.js";
+import type { Content } from "../../values/content.js";
 import type { Operation, SetOperation } from "../../values/operation.js";
 import type { Part, ProgramPlan } from "./plan.js";
 
-type OverwritingPlan = WritePlan | WriteManyPlan;
+export type PlainPlan = ReadPlan | WritePlan | WriteManyPlan;
 
 const NO_TRACES: ProgramResult["traces"] = [];
 
-function planOf(part: Part): OverwritingPlan | null {
+function planOf(part: Part): PlainPlan | null {
   if (!("plan" in part)) return null;
   const { plan } = part;
+  if (plan.kind === "read") return plan.wanted === "all" ? plan : null;
   if (plan.kind === "write") return isOverwrite(plan.operation) ? plan : null;
   return plan.kind === "write-many" && plan.operations.every(isOverwrite) ? plan : null;
 }
 
-export function onlyOverwrites({ parts, watches, versioned, counted }: ProgramPlan): boolean {
-  return watches.length + versioned.length + counted.length === 0 && parts.every((part) => planOf(part) !== null);
+/** The value of a GET can be lost with the answer of the commit. So a GET must not share its reply with a SET (G4). */
+export function needsNoRun({ parts, watches, versioned, counted, access }: ProgramPlan): boolean {
+  if (watches.length + versioned.length > 0) return false;
+  if (access === "read") return parts.length === 1 && parts.every((part) => planOf(part)?.kind === "read");
+  return counted.length === 0 && parts.every((part) => (planOf(part)?.kind ?? "read") !== "read");
 }
 
-/** For programs that only overwrite. */
+/** For programs that need no run. `replyTo` gets the value of a GET. */
 export function overwritesOf(
   programs: readonly ProgramPlan[],
-  replyTo: (plan: OverwritingPlan) => CommandReply,
+  replyTo: (plan: PlainPlan, value: Content | null) => CommandReply,
 ): Overwrites<readonly ProgramResult[]> {
   const keys: Key[] = [];
-  const steps: SetOperation[] = [];
-  const add = (key: Key, operation: Operation | undefined): void => {
-    assert(operation !== undefined && isOverwrite(operation), "each key is overwritten");
+  const steps: (SetOperation | "get")[] = [];
+  const add = (key: Key, operation: Operation | "get" | undefined): void => {
+    assert(operation === "get" || (operation !== undefined && isOverwrite(operation)), "no key needs a run");
     keys.push(key);
     steps.push(operation);
   };
-  const result = programs.map(({ parts }): ProgramResult => {
-    let replyBytes = 0;
-    const replies = parts.map((part) => {
-      const plan = planOf(part);
-      assert(plan !== null, "each part overwrites");
-      if (plan.kind === "write") add(plan.key, plan.operation);
-      else plan.keys.forEach((key, at) => add(key, plan.operations[at]));
-      const reply = replyTo(plan);
-      replyBytes += (typeof reply === "string" ? reply : reply.error).length;
-      return reply;
+  for (const { parts } of programs) {
+    for (const part of parts) {
+      const plan = plainPlanOf(part);
+      if (plan.kind === "write-many") plan.keys.forEach((key, at) => add(key, plan.operations[at]));
+      else add(plan.key, plan.kind === "read" ? "get" : plan.operation);
+    }
+  }
+  const resultOf = (values: readonly (Content | null)[]): ProgramResult[] => {
+    let gets = 0;
+    return programs.map(({ parts, access, counted }) => {
+      const value = access === "read" ? (values[gets++] ?? null) : null;
+      const replies = parts.map((part) => replyTo(plainPlanOf(part), value));
+      const replyBytes = replies.reduce((sum, reply) => sum + (typeof reply === "string" ? reply : reply.error).length, 0);
+      return { replies, blocked: null, traces: NO_TRACES, replyBytes, hits: value === null ? 0 : counted.length };
     });
-    return { replies, blocked: null, traces: NO_TRACES, replyBytes, hits: 0 };
-  });
-  return { keys, steps, result };
+  };
+  return { keys, steps, resultOf };
+}
+
+function plainPlanOf(part: Part): PlainPlan {
+  const plan = planOf(part);
+  assert(plan !== null, "no part needs a run");
+  return plan;
 }

@@ -7,7 +7,7 @@ import type { Keyspace } from "../../values/keyspace.js";
 import { wordsFrom } from "../../redis/plans/arguments.js";
 import { sendToMonitors } from "../state/monitors.js";
 import type { Unpack } from "../../executor/hosts/guests.js";
-import { onlyOverwrites, overwritesOf } from "./overwrites.js";
+import { needsNoRun, overwritesOf } from "./overwrites.js";
 import { packCall, type PackedCall, unpackCall } from "./packed-call.js";
 import type { Part, ProgramPlan } from "./plan.js";
 import type { ServerContext } from "../state/server-context.js";
@@ -63,7 +63,7 @@ export class ProgramCall implements Call<Results> {
     this.needsThread = plans.some(({ parts }) => parts.some((part) => "script" in part));
     this.meter = this.needsThread || timeoutMs !== null ? context.admission : undefined;
     this.operations = this.meter === undefined ? Math.min(this.keys.length, MAX_OPERATIONS) : 0;
-    this.overwrites = plans.every(onlyOverwrites) ? () => this.#asOverwrites() : undefined;
+    this.overwrites = this.access === "write" && plans.every(needsNoRun) ? () => this.#asOverwrites() : undefined;
     this.resp3 = resp3;
     this.note = timeoutMs === null ? undefined : null;
     this.#plans = plans;
@@ -81,7 +81,10 @@ export class ProgramCall implements Call<Results> {
   }
 
   #asOverwrites(): Overwrites<Results> {
-    return overwritesOf(this.#plans, (plan) => runnerOf(this.#context).replyToOverwrites(plan, this));
+    const runner = runnerOf(this.#context);
+    return overwritesOf(this.#plans, (plan, value) =>
+      plan.kind === "read" ? runner.replyToGet(plan, value, this) : runner.replyToOverwrites(plan, this),
+    );
   }
 
   portable(): PortableCall {
