@@ -46,7 +46,11 @@ const branch: Format<JointBranch> = {
   write: (out, { key, base, next, needsOnlyAbsence, isBlind, isSeen }) => {
     out.latin1(key);
     out.varint(base.stamp);
-    out.u8((needsOnlyAbsence === true ? NEEDS_ONLY_ABSENCE : 0) | (isBlind === true ? IS_BLIND : 0) | (isSeen === true ? IS_SEEN : 0));
+    out.u8(
+      (needsOnlyAbsence === true ? NEEDS_ONLY_ABSENCE : 0) |
+        (isBlind === true ? IS_BLIND : 0) |
+        (isSeen === true ? IS_SEEN : 0),
+    );
     writeNext(out, next);
   },
   read: (reader) => {

@@ -11,7 +11,7 @@ import { Offers } from "./hosts/guest.js";
 import { areUnrelated, type Job } from "./job.js";
 import { runTask } from "../base/task.js";
 import type { ListGuard } from "./lists/list-guard.js";
-import { Latch } from "./latch.js";
+import { Latch } from "../base/latch.js";
 import type { Loads, PageStore } from "./loads.js";
 import { changesOf, purposeOfRun, type RunResult } from "./run.js";
 import { type Branch, type CommitOutcome, type Commits, DECLINED, type Terms } from "./transactions/commits.js";

@@ -92,7 +92,8 @@ export class BatchQueue {
   #mayShare(job: Job, batch: Batch): boolean {
     if (!fits(job, batch, this.#sizes)) return false;
     const [keys, bytes] = [batch.held.length + job.keys.length, batch.bytes + (job.call.bytes ?? 0)];
-    return keys <= SHARED_ROUND.keys && bytes <= SHARED_ROUND.bytes;
+    const mostKeys = this.#hasSeveralGroups() ? SHARED_ROUND.keysAcrossGroups : SHARED_ROUND.keys;
+    return keys <= mostKeys && bytes <= SHARED_ROUND.bytes;
   }
 
   /** Adds the jobs that wait only for this batch, and returns them. A job that has lost needs claims of its own. */
@@ -171,9 +172,9 @@ export class BatchQueue {
   }
 }
 
-/** Another call like it would fit into its commit. */
+/** Other calls like it would fit into its commit. */
 export function isSmall({ jointGroup, keys, isAlone }: Job): boolean {
-  return jointGroup >= 0 && !isAlone && 2 * keys.length <= SHARED_ROUND.keys;
+  return jointGroup >= 0 && !isAlone && keys.length <= SHARED_ROUND.keys;
 }
 
 /** A job that needs a run would make overwrites need one too. */

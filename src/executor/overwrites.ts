@@ -50,7 +50,8 @@ export class OverwriteCommit {
       if (call.overwrites === undefined) return false;
       this.#calls.push({ overwrites: call.overwrites(), gets: [] });
     }
-    if (this.#calls.reduce((sum, { overwrites }) => sum + overwrites.keys.length, 0) > keyCount) this.#indexes = new Map();
+    if (this.#calls.reduce((sum, { overwrites }) => sum + overwrites.keys.length, 0) > keyCount)
+      this.#indexes = new Map();
     const arePlain = this.#calls.every(({ overwrites, gets }) => this.#add(overwrites, gets));
     return arePlain && keyCount > 1 && this.#parts.commits.mayBeJoint(this.#branches, false);
   }
@@ -79,7 +80,9 @@ export class OverwriteCommit {
   /** Of a job, after the commit. */
   resultOf(index: number): unknown {
     const call = this.#calls[index];
-    return call?.overwrites.resultOf(call.gets.map((got) => (typeof got === "string" ? (this.#seen.get(got) ?? null) : got)));
+    return call?.overwrites.resultOf(
+      call.gets.map((got) => (typeof got === "string" ? (this.#seen.get(got) ?? null) : got)),
+    );
   }
 
   commit(steps: Steps, done: (outcome: CommitOutcome) => void): void {

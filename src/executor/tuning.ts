@@ -87,11 +87,14 @@ export const SHARE_FOR_PLACING = 1 / 4;
 /** A hidden primary key loses its last record when it was not used for one or two times this long (G4). */
 export const IDLE_PRIMARY_TICKS = 200;
 
-/** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55). */
-export const SHARED_ROUND = { keys: 64, bytes: 64 << 10 } as const;
+/** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55, C56). */
+export const SHARED_ROUND = { keys: 32, keysAcrossGroups: 128, bytes: 64 << 10 } as const;
 
-/** Calls wait for a wave for twice its usual time, within these bounds. `gain`: the weight of each wave in that time (C56). */
-export const WAVE = { leastTicks: 2, longestShare: 1 / 30, gain: 1 / 4 } as const;
+/**
+ * Calls wait for a wave for twice its usual time, but at least `leastTicks` and at most a part of `timeouts.requestMs`. Then they
+ * wait for its callers, for a part of the usual time. `gain` is the weight of each wave in that time (C56).
+ */
+export const WAVE = { leastTicks: 2, longestShare: 1 / 30, lingerShare: 1 / 4, gain: 1 / 4 } as const;
 
 /** Pages up to this size are written beside the intents, or in a joint commit. More would keep other writers waiting (C16). */
 export const PAGE_BYTES_BESIDE = 1 << 20;

@@ -3,6 +3,7 @@
  * one member, because a second share of a transaction could be applied a second time (G1).
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
+import { Latch } from "../base/latch.js";
 import { TransientMap } from "../base/transient-map.js";
 import type { GroupCall } from "../codec/group-call.js";
 import {
@@ -40,6 +41,8 @@ interface Question {
   readonly number: number;
   readonly member: string;
   readonly untilTick: number;
+  /** Another member can take the place of a sick one, but only this one has some answers. */
+  readonly waits: "while healthy" | "while reached";
   reachedTick: number;
   /** Null: no answer has come. */
   readonly done: (answer: Answer | null) => void;
@@ -86,13 +89,28 @@ export class RemoteCommits {
     }
     const number = ++this.#last;
     const finished = [...request.finished].map(([key, ids]) => ({ key, ids }));
-    const leftMs = Math.max(0, Math.floor(deadlineTick - clock.tick()));
+    const leftMs = Math.max(0, Math.floor(Math.min(deadlineTick - clock.tick(), requestTicks)));
     const untilTick = Math.min(deadlineTick, clock.tick() + requestTicks * SILENCE_SHARE);
-    this.#ask(number, member, untilTick, (answer) => done(this.#outcomeOf(member, request, answer)));
+    this.#ask(number, member, untilTick, "while healthy", (answer) => {
+      if (answer !== null || shareOf !== null) done(this.#outcomeOf(member, request, answer));
+      else done({ ...JOINT_UNKNOWN, later: this.#keepWaiting(number, member, request) });
+    });
     send(member, { type: "joint", number, branches, writer, record, shareOf, mayWait, finished, leftMs }, () => {
       this.#avoid(member, GONE_TICKS);
       if (this.#take(number) !== undefined) done(JOINT_DECLINED);
     });
+  }
+
+  /** Only the answer has the values that a decision has seen. */
+  #keepWaiting(number: number, member: string, request: JointRequest): (done: JointRequest["done"]) => void {
+    const { clock, requestTicks } = this.#parts;
+    const answered = new Latch();
+    let outcome: JointOutcome = JOINT_UNKNOWN;
+    this.#ask(number, member, clock.tick() + 2 * requestTicks * SILENCE_SHARE, "while reached", (answer) => {
+      outcome = this.#outcomeOf(member, request, answer);
+      answered.open();
+    });
+    return (done) => answered.whenOpen(() => done(outcome));
   }
 
   #outcomeOf(member: string, { shareOf }: JointRequest, answer: Answer | null): JointOutcome {
@@ -107,15 +125,15 @@ export class RemoteCommits {
 
   #end(member: string, number: number, isCommitted: boolean, done: (end: ShareEnd) => void): void {
     const { clock, requestTicks, send } = this.#parts;
-    this.#ask(number, member, clock.tick() + requestTicks, (answer) =>
+    this.#ask(number, member, clock.tick() + requestTicks, "while reached", (answer) =>
       done(answer?.type === "share-ended" ? answer.end : "unknown"),
     );
     send(member, { type: "end-share", number, isCommitted });
   }
 
-  #ask(number: number, member: string, untilTick: number, done: Question["done"]): void {
+  #ask(number: number, member: string, untilTick: number, waits: Question["waits"], done: Question["done"]): void {
     const { clock } = this.#parts;
-    this.#open.set(number, { number, member, untilTick, reachedTick: clock.tick(), done });
+    this.#open.set(number, { number, member, untilTick, waits, reachedTick: clock.tick(), done });
     this.#timer ??= clock.after(CHECK_TICKS, this.#checkAll);
   }
 
@@ -138,8 +156,9 @@ export class RemoteCommits {
     const tick = clock.tick();
     this.#refresh(tick);
     for (const question of [...this.#open.values()]) {
-      const { number, member, untilTick } = question;
-      if (this.#members.isReached(member) && !health.isAside(member)) question.reachedTick = tick;
+      const { number, member, untilTick, waits } = question;
+      const isSick = waits === "while healthy" && health.isAside(member);
+      if (this.#members.isReached(member) && !isSick) question.reachedTick = tick;
       if (tick < untilTick && tick <= question.reachedTick + GONE_TICKS) continue;
       this.#avoid(member, requestTicks * SILENCE_SHARE);
       this.#take(number)?.done(null);

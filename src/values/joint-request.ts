@@ -46,11 +46,12 @@ export type JointOutcome =
   | { readonly status: "lost"; readonly keys: readonly Key[] }
   /** Not applied: something is unusual, so the commit needs intents. */
   | { readonly status: "declined" }
-  | { readonly status: "unknown"; readonly message: string };
+  /** `later` reports the outcome if a slow member still sends it, and otherwise "unknown" again. */
+  | { readonly status: "unknown"; readonly message: string; readonly later?: (done: JointRequest["done"]) => void };
 
 export const JOINT_WITHDRAWN: JointOutcome = { status: "lost", keys: [] };
 export const JOINT_DECLINED: JointOutcome = { status: "declined" };
-export const JOINT_UNKNOWN: JointOutcome = {
+export const JOINT_UNKNOWN: Extract<JointOutcome, { readonly status: "unknown" }> = {
   status: "unknown",
   message: "the transaction was not decided in time; all of it may be applied, or nothing; read before you repeat it",
 };

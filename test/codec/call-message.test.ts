@@ -14,6 +14,15 @@ const bytes = fc.uint8Array().map((all) => String.fromCharCode(...all));
 const key = bytes.map(userKey);
 const seen = fc.array(fc.record({ key, stamp: number, exists: flag }));
 const transaction = fc.record({ id, primary: key, stamp: number, position: number, graceMs: number });
+const content = fc.option(fc.record({ kind: is("string", "hash"), value: fc.uint8Array(), expiryMs: number }));
+const branch = fc.record({
+  key,
+  base: fc.record({ stamp: number }),
+  next: fc.oneof(content, is("unchanged")),
+  needsOnlyAbsence: flag,
+  isBlind: flag,
+  isSeen: flag,
+});
 const message: fc.Arbitrary<CallMessage> = fc.oneof(
   fc.record({ type: is("large"), ids: fc.array(id) }),
   fc.record({
@@ -45,6 +54,28 @@ const message: fc.Arbitrary<CallMessage> = fc.oneof(
   }),
   fc.record({ type: is("working"), id, ageMs: number }),
   fc.record({ type: is("recall", "received"), id }),
+  fc.record({
+    type: is("joint"),
+    number,
+    branches: fc.array(branch),
+    writer: fc.record({ name: id, sinceMs: number }),
+    record: fc.option(fc.record({ transaction, keys: fc.uint8Array() })),
+    shareOf: fc.option(transaction),
+    mayWait: flag,
+    finished: fc.array(fc.record({ key, ids: fc.array(id) })),
+    leftMs: number,
+  }),
+  fc.record({
+    type: is("joint-outcome"),
+    number,
+    status: is("ok", "lost", "declined", "unknown"),
+    stamps: fc.array(number),
+    positions: fc.array(number),
+    seen: fc.array(fc.record({ key, content })),
+    keys: fc.array(key),
+  }),
+  fc.record({ type: is("end-share"), number, isCommitted: flag }),
+  fc.record({ type: is("share-ended"), number, end: is("commit", "abort", "intents", "unknown") }),
 );
 
 function encoded(one: CallMessage): Uint8Array {
@@ -68,6 +99,7 @@ it("a changed message never throws, and names no key of the node itself", () => 
       const changed = encoded(one);
       changed[at % changed.length] = byte;
       const found = readMessage(CALL_MESSAGE, new ByteReader(changed));
+      if (found?.type === "joint") return found.branches.every((part) => isDataKey(part.key));
       return found?.type !== "call" || found.keys.every(isDataKey);
     }),
     RUNS,

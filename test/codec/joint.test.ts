@@ -33,15 +33,26 @@ const part: fc.Arbitrary<Part> = wide
     return fc.record({ key, position: fc.constant(next - 1), entry }, plain);
   });
 const parts = fc.array(part, { maxLength: 4 });
+const intents = fc.option(fc.uint8Array());
+const verdict = fc.constantFrom("abort", "commit", "intents", "sure");
 const commit = fc
-  .record({ id, members, losses: byReplica(wide), sinceMs: wide, expiryMs: wide, isBlind: fc.boolean(), parts })
+  .record({
+    id,
+    members,
+    losses: byReplica(wide),
+    sinceMs: wide,
+    expiryMs: wide,
+    isBlind: fc.boolean(),
+    parts,
+    intents,
+  })
   .map(makeCommit);
 
 const typed = <Type extends string>(type: Type) => fc.constant(type);
 const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
   hold: fc.record({ type: typed("hold"), commit }),
   vote: fc.record({ type: typed("vote"), id, vote: fc.constantFrom("held", "older", "changed", "unfit") }),
-  verdict: fc.record({ type: typed("verdict"), id, isCommitted: fc.boolean() }),
+  verdict: fc.record({ type: typed("verdict"), id, verdict }),
   inquiry: fc.record({ type: typed("inquiry"), id, loss: wide }),
   testimony: fc.record({
     type: typed("testimony"),
@@ -56,7 +67,7 @@ const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
   waiting: fc.record({ type: typed("waiting"), sinceMs: wide, keys: fc.array(key) }),
 };
 const messages = fc.array(fc.oneof(...Object.values(MESSAGES)), { minLength: 1, maxLength: 4 });
-const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, isCommitted: fc.boolean() }));
+const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, verdict }));
 
 /** Valid bytes with a few changed, or random ones behind the first `kept`. */
 function damaged(valid: fc.Arbitrary<Uint8Array>, kept: number): fc.Arbitrary<Uint8Array> {

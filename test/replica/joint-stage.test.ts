@@ -2,11 +2,11 @@
 import { expect, it } from "vitest";
 import { enterStage, hasEnded, type Staged, takeVerdict } from "../../src/replica/joint/stage.js";
 
-const held = (): Staged => ({ stage: "held", isCommitted: null });
+const held = (): Staged => ({ stage: "held", verdict: null });
 
 it("a commit has ended only when its entries are durable", () => {
   const commit = held();
-  takeVerdict(commit, true);
+  takeVerdict(commit, "commit");
   enterStage(commit, "released");
   expect(hasEnded(commit)).toBe(false);
   enterStage(commit, "ended");
@@ -20,6 +20,6 @@ it.each(["released", "ended", "settled", "finished"] as const)("an undecided com
 it("a commit is decided once, and only by a verdict", () => {
   const commit = held();
   expect(() => enterStage(commit, "decided")).toThrow("has a verdict");
-  takeVerdict(commit, false);
-  expect(() => takeVerdict(commit, true)).toThrow("one verdict");
+  takeVerdict(commit, "abort");
+  expect(() => takeVerdict(commit, "commit")).toThrow("one verdict");
 });

@@ -1,7 +1,13 @@
 /** Passes a commit whose keys all lie in one group to this node's replica, which needs one round for it (J1 to J9). */
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
-import { JOINT_DECLINED, type JointBranch, type JointOutcome, type JointRecord, type JointRequest } from "../../values/joint-request.js";
+import {
+  JOINT_DECLINED,
+  type JointBranch,
+  type JointOutcome,
+  type JointRecord,
+  type JointRequest,
+} from "../../values/joint-request.js";
 import { NO_EXPIRY } from "../../values/operation.js";
 import type { NewPage } from "../../values/structures/tree.js";
 import { packKeys } from "../../values/transaction-fields.js";

@@ -51,7 +51,9 @@ export class PrimaryKeys {
       return;
     }
     host.read(key, "strong", (found) =>
-      done(found.status === "ok" ? { key, base: { content: null, stamp: found.stamp, position: found.position } } : null),
+      done(
+        found.status === "ok" ? { key, base: { content: null, stamp: found.stamp, position: found.position } } : null,
+      ),
     );
   }
 

@@ -163,7 +163,7 @@ export class Shares {
     const { request, transaction } = attempt;
     const isLate = (): boolean => host.clock.tick() >= request.deadlineTick || host.isClosing();
     const follow = (verdict: Verdict): void => {
-      if (verdict === "committed") this.finish(attempt);
+      if (verdict === "committed") this.#finishUnanswered(attempt);
       else if (verdict === "aborted") this.rollBack(attempt, WITHDRAWN);
       else if (verdict === "over") this.explainOver(attempt);
       else if (isLate()) request.done(UNKNOWN);
@@ -171,6 +171,19 @@ export class Shares {
     };
     if (isLate()) request.done(UNKNOWN);
     else resolver.abort(transaction, follow);
+  }
+
+  /** The values that GETs have found are only in the answer (C54). */
+  #finishUnanswered(attempt: Attempt): void {
+    const { deciding } = attempt;
+    const later = deciding.outcome?.status === "unknown" ? deciding.outcome.later : undefined;
+    if (later === undefined || !isAnySeen(deciding)) this.finish(attempt);
+    else {
+      later((outcome) => {
+        deciding.outcome = outcome;
+        this.finish(attempt);
+      });
+    }
   }
 
   /** Another node may have finished the transaction, and dropped its record. Then all changed keys have new stamps. */
@@ -210,7 +223,7 @@ export class Shares {
       status: "ok",
       states: request.branches.map((branch) => states.get(branch) ?? branch.base),
       seen: [...shares, deciding].flatMap(({ outcome }) => (outcome?.status === "ok" ? outcome.seen : [])),
-      hasStaleLooks: !isAnswered && deciding.branches.some(({ isSeen }) => isSeen === true),
+      hasStaleLooks: !isAnswered && isAnySeen(deciding),
     });
   }
 
@@ -240,6 +253,10 @@ function portionsOf(branches: readonly Branch[], host: TransactionHost): Portion
     else portion.branches.push(branch);
   }
   return [...portions.values()].sort((a, b) => a.group - b.group);
+}
+
+function isAnySeen({ branches }: Portion): boolean {
+  return branches.some(({ isSeen }) => isSeen === true);
 }
 
 function keysOf(branches: readonly Branch[]): Key[] {

@@ -11,7 +11,15 @@ import type { StepAnswer } from "../../values/steps.js";
 import { DATA_COMMANDS } from "../commands/data-commands.js";
 import { wrongArity } from "../plans/arguments.js";
 import { type Command, CommandTable } from "../plans/command-table.js";
-import type { DatabaseOwner, DataHandler, DataPlan, ReadPlan, StepPlan, WriteManyPlan, WritePlan } from "../plans/data-plan.js";
+import type {
+  DatabaseOwner,
+  DataHandler,
+  DataPlan,
+  ReadPlan,
+  StepPlan,
+  WriteManyPlan,
+  WritePlan,
+} from "../plans/data-plan.js";
 import { renderSteps, stepsOf } from "../plans/plan-steps.js";
 import type { ServerLimits } from "../limits.js";
 import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";

@@ -4,13 +4,27 @@
  */
 import type { Key } from "../../base/key.js";
 import { PROTOCOL_18 } from "../../base/levels.js";
-import { type Commit, loneCommit, makeCommit, packEntries, type Refusal, type Ruling, type Verdict } from "../../codec/joint.js";
+import {
+  type Commit,
+  loneCommit,
+  makeCommit,
+  packEntries,
+  type Refusal,
+  type Ruling,
+  type Verdict,
+} from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
 import type { Entry } from "../../paxos/entry.js";
 import type { KeyInstance } from "../../paxos/key-instance.js";
 import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
-import { JOINT_DECLINED as DECLINED, JOINT_UNKNOWN, JOINT_WITHDRAWN, type JointOutcome, type JointRequest } from "../../values/joint-request.js";
+import {
+  JOINT_DECLINED as DECLINED,
+  JOINT_UNKNOWN,
+  JOINT_WITHDRAWN,
+  type JointOutcome,
+  type JointRequest,
+} from "../../values/joint-request.js";
 import { OPEN } from "../gate/slot-states.js";
 import { type Admission, isInTheWay } from "./admission.js";
 import type { HeldKeys } from "./held-keys.js";

@@ -84,7 +84,8 @@ export class ExpectedCommits {
   /** A share holds its keys for several rounds. Those that have waited for it are about to begin only now. */
   onShareEnded({ parts }: Commit): void {
     const { tick, retryTimeoutTicks } = this.#context;
-    for (const one of this.#expected) if (parts.some(({ key }) => one.keys.has(key))) one.untilTick = tick + retryTimeoutTicks;
+    for (const one of this.#expected)
+      if (parts.some(({ key }) => one.keys.has(key))) one.untilTick = tick + retryTimeoutTicks;
   }
 
   /** A key of the request that an older commit is about to need; null if there is none. */

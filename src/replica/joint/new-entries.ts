@@ -31,7 +31,15 @@ export interface NewEntries {
 
 /** Null if a key is not plain: it has an intent, has expired, is not in memory, or this replica is behind. */
 export function newEntriesOf(context: Context, request: JointRequest, views: readonly KeyView[]): NewEntries | null {
-  const made: NewEntries = { parts: [], intents: [], stamps: [], positions: [], seen: [], expiryMs: NO_EXPIRY, lost: [] };
+  const made: NewEntries = {
+    parts: [],
+    intents: [],
+    stamps: [],
+    positions: [],
+    seen: [],
+    expiryMs: NO_EXPIRY,
+    lost: [],
+  };
   for (let at = 0; at < views.length; at++) {
     const branch = request.branches[at] as JointBranch;
     const view = views[at] as KeyView;
@@ -113,6 +121,10 @@ function operationOf(request: JointRequest, { key, next }: JointBranch, base: En
   return { kind: "replace", stamp: base.version, writer, next };
 }
 
-function placingOf({ shareOf, writer }: JointRequest, { next }: JointBranch, base: Entry): TransactionalOperation | null {
+function placingOf(
+  { shareOf, writer }: JointRequest,
+  { next }: JointBranch,
+  base: Entry,
+): TransactionalOperation | null {
   return shareOf === null ? null : { kind: "place", stamp: base.version, writer, transaction: shareOf, next };
 }

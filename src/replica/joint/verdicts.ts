@@ -3,7 +3,15 @@
  * that is written counts. It also decides each share, which can be "sure" before that (G2). One write takes all proposals that have gathered.
  */
 import { clusterKey, type Key } from "../../base/key.js";
-import { type Commit, type CommitId, decodeVerdicts, encodeVerdicts, type Ruling, type Verdict, type VerdictRun } from "../../codec/joint.js";
+import {
+  type Commit,
+  type CommitId,
+  decodeVerdicts,
+  encodeVerdicts,
+  type Ruling,
+  type Verdict,
+  type VerdictRun,
+} from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import { IGNORE_REPLIES } from "../../values/keys.js";

@@ -52,7 +52,10 @@ export function overwritesOf(
     return programs.map(({ parts, access, counted }) => {
       const value = access === "read" ? (values[gets++] ?? null) : null;
       const replies = parts.map((part) => replyTo(plainPlanOf(part), value));
-      const replyBytes = replies.reduce((sum, reply) => sum + (typeof reply === "string" ? reply : reply.error).length, 0);
+      const replyBytes = replies.reduce(
+        (sum, reply) => sum + (typeof reply === "string" ? reply : reply.error).length,
+        0,
+      );
       return { replies, blocked: null, traces: NO_TRACES, replyBytes, hits: value === null ? 0 : counted.length };
     });
   };

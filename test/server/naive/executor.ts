@@ -47,6 +47,7 @@ export function naiveExecutor(
       )) satisfies TransactionHost["readMany"],
     isDistant: () => false,
     localGroupOf: () => -1,
+    groupOf: () => -1,
     jointCommitterOf: () => null,
     announce: () => undefined,
     options: { ...DEFAULT_COMMITS, limits: { keys: 16_384, bytes: 64 << 20 } },

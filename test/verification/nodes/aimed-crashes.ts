@@ -5,6 +5,7 @@
 import { isDataKey, isPageKey, type Key } from "../../../src/base/key.js";
 import type { Random } from "../../../src/base/random.js";
 import { CLASS_DELETED, isPinned } from "../../../src/codec/record.js";
+import { Shares } from "../../../src/executor/transactions/shares.js";
 import { Collector } from "../../../src/replica/collection/collector.js";
 import { Participant } from "../../../src/replica/collection/participant.js";
 import { Registers } from "../../../src/replica/collection/registers.js";
@@ -19,11 +20,11 @@ import { Verdicts } from "../../../src/replica/joint/verdicts.js";
 import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
 import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
 import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
 import { keyInNamespace } from "../../../src/storage/namespace.js";
 import { oneOf, shuffled } from "../draw.js";
 import { around } from "../swarm/mutants/replaced.js";
 import type { Recorded } from "./replicas/records.js";
+import { watchRunningProcess } from "./running-process.js";
 
 /** A target that has just occurred for the first time may never occur again. */
 const FIRST_TIME_CHANCE = 0.05;
@@ -79,6 +80,7 @@ const STEPS = [
   stepsOf("commit", Recovery, "ask", "onInquiry"),
   stepsOf("commit", Verdicts, "propose"),
   stepsOf("commit", Ledger, "advance"),
+  stepsOf("shares", Shares, "place", "decide", "endShares"),
   stepsOf("collection", Participant, "onHold", "onFreeze", "onOutcome", "deleteDead", "adopt"),
   stepsOf("collection", Collector, "onSurvey"),
   stepsOf("collection", Registers, "decide"),
@@ -121,25 +123,12 @@ export class AimedCrashes {
 
   /** Patches of the product that report the steps of jobs, with the process that takes them. */
   probes(): Patch[] {
-    let running: ProcessSwitch | null = null;
-    const asRunning = <T>(events: ProcessSwitch, run: () => T): T => {
-      const outer = running;
-      running = events;
-      try {
-        return run();
-      } finally {
-        running = outer;
-      }
-    };
+    const running = watchRunningProcess(this.#parts.cluster);
     const onStep = (kind: string): void => {
-      const host = this.#parts.cluster.hosts.find(({ process }) => process?.events === running);
+      const host = running.host();
       if (host !== undefined) this.onTargets(host, [{ kind, subject: "" }]);
     };
-    return [
-      around(ProcessSwitch, "enter", (enter, [run], events) => asRunning(events, () => enter(run))),
-      around(ProcessSwitch, "open", (open, _none, events) => asRunning(events, open)),
-      ...STEPS.flatMap((steps) => steps(onStep)),
-    ];
+    return [...running.patches, ...STEPS.flatMap((steps) => steps(onStep))];
   }
 
   /** The next occurrence of a drawn kind kills. An aim that has not occurred so far is given up. */

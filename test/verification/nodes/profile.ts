@@ -39,7 +39,7 @@ export interface NodesPlan {
   readonly hasBacklog?: boolean;
   /** This work gets hardly any time (everything/starvation.ts). */
   readonly starved?: WorkKind | null;
-  /** Nodes at the start: 1, 3 or 5 in one group, or 6 in eight groups. */
+  /** Nodes at the start: 1, 3 or 5 in one group, or 6 or 9 in several groups. */
   readonly nodes: number;
   /** See NodesOptions. */
   readonly workers?: number;

@@ -15,6 +15,7 @@ import { MOVE_MUTANTS } from "./move-mutants.js";
 import type { Profile } from "./profile.js";
 import { REPLACEMENT_MUTANTS } from "./replacement-mutants.js";
 import { ROUTER_MUTANTS } from "./router-mutants.js";
+import { SHARE_PROFILES } from "./shares/profile.js";
 import { STRUCTURES, TASKS } from "./structures/profile.js";
 import { TRANSACTIONS } from "./transactions/profile.js";
 import { LISTS, RANGES } from "./lists/profile.js";
@@ -93,6 +94,7 @@ export const NODE_PROFILES: readonly Profile[] = [
   TASKS,
   TRANSACTIONS,
   JOINT,
+  ...SHARE_PROFILES,
   MIXED,
   CONNECTIONS,
   LISTS,

@@ -14,39 +14,10 @@ import { Responder } from "../../../../src/replica/repair/responder.js";
 import type { Host } from "../../../../src/sim/nodes.js";
 import { visitLoaded } from "../../../../src/storage/loaded-key.js";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
-import type { RespValue } from "../../../support/reply.js";
-import { RespFailure } from "../../../support/resp.mjs";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { Words } from "../connections/server.js";
 import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf, writes } from "./scene.js";
-
-/** A connection that sends its next command `pauseMs` after each reply, as long as the scene runs. */
-class Stream {
-  readonly replies: RespValue[] = [];
-  longestMs = 0;
-
-  constructor(scene: JointScene, id: string, commandOf: (count: number) => Words, pauseMs = 0) {
-    let sentUs = 0;
-    const send = (): void => {
-      sentUs = scene.time.nowUs;
-      line.sendAtOnce([commandOf(this.replies.length)]);
-    };
-    const line = scene.server(id).connect((reply) => {
-      this.replies.push(reply);
-      this.longestMs = Math.max(this.longestMs, (scene.time.nowUs - sentUs) / 1000);
-      scene.time.after(1 + 1000 * pauseMs, send);
-    });
-    send();
-  }
-
-  get errors(): string[] {
-    return this.replies.flatMap((reply) => (reply instanceof RespFailure ? reply.message : []));
-  }
-}
-
-function msetOf(...keys: string[]): (count: number) => Words {
-  return (count) => ["MSET", ...keys.flatMap((key) => [key, String(count)])];
-}
+import { msetOf, Stream } from "./stream.js";
 
 function withServers(play: (scene: JointScene) => void, nodes = 3): void {
   inScene((scene) => {
@@ -111,8 +82,8 @@ describe("with one node dead", () => {
       scene.stops = /^n3>|>n3/;
       const commit = (): string => scene.answerOf(scene.commit("n1", [overwrites(A), overwrites(B)]));
       // Successive commits with the same verdict would share one run.
-      const abortsEverySecond = around(Verdicts, "propose", (propose, [one, isCommitted]) =>
-        propose(one, isCommitted && one.id.sequence % 2 === 0),
+      const abortsEverySecond = around(Verdicts, "propose", (propose, [one, verdict]) =>
+        propose(one, one.id.sequence % 2 === 0 ? verdict : "abort"),
       )();
       try {
         for (let count = 0; count < 80; count++) expect(commit()).toBe("ok");
@@ -191,29 +162,6 @@ describe("while a member cannot report what it has settled", () => {
       },
       3,
       { capacityBytes: 16 << 20 },
-    );
-  });
-});
-
-describe("with two groups", () => {
-  it("only large commits are joint while many span both groups", () => {
-    inScene(
-      (scene) => {
-        scene.serve();
-        const areJoint = (keys: readonly string[], times = 1): boolean => {
-          const before = scene.node("n1").stats().jointCommits;
-          for (let count = 0; count < times; count++)
-            expect(scene.answerOf(scene.command("n1", ...msetOf(...keys)(count)))).toBe("OK");
-          scene.run(100);
-          return scene.node("n1").stats().jointCommits > before;
-        };
-        // The tag b lies in the group of n1, and the tag a in the other one.
-        const own = Array.from({ length: 8 }, (_, at) => `{b}${at}`);
-        expect([areJoint(own.slice(0, 2)), areJoint(["{a}", "{b}"], 16)]).toEqual([true, false]);
-        expect([areJoint(own.slice(0, 2)), areJoint(own), areJoint(own.slice(0, 2), 16)]).toEqual([false, true, true]);
-      },
-      6,
-      { zones: 3, groups: "separate" },
     );
   });
 });
@@ -323,7 +271,7 @@ describe("conflicts", () => {
       const [hold] = scene.letters.flatMap(({ message }) => (message.type === "hold" ? message.commit : []));
       const id = hold?.id ?? expect.fail("n3 has sent no commit");
       expect(scene.letters.map(({ name }) => name)).not.toContain("n1>n2 vote older");
-      scene.hand({ from: "n3", to: "n1", message: { type: "verdict", id, isCommitted: false } });
+      scene.hand({ from: "n3", to: "n1", message: { type: "verdict", id, verdict: "abort" } });
       scene.run(2);
       expect(scene.letters.map(({ name }) => name)).toContain("n1>n2 vote older");
     });
@@ -445,8 +393,8 @@ describe("recovery", () => {
     const play = (scene: JointScene): void => {
       scene.answerOf(scene.commit("n1"));
       scene.arrival(/n1>n2 verdict/);
-      scene.hand({ from: "n1", to: "n3", message: { type: "verdict", id: firstId(scene), isCommitted: true } });
-      scene.hand({ from: "n3", to: "n2", message: { type: "verdict", id: firstId(scene), isCommitted: false } });
+      scene.hand({ from: "n1", to: "n3", message: { type: "verdict", id: firstId(scene), verdict: "commit" } });
+      scene.hand({ from: "n3", to: "n2", message: { type: "verdict", id: firstId(scene), verdict: "abort" } });
       scene.until("n2 has stopped", () => scene.host("n2").process === null);
     };
     inScene(play, 3, { watch: { onFatal } });
@@ -476,17 +424,17 @@ describe("recovery", () => {
     ["takes over from a silent coordinator at once", ">n1|n1>n. testimony", 100, true],
   ])("%s (J4)", (_, stopped, ms, hasProposed) => {
     inScene((scene) => {
-      const proposals: boolean[] = [];
-      const watchProposals = around(Verdicts, "propose", (propose, [commit, isCommitted]) => {
-        proposals.push(isCommitted);
-        propose(commit, isCommitted);
+      const proposals: string[] = [];
+      const watchProposals = around(Verdicts, "propose", (propose, [commit, verdict]) => {
+        proposals.push(verdict);
+        propose(commit, verdict);
       });
       onTestFinished(watchProposals());
       // The coordinator's own inquiries find nothing either.
       scene.stops = new RegExp(`${stopped}|n1>n. inquiry`);
       scene.commit("n1");
       scene.run(ms);
-      expect(proposals.includes(true)).toBe(hasProposed);
+      expect(proposals.includes("commit")).toBe(hasProposed);
     });
   });
 });

@@ -1,5 +1,5 @@
 /** Each mutant breaks one rule of docs/internals/joint-commits.md in the real code. A scene catches all but the last. */
-import type { Commit } from "../../../../src/codec/joint.js";
+import type { Commit, Ruling } from "../../../../src/codec/joint.js";
 import { absentEntry } from "../../../../src/paxos/entry.js";
 import { emptyPLog } from "../../../../src/paxos/plog.js";
 import { countVotes, majorityOf } from "../../../../src/paxos/quorum.js";
@@ -45,20 +45,20 @@ function during<T extends object, Name extends keyof T>(
 }
 
 /** `make` gets a function that gives a verdict to the replica whose turn it is. */
-function withOwnVerdict(make: (decide: (commit: Commit, isCommitted: boolean) => void) => Apply): Apply {
+function withOwnVerdict(make: (decide: (commit: Commit, verdict: Ruling) => void) => Apply): Apply {
   let current: JointCommits | null = null;
   return all(
     around(JointCommits, "beginTurn", (beginTurn, _none, commits) => {
       current = commits;
       beginTurn();
     }),
-    make(({ id }, isCommitted) => current?.receive(id.coordinator, { type: "verdict", id, isCommitted })),
+    make(({ id }, verdict) => current?.receive(id.coordinator, { type: "verdict", id, verdict })),
   );
 }
 
-function ignoresRegister(isCommitted: boolean): Apply {
+export function ignoresRegister(verdict: Ruling): Apply {
   return withOwnVerdict((decide) =>
-    around(Verdicts, "propose", (propose, given) => (given[1] === isCommitted ? decide(...given) : propose(...given))),
+    around(Verdicts, "propose", (propose, given) => (given[1] === verdict ? decide(...given) : propose(...given))),
   );
 }
 
@@ -117,7 +117,7 @@ const skipsEntriesWithoutBase = around(Holds, "write", (write, [hold, afterEach]
   const parts = hold.commit.parts.map((part, at) =>
     hold.views[at]?.plog?.chosen.position === part.position ? part : { ...part, entry: null },
   );
-  return write({ ...hold, commit: { ...hold.commit, parts } }, afterEach);
+  return write({ ...hold, parts }, afterEach);
 });
 
 const skipsFrozenKeys = all(
@@ -203,8 +203,8 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     scenes.overtaken(B, BOTH, "lost"),
     around(Coordinator, "hasEnoughHolders", (_real, [{ holders }]) => holders !== 0),
   ],
-  ["abort-needs-no-register", "J3", scenes.plainRead, ignoresRegister(false)],
-  ["commit-overrules-register", "J3", scenes.holdAfterInquiry, ignoresRegister(true)],
+  ["abort-needs-no-register", "J3", scenes.plainRead, ignoresRegister("abort")],
+  ["commit-overrules-register", "J3", scenes.holdAfterInquiry, ignoresRegister("commit")],
   ["recovery-aborts", "J4", scenes.unanimous, recoveryMistakes("commit", "abort")],
   ["recovery-commits", "J4", scenes.overtaken(B, BOTH, "lost"), recoveryMistakes("abort", "commit")],
   ["holds-after-inquiry", "J4", scenes.holdAfterInquiry, around(Ledger, "close", (_real, [, then]) => then())],
@@ -213,7 +213,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     "releases-by-time",
     "J5",
     scenes.plainRead,
-    withOwnVerdict((decide) => around(Recovery, "ask", (_real, [commit]) => decide(commit, false))),
+    withOwnVerdict((decide) => around(Recovery, "ask", (_real, [commit]) => decide(commit, "abort"))),
   ],
   ["behind-holder-skips-entry", "J5", scenes.holderWithoutBase, skipsEntriesWithoutBase],
   ["applies-below-chosen", "J5", scenes.heldAgain, during(Holds, "write", seesUnwrittenKeys)],

@@ -1,5 +1,5 @@
 /** Watches all joint commits of a run, and disturbs their messages: connections alone neither repeat nor reorder any. */
-import type { Commit } from "../../../../src/codec/joint.js";
+import type { Commit, Verdict } from "../../../../src/codec/joint.js";
 import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
 import { Holds } from "../../../../src/replica/joint/holds.js";
 import { JointCommits } from "../../../../src/replica/joint/joint-commits.js";
@@ -27,11 +27,11 @@ function textOf({ id, parts }: Commit): string {
 
 /** No replica writes the entries of a commit that another one has released without them. */
 export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (() => () => void)[] {
-  const verdicts = new Map<string, boolean>();
-  const note = (commit: Commit, isCommitted: boolean): void => {
+  const verdicts = new Map<string, Verdict>();
+  const note = (commit: Commit, verdict: Verdict): void => {
     const text = textOf(commit);
-    if (verdicts.get(text) === !isCommitted) world.report("verdicts", `commit ${text} has both verdicts (J3)`);
-    verdicts.set(text, isCommitted);
+    if ((verdicts.get(text) ?? verdict) !== verdict) world.report("verdicts", `commit ${text} has two verdicts (J3)`);
+    verdicts.set(text, verdict);
   };
   return [
     around(Holds, "begin", (begin, [commit, views, onEnded]) => {
@@ -40,16 +40,21 @@ export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (
       return begin(commit, views, onEnded);
     }),
     around(Holds, "release", (release, [hold, changes]) => {
-      world.log(`${changes === undefined ? "aborts" : "commits"} ${textOf(hold.commit)}`);
-      note(hold.commit, changes !== undefined);
+      const verdict = changes === undefined ? "abort" : hold.parts === hold.commit.parts ? "commit" : "intents";
+      world.log(`ends with "${verdict}" ${textOf(hold.commit)}`);
+      note(hold.commit, verdict);
       release(hold, changes);
     }),
-    around(Coordinator, "onVerdict", (onVerdict, [round, isCommitted]) => {
-      note(round.commit, isCommitted);
+    around(Coordinator, "onVerdict", (onVerdict, [round, verdict]) => {
+      note(round.commit, verdict);
       world.count(
-        !isCommitted ? "aborted commits" : round.verdict === null ? "unanimous commits" : "commits by a majority",
+        verdict === "abort"
+          ? "aborted commits"
+          : round.verdict === null
+            ? "unanimous commits"
+            : "commits by a majority",
       );
-      return onVerdict(round, isCommitted);
+      return onVerdict(round, verdict);
     }),
     around(Coordinator, "answer", (answer, [proposal, outcome]) => {
       if (outcome.status === "declined") world.count("declined commits");

@@ -1,0 +1,68 @@
+/** Each mutant breaks one rule of docs/internals/shares.md in the real code, and a scene catches it. */
+import { WITHDRAWN } from "../../../../src/executor/transactions/commits.js";
+import { isChange } from "../../../../src/executor/transactions/limits.js";
+import { Shares } from "../../../../src/executor/transactions/shares.js";
+import { countVotes } from "../../../../src/paxos/quorum.js";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
+import { Holds } from "../../../../src/replica/joint/holds.js";
+import { Recovery } from "../../../../src/replica/joint/recovery.js";
+import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import { ignoresRegister } from "../joint/mutants.js";
+import type { NodesMutant } from "../profile.js";
+import * as scenes from "./scenarios.js";
+
+const PLACED = { status: "ok", stamps: [], positions: [], seen: [] } as const;
+
+const holdsNoReadKey = around(Shares, "place", (place, [attempt, share, mayWait, done]) => {
+  const branches = share.branches.filter(isChange);
+  if (branches.length === 0) done(PLACED);
+  else place(attempt, { ...share, branches }, mayWait, done);
+});
+
+const writesNoReadIntent = around(Holds, "commit", (commit, [hold]) => {
+  hold.parts = hold.parts.map((part, at) => (hold.commit.parts[at]?.entry === null ? { ...part, entry: null } : part));
+  commit(hold);
+});
+
+const isPlacedAtMajority = around(
+  Coordinator,
+  "isUnanimous",
+  (isUnanimous, [round]) => isUnanimous(round) || (round.commit.intents !== null && countVotes(round.holders) >= 2),
+);
+
+const decidesBeforePlaced = around(Shares, "place", (place, [attempt, share, mayWait, done]) => {
+  place(attempt, share, mayWait, () => undefined);
+  done(PLACED);
+});
+
+const endsBeforeDecision = around(Shares, "decide", (decide, [attempt], shares) => {
+  shares.endShares(attempt, "committed", () => undefined);
+  decide(attempt);
+});
+
+const ROWS: readonly (readonly [name: string, rule: string, scenario: () => string | null, NodesMutant["apply"]])[] = [
+  ["read-key-not-held", "G1", scenes.writeOfReadKey, holdsNoReadKey],
+  ["read-key-gets-no-intent", "G1", scenes.writeOfReadKey, writesNoReadIntent],
+  ["needs-no-register", "G2", scenes.lateWord, ignoresRegister("commit")],
+  ["abort-overrules-sure", "G2", scenes.heldByMajority, around(Verdicts, "afterSure", (_real, [verdict]) => verdict)],
+  ["placed-at-majority", "G3", scenes.heldByMajority, isPlacedAtMajority],
+  ["recovery-commits", "G3", scenes.deathBeforeDecision, around(Recovery, "verdictFor", (_real, [, found]) => found)],
+  ["recovery-aborts", "G3", scenes.lostWord, around(Recovery, "verdictFor", () => "abort" as const)],
+  ["decides-before-placed", "G4", scenes.lostShare, decidesBeforePlaced],
+  [
+    "takes-over-for-abort",
+    "G4",
+    scenes.finishedByOthers,
+    around(Shares, "explainOver", (_real, [attempt], shares) => shares.rollBack(attempt, WITHDRAWN)),
+  ],
+  ["ends-before-decision", "G5", scenes.lostDecision, endsBeforeDecision],
+  ["drops-record-while-held", "G6", scenes.lostWord, around(Shares, "endShares", (_real, [, , onEnded]) => onEnded())],
+];
+
+export const SHARE_MUTANTS: readonly NodesMutant[] = ROWS.map(([name, rule, scenario, apply]) => ({
+  name: `share-${name}`,
+  rule,
+  scenario,
+  apply,
+}));

@@ -1,0 +1,61 @@
+/**
+ * Scripted commits by shares. n1 to n3 are the group with the share, whose messages `stops` can stop. n4 to n6 decide. The scene
+ * also sees the calls between the groups, and can stop them.
+ */
+import { userKey } from "../../../../src/base/key.js";
+import type { GroupCall } from "../../../../src/codec/group-call.js";
+import { CommitHost } from "../../../../src/router/commit-host.js";
+import { RemoteCommits } from "../../../../src/router/remote-commits.js";
+import type { NodesOptions } from "../../../../src/sim/nodes.js";
+import { all, around } from "../../swarm/mutants/replaced.js";
+import { JointScene } from "../joint/scene.js";
+
+/** The first two lie in the group of the share. */
+export const [SHARED, READ, DECIDED] = [userKey("{b}s"), userKey("{b}r"), userKey("{a}d")];
+
+export class ShareScene extends JointScene {
+  /** Calls of this type do not reach their node. */
+  stopsCall: GroupCall["type"] | null = null;
+  readonly #stoppedCalls: (() => void)[] = [];
+  readonly #unpatch: () => void;
+
+  constructor(nodes = 6, options: Partial<NodesOptions> = {}) {
+    super(nodes, { zones: 3, groups: "separate", ...options });
+    const gate = ({ type }: GroupCall, deliver: () => void): void => {
+      if (type === this.stopsCall) this.#stoppedCalls.push(deliver);
+      else deliver();
+    };
+    this.#unpatch = all(
+      around(CommitHost, "onCommit", (onCommit, [from, call]) => gate(call, () => onCommit(from, call))),
+      around(CommitHost, "onEnd", (onEnd, [from, call]) => gate(call, () => onEnd(from, call))),
+      around(RemoteCommits, "receive", (receive, [from, call]) => gate(call, () => receive(from, call))),
+    )();
+  }
+
+  untilCallIsStopped(): void {
+    this.until(`${this.stopsCall} arrives`, () => this.#stoppedCalls.length > 0);
+  }
+
+  /** The stopped calls arrive late at this node. From now on, all pass. */
+  deliverCalls(id: string): void {
+    this.stopsCall = null;
+    for (const deliver of this.#stoppedCalls.splice(0)) this.enter(this.host(id), deliver);
+  }
+
+  override end(): void {
+    this.#unpatch();
+    super.end();
+  }
+}
+
+/** Plays a scene, and ends it. */
+export function inShareScene<T>(play: (scene: ShareScene) => T, nodes?: number, options?: Partial<NodesOptions>): T {
+  const scene = new ShareScene(nodes, options);
+  try {
+    const result = play(scene);
+    if (scene.violations.length > 0) throw new Error(scene.violations.join());
+    return result;
+  } finally {
+    scene.end();
+  }
+}

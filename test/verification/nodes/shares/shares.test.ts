@@ -1,0 +1,205 @@
+// Goal: commits on several groups take one joint commit for each group, also on a bad day, and no group waits for another one.
+// Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
+import { describe, expect, it, onTestFinished } from "vitest";
+import { userKey } from "../../../../src/base/key.js";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
+import { Shares } from "../../../../src/executor/transactions/shares.js";
+import type { NodesOptions } from "../../../../src/sim/nodes.js";
+import { around } from "../../swarm/mutants/replaced.js";
+import type { Words } from "../connections/server.js";
+import { textOf, writes } from "../joint/scene.js";
+import { msetOf, Stream } from "../joint/stream.js";
+import { pinnedKeys } from "../transactions/workload.js";
+import { DECIDED, inShareScene, SHARED, type ShareScene } from "./scene.js";
+
+const TRANSFER = "redis.call('decr', KEYS[1]) return redis.call('incr', KEYS[2])";
+
+interface Counts {
+  withIntents: number;
+  byShares: number;
+}
+
+function withServers(play: (scene: ShareScene, counts: Counts) => void, nodes = 6, options?: Partial<NodesOptions>) {
+  const counts = { withIntents: 0, byShares: 0 };
+  const countIntents = around(Coordinator, "begin", (begin, given) => {
+    counts.withIntents++;
+    begin(...given);
+  });
+  const countShares = around(Shares, "finish", (finish, given) => {
+    counts.byShares++;
+    finish(...given);
+  });
+  for (const patch of [countIntents, countShares]) onTestFinished(patch());
+  const playServed = (scene: ShareScene): void => {
+    scene.serve();
+    play(scene, counts);
+  };
+  inShareScene(playServed, nodes, options);
+}
+
+function pipeline(scene: ShareScene, id: string, commands: readonly Words[]): string[] {
+  const replies: string[] = [];
+  scene
+    .server(id)
+    .connect((reply) => replies.push(textOf(reply)))
+    .sendAtOnce(commands);
+  scene.until("the pipeline is answered", () => replies.length === commands.length);
+  return replies;
+}
+
+describe.each(["n1", "n4"])("at %s", (id) => {
+  it.each<[string, Words[], string]>([
+    ["MSET", [["MSET", "{a}", "1", "{b}", "1"]], "OK"],
+    [
+      "a pipeline",
+      [
+        ["SET", "{a}", "1"],
+        ["INCR", "{b}"],
+      ],
+      "1",
+    ],
+    ["MULTI", [["MULTI"], ["INCR", "{a}"], ["INCR", "{b}"], ["EXEC"]], "1,1"],
+    ["a script", [["EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[2])", "2", "{a}", "{b}"]], "1"],
+  ])("%s commits by shares, and leaves nothing behind", (_, commands, last) => {
+    withServers((scene, counts) => {
+      expect(pipeline(scene, id, commands).at(-1)).toBe(last);
+      expect(counts).toEqual({ withIntents: 0, byShares: 1 });
+      expect(pipeline(scene, "n5", [["MGET", "{a}", "{b}"]])).toEqual(["1,1"]);
+      scene.run(500);
+      expect(pinnedKeys(scene)).toEqual([]);
+    });
+  });
+
+  it("GETs between SETs see the values of their moment (C54)", () => {
+    withServers((scene, counts) => {
+      pipeline(scene, "n2", [["MSET", "{a}", "old", "{b}", "old"]]);
+      const commands = ["{a}", "{b}"].flatMap((key): Words[] => [
+        ["GET", key],
+        ["SET", key, "new"],
+        ["GET", key],
+        ["GET", `${key}absent`],
+      ]);
+      const replies = ["old", "OK", "new", "null"];
+      expect(pipeline(scene, id, commands)).toEqual([...replies, ...replies]);
+      expect(counts).toEqual({ withIntents: 0, byShares: 2 });
+    });
+  });
+
+  it("a GET of a large value or of a structure gets its usual reply (C54)", () => {
+    withServers((scene) => {
+      const large = "v".repeat(20_000);
+      pipeline(scene, "n2", [["SET", "{b}large", large]]);
+      pipeline(scene, "n2", [["HSET", "{a}hash", "field", "value"]]);
+      const behindSets = (key: string): Words[] => [
+        ["SET", "{a}", "1"],
+        ["SET", "{b}", "1"],
+        ["GET", key],
+      ];
+      expect(pipeline(scene, id, behindSets("{b}large")).at(-1)).toBe(large);
+      expect(pipeline(scene, id, behindSets("{a}hash")).at(-1)).toMatch(/^WRONGTYPE/);
+    });
+  });
+
+  it("a dead node in each group costs no intents (G3)", () => {
+    withServers((scene, counts) => {
+      for (const dead of ["n2", "n6"]) scene.kill(scene.host(dead));
+      scene.run(200);
+      const stream = new Stream(scene, id, msetOf("{a}", "{b}"));
+      scene.run(200);
+      expect(stream.errors).toEqual([]);
+      expect(counts.byShares).toBeGreaterThan(20);
+      expect(counts.withIntents).toBe(0);
+    });
+  });
+
+  it.each([1, 2, 3, 4, 5, 6])("the death of the other group's member, at moment %i, leaves no doubt (G4)", (moment) => {
+    withServers((scene) => {
+      const stream = new Stream(scene, id, () => ["EVAL", TRANSFER, "2", "{a}", "{b}"]);
+      scene.run(20 + 0.37 * moment);
+      scene.kill(scene.host(id === "n1" ? "n4" : "n1"), moment % 2 === 0 ? "closed" : "silent");
+      const before = stream.replies.length;
+      scene.until("the client goes on", () => stream.replies.length > before + 3);
+      expect(stream.replies).toEqual(stream.replies.map((_, at) => at + 1));
+      expect(stream.longestMs, "a load at the dead member is repeated after 500 ms").toBeLessThan(600);
+    });
+  });
+
+  it("calls that arrive one by one share their commits (C56)", () => {
+    withServers((scene, counts) => {
+      const streams = Array.from({ length: 12 }, (_, at) => {
+        scene.run(0.3);
+        return new Stream(scene, id, msetOf(`{a}${at}`, `{b}${at}`));
+      });
+      scene.run(100);
+      expect(streams.flatMap(({ replies }) => replies).length).toBeGreaterThan(8 * counts.byShares);
+    });
+  });
+
+  it("calls on one group succeed beside calls that need a group without a majority (C56)", () => {
+    withServers((scene) => {
+      const [own, dead] = id === "n1" ? ["{b}", ["n5", "n6"]] : ["{a}", ["n2", "n3"]];
+      const both = new Stream(scene, id, msetOf("{a}", "{b}"));
+      const single = new Stream(scene, id, msetOf(`${own}1`, `${own}2`));
+      scene.run(20);
+      for (const one of dead) scene.kill(scene.host(one), "silent");
+      scene.until("a call on both groups fails", () => both.errors.length > 0);
+      const before = single.replies.length;
+      scene.run(100);
+      expect(single.errors).toEqual([]);
+      expect(single.replies.length).toBeGreaterThan(before + 10);
+    });
+  });
+});
+
+it.each([6, 9])("overwrites of the same keys progress at all of %i nodes (G7)", (nodes) => {
+  withServers((scene) => {
+    const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
+    const streams = scene.hosts.map(
+      ({ id }, at) => new Stream(scene, id, msetOf(...(at % 2 ? keys : keys.toReversed()))),
+    );
+    scene.run(400);
+    expect(streams.flatMap(({ errors }) => errors)).toEqual([]);
+    expect(Math.min(...streams.map(({ replies }) => replies.length))).toBeGreaterThan(3);
+  }, nodes);
+});
+
+it("mechanical disks keep the staged commit, which needs one flush (T23)", () => {
+  const FLUSH_MS = 12;
+  withServers(
+    (scene, counts) => {
+      for (let count = 0; count < 40; count++) for (const key of ["{a}x", "{b}x"]) scene.set("n1", userKey(key), "old");
+      scene.run(1000);
+      const times = [1, 2, 3, 4, 5].map((at) => {
+        scene.run(300);
+        const beganUs = scene.time.nowUs;
+        expect(pipeline(scene, "n1", [["MSET", `{a}${at}`, "1", `{b}${at}`, "1"]])).toEqual(["OK"]);
+        return (scene.time.nowUs - beganUs) / 1000;
+      });
+      expect(counts).toEqual({ withIntents: 5, byShares: 0 });
+      expect(times.toSorted((a, b) => a - b)[2], times.join()).toBeLessThan(2 * FLUSH_MS);
+    },
+    6,
+    { leastFlushUs: 1000 * FLUSH_MS, mostFlushUs: 1000 * FLUSH_MS },
+  );
+});
+
+it("a group restores a lost disk as quickly beside a share whose deciding group has no majority (G3)", () => {
+  const restoreMs = (hasShare: boolean): number =>
+    inShareScene((scene) => {
+      scene.stopsCall = "joint";
+      if (hasShare) {
+        scene.commit("n1", [writes(SHARED), writes(DECIDED)]);
+        scene.untilCallIsStopped();
+      }
+      for (const id of ["n4", "n5"]) scene.kill(scene.host(id));
+      const beganUs = scene.time.nowUs;
+      scene.wipe(scene.host("n3"));
+      scene.start(scene.host("n3"));
+      scene.until("n3 votes again", () => scene.host("n3").process?.opened?.node.stats().mode === "voter");
+      const tookMs = (scene.time.nowUs - beganUs) / 1000;
+      scene.kill(scene.host("n2"));
+      expect(scene.set("n1", userKey("{b}other"), "new")).toBe("ok");
+      return tookMs;
+    });
+  expect(restoreMs(true)).toBeLessThan(restoreMs(false) + 500);
+});
