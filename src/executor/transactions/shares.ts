@@ -53,10 +53,16 @@ export class Shares {
     this.#primaries = new PrimaryKeys(parts.host, parts.finished);
   }
 
-  /** -1 if these keys need intents. Where flushes or round trips are slow, a staged commit answers sooner (T23). */
+  /** Where flushes or round trips are slow, a staged commit answers sooner (T23). */
+  get areUsual(): boolean {
+    const { host } = this.#parts;
+    return host.hasSeveralGroups() && !host.hasSlowDisk() && !host.isDistant();
+  }
+
+  /** -1 if these keys need intents. */
   decidingGroupOf(keys: readonly Key[]): number {
     const { host } = this.#parts;
-    if (!host.hasSeveralGroups() || host.hasSlowDisk() || host.isDistant()) return -1;
+    if (!this.areUsual) return -1;
     const groups: number[] = [];
     let nameBytes = 0;
     for (const key of keys) {

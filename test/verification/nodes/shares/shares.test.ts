@@ -5,6 +5,7 @@ import { userKey } from "../../../../src/base/key.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { Shares } from "../../../../src/executor/transactions/shares.js";
 import type { NodesOptions } from "../../../../src/sim/nodes.js";
+import { engineMedium } from "../../swarm/engine-medium.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import type { Words } from "../connections/server.js";
 import { textOf, writes } from "../joint/scene.js";
@@ -169,17 +170,26 @@ it("mechanical disks keep the staged commit, which needs one flush (T23)", () =>
     (scene, counts) => {
       for (let count = 0; count < 40; count++) for (const key of ["{a}x", "{b}x"]) scene.set("n1", userKey(key), "old");
       scene.run(1000);
-      const times = [1, 2, 3, 4, 5].map((at) => {
-        scene.run(300);
-        const beganUs = scene.time.nowUs;
-        expect(pipeline(scene, "n1", [["MSET", `{a}${at}`, "1", `{b}${at}`, "1"]])).toEqual(["OK"]);
-        return (scene.time.nowUs - beganUs) / 1000;
-      });
+      const medianMs = (commandOf: (at: number) => Words): number => {
+        const times = [1, 2, 3, 4, 5].map((at) => {
+          scene.run(300);
+          const beganUs = scene.time.nowUs;
+          expect(pipeline(scene, "n1", [commandOf(at)])).toEqual(["OK"]);
+          return (scene.time.nowUs - beganUs) / 1000;
+        });
+        return times.toSorted((a, b) => a - b)[2] ?? Number.NaN;
+      };
+      const oneFlushMs = medianMs((at) => ["MSET", `{b}${at}`, "1", `{b}-${at}`, "1"]);
+      expect(medianMs((at) => ["MSET", `{a}+${at}`, "1", `{b}+${at}`, "1"])).toBeLessThan(1.5 * oneFlushMs);
       expect(counts).toEqual({ withIntents: 5, byShares: 0 });
-      expect(times.toSorted((a, b) => a - b)[2], times.join()).toBeLessThan(2 * FLUSH_MS);
     },
     6,
-    { leastFlushUs: 1000 * FLUSH_MS, mostFlushUs: 1000 * FLUSH_MS },
+    {
+      medium: engineMedium({ extentBytes: 256 << 10, isEager: false }),
+      capacityBytes: 16 << 20,
+      leastFlushUs: 1000 * FLUSH_MS,
+      mostFlushUs: 1000 * FLUSH_MS,
+    },
   );
 });
 
