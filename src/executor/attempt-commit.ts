@@ -8,10 +8,10 @@ import { STALLED, UNDECIDED } from "./call.js";
 import type { Steps } from "./deadlines.js";
 import { hasPages } from "./guesses.js";
 import { Offers } from "./hosts/guest.js";
-import { areUnrelated, type Job } from "./job.js";
+import type { Job } from "./job.js";
 import { runTask } from "../base/task.js";
 import type { ListGuard } from "./lists/list-guard.js";
-import { Latch } from "../base/latch.js";
+import { Latch } from "./latch.js";
 import type { Loads, PageStore } from "./loads.js";
 import { changesOf, purposeOfRun, type RunResult } from "./run.js";
 import { type Branch, type CommitOutcome, type Commits, DECLINED, type Terms } from "./transactions/commits.js";
@@ -40,7 +40,6 @@ export interface FinalRun {
   readonly steps: Steps;
   /** Called just before the keys are committed. */
   readonly onBegin: () => void;
-  /** DECLINED: unrelated calls would need intents, or one has used a key that it has not declared (C56). */
   readonly done: (outcome: CommitOutcome) => void;
 }
 
@@ -57,21 +56,16 @@ export class AttemptCommit {
   }
 
   begin(): void {
-    const { run, guard, jobs, done } = this.#final;
+    const { run, guard } = this.#final;
     const branches = this.#branches;
     const isSeveral = branches.length + run.pages.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE;
-    if (areUnrelated(jobs) && run.usedKeys.length > new Set(jobs.flatMap(({ keys }) => keys)).size) done(DECLINED);
-    else if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches, run.pages.length > 0))
+    if (isSeveral && guard === undefined && this.#parts.commits.mayBeJoint(branches, run.pages.length > 0))
       this.#commit([], { pages: run.pages });
     else this.#beginWithIntents();
   }
 
   #beginWithIntents(): void {
-    const { run, steps, jobs, done } = this.#final;
-    if (areUnrelated(jobs)) {
-      done(DECLINED);
-      return;
-    }
+    const { run, steps } = this.#final;
     if (run.pages.length === 0 || (run.usedKeys.length > 1 && bytesOfPages(run) <= PAGE_BYTES_BESIDE)) {
       this.#commit(run.pages);
       return;

@@ -5,7 +5,7 @@
 import { assert } from "../base/assert.js";
 import type { Key } from "../base/key.js";
 import { TransientMap } from "../base/transient-map.js";
-import { type Batch, type Job, type KeyQueue, NO_QUEUES } from "./job.js";
+import { type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.js";
 import { MAX_BATCH_BYTES } from "./limits.js";
 import { type CommitOptions, SHARED_ROUND } from "./tuning.js";
 
@@ -20,7 +20,7 @@ export class BatchQueue {
   readonly #sizes: Sizes;
   readonly #hasSeveralGroups: () => boolean;
 
-  constructor(sizes: Sizes, hasSeveralGroups: () => boolean = () => false) {
+  constructor(sizes: Sizes, hasSeveralGroups: () => boolean) {
     this.#hasSeveralGroups = hasSeveralGroups;
     this.#sizes = sizes;
   }
@@ -78,13 +78,13 @@ export class BatchQueue {
       }
       const shared = open.findLast(({ jobs: [first] }) => first !== undefined && areAlike(job, first));
       if (shared !== undefined && this.#mayShare(job, shared)) {
-        job.isUnrelated = this.#hasSeveralGroups();
+        job.isUnrelated = true;
         this.#gather(shared, [job], (next) => areAlike(next, job));
         continue;
       }
       const batch = this.#gather({ jobs: [], held: [], bytes: 0 }, [job], () => true);
       batches.push(batch);
-      if (job.jointGroup >= 0 && batch.jobs.every((one) => areAlike(one, job))) open.push(batch);
+      if (job.jointGroups !== null && batch.jobs.every((one) => areAlike(one, job))) open.push(batch);
     }
     return batches;
   }
@@ -173,13 +173,18 @@ export class BatchQueue {
 }
 
 /** Other calls like it would fit into its commit. */
-export function isSmall({ jointGroup, keys, isAlone }: Job): boolean {
-  return jointGroup >= 0 && !isAlone && keys.length <= SHARED_ROUND.keys;
+export function isSmall({ jointGroups, keys, isAlone }: Job): boolean {
+  return jointGroups !== null && !isAlone && keys.length <= SHARED_ROUND.keys;
 }
 
-/** A job that needs a run would make overwrites need one too. */
+/**
+ * A job that needs a run would make overwrites need one too. Those wait only briefly for a share, so they need only the same
+ * deciding group (C56).
+ */
 function areAlike(a: Job, b: Job): boolean {
-  return a.jointGroup === b.jointGroup && (a.call.overwrites === undefined) === (b.call.overwrites === undefined);
+  const overwrites = a.call.overwrites !== undefined;
+  if (overwrites !== (b.call.overwrites !== undefined)) return false;
+  return overwrites ? a.jointGroups?.at(-1) === b.jointGroups?.at(-1) : haveSameGroups(a, b);
 }
 
 function take(batch: Batch, queue: KeyQueue): void {

@@ -42,10 +42,11 @@ export class Job implements CallHandle {
   keys: readonly Key[] = NO_KEYS;
   /** While it waits in them, the queues of its keys. */
   queues: readonly KeyQueue[] = NO_QUEUES;
-  /** If the call can share a commit with unrelated ones, the group that would decide it; otherwise -1 (C54, C55). */
-  jointGroup = -1;
-  /** With several groups, it has joined its present batch without a common key (C56). */
+  /** If the call can share a commit with unrelated ones, the groups of its keys in rising order (C54, C55). */
+  jointGroups: readonly number[] | null = null;
+  /** It has joined its present batch without a common key. */
   isUnrelated = false;
+  /** False after a batch with unrelated calls would have made it depend on other groups than its own (C56). */
   mayShareCommit = true;
   /** The index of the queue that held it back last. */
   heldAt = 0;
@@ -113,4 +114,8 @@ export class Job implements CallHandle {
 
 export function areUnrelated(jobs: readonly Job[]): boolean {
   return jobs.some(({ isUnrelated }) => isUnrelated);
+}
+
+export function haveSameGroups({ jointGroups: a }: Job, { jointGroups: b }: Job): boolean {
+  return a?.length === b?.length && (a ?? []).every((group, at) => group === b?.[at]);
 }

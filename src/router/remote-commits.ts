@@ -3,7 +3,6 @@
  * one member, because a second share of a transaction could be applied a second time (G1).
  */
 import type { Clock, TimerHandle } from "../base/clock.js";
-import { Latch } from "../base/latch.js";
 import { TransientMap } from "../base/transient-map.js";
 import type { GroupCall } from "../codec/group-call.js";
 import {
@@ -104,13 +103,16 @@ export class RemoteCommits {
   /** Only the answer has the values that a decision has seen. */
   #keepWaiting(number: number, member: string, request: JointRequest): (done: JointRequest["done"]) => void {
     const { clock, requestTicks } = this.#parts;
-    const answered = new Latch();
-    let outcome: JointOutcome = JOINT_UNKNOWN;
+    let outcome: JointOutcome | null = null;
+    let waiter: JointRequest["done"] | null = null;
     this.#ask(number, member, clock.tick() + 2 * requestTicks * SILENCE_SHARE, "while reached", (answer) => {
       outcome = this.#outcomeOf(member, request, answer);
-      answered.open();
+      waiter?.(outcome);
     });
-    return (done) => answered.whenOpen(() => done(outcome));
+    return (done) => {
+      if (outcome === null) waiter = done;
+      else done(outcome);
+    };
   }
 
   #outcomeOf(member: string, { shareOf }: JointRequest, answer: Answer | null): JointOutcome {

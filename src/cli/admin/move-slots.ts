@@ -8,6 +8,7 @@ import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
 import type { Output } from "../../tools/common/output.js";
 import type { AdminOptions } from "../../tools/common/access.js";
 import { moveProgress } from "../../map/move-progress.js";
+import { warningOfGain } from "../../map/order-gain.js";
 import { awaitOrder, giveOrder } from "./orders.js";
 
 const SLOT_RANGE = /^(\d{1,5})(?:-(\d{1,5}))?$/;
@@ -24,8 +25,10 @@ export interface MoveOptions extends AdminOptions {
 export async function addNodes(options: MoveOptions, nodes: readonly string[], output: Output): Promise<ExitCode> {
   const order = await giveOrder(options, { kind: "add", nodes });
   const left = slotsToMove(order);
-  output.event("add", { nodes, slotsLeft: left });
+  const warning = warningOfGain(order.map);
+  output.event("add", { nodes, slotsLeft: left, warning });
   output.line(`${listed(nodes)} will hold keys: ${left} slots move. Clients continue. See: plogdb cluster status`);
+  if (warning !== null) output.line(warning);
   const verb = nodes.length === 1 ? "holds its share" : "hold their share";
   return finish(options, order, output, `${listed(nodes)} ${verb}`);
 }

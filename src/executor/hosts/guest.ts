@@ -1,7 +1,7 @@
 /** A call of another node at its host, and what a commit owes to the origins of its calls (H3, H5). */
 import type { CallMessage, SeenKey } from "../../codec/call-message.js";
 import type { Receipt } from "../../values/transaction-fields.js";
-import { Latch } from "../../base/latch.js";
+import { Latch } from "../latch.js";
 import type { CallResult } from "../run.js";
 import type { ReceiptHolders } from "../transactions/commits.js";
 import { MAX_TRAVEL_BYTES, MAX_TRAVEL_KEYS, type MessageOf, toText } from "./parts.js";

@@ -59,10 +59,10 @@ export class Shares {
     return host.hasSeveralGroups() && !host.hasSlowDisk() && !host.isDistant();
   }
 
-  /** -1 if these keys need intents. */
-  decidingGroupOf(keys: readonly Key[]): number {
+  /** In rising order. Null if these keys need intents. */
+  groupsOf(keys: readonly Key[]): readonly number[] | null {
     const { host } = this.#parts;
-    if (!this.areUsual) return -1;
+    if (!this.areUsual || keys.length === 0) return null;
     const groups: number[] = [];
     let nameBytes = 0;
     for (const key of keys) {
@@ -71,7 +71,7 @@ export class Shares {
       nameBytes += key.length + LENGTH_BYTES;
     }
     const areFit = groups.every((group) => host.jointCommitterOf(group) !== null);
-    return areFit && nameBytes <= host.options.recordBytes ? Math.max(-1, ...groups) : -1;
+    return areFit && nameBytes <= host.options.recordBytes ? groups.sort((a, b) => a - b) : null;
   }
 
   begin(given: Omit<Request, "primary">): void {

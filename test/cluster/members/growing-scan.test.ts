@@ -47,7 +47,7 @@ it("lists each key once while the first group holds keys", { tags: "long", timeo
       await until("all keys are stored", async () => (await node.ask(["DBSIZE"])) === KEYS.length);
     }
     await startSpare(cluster, "n4", "a");
-    await order(cluster, "add", "n4");
+    expect(await order(cluster, "add", "n4")).toContain("This step adds only space");
     for (const node of cluster.nodes) {
       await until("the node has further groups", () => Promise.resolve(/group \d+: /.test(node.describe())));
     }
