@@ -37,31 +37,24 @@ export type GroupCall =
   | { readonly type: "end-share"; readonly number: number; readonly isCommitted: boolean }
   | { readonly type: "share-ended"; readonly number: number; readonly end: ShareEnd };
 
-const NEEDS_ONLY_ABSENCE = 1;
-const IS_BLIND = 2;
-const IS_SEEN = 4;
-
 /** A commit has many, so this format is written by hand. */
 const branch: Format<JointBranch> = {
-  write: (out, { key, base, next, needsOnlyAbsence, isBlind, isSeen }) => {
+  write: (out, { key, base, next, needsOnlyAbsence = false, isBlind = false, seenBytes = 0 }) => {
     out.latin1(key);
     out.varint(base.stamp);
-    out.u8(
-      (needsOnlyAbsence === true ? NEEDS_ONLY_ABSENCE : 0) |
-        (isBlind === true ? IS_BLIND : 0) |
-        (isSeen === true ? IS_SEEN : 0),
-    );
     writeNext(out, next);
+    flag.write(out, needsOnlyAbsence);
+    flag.write(out, isBlind);
+    out.varint(seenBytes);
   },
-  read: (reader) => {
-    const key = readDataKey(reader);
-    const base = { stamp: reader.varint() };
-    const flags = reader.u8();
-    if (flags > NEEDS_ONLY_ABSENCE + IS_BLIND + IS_SEEN) reader.failed = true;
-    const next = readNext(reader, readOwnBytes);
-    const needsOnlyAbsence = (flags & NEEDS_ONLY_ABSENCE) !== 0;
-    return { key, base, next, needsOnlyAbsence, isBlind: (flags & IS_BLIND) !== 0, isSeen: (flags & IS_SEEN) !== 0 };
-  },
+  read: (reader) => ({
+    key: readDataKey(reader),
+    base: { stamp: reader.varint() },
+    next: readNext(reader, readOwnBytes),
+    needsOnlyAbsence: flag.read(reader),
+    isBlind: flag.read(reader),
+    seenBytes: reader.varint(),
+  }),
 };
 
 const seenValue: Format<SeenValue> = {

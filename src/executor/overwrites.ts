@@ -15,6 +15,7 @@ import { NO_BYTES } from "./draft.js";
 import type { Job } from "./job.js";
 import type { Branch, CommitOutcome, Terms } from "./transactions/commits.js";
 import { newBytesOf, sumOf } from "./transactions/limits.js";
+import { MOST_SEEN_BYTES } from "./tuning.js";
 import { MAX_KEY_BYTES } from "./workspace.js";
 
 const ABSENT: LiveValue = { exists: false, kind: "string", value: NO_BYTES, version: 0, expiryMs: NO_EXPIRY };
@@ -52,27 +53,30 @@ export class OverwriteCommit {
     }
     if (this.#calls.reduce((sum, { overwrites }) => sum + overwrites.keys.length, 0) > keyCount)
       this.#indexes = new Map();
-    const arePlain = this.#calls.every(({ overwrites, gets }) => this.#add(overwrites, gets));
+    const valueBytes = bytesForEachGet(this.#calls.map(({ overwrites }) => overwrites));
+    const arePlain = this.#calls.every(({ overwrites, gets }) => this.#add(overwrites, gets, valueBytes));
     return arePlain && keyCount > 1 && this.#parts.commits.mayBeJoint(this.#branches, false);
   }
 
-  #add({ keys, steps }: Overwrites, gets: (Content | Key)[]): boolean {
+  #add({ keys, steps }: Overwrites, gets: (Content | Key)[], valueBytes: number): boolean {
     const branches = this.#branches;
     for (let at = 0; at < keys.length; at++) {
       const [key, step] = [keys[at] as Key, steps[at] as Overwrites["steps"][number]];
       const index = this.#indexes?.get(key) ?? branches.length;
-      let { next = "unchanged", isSeen = false } = branches[index] ?? NO_BRANCH;
+      let { next = "unchanged", seenBytes = 0 } = branches[index] ?? NO_BRANCH;
       if (key.length - 1 > MAX_KEY_BYTES) return false;
       if (step === "get") {
-        isSeen ||= next === "unchanged";
-        gets.push(next === "unchanged" || next === null ? key : next);
+        const written = next === "unchanged" ? null : next;
+        if ((written?.value.length ?? 0) > valueBytes) return false;
+        if (written === null) seenBytes = valueBytes;
+        gets.push(written ?? key);
       } else {
         const evaluation = evaluate(step, ABSENT, this.#nowMs);
         if (!evaluation.applied || !evaluation.next.exists) return false; // a time in the past deletes the key, if it exists
         next = evaluation.next;
       }
       this.#indexes?.set(key, index);
-      branches[index] = { key, base: ANY_STRING, next, isBlind: true, isSeen };
+      branches[index] = { key, base: ANY_STRING, next, isBlind: true, seenBytes };
     }
     return true;
   }
@@ -133,6 +137,16 @@ export class OverwriteCommit {
     });
     return stamps;
   }
+}
+
+/** Only a run can end a round early when its replies grow large. So the values of all GETs must be small together. */
+function bytesForEachGet(all: readonly Overwrites[]): number {
+  let [gets, bytes] = [0, MOST_SEEN_BYTES];
+  for (const { steps, replyBytes = Infinity } of all) {
+    for (const step of steps) if (step === "get") gets++;
+    bytes = Math.min(bytes, replyBytes);
+  }
+  return Math.ceil(bytes / Math.max(1, gets));
 }
 
 function seenKey(key: Key, stamp: number): SeenKey {

@@ -87,6 +87,11 @@ export const SHARE_FOR_PLACING = 1 / 4;
 /** A hidden primary key loses its last record when it was not used for one or two times this long (G4). */
 export const IDLE_PRIMARY_TICKS = 200;
 
+/** The GETs of a batch without a run may find this much together (C54). */
+export const MOST_SEEN_BYTES = 1 << 20;
+/** A larger commit takes intents, because its groups would probably decline it after it has travelled (G1). */
+export const MOST_BYTES_BY_SHARES = 1 << 20;
+
 /** Calls without a common key share a commit up to this size. A larger one would meet more conflicts (C55, C56). */
 export const SHARED_ROUND = { keys: 32, keysAcrossGroups: 128, bytes: 64 << 10 } as const;
 

@@ -20,14 +20,21 @@ export class CommitHost {
   /** The placed shares, by their origins and numbers. One whose word does not come has long ended as intents. */
   readonly #shares = new Generations<string, EndShare>();
   #agedTick = 0;
+  /** The commits without an outcome. */
+  #open = 0;
 
   constructor(parts: CommitHostParts) {
     this.#parts = parts;
   }
 
+  get isBusy(): boolean {
+    return this.#open > 0;
+  }
+
   onCommit(from: string, call: Of<"joint">): void {
     const { clock, committerOf } = this.#parts;
     const { number, branches, writer, record, shareOf, mayWait, leftMs } = call;
+    this.#open++;
     const done = (outcome: JointOutcome): void => this.#answer(from, number, outcome);
     const commit = committerOf(branches.map(({ key }) => key));
     if (commit === null) {
@@ -42,6 +49,7 @@ export class CommitHost {
   #answer(to: string, number: number, outcome: JointOutcome): void {
     const { stamps = [], positions = [], seen = [], end } = outcome.status === "ok" ? outcome : {};
     const keys = outcome.status === "lost" ? outcome.keys : [];
+    this.#open--;
     if (end !== undefined) this.#keep(`${number} ${to}`, end);
     this.#parts.send(to, { type: "joint-outcome", number, status: outcome.status, stamps, positions, seen, keys });
   }

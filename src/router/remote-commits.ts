@@ -8,7 +8,7 @@ import type { GroupCall } from "../codec/group-call.js";
 import {
   type EndShare,
   JOINT_DECLINED,
-  JOINT_UNKNOWN,
+  UNKNOWN_COMMIT,
   JOINT_WITHDRAWN,
   type JointCommitter,
   type JointOutcome,
@@ -56,6 +56,7 @@ export class RemoteCommits {
   #last: number;
   #refreshedTick = -Infinity;
   #timer: TimerHandle | null = null;
+  readonly #onIdle: (() => void)[] = [];
 
   constructor(parts: RemoteCommitsParts) {
     this.#parts = parts;
@@ -90,13 +91,15 @@ export class RemoteCommits {
     const finished = [...request.finished].map(([key, ids]) => ({ key, ids }));
     const leftMs = Math.max(0, Math.floor(Math.min(deadlineTick - clock.tick(), requestTicks)));
     const untilTick = Math.min(deadlineTick, clock.tick() + requestTicks * SILENCE_SHARE);
-    this.#ask(number, member, untilTick, "while healthy", (answer) => {
+    const question = this.#ask(number, member, untilTick, "while healthy", (answer) => {
       if (answer !== null || shareOf !== null) done(this.#outcomeOf(member, request, answer));
-      else done({ ...JOINT_UNKNOWN, later: this.#keepWaiting(number, member, request) });
+      else done({ ...UNKNOWN_COMMIT, later: this.#keepWaiting(number, member, request) });
     });
     send(member, { type: "joint", number, branches, writer, record, shareOf, mayWait, finished, leftMs }, () => {
       this.#avoid(member, GONE_TICKS);
-      if (this.#take(number) !== undefined) done(JOINT_DECLINED);
+      if (this.#open.get(number) !== question) return; // the member was given up before that
+      this.#take(number);
+      done(JOINT_DECLINED);
     });
   }
 
@@ -116,7 +119,7 @@ export class RemoteCommits {
   }
 
   #outcomeOf(member: string, { shareOf }: JointRequest, answer: Answer | null): JointOutcome {
-    if (answer?.type !== "joint-outcome" || answer.status === "unknown") return JOINT_UNKNOWN;
+    if (answer?.type !== "joint-outcome" || answer.status === "unknown") return UNKNOWN_COMMIT;
     const { number, status, stamps, positions, seen, keys } = answer;
     if (status === "declined") return JOINT_DECLINED;
     if (status === "lost") return { status, keys };
@@ -133,10 +136,12 @@ export class RemoteCommits {
     send(member, { type: "end-share", number, isCommitted });
   }
 
-  #ask(number: number, member: string, untilTick: number, waits: Question["waits"], done: Question["done"]): void {
+  #ask(number: number, member: string, untilTick: number, waits: Question["waits"], done: Question["done"]): Question {
     const { clock } = this.#parts;
-    this.#open.set(number, { number, member, untilTick, waits, reachedTick: clock.tick(), done });
+    const question = { number, member, untilTick, waits, reachedTick: clock.tick(), done };
+    this.#open.set(number, question);
     this.#timer ??= clock.after(CHECK_TICKS, this.#checkAll);
+    return question;
   }
 
   receive(from: string, answer: Answer): void {
@@ -166,5 +171,12 @@ export class RemoteCommits {
       this.#take(number)?.done(null);
     }
     this.#timer = this.#open.size > 0 ? clock.after(CHECK_TICKS, this.#checkAll) : null;
+    if (this.#timer === null) for (const done of this.#onIdle.splice(0)) done();
   };
+
+  /** A node that closes lets its shares have their word, so that they need not become intents. */
+  whenIdle(done: () => void): void {
+    if (this.#timer === null) done();
+    else this.#onIdle.push(done);
+  }
 }

@@ -11,8 +11,12 @@ export interface JointBranch {
   readonly needsOnlyAbsence?: boolean;
   /** So can any string (T22). */
   readonly isBlind?: boolean;
-  /** The outcome shows the string that a blind branch has found (C54). */
-  readonly isSeen?: boolean;
+  /** Above 0, the outcome shows the string that a blind branch has found. The commit is declined if that has more bytes (C54). */
+  readonly seenBytes?: number;
+}
+
+export function isSeen({ seenBytes = 0 }: JointBranch): boolean {
+  return seenBytes > 0;
 }
 
 /** What a key had right before the commit. */
@@ -51,7 +55,7 @@ export type JointOutcome =
 
 export const JOINT_WITHDRAWN: JointOutcome = { status: "lost", keys: [] };
 export const JOINT_DECLINED: JointOutcome = { status: "declined" };
-export const JOINT_UNKNOWN: Extract<JointOutcome, { readonly status: "unknown" }> = {
+export const UNKNOWN_COMMIT: Extract<JointOutcome, { readonly status: "unknown" }> = {
   status: "unknown",
   message: "the transaction was not decided in time; all of it may be applied, or nothing; read before you repeat it",
 };

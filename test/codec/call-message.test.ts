@@ -21,7 +21,7 @@ const branch = fc.record({
   next: fc.oneof(content, is("unchanged")),
   needsOnlyAbsence: flag,
   isBlind: flag,
-  isSeen: flag,
+  seenBytes: number,
 });
 const message: fc.Arbitrary<CallMessage> = fc.oneof(
   fc.record({ type: is("large"), ids: fc.array(id) }),

@@ -5,11 +5,17 @@
 import { assert } from "../../base/assert.js";
 import type { Key } from "../../base/key.js";
 import type { KeyState } from "../../values/content.js";
-import type { EndShare, JointOutcome, JointRequest } from "../../values/joint-request.js";
+import {
+  type EndShare,
+  isSeen,
+  type JointOutcome,
+  type JointRequest,
+  UNKNOWN_COMMIT,
+} from "../../values/joint-request.js";
 import { BY_SHARES, packKeys, type Transaction, type Verdict } from "../../values/transaction-fields.js";
 import { IN_ORDER_TICKS, SHARE_FOR_PLACING } from "../tuning.js";
 import { type Branch, type CommitOutcome, DECLINED, WITHDRAWN } from "./commits.js";
-import { graceOf, issueReceipt, type Request, UNKNOWN } from "./coordinator.js";
+import { graceOf, issueReceipt, type Request } from "./coordinator.js";
 import type { FinishedRecords } from "./finished-records.js";
 import { LENGTH_BYTES, witnessOf } from "./hidden-keys.js";
 import { mapWindowed, type TransactionHost } from "./host.js";
@@ -25,7 +31,7 @@ export interface Portion {
   outcome: JointOutcome | null;
 }
 
-export interface Attempt {
+export interface SharedCommit {
   readonly request: Request;
   readonly transaction: Transaction;
   /** By rising groups. */
@@ -56,7 +62,7 @@ export class Shares {
   /** Where flushes or round trips are slow, a staged commit answers sooner (T23). */
   get areUsual(): boolean {
     const { host } = this.#parts;
-    return host.hasSeveralGroups() && !host.hasSlowDisk() && !host.isDistant();
+    return host.hasSeveralGroups() && host.allowsShares() && !host.hasSlowDisk() && !host.isDistant();
   }
 
   /** In rising order. Null if these keys need intents. */
@@ -94,15 +100,15 @@ export class Shares {
     });
   }
 
-  #placeAll(attempt: Attempt): void {
+  #placeAll(commit: SharedCommit): void {
     const { clock } = this.#parts.host;
-    const { shares, request } = attempt;
+    const { shares, request } = commit;
     const isInOrder = shares.length <= 1 || clock.tick() < this.#inOrderUntilTick;
     const failures: JointOutcome[] = [];
     const place = (share: Portion, next: (nothing: null) => void): void => {
       if (failures.length > 0) next(null);
       else {
-        this.place(attempt, share, isInOrder, (outcome) => {
+        this.place(commit, share, isInOrder, (outcome) => {
           share.outcome = outcome;
           if (outcome.status === "ok") request.terms.onAnswer?.();
           else failures.push(outcome);
@@ -113,14 +119,14 @@ export class Shares {
     const onPlaced = (): void => {
       const lost = failures.flatMap((failure) => (failure.status === "lost" ? failure.keys : []));
       if (lost.length > 0) this.#inOrderUntilTick = clock.tick() + IN_ORDER_TICKS;
-      if (failures.length === 0) this.decide(attempt);
-      else if (lost.length === 0) this.rollBack(attempt, DECLINED);
-      else this.rollBack(attempt, isInOrder ? { status: "lost", keys: lost } : WITHDRAWN);
+      if (failures.length === 0) this.decide(commit);
+      else if (lost.length === 0) this.rollBack(commit, DECLINED);
+      else this.rollBack(commit, isInOrder ? { status: "lost", keys: lost } : WITHDRAWN);
     };
     mapWindowed(shares, place, onPlaced, isInOrder ? 1 : shares.length);
   }
 
-  place({ request, transaction }: Attempt, share: Portion, mayWait: boolean, done: JointRequest["done"]): void {
+  place({ request, transaction }: SharedCommit, share: Portion, mayWait: boolean, done: JointRequest["done"]): void {
     const { clock, requestTicks } = this.#parts.host;
     this.#parts.joint.send(share.group, {
       branches: share.branches,
@@ -135,8 +141,8 @@ export class Shares {
   }
 
   /** All shares are placed. The transaction is committed when this joint commit is (G4). */
-  decide(attempt: Attempt): void {
-    const { request, transaction, shares, deciding } = attempt;
+  decide(commit: SharedCommit): void {
+    const { request, transaction, shares, deciding } = commit;
     const { writer, deadlineTick, terms } = request;
     const named = shares.flatMap(changedKeysOf);
     // A record that names nothing would not be written, and a lost answer could then not be explained.
@@ -152,76 +158,76 @@ export class Shares {
       mayDecide: () => terms.mayDecide(),
       done: (outcome) => {
         deciding.outcome = outcome;
-        if (outcome.status === "ok") this.finish(attempt);
-        else if (outcome.status === "unknown") this.#inquire(attempt);
-        else if (outcome.status === "declined") this.rollBack(attempt, DECLINED);
+        if (outcome.status === "ok") this.finish(commit);
+        else if (outcome.status === "unknown") this.#inquire(commit);
+        else if (outcome.status === "declined") this.rollBack(commit, DECLINED);
         else {
           const keys = outcome.keys.filter((key) => key !== transaction.primary);
-          this.rollBack(attempt, keys.length === 0 ? WITHDRAWN : { status: "lost", keys });
+          this.rollBack(commit, keys.length === 0 ? WITHDRAWN : { status: "lost", keys });
         }
       },
     });
   }
 
   /** The decision has no answer. The primary key shows the outcome, once no later commit is possible (T4, T7). */
-  #inquire(attempt: Attempt): void {
+  #inquire(commit: SharedCommit): void {
     const { host, resolver } = this.#parts;
-    const { request, transaction } = attempt;
+    const { request, transaction } = commit;
     const isLate = (): boolean => host.clock.tick() >= request.deadlineTick || host.isClosing();
     const follow = (verdict: Verdict): void => {
-      if (verdict === "committed") this.#finishUnanswered(attempt);
-      else if (verdict === "aborted") this.rollBack(attempt, WITHDRAWN);
-      else if (verdict === "over") this.explainOver(attempt);
-      else if (isLate()) request.done(UNKNOWN);
-      else host.clock.after(host.retryTimeoutTicks(), () => this.#inquire(attempt));
+      if (verdict === "committed") this.#finishUnanswered(commit);
+      else if (verdict === "aborted") this.rollBack(commit, WITHDRAWN);
+      else if (verdict === "over") this.explainOver(commit);
+      else if (isLate()) request.done(UNKNOWN_COMMIT);
+      else host.clock.after(host.retryTimeoutTicks(), () => this.#inquire(commit));
     };
-    if (isLate()) request.done(UNKNOWN);
+    if (isLate()) request.done(UNKNOWN_COMMIT);
     else resolver.abort(transaction, follow);
   }
 
   /** The values that GETs have found are only in the answer (C54). */
-  #finishUnanswered(attempt: Attempt): void {
-    const { deciding } = attempt;
+  #finishUnanswered(commit: SharedCommit): void {
+    const { deciding } = commit;
     const later = deciding.outcome?.status === "unknown" ? deciding.outcome.later : undefined;
-    if (later === undefined || !isAnySeen(deciding)) this.finish(attempt);
+    if (later === undefined || !isAnySeen(deciding)) this.finish(commit);
     else {
       later((outcome) => {
         deciding.outcome = outcome;
-        this.finish(attempt);
+        this.finish(commit);
       });
     }
   }
 
   /** Another node may have finished the transaction, and dropped its record. Then all changed keys have new stamps. */
-  explainOver(attempt: Attempt): void {
-    const { request, shares, deciding } = attempt;
+  explainOver(commit: SharedCommit): void {
+    const { request, shares, deciding } = commit;
     const [witness] = [
       ...shares.flatMap(oldStampsOf),
       ...deciding.branches.filter(isChange).map(({ key, base }) => ({ key, stamp: base.stamp })),
     ];
-    if (witness === undefined) request.done(UNKNOWN);
+    if (witness === undefined) request.done(UNKNOWN_COMMIT);
     else {
       this.#parts.host.read(witness.key, "strong", (found) => {
-        if (found.status === "ok" && found.stamp === witness.stamp) this.rollBack(attempt, WITHDRAWN);
-        else request.done(UNKNOWN);
+        if (found.status === "ok" && found.stamp === witness.stamp) this.rollBack(commit, WITHDRAWN);
+        else request.done(UNKNOWN_COMMIT);
       });
     }
   }
 
   /** The transaction can never commit, because its decision was not sent, or has failed. */
-  rollBack(attempt: Attempt, outcome: CommitOutcome): void {
-    this.endShares(attempt, "aborted", () => undefined);
-    this.#primaries.onAborted(attempt.transaction.primary);
-    attempt.request.done(outcome);
+  rollBack(commit: SharedCommit, outcome: CommitOutcome): void {
+    this.endShares(commit, "aborted", () => undefined);
+    this.#primaries.onAborted(commit.transaction.primary);
+    commit.request.done(outcome);
   }
 
-  finish(attempt: Attempt): void {
-    const { request, transaction, shares, deciding } = attempt;
+  finish(commit: SharedCommit): void {
+    const { request, transaction, shares, deciding } = commit;
     const { receipt } = request.terms;
     const isAnswered = deciding.outcome?.status === "ok";
     const primary = isAnswered ? stateIn(deciding, request.primary, deciding.branches.length) : null;
     const drop = (): void => this.#primaries.onFinished(transaction.primary, transaction.id, primary);
-    this.endShares(attempt, "committed", () => (receipt === undefined ? drop() : receipt.whenReceived(drop)));
+    this.endShares(commit, "committed", () => (receipt === undefined ? drop() : receipt.whenReceived(drop)));
     const states = new Map<Branch, KeyState>();
     for (const portion of [...shares, deciding])
       portion.branches.forEach((branch, at) => states.set(branch, stateIn(portion, branch, at)));
@@ -234,11 +240,17 @@ export class Shares {
   }
 
   /** Calls `onEnded` if no intent of the transaction is left, or can still appear (G6). Otherwise the sweep does the rest. */
-  endShares({ transaction: { id }, shares }: Attempt, verdict: "committed" | "aborted", onEnded: () => void): void {
+  endShares(
+    { transaction: { id }, shares }: SharedCommit,
+    verdict: "committed" | "aborted",
+    onEnded: () => void,
+  ): void {
     const { resolver } = this.#parts;
     resolver.remember(id, verdict);
     const endOne = (share: Portion, done: (isEnded: boolean) => void): void => {
       endOf(share)(verdict === "committed", (end) => {
+        assert(end !== "commit" || verdict === "committed", "only the word of its origin commits a share (G5)");
+        // A committed transaction can find "abort" only if most replicas of that group have lost their disks (J7).
         if (end === "commit" || end === "abort") done(true);
         else resolver.resolveAll(id, keysOf(share.branches), verdict, done);
       });
@@ -262,7 +274,7 @@ function portionsOf(branches: readonly Branch[], host: TransactionHost): Portion
 }
 
 function isAnySeen({ branches }: Portion): boolean {
-  return branches.some(({ isSeen }) => isSeen === true);
+  return branches.some(isSeen);
 }
 
 function keysOf(branches: readonly Branch[]): Key[] {

@@ -20,7 +20,7 @@ import type { KeyInstance } from "../../paxos/key-instance.js";
 import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
 import {
   JOINT_DECLINED as DECLINED,
-  JOINT_UNKNOWN,
+  UNKNOWN_COMMIT,
   JOINT_WITHDRAWN,
   type JointOutcome,
   type JointRequest,
@@ -276,7 +276,7 @@ export class Coordinator {
   /** The verdict has not come in time, or will not come here. */
   giveUp({ proposal, share }: Round): void {
     share?.onEnd("unknown");
-    this.answer(proposal, JOINT_UNKNOWN);
+    this.answer(proposal, UNKNOWN_COMMIT);
   }
 
   decline(proposal: Proposal): void {

@@ -7,13 +7,10 @@ import { isOutline } from "../../paxos/outline.js";
 import { carryWindow } from "../../paxos/window.js";
 import type { Content } from "../../values/content.js";
 import { Draft } from "../../values/draft.js";
-import type { JointBranch, JointRequest, SeenValue } from "../../values/joint-request.js";
+import { isSeen, type JointBranch, type JointRequest, type SeenValue } from "../../values/joint-request.js";
 import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.js";
 import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.js";
 import type { KeyView } from "./key-views.js";
-
-/** Only a run bounds the size of all replies of a round. */
-const MOST_SEEN_BYTES = 16 << 10;
 
 export interface NewEntries {
   readonly parts: Part[];
@@ -57,7 +54,7 @@ export function newEntriesOf(context: Context, request: JointRequest, views: rea
       made.lost.push(branch.key);
       continue;
     }
-    if (branch.isSeen === true) made.seen.push({ key: branch.key, content: contentOf(base) });
+    if (isSeen(branch)) made.seen.push({ key: branch.key, content: contentOf(base) });
     if (intent !== null) made.intents.push(intent);
     made.parts.push({ key: branch.key, position: base.position, entry });
     made.stamps.push((entry ?? base).version);
@@ -79,7 +76,7 @@ function contentOf({ tombstone, kind, value, expiryMs }: Entry): Content | null 
 function isPlain(base: Entry, branch: JointBranch, wallMs: number): boolean {
   if (isOutline(base) || isExpired(base, wallMs) || base.version < branch.base.stamp) return false;
   if (branch.isBlind === true && base.kind !== "string") return false; // only a run frees its pages (C54)
-  if (branch.isSeen === true && base.value.length > MOST_SEEN_BYTES) return false;
+  if (isSeen(branch) && base.value.length > (branch.seenBytes ?? 0)) return false;
   return base.transactions === NO_FIELDS || (base.transactions.intents.length === 0 && !isCrowded(base.transactions));
 }
 

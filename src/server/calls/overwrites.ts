@@ -21,7 +21,10 @@ function planOf(part: Part): PlainPlan | null {
   return plan.kind === "write-many" && plan.operations.every(isOverwrite) ? plan : null;
 }
 
-/** The value of a GET can be lost with the answer of the commit. So a GET must not share its reply with a SET (G4). */
+/**
+ * The value of a GET can be lost with the answer of the commit. So a GET must not share its reply with a SET (G4). VGET needs
+ * a run, because the commit shows no versions.
+ */
 export function needsNoRun({ parts, watches, versioned, counted, access }: ProgramPlan): boolean {
   if (watches.length + versioned.length > 0) return false;
   if (access === "read") return parts.length === 1 && parts.every((part) => planOf(part)?.kind === "read");
@@ -31,6 +34,7 @@ export function needsNoRun({ parts, watches, versioned, counted, access }: Progr
 /** For programs that need no run. `replyTo` gets the value of a GET. */
 export function overwritesOf(
   programs: readonly ProgramPlan[],
+  replyBytes: number,
   replyTo: (plan: PlainPlan, value: Content | null) => CommandReply,
 ): Overwrites<readonly ProgramResult[]> {
   const keys: Key[] = [];
@@ -52,14 +56,17 @@ export function overwritesOf(
     return programs.map(({ parts, access, counted }) => {
       const value = access === "read" ? (values[gets++] ?? null) : null;
       const replies = parts.map((part) => replyTo(plainPlanOf(part), value));
-      const replyBytes = replies.reduce(
-        (sum, reply) => sum + (typeof reply === "string" ? reply : reply.error).length,
-        0,
-      );
-      return { replies, blocked: null, traces: NO_TRACES, replyBytes, hits: value === null ? 0 : counted.length };
+      const bytes = replies.reduce((sum, reply) => sum + (typeof reply === "string" ? reply : reply.error).length, 0);
+      return {
+        replies,
+        blocked: null,
+        traces: NO_TRACES,
+        replyBytes: bytes,
+        hits: value === null ? 0 : counted.length,
+      };
     });
   };
-  return { keys, steps, resultOf };
+  return { keys, steps, replyBytes, resultOf };
 }
 
 function plainPlanOf(part: Part): PlainPlan {

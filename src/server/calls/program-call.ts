@@ -82,7 +82,7 @@ export class ProgramCall implements Call<Results> {
 
   #asOverwrites(): Overwrites<Results> {
     const runner = runnerOf(this.#context);
-    return overwritesOf(this.#plans, (plan, value) =>
+    return overwritesOf(this.#plans, this.#context.limits.maxOutputBytes / 4, (plan, value) =>
       plan.kind === "read" ? runner.replyToGet(plan, value, this) : runner.replyToOverwrites(plan, this),
     );
   }

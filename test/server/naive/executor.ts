@@ -48,6 +48,7 @@ export function naiveExecutor(
     isDistant: () => false,
     localGroupOf: () => -1,
     groupOf: () => -1,
+    allowsShares: () => false,
     jointCommitterOf: () => null,
     announce: () => undefined,
     options: { ...DEFAULT_COMMITS, limits: { keys: 16_384, bytes: 64 << 20 } },

@@ -2,6 +2,7 @@
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../../src/base/key.js";
+import { OverwriteCommit } from "../../../../src/executor/overwrites.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
 import { Shares } from "../../../../src/executor/transactions/shares.js";
 import type { NodesOptions } from "../../../../src/sim/nodes.js";
@@ -88,7 +89,7 @@ describe.each(["n1", "n4"])("at %s", (id) => {
 
   it("a GET of a large value or of a structure gets its usual reply (C54)", () => {
     withServers((scene) => {
-      const large = "v".repeat(20_000);
+      const large = "v".repeat(100_000);
       pipeline(scene, "n2", [["SET", "{b}large", large]]);
       pipeline(scene, "n2", [["HSET", "{a}hash", "field", "value"]]);
       const behindSets = (key: string): Words[] => [
@@ -98,6 +99,22 @@ describe.each(["n1", "n4"])("at %s", (id) => {
       ];
       expect(pipeline(scene, id, behindSets("{b}large")).at(-1)).toBe(large);
       expect(pipeline(scene, id, behindSets("{a}hash")).at(-1)).toMatch(/^WRONGTYPE/);
+    });
+  });
+
+  it("GETs of large values take a run, which bounds the replies of a round (C54)", () => {
+    withServers((scene) => {
+      const large = "v".repeat(50_000);
+      const results: number[] = [];
+      const watchResults = around(OverwriteCommit, "resultOf", (resultOf, [at]) => (results.push(at), resultOf(at)));
+      pipeline(scene, "n2", [["SET", "{a}old", large]]);
+      onTestFinished(watchResults());
+      for (const key of ["{a}old", "{a}new"]) {
+        const gets = Array.from({ length: 25 }, (): Words => ["GET", key]);
+        const replies = pipeline(scene, id, [["SET", "{a}new", large], ["SET", "{b}", "1"], ...gets]);
+        expect(replies.slice(2)).toEqual(gets.map(() => large));
+      }
+      expect(results).toEqual([]);
     });
   });
 
