@@ -46,3 +46,8 @@ function crc16(bytes: Uint8Array, from: number, end: number): number {
   }
   return crc;
 }
+
+export function areInOneSlot(keys: readonly Key[]): boolean {
+  const slot = keys[0] === undefined ? 0 : slotOfName(keys[0]);
+  return keys.every((key) => slotOfName(key) === slot);
+}
