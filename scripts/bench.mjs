@@ -23,6 +23,7 @@ const PROGRAMS = {
   keys: "bench/keys.mjs",
   library: "bench/calls/library.mjs",
   loading: "bench/calls/loading.mjs",
+  machines: "bench/curve/machines.mjs",
   moves: "bench/copies/moves.mjs",
   outage: "bench/outage.mjs",
   programs: "bench/programs.mjs",

@@ -53,6 +53,12 @@ export class Budgets {
     return { address: "127.0.0.1", enter: ["sh", "-ec", script, "sh", join(group, "cgroup.procs")] };
   }
 
+  /** The same for a process that runs already. @param {number} pid */
+  addProcess(pid) {
+    const procs = this.addHost().enter.at(-1);
+    if (procs !== undefined) writeFileSync(procs, String(pid));
+  }
+
   apply() {
     const periodUs = Math.round(Math.max(QUOTA_US, QUOTA_US / this.#cores));
     const quotaUs = Math.max(QUOTA_US, Math.round(periodUs * this.#cores));
@@ -62,6 +68,14 @@ export class Budgets {
         writeFileSync(join(group, "cpu.cfs_period_us"), String(periodUs));
         writeFileSync(join(group, "cpu.cfs_quota_us"), String(quotaUs));
       }
+    }
+  }
+
+  /** Until the next call of `apply`, no budget applies. */
+  lift() {
+    for (const group of this.#groups) {
+      if (existsSync(join(group, "cpu.max"))) writeFileSync(join(group, "cpu.max"), "max");
+      else writeFileSync(join(group, "cpu.cfs_quota_us"), "-1");
     }
   }
 

@@ -1,6 +1,6 @@
 // @ts-check
-// Draws the failures and the p99 of each second while bulk work and faults hit a loaded cluster. Then it compares six
-// machines with three. Each node has a processor budget of its own. bench/README.md has the method.
+// Draws the failures and the p99 of each second while bulk work and faults hit a loaded cluster. Each node has a
+// processor budget of its own. bench/README.md has the method.
 import { writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -27,9 +27,9 @@ const LOAD = { valueBytes: 120, readShare: 0.75, connectionsPerNode: 64 };
 const USUAL_EVENTS = Object.keys(EVENTS).filter((name) => name !== "flush");
 
 const options = readBenchOptions("bench:curve", "Whether failures stay flat through bulk work and faults.", {
-  ...{ keys: 30_000, hashes: 120_000, load: 0.4, spike: 2, seconds: 4, limit: 60, cores: 0.33, "compared-cores": 0.2 },
+  ...{ keys: 30_000, hashes: 120_000, load: 0.4, spike: 2, seconds: 4, limit: 60, cores: 0.33 },
   ...{ runs: 1, sessions: false, "stall-seconds": 8, events: [USUAL_EVENTS, namesFrom(Object.keys(EVENTS))] },
-  ...{ "slow-clock": 1, "flush-us": 0, cgroup: "", unlimited: false, "skip-curve": false, "skip-comparison": false },
+  ...{ "slow-clock": 1, "flush-us": 0, cgroup: "", unlimited: false },
   ...{ svg: join(tmpdir(), "plogdb-curve.svg"), dir: tmpdir() },
 });
 useSlowClock(options.slowClock, options.flushUs || undefined);
@@ -38,18 +38,12 @@ const stepMs = options.seconds * 1000;
 /** @param {Cluster} cluster */
 const portsOf = ({ nodes }) => nodes.map(({ plan }) => plan.clientPort);
 
-/**
- * The rate of callers who wait for their replies.
- * @param {Cluster} cluster
- * @param {"plain" | "cluster"} kind cluster clients send each key to its master
- */
-async function capacityOf(cluster, kind) {
-  const ranges = /** @type {[number, number, [string, number]][]} */ (await cluster.node(0).ask(["CLUSTER", "SLOTS"]));
-  const masters = { ports: ranges.map(([, , [, port]]) => Number(port)), shares: ranges.length };
+/** The rate of callers who wait for their replies. @param {Cluster} cluster */
+async function capacityOf(cluster) {
   /** @type {{ reads: number, writes: number, errors: number, seconds: number }} */
   const { reads, writes, errors, seconds } = await runJob("load.mjs", {
     ...LOAD,
-    ...(kind === "cluster" ? masters : { ports: portsOf(cluster) }),
+    ports: portsOf(cluster),
     ...{ protocol: "resp", keys: options.keys, clients: LOAD.connectionsPerNode * cluster.nodes.length },
     ...{ warmupMs: stepMs / 4, measureMs: stepMs },
   });
@@ -58,7 +52,7 @@ async function capacityOf(cluster, kind) {
 
 /** The same for the requests of the curve. @param {Cluster} cluster */
 async function capacityForCurve(cluster) {
-  if (!options.sessions) return capacityOf(cluster, "plain");
+  if (!options.sessions) return capacityOf(cluster);
   const clients = LOAD.connectionsPerNode * cluster.nodes.length;
   /** @type {{ writes: number, errors: number, seconds: number }} */
   const { writes, errors, seconds } = await runJob("application-load.mjs", {
@@ -79,25 +73,23 @@ function* getOrSet() {
 /**
  * Runs `body` with a filled and warm cluster, whose budgets do not apply yet.
  * @template T
- * @param {number} nodes
- * @param {number} cores
  * @param {(machines: Machines) => Promise<T>} body
  */
-function withMachines(nodes, cores, body) {
-  const budgets = new Budgets(options.unlimited ? 0 : cores, options.cgroup);
+function withMachines(body) {
+  const budgets = new Budgets(options.unlimited ? 0 : options.cores, options.cgroup);
   const run = async (/** @type {string} */ parent) => {
     const disk = new StalledDisk(parent);
-    const hosts = Array.from({ length: nodes }, (_, at) => {
+    const hosts = Array.from({ length: 3 }, (_, at) => {
       const host = budgets.addHost();
       return at === 2 ? { ...host, enter: [...host.enter, ...disk.enter] } : host;
     });
-    const extra = "logLevel: warn\ngroups: separate\nmasters: all";
-    const cluster = await Cluster.start({ parent, nodes, hosts, extra, storage: "{ size: 1GiB }", nodeFlags: [] });
+    const extra = "logLevel: warn\nmasters: all";
+    const cluster = await Cluster.start({ parent, nodes: 3, hosts, extra, storage: "{ size: 1GiB }", nodeFlags: [] });
     await cluster.allServing();
     const beganMs = performance.now();
     await fillSystem({ protocol: "resp", ports: portsOf(cluster) }, options.keys, LOAD.valueBytes);
     const fillMs = performance.now() - beganMs;
-    for (let warmed = 0; warmed < nodes; warmed += 3) await capacityOf(cluster, "plain");
+    await capacityOf(cluster);
     return body({ cluster, budgets, disk, fillMs });
   };
   return withHome(options.dir, run, () => budgets.remove());
@@ -146,7 +138,7 @@ async function runCurves() {
   const { svg, json } = options;
   const runs = [];
   while (runs.length < options.runs) {
-    const run = await withMachines(3, options.cores, runEvents);
+    const run = await withMachines(runEvents);
     runs.push(run);
     drawWorst(runs);
     for (const [at, row] of rowsOf(run).entries()) printResult(row, at === 0, json);
@@ -161,24 +153,4 @@ async function runCurves() {
   console.log(json ? JSON.stringify({ runs: runs.length, offered, failed }) : text);
 }
 
-async function compareSizes() {
-  let first = 0;
-  for (const nodes of [3, 6]) {
-    await withMachines(nodes, options.comparedCores, async ({ cluster, budgets }) => {
-      // On so small a budget, the first measurement would mostly show what is left of the warm-up.
-      for (let warmed = 0; warmed < 2; warmed++) await capacityOf(cluster, "plain");
-      budgets.apply();
-      await capacityOf(cluster, "plain");
-      for (const clients of /** @type {const} */ (["plain", "cluster"])) {
-        const result = await capacityOf(cluster, clients);
-        const isFirst = first === 0;
-        first ||= result.perSecond;
-        const ratio = Number((result.perSecond / first).toFixed(2));
-        printResult({ nodes, clients, ...result, ratio }, isFirst, options.json);
-      }
-    });
-  }
-}
-
-if (!options.skipCurve) await runCurves();
-if (!options.skipComparison) await compareSizes();
+await runCurves();

@@ -89,8 +89,8 @@ describe.each(["n1", "n4"])("at %s", (id) => {
 
   it("a GET of a large value or of a structure gets its usual reply (C54)", () => {
     withServers((scene) => {
-      const large = "v".repeat(100_000);
-      pipeline(scene, "n2", [["SET", "{b}large", large]]);
+      const large = "v".repeat(20_000);
+      expect(pipeline(scene, "n2", [["SET", "{b}large", large]])).toEqual(["OK"]);
       pipeline(scene, "n2", [["HSET", "{a}hash", "field", "value"]]);
       const behindSets = (key: string): Words[] => [
         ["SET", "{a}", "1"],
@@ -104,15 +104,15 @@ describe.each(["n1", "n4"])("at %s", (id) => {
 
   it("GETs of large values take a run, which bounds the replies of a round (C54)", () => {
     withServers((scene) => {
-      const large = "v".repeat(50_000);
+      const large = "v".repeat(20_000);
       const results: number[] = [];
       const watchResults = around(OverwriteCommit, "resultOf", (resultOf, [at]) => (results.push(at), resultOf(at)));
-      pipeline(scene, "n2", [["SET", "{a}old", large]]);
+      expect(pipeline(scene, "n2", [["SET", "{a}old", large]])).toEqual(["OK"]);
       onTestFinished(watchResults());
       for (const key of ["{a}old", "{a}new"]) {
-        const gets = Array.from({ length: 25 }, (): Words => ["GET", key]);
+        const gets = Array.from({ length: 60 }, (): Words => ["GET", key]);
         const replies = pipeline(scene, id, [["SET", "{a}new", large], ["SET", "{b}", "1"], ...gets]);
-        expect(replies.slice(2)).toEqual(gets.map(() => large));
+        expect(replies.slice(2).map((reply) => reply === large)).toEqual(gets.map(() => true));
       }
       expect(results).toEqual([]);
     });
