@@ -22,7 +22,7 @@ const LOGIN = "AUTH app pw";
 const DENIED = /NOPERM|ACL failure|insufficient ACL/;
 const NOT_THERE = /not allowed (from script|inside a transaction)/;
 
-const script = (words: Words): Words => ["EVAL", "return redis.pcall(unpack(ARGV))", "1", `own:${words[0]}`, ...words];
+const script = (words: Words): Words => ["EVAL", "return redis.pcall(unpack(ARGV))", "1", `own:{a}${words[0]}`, ...words];
 const PATHS: Readonly<Record<string, (words: Words) => readonly Words[]>> = {
   alone: (words) => [words],
   pipeline: (words) => [["GET", "own:a"], ["GET", "own:b"], words],
@@ -101,8 +101,9 @@ it("a user with one prefix stays inside it", { tags: "slow" }, async () => {
         if (hasExample) expect(replies, what).not.toMatch(/NOPERM|ACL |syntax error|number of arg/);
       };
       await send(command, wordsWith(-1), isAllowed);
-      // Only some calls travel, so commands on keys run a second time.
-      if (command.rule.keys.length > 0) await send(command, wordsWith(-1), isAllowed);
+      // Calls on one slot of the other group travel (H2). So commands on keys run a second time, with such a hash tag.
+      const tagged = form.map((word) => word.replace("$", "own:{a}"));
+      if (command.rule.keys.length > 0) await send(command, tagged, isAllowed);
     }
   }
   expect(cluster.node(0).service.stats().callsSent, "calls that ran at other nodes").toBeGreaterThan(100);
