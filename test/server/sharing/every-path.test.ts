@@ -22,7 +22,13 @@ const LOGIN = "AUTH app pw";
 const DENIED = /NOPERM|ACL failure|insufficient ACL/;
 const NOT_THERE = /not allowed (from script|inside a transaction)/;
 
-const script = (words: Words): Words => ["EVAL", "return redis.pcall(unpack(ARGV))", "1", `own:{a}${words[0]}`, ...words];
+const script = (words: Words): Words => [
+  "EVAL",
+  "return redis.pcall(unpack(ARGV))",
+  "1",
+  `own:{a}${words[0]}`,
+  ...words,
+];
 const PATHS: Readonly<Record<string, (words: Words) => readonly Words[]>> = {
   alone: (words) => [words],
   pipeline: (words) => [["GET", "own:a"], ["GET", "own:b"], words],

@@ -19,7 +19,9 @@ const STEP_US = 3000;
 const STEPS = 400;
 const MERGE_US = 100_000;
 
-export function fillDisks({ cluster, random }: World): void {
+export function fillDisks({ cluster, random, plan }: World): void {
+  // Each further group takes as much again, in the same time.
+  const groups = Math.max(1, Math.floor(plan.nodes / 3));
   const stored = new Set<number>();
   const write = (number: number, operation: Operation): void => {
     cluster.enter(oneOf(random, cluster.members), (node) => {
@@ -32,10 +34,10 @@ export function fillDisks({ cluster, random }: World): void {
     });
   };
   const step = (number: number): void => {
-    if (number < STEPS) write(number, SET);
+    if (number < STEPS * groups) write(number, SET);
     else if (stored.size === 0) return;
     else write(oneOf(random, [...stored]), { kind: "delete" });
-    cluster.time.after(STEP_US, () => step(number + 1));
+    cluster.time.after(STEP_US / groups, () => step(number + 1));
   };
   // A deleted value takes its space until merge reaches it, and the store in memory merges only on request.
   const merge = (): void => {

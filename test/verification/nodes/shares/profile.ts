@@ -10,6 +10,7 @@ import { RemoteCommits } from "../../../../src/router/remote-commits.js";
 import { oneOf } from "../../draw.js";
 import { around } from "../../swarm/mutants/replaced.js";
 import { AIMED_COUNTS } from "../aimed-crashes.js";
+import { SMALL_STORES } from "../connections/ballast.js";
 import { CONNECTIONS } from "../connections/profile.js";
 import { EVERYTHING } from "../everything/profile.js";
 import { JOINT } from "../joint/profile.js";
@@ -78,7 +79,8 @@ function withShares(name: string, base: Profile, mustOccur: readonly string[]): 
     plan: (random) => {
       const plan = base.plan?.(random) ?? {};
       const commits = { ...plan.tuning?.commits, jointCommits: true, recordBytes: 1000 };
-      return { ...plan, ...drawCluster(random, plan), tuning: { ...plan.tuning, commits } };
+      const stores = base === EVERYTHING && random.chance(0.25) ? SMALL_STORES : {};
+      return { ...plan, ...stores, ...drawCluster(random, plan), tuning: { ...plan.tuning, commits } };
     },
     workload: base.workload,
     probes: (world) => [
