@@ -4,6 +4,7 @@ import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../../src/base/key.js";
 import { OverwriteCommit } from "../../../../src/executor/overwrites.js";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
+import { Resolver } from "../../../../src/executor/transactions/resolver.js";
 import { Shares } from "../../../../src/executor/transactions/shares.js";
 import type { NodesOptions } from "../../../../src/sim/nodes.js";
 import { engineMedium } from "../../swarm/engine-medium.js";
@@ -166,6 +167,31 @@ describe.each(["n1", "n4"])("at %s", (id) => {
       expect(single.errors).toEqual([]);
       expect(single.replies.length).toBeGreaterThan(before + 10);
     });
+  });
+});
+
+it.each([
+  ["is late, a GET waits for its value", true, /^old$/],
+  ["is lost, a GET is refused and not taken for absent", false, /^BUSY/],
+])("if the answer of a decision %s (G4)", (_, isDelivered, expected) => {
+  withServers((scene) => {
+    expect(pipeline(scene, "n4", [["SET", "{a}read", "old"]])).toEqual(["OK"]);
+    const replies: string[] = [];
+    const inquiries: string[] = [];
+    onTestFinished(around(Resolver, "abort", (abort, given) => (inquiries.push(given[0].id), abort(...given)))());
+    scene.stopsCall = "joint-outcome";
+    const line = scene.server("n1").connect((reply) => replies.push(textOf(reply)));
+    line.sendAtOnce([
+      ["SET", "{a}", "new"],
+      ["SET", "{b}", "new"],
+      ["GET", "{a}read"],
+    ]);
+    scene.until("the origin gives the member up", () => inquiries.length > 0);
+    scene.run(50);
+    if (isDelivered) scene.deliverCalls("n1");
+    scene.until("the pipeline is answered", () => replies.length === 3);
+    expect(replies).toEqual(["OK", "OK", expect.stringMatching(expected)]);
+    expect(pipeline(scene, "n5", [["MGET", "{a}", "{b}"]])).toEqual(["new,new"]);
   });
 });
 
