@@ -221,8 +221,7 @@ export class JointScene extends NodesScene {
 }
 
 /** Plays a scene, and ends it. */
-export function inScene<T>(play: (scene: JointScene) => T, nodes?: number, options?: Partial<NodesOptions>): T {
-  const scene = new JointScene(nodes, options);
+export function playScene<Scene extends JointScene, T>(scene: Scene, play: (scene: Scene) => T): T {
   try {
     const result = play(scene);
     if (scene.violations.length > 0) throw new Error(scene.violations.join());
@@ -230,4 +229,8 @@ export function inScene<T>(play: (scene: JointScene) => T, nodes?: number, optio
   } finally {
     scene.end();
   }
+}
+
+export function inScene<T>(play: (scene: JointScene) => T, nodes?: number, options?: Partial<NodesOptions>): T {
+  return playScene(new JointScene(nodes, options), play);
 }

@@ -8,7 +8,7 @@ import { CommitHost } from "../../../../src/router/commit-host.js";
 import { RemoteCommits } from "../../../../src/router/remote-commits.js";
 import type { NodesOptions } from "../../../../src/sim/nodes.js";
 import { all, around } from "../../swarm/mutants/replaced.js";
-import { JointScene } from "../joint/scene.js";
+import { JointScene, playScene } from "../joint/scene.js";
 
 /** The first two lie in the group of the share. */
 export const [SHARED, READ, DECIDED] = [userKey("{b}s"), userKey("{b}r"), userKey("{a}d")];
@@ -48,14 +48,6 @@ export class ShareScene extends JointScene {
   }
 }
 
-/** Plays a scene, and ends it. */
 export function inShareScene<T>(play: (scene: ShareScene) => T, nodes?: number, options?: Partial<NodesOptions>): T {
-  const scene = new ShareScene(nodes, options);
-  try {
-    const result = play(scene);
-    if (scene.violations.length > 0) throw new Error(scene.violations.join());
-    return result;
-  } finally {
-    scene.end();
-  }
+  return playScene(new ShareScene(nodes, options), play);
 }
