@@ -73,6 +73,15 @@ describe("the pages", () => {
     expect(pages.flatMap((page) => missingFrom(page, files))).toEqual([]);
   });
 
+  it("name benchmarks that exist", () => {
+    const list = files.find(({ path }) => path === "bench/README.md")?.text ?? "";
+    const known = new Set(list.match(/(?<=^\| \[?`bench:)[\w-]+/gm));
+    const pages = files.filter(({ path }) => path.endsWith(".md") && path !== "CHANGELOG.md");
+    const named = pages.flatMap(({ text }) => text.match(/(?<=\bbench(:| -- ))[a-z][a-z-]*/g) ?? []);
+    expect(named).toContain("outage");
+    expect(named.filter((name) => !known.has(name))).toEqual([]);
+  });
+
   it("name releases by their versions, and leave commits to the changelog", () => {
     const pages = files.filter(({ path }) => path.endsWith(".md") && path !== "CHANGELOG.md");
     const changelog = files.find(({ path }) => path === "CHANGELOG.md")?.text ?? "";
