@@ -11,7 +11,6 @@ const BENCHMARKS = {
   cluster: "cluster.mjs --peer etcd,redis --points write,read --runs 5 --seconds 2.5 --size 256MiB",
   latency: `calls/applications.mjs --points get-paced,set-paced --runs 3 --seconds 2 --warm-up 4 --dir ${tmpdir()}`,
   programs: "programs.mjs --peer redis --points bullmq --runs 3 --seconds 5 --warm-up 20",
-  mechanical: "hdd.mjs --parts three,etcd,redis --keys 50000 --phase-seconds 5 --dir /dev/shm",
   kill: "outage.mjs --runs 3 --seconds 3",
 };
 
@@ -41,11 +40,6 @@ const ROWS = [
     ),
   ),
   rate("jobs of BullMQ per second, with the data on a RAM disk", "programs", "bullmq"),
-  row("requests per second on simulated mechanical disks", "mechanical", { phase: "highest" }, "perSecond", count, [
-    "three",
-    "redis",
-    "etcd",
-  ]),
   row("pause of writes after `kill -9` of a node, or of etcd's leader", "kill", {}, "gapMs", ms, [
     "plogdb",
     "redis",
@@ -53,7 +47,7 @@ const ROWS = [
   ]),
 ];
 
-const options = readBenchOptions("bench:summary", "README's table of servers. It takes 12 minutes.", {
+const options = readBenchOptions("bench:summary", "README's table of servers. It takes about ten minutes.", {
   out: "build/summary",
 });
 
@@ -79,7 +73,7 @@ function cellsOf({ benchmark, where, column, format, names }, results) {
   const matching = results[benchmark].filter((one) => Object.entries(where).every(([name, is]) => one[name] === is));
   if (matching.length === 0) throw new Error(`${benchmark} has no result for ${JSON.stringify(where)}`);
   return names.map((name) => {
-    const own = matching.filter(({ peer, system, part }) => (peer ?? system ?? part) === name);
+    const own = matching.filter(({ peer, system }) => (peer ?? system) === name);
     if (own.length === 0) return "";
     const failed = format === count ? own.reduce((sum, one) => sum + (one.errors ?? one.failed ?? 0), 0) : 0;
     return format(medianRow(own)[column]) + (failed > 0 ? ` (${count(failed)} failed)` : "");

@@ -15,6 +15,7 @@ const PROGRAMS = {
   copies: "bench/copies/copies.mjs",
   curve: "bench/curve/curve.mjs",
   disk: "dist/cli/main.js bench disk",
+  embedded: "bench/calls/embedded.mjs",
   endurance: "bench/endurance/endurance.mjs",
   engine: "bench/engine.mjs",
   fio: "bench/fio-agreement.mjs",

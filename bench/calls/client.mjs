@@ -12,7 +12,7 @@ import { freePorts } from "../../test/support/processes.mjs";
 import { endWithUs } from "../../test/support/reaper.mjs";
 import { helpOf } from "../lib/options.mjs";
 
-const CALLERS = 64;
+const FILL_CALLERS = 256;
 const KEYS = 10_000;
 const VALUE = "x".repeat(120);
 const READS_PER_WRITE = 3.3;
@@ -23,6 +23,7 @@ const options = new Command("bench:client")
   .description("Measures clients of the library. Systems take turns, and each figure is the median of its runs.")
   .option("--points <list>", "some of rate, groups, idle, kill", "rate,groups,idle,kill")
   .option("--etcd3 <directory>", "a project that has installed the package etcd3; with it, `etcd` must be in PATH")
+  .option("--callers <number>", "that each wait for their result", Number, 64)
   .option("--seconds <number>", "of one run", Number, 3)
   .option("--runs <number>", "of each system", Number, 3)
   .option("--dir <directory>", "for the data", tmpdir())
@@ -104,7 +105,7 @@ async function load(dbs, seconds) {
       await (Math.random() * (READS_PER_WRITE + 1) < 1 ? db.set(key, VALUE) : db.get(key));
     }
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
+  await Promise.all(Array.from({ length: options.callers }, caller));
   return calls;
 }
 
@@ -114,7 +115,7 @@ async function fill(dbs) {
     for (let number = next++; number < KEYS; number = next++)
       await dbs[number % dbs.length].set(`key/${number}`, VALUE);
   };
-  await Promise.all(Array.from({ length: 4 * CALLERS }, caller));
+  await Promise.all(Array.from({ length: FILL_CALLERS }, caller));
   await load(dbs, options.seconds);
 }
 
@@ -177,7 +178,7 @@ const POINTS = {
     nodes.stop();
   },
 
-  /** The time from the kill until 64 new calls, half of them writes, have all succeeded. */
+  /** The time from the kill until a new call of each caller has succeeded. Half of them are writes. */
   async kill(directory) {
     const [ms] = await inTurns([
       async () => {
@@ -188,7 +189,7 @@ const POINTS = {
         nodes.children[0].kill("SIGKILL");
         await once(nodes.children[0], "exit");
         const call = (at) => (at % 2 === 0 ? db.set(`key/${at}`, VALUE) : db.get(`key/${at}`)).catch(() => call(at));
-        await Promise.all(Array.from({ length: CALLERS }, (_, at) => call(at)));
+        await Promise.all(Array.from({ length: options.callers }, (_, at) => call(at)));
         const tookMs = performance.now() - sinceMs;
         await db.close();
         nodes.stop();
