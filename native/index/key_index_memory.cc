@@ -49,6 +49,11 @@ void KeyIndex::FitCache() {
 
 void KeyIndex::LimitMemory(const MemoryLimit& limit) {
   most_total_bytes_.store(limit.total_bytes, std::memory_order_relaxed);
+  if (limit.need != MemoryNeed::kNone) {
+    StoreStats stats;
+    AddStats(&stats);
+    tombstones_.all_key_bytes.store(stats.key_bytes, std::memory_order_relaxed);
+  }
   tombstones_.need.store(limit.need, std::memory_order_relaxed);
   FitCache();
 }

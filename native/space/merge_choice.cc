@@ -28,8 +28,8 @@ constexpr uint64_t kMostTombstoneBytes = uint64_t{16} << 20;
 constexpr uint64_t kMostTombstoneShare = 8;
 // An extent is sealed early only after 1/64 of it was used, so that seals stay rare.
 constexpr uint32_t kLeastUsedShare = 64;
-// The index is searched for tombstones only if they are at least 1/64 of the live records, and at most 16 times while
-// the active extents are reused once.
+// Unless memory is short, the index is searched for tombstones only if they are at least 1/64 of the live records, and
+// at most 16 times while the active extents are reused once.
 constexpr uint64_t kLeastTombstoneShare = 64;
 constexpr uint64_t kSweepsPerRound = 16;
 
@@ -67,8 +67,11 @@ bool ExtentMap::HasTombstoneForEach(uint64_t records) const {
 bool ExtentMap::AreTombstonesUrgent() const {
   const MemoryNeed need =
       tombstones_ == nullptr ? MemoryNeed::kNone : tombstones_->need.load(std::memory_order_relaxed);
-  return need != MemoryNeed::kNone &&
-         HasTombstoneForEach(need == MemoryNeed::kFull ? kLeastTombstoneShare : kMostTombstoneShare);
+  if (need == MemoryNeed::kNone) return false;
+  const uint64_t share = need == MemoryNeed::kFull ? kLeastTombstoneShare : kMostTombstoneShare;
+  // A tombstone keeps its key in memory, so a few with long keys can take more than many others.
+  const uint64_t bytes = tombstones_->bytes.load(std::memory_order_relaxed);
+  return HasTombstoneForEach(share) || bytes * share > tombstones_->all_key_bytes.load(std::memory_order_relaxed);
 }
 
 bool ExtentMap::HoldsNeededMemory() const {
@@ -361,8 +364,9 @@ void ExtentMap::EndVictim(uint32_t extent, bool stuck) {
 bool ExtentMap::SweepPays(uint64_t generations) const {
   if (tombstones_ == nullptr) return false;
   const std::lock_guard<std::mutex> lock(mutex_);
-  const bool is_urgent = FreeLocked() <= kReservedForDeletions || AreTombstonesUrgent();
-  const uint64_t least = is_urgent ? 1 : std::max<uint64_t>(1, active_ / kSweepsPerRound);
+  if (AreTombstonesUrgent()) return generations_ > generations;
+  const bool lacks_space = FreeLocked() <= kReservedForDeletions;
+  const uint64_t least = lacks_space ? 1 : std::max<uint64_t>(1, active_ / kSweepsPerRound);
   return generations_ >= generations + least && HasTombstoneForEach(kLeastTombstoneShare);
 }
 

@@ -14,6 +14,7 @@ struct TombstoneTotal {
   std::atomic<uint64_t> records{0};
   std::atomic<uint64_t> bytes{0};
   std::atomic<MemoryNeed> need{MemoryNeed::kNone};  // D37
+  std::atomic<uint64_t> all_key_bytes{UINT64_MAX};  // the memory of all keys when `need` was set
 
   // Sizes of one key's tombstone before and after a change; 0 = no tombstone.
   void Change(uint64_t before, uint64_t after) {

@@ -125,5 +125,30 @@ CASE("memory: when it is short, tombstones leave without any further write, and 
   }
 }
 
+CASE("memory: when it is short, a few tombstones leave too if their keys are long (D13, D37)") {
+  for (const MemoryNeed need : {MemoryNeed::kShort, MemoryNeed::kFull}) {
+    Opened<UncachedFixture> fixture(1, uint64_t{64} << 20);
+    for (const std::string& key : MakeKeys(3'000)) {
+      fixture.Submit({{OpKind::kPut, key, 0, 0, 0, MakeValue(1, 2'000)}});
+      if (key.ends_with("00")) fixture.StepAll();
+    }
+    fixture.StepAll();
+    const uint64_t short_keys_bytes = fixture.Stats().key_bytes;
+    for (std::string key : MakeKeys(10)) {
+      key.resize(16'000, 'k');
+      REQUIRE(fixture.Put(key, 0, 0, MakeValue(1, 1)) == StatusCode::kOk);
+      REQUIRE(fixture.Run({{OpKind::kDrop, key}}) == StatusCode::kOk);
+    }
+    fixture.RunFor(2);
+    REQUIRE(fixture.Stats().tombstones == 10);
+    fixture.store->LimitMemory({.need = need});
+    fixture.RunFor(20);
+    const StoreStats swept = fixture.Stats();
+    CHECK(swept.key_bytes == short_keys_bytes);
+    fixture.RunFor(5);
+    CHECK(fixture.Stats().runs == swept.runs);
+  }
+}
+
 }  // namespace
 }  // namespace plogdb::test
