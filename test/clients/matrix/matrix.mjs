@@ -1,7 +1,6 @@
 // @ts-check
 // Takes real clients through the faults of their node, and counts lost, doubled and failed commands.
 //   node test/clients/matrix/matrix.mjs [--faults restart,kill,freeze,cut] [--clients go-redis,Jedis] [--master test-n1] [--workers 2]
-// With --write, a run that leaves nothing out replaces the table of the manual.
 //
 // Each program gets the name of the master, a prefix and the Sentinels, and has the options of its recipe. Its request N increments
 // the key PREFIX + N, or adds the job N. It prints "version V", then "ok N" or "failed N ERROR". A worker prints "ran N".
@@ -15,7 +14,6 @@ import { freePorts, pause, until } from "../../support/processes.mjs";
 import { RespClient } from "../../support/resp-client.mjs";
 import { Application } from "./application.mjs";
 import { CLIENTS } from "./clients.mjs";
-import { writeTable } from "./table.mjs";
 
 /** While all programs start, requests can miss their timeouts. Those do not count. */
 const WARMUP_MS = 5000;
@@ -60,11 +58,8 @@ const { values } = parseArgs({
     clients: { type: "string" },
     master: { type: "string", default: "test" },
     workers: { type: "string", default: "1" },
-    write: { type: "boolean", default: false },
   },
 });
-/** @type {import("./table.mjs").Cell[]} */
-const cells = [];
 
 /** Returns those that complete no new request in time. @param {readonly Application[]} applications */
 async function stuckAmong(applications) {
@@ -161,9 +156,6 @@ async function measure(fault, clients) {
       const scans = isCluster
         ? { scans: one.scans.length, short: one.scans.filter(({ keys }) => keys < STOCK).length }
         : {};
-      const harms = Object.entries({ lost: counts.lost, doubled: counts.doubled, failed: counts.failed });
-      const figures = harms.flatMap(([harm, count]) => (count > 0 ? `${count} ${harm}` : [])).join(", ") || "ok";
-      cells.push({ fault, client, text: one.client.outlasts === fault ? "stays at the node" : figures });
       rows.push({ fault, client, ...counts, ...scans, pauseMs: Math.round(one.pauseMs), error: error.slice(0, 50) });
       const problem = problemOf(fault, one, counts) ?? (stuck.includes(one) ? "it does not go on" : ofScans[at]);
       if (problem === undefined) continue;
@@ -195,5 +187,3 @@ for (const fault of values.faults.split(",")) {
 }
 for (const { name, command } of wanted.filter((one) => !installed.includes(one)))
   leaveOut(`${name} (${command[0]}); test/clients/matrix/clients.mjs says how to install it`);
-if (values.write && cells.length === CLIENTS.length * Object.keys(FAULTS).length) writeTable(cells);
-else if (values.write) leaveOut("the table of the manual, which needs all clients and faults");
