@@ -125,22 +125,29 @@ CASE("memory: when it is short, tombstones leave without any further write, and 
   }
 }
 
+// Stores many short keys, and deletes some long ones. Returns the memory of the short ones.
+uint64_t DropLongAmongShortKeys(UncachedFixture& fixture, size_t long_keys) {
+  for (const std::string& key : MakeKeys(3'000)) {
+    fixture.Submit({{OpKind::kPut, key, 0, 0, 0, MakeValue(1, 2'000)}});
+    if (key.ends_with("00")) fixture.StepAll();
+  }
+  fixture.StepAll();
+  const uint64_t short_keys_bytes = fixture.Stats().key_bytes;
+  for (std::string key : MakeKeys(long_keys)) {
+    key.resize(16'000, 'k');
+    CHECK(fixture.Put(key, 0, 0, MakeValue(1, 1)) == StatusCode::kOk);
+    CHECK(fixture.Run({{OpKind::kDrop, key}}) == StatusCode::kOk);
+  }
+  fixture.RunFor(2);
+  CHECK(fixture.Stats().tombstones == long_keys);
+  return short_keys_bytes;
+}
+
 CASE("memory: when it is short, a few tombstones leave too if their keys are long (D13, D37)") {
-  for (const MemoryNeed need : {MemoryNeed::kShort, MemoryNeed::kFull}) {
-    Opened<UncachedFixture> fixture(1, uint64_t{64} << 20);
-    for (const std::string& key : MakeKeys(3'000)) {
-      fixture.Submit({{OpKind::kPut, key, 0, 0, 0, MakeValue(1, 2'000)}});
-      if (key.ends_with("00")) fixture.StepAll();
-    }
-    fixture.StepAll();
-    const uint64_t short_keys_bytes = fixture.Stats().key_bytes;
-    for (std::string key : MakeKeys(10)) {
-      key.resize(16'000, 'k');
-      REQUIRE(fixture.Put(key, 0, 0, MakeValue(1, 1)) == StatusCode::kOk);
-      REQUIRE(fixture.Run({{OpKind::kDrop, key}}) == StatusCode::kOk);
-    }
-    fixture.RunFor(2);
-    REQUIRE(fixture.Stats().tombstones == 10);
+  for (const auto& [need, volumes] :
+       {std::pair{MemoryNeed::kShort, 1u}, {MemoryNeed::kFull, 1u}, {MemoryNeed::kFull, 2u}}) {
+    Opened<UncachedFixture> fixture(volumes, uint64_t{64} << 20);
+    const uint64_t short_keys_bytes = DropLongAmongShortKeys(fixture, 10);
     fixture.store->LimitMemory({.need = need});
     fixture.RunFor(20);
     const StoreStats swept = fixture.Stats();
@@ -148,6 +155,15 @@ CASE("memory: when it is short, a few tombstones leave too if their keys are lon
     fixture.RunFor(5);
     CHECK(fixture.Stats().runs == swept.runs);
   }
+}
+
+CASE("memory: tombstones that take little of it start no merge (D37)") {
+  Opened<UncachedFixture> fixture(1, uint64_t{64} << 20);
+  DropLongAmongShortKeys(fixture, 2);
+  const uint64_t runs = fixture.Stats().runs;
+  fixture.store->LimitMemory({.need = MemoryNeed::kShort});
+  fixture.RunFor(20);
+  CHECK(fixture.Stats().runs == runs);
 }
 
 }  // namespace
