@@ -2,6 +2,7 @@
 // @ts-check
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { openStore } from "../../dist/api/storage.js";
 import { openNode } from "../../dist/index.js";
 import { namesFrom } from "../../scripts/options.mjs";
@@ -13,17 +14,24 @@ import { medianRow, printResult } from "../lib/table.mjs";
 
 /**
  * @typedef {object} System
- * @property {(key: string) => unknown} get
- * @property {(from: string) => unknown} page
+ * @property {(key: string) => Read<Uint8Array | null | undefined>} get
+ * @property {(from: string) => Read<unknown[]>} page
  * @property {(key: string) => Promise<unknown>} set
  * @property {(keys: string[]) => Promise<unknown>} batch
  * @property {(from: string, to: string) => Promise<unknown>} copy a transaction that reads one key and writes another
  * @property {() => Promise<unknown>} close
  */
 
+/**
+ * @template T
+ * @typedef {T | Promise<T>} Read lmdb reads synchronously
+ */
+
 const SIZE = "1GiB";
 const PAGE = 20;
 const BATCH = 100;
+/** After each turn, for the work that follows its calls. */
+const PAUSE_MS = 200;
 const VALUE = Buffer.alloc(120, "v");
 
 const putsOf = (/** @type {string[]} */ keys) =>
@@ -106,6 +114,9 @@ async function fill(system) {
   const keys = Array.from({ length: options.keys }, (_, number) => keyOf(number));
   for (let first = 0; first < keys.length; first += 10 * BATCH)
     await system.batch(keys.slice(first, first + 10 * BATCH));
+  const [value, page] = [await system.get(anyKey()), await system.page(keyOf(0))];
+  if (!value || !VALUE.equals(value) || page.length !== Math.min(PAGE, keys.length))
+    throw new Error("a system does not return what it has stored");
 }
 
 /** @param {() => unknown} call */
@@ -131,7 +142,10 @@ await withHome(options.dir, async (home) => {
     while (rows.length <= options.runs) {
       /** @type {Record<string, number>} */
       const row = {};
-      for (const [name, system] of systems) row[name] = await callsPerSecond(() => POINTS[point]?.(system, anyKey));
+      for (const [name, system] of rows.length % 2 === 0 ? [...systems].reverse() : systems) {
+        row[name] = await callsPerSecond(() => POINTS[point]?.(system, anyKey));
+        await sleep(PAUSE_MS);
+      }
       rows.push(row);
     }
     printResult({ point, ...medianRow(rows.slice(1)) }, at === 0, options.json);
