@@ -98,7 +98,10 @@ function drawClocks(random: Random, { faults, nodes }: NodesPlan, wallSkewMs = 0
   const rateSkew = faults.includes("skewed-rate") ? 0.02 + random.below(200) / 1000 : 0;
   const clocks = new WallClocks(time, { wallSkewMs, wrongClocks, rateSkew });
   const clockAt = (at: number) => ({ wallOffsetMs: clocks.drawOffset(at, random), rate: clocks.drawRate(random) });
-  return faults.includes("wall-jump") || rateSkew > 0 ? { time, clocks, clockAt } : { time, clocks };
+  if (faults.includes("wall-jump") || rateSkew > 0) return { time, clocks, clockAt };
+  // The cluster draws the errors itself, within these bounds.
+  for (const offsetMs of [-wallSkewMs, wallSkewMs]) clocks.note(0, offsetMs);
+  return { time, clocks };
 }
 
 class Run implements World {
