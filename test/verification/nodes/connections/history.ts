@@ -1,4 +1,5 @@
 /** Turns pipelines and their replies into a history, and judges it. It sees only what clients see. */
+import { REPLACED } from "../../../../src/replica/change-members.js";
 import type { RespValue } from "../../../support/reply.js";
 import { RespFailure } from "../../../support/resp.mjs";
 import { UNDECIDED } from "../../swarm/linearizability.js";
@@ -121,11 +122,13 @@ function callsOf(
   return calls;
 }
 
-/** Other errors concern only their command (C29), and so does a read that has lost its place between writes (T25). */
+/**
+ * Other errors concern only their command (C29), and so does a read that has lost its place between writes (T25).
+ * A node that has stopped refuses with `-ERR`.
+ */
 function isFailure(reply: RespValue | undefined): boolean {
-  return (
-    isError(reply) && ["BUSY", "NOQUORUM", "LOADING"].includes(reply.prefix) && !reply.message.includes("its place")
-  );
+  if (!isError(reply) || reply.message.includes("its place")) return false;
+  return ["BUSY", "NOQUORUM", "LOADING"].includes(reply.prefix) || reply.message.includes(REPLACED);
 }
 
 function faultOf(request: Request, reply: readonly RespValue[] | null, failure: string): string | null {
