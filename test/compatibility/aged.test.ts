@@ -3,6 +3,7 @@
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { placeOf } from "../../src/tools/disk/crash/circumstances.js";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { AGED_NODE, Contents, JOBS, wordsOfJob } from "./aged.mjs";
@@ -42,13 +43,12 @@ describe.each(releases)("after long use of %s", { tags: "slow" }, (release) => {
 
   it.each(JOBS)("the state of a job with %s passes an intact file, and finds a damaged one", async (job) => {
     const dir = join(unpack(`${release}-aged`), `job-${JOBS.indexOf(job)}`);
-    // Blocks without headers get a verdict only at the path to which they were written.
     const state = join(dir, readdirSync(dir).find((name) => name.endsWith(".state")) ?? "");
-    const path = JSON.stringify(join(dir, "data"));
-    // Writes without a flush get one only until the machine restarts.
-    const boot = JSON.stringify(readFileSync("/proc/sys/kernel/random/boot_id", "utf8").trim());
-    const text = readFileSync(state, "utf8");
-    writeFileSync(state, text.replace(/(?<="path":)"[^"]*"/, path).replace(/(?<="boot":)"[^"]*"/, boot));
+    // Some blocks get a verdict only at the path and on the disk of their writes, and until the machine restarts.
+    let text = readFileSync(state, "utf8");
+    for (const [name, value] of Object.entries(placeOf(join(dir, "data"))))
+      text = text.replace(new RegExp(`(?<="${name}":)"[^"]*"`), JSON.stringify(value));
+    writeFileSync(state, text);
     const check = async (): Promise<string> => {
       const { exitCode, stdout, stderr } = await runCommand(wordsOfJob(`${job} verify_only verify_state_load=1`), dir);
       return `${exitCode} ${stdout}${stderr}`;
