@@ -174,8 +174,11 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
     const [data, n1] = [mount("tmpfs", "memory", "-t", "tmpfs"), `127.0.0.1:${await freePort()}`];
     const node = await openNode({ cluster: "c", node: "n1", nodes: { n1 }, data, storage: { size: "16MiB" } });
     await node.ready;
-    const { problems } = await node.status().finally(() => node.close());
-    expect(problems).toMatchObject([{ kind: "data-in-memory" }]);
+    // A node is ready before it has filled its cache, which is a note of its own.
+    await expect
+      .poll(async () => (await node.status()).problems, { timeout: 60_000 })
+      .toMatchObject([{ kind: "data-in-memory" }])
+      .finally(() => node.close());
   });
 
   it("reports that the data are in memory on tmpfs", async () => {
