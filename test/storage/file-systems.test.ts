@@ -11,7 +11,8 @@ import { temporaryDirectory } from "../support/temporary-directory.js";
 import { openNode } from "../../src/index.js";
 import { freePort } from "../support/processes.mjs";
 
-const works = loopDevicesWork() && spawnSync("mkfs.ext4", ["-V"]).status === 0;
+const canMake = (type: string): boolean => spawnSync(`mkfs.${type}`, ["-V"]).status === 0;
+const works = loopDevicesWork() && canMake("ext4");
 const note = works ? "" : " (skipped: needs root, loop devices and mkfs.ext4)";
 const DISK_BYTES = 128 * 2 ** 20;
 
@@ -41,6 +42,10 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
     truncateSync(disk, bytes);
     execFileSync("mkfs", ["-t", type, "-q", disk]);
     return disk;
+  }
+
+  function takeFreeSpace(place: string): void {
+    spawnSync("dd", ["if=/dev/zero", `of=${place}/other`, "bs=64k", "conv=fsync"]);
   }
 
   function open(place: string, options: Partial<StoreOptions> = {}): Promise<KvStore> {
@@ -136,7 +141,7 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
   );
 
   for (const type of ["btrfs", "xfs"]) {
-    it.runIf(spawnSync(`mkfs.${type}`, ["-V"]).status === 0).each([false, true])(
+    it.runIf(canMake(type)).each([false, true])(
       `refuses writes on a full ${type} after a copy, and opens again (preallocate: %s)`,
       { tags: "slow" },
       async (preallocate) => {
@@ -153,11 +158,12 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
         await store.close();
         if (type === "btrfs") execFileSync("btrfs", ["subvolume", "snapshot", place, join(place, "copy")]);
         else execFileSync("cp", ["-a", "--reflink=always", join(place, "store"), join(place, "copy")]);
+        // The snapshot can leave an empty chunk for metadata, whose space btrfs would return at some later moment.
+        // The store must be closed: a write during this balance would make it the case of the next test.
+        if (type === "btrfs") execFileSync("btrfs", ["balance", "start", "-musage=0", place]);
         store = await open(place, options);
         await store.put("started", value);
-        // The snapshot has left an empty chunk for metadata, whose space btrfs would return at some later moment.
-        if (type === "btrfs") execFileSync("btrfs", ["balance", "start", "-musage=0", place]);
-        spawnSync("dd", ["if=/dev/zero", `of=${place}/other`, "bs=64k", "conv=fsync"]);
+        takeFreeSpace(place);
         await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
         expect(written, "the file system is full, and not the store").toBeLessThan(100);
         await store.close();
@@ -169,6 +175,30 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
       },
     );
   }
+
+  // After a balance, btrfs copies each block at its next write, although it reports none as shared.
+  it.runIf(canMake("btrfs"))("loses nothing on a full btrfs after a balance", { tags: "slow" }, async () => {
+    const place = mount(makeDisk("btrfs", 400 << 20), "full", "-o", "loop");
+    const value = Buffer.alloc(200_000, 1);
+    let store = await open(place, { size: "64MiB", preallocate: true });
+    let written = 0;
+    const fill = async (until: number): Promise<void> => {
+      for (; written < until; written++) await store.put(`key-${written}`, value);
+    };
+    await fill(10);
+    execFileSync("btrfs", ["balance", "start", "-d", place], { stdio: "ignore" });
+    await fill(20);
+    takeFreeSpace(place);
+    // If btrfs returns the space of an empty chunk meanwhile, the store fills up first.
+    await expect(fill(Infinity)).rejects.toThrow(/No space left on device|the store is full/);
+    await store.close();
+    rmSync(join(place, "other"));
+    execFileSync("sync", ["--file-system", place]);
+    store = await open(place);
+    for (let i = 0; i < written; i++) expect(value.equals((await store.get(`key-${i}`)) ?? Buffer.of())).toBe(true);
+    await store.delete("key-0");
+    await store.close();
+  });
 
   it("is a problem of its node on tmpfs", async () => {
     const [data, n1] = [mount("tmpfs", "memory", "-t", "tmpfs"), `127.0.0.1:${await freePort()}`];
