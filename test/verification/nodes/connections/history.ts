@@ -124,7 +124,7 @@ function callsOf(
 
 /**
  * Other errors concern only their command (C29), and so does a read that has lost its place between writes (T25).
- * A node that has stopped refuses with `-ERR`.
+ * A node that was replaced refuses with `-ERR`.
  */
 function isFailure(reply: RespValue | undefined): boolean {
   if (!isError(reply) || reply.message.includes("its place")) return false;
