@@ -45,7 +45,12 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
   }
 
   function takeFreeSpace(place: string): void {
-    spawnSync("dd", ["if=/dev/zero", `of=${place}/other`, "bs=64k", "conv=fsync"]);
+    const append = [`of=${place}/other`, "oflag=append", "conv=notrunc,fsync"];
+    spawnSync("dd", ["if=/dev/zero", "bs=64k", "count=8192", ...append]); // 512 MiB, more than these disks hold
+  }
+
+  function btrfs(...words: string[]): void {
+    execFileSync("btrfs", words, { stdio: "pipe" });
   }
 
   function open(place: string, options: Partial<StoreOptions> = {}): Promise<KvStore> {
@@ -156,11 +161,11 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
         await expect(fill()).rejects.toMatchObject({ code: "disk-full" });
         while (written > 10) await store.delete(`key-${--written}`);
         await store.close();
-        if (type === "btrfs") execFileSync("btrfs", ["subvolume", "snapshot", place, join(place, "copy")]);
+        if (type === "btrfs") btrfs("subvolume", "snapshot", place, join(place, "copy"));
         else execFileSync("cp", ["-a", "--reflink=always", join(place, "store"), join(place, "copy")]);
         // The snapshot can leave an empty chunk for metadata, whose space btrfs would return at some later moment.
-        // The store must be closed: a write during this balance would make it the case of the next test.
-        if (type === "btrfs") execFileSync("btrfs", ["balance", "start", "-musage=0", place]);
+        // A balance of empty chunks has the effect of the next test only if it meets a write, so the store is closed.
+        if (type === "btrfs") btrfs("balance", "start", "-musage=0", place);
         store = await open(place, options);
         await store.put("started", value);
         takeFreeSpace(place);
@@ -176,29 +181,43 @@ describe.skipIf(!works)(`a store on a file system${note}`, () => {
     );
   }
 
-  // After a balance, btrfs copies each block at its next write, although it reports none as shared.
-  it.runIf(canMake("btrfs"))("loses nothing on a full btrfs after a balance", { tags: "slow" }, async () => {
-    const place = mount(makeDisk("btrfs", 400 << 20), "full", "-o", "loop");
-    const value = Buffer.alloc(200_000, 1);
-    let store = await open(place, { size: "64MiB", preallocate: true });
-    let written = 0;
-    const fill = async (until: number): Promise<void> => {
-      for (; written < until; written++) await store.put(`key-${written}`, value);
-    };
-    await fill(10);
-    execFileSync("btrfs", ["balance", "start", "-d", place], { stdio: "ignore" });
-    await fill(20);
-    takeFreeSpace(place);
-    // If btrfs returns the space of an empty chunk meanwhile, the store fills up first.
-    await expect(fill(Infinity)).rejects.toThrow(/No space left on device|the store is full/);
-    await store.close();
-    rmSync(join(place, "other"));
-    execFileSync("sync", ["--file-system", place]);
-    store = await open(place);
-    for (let i = 0; i < written; i++) expect(value.equals((await store.get(`key-${i}`)) ?? Buffer.of())).toBe(true);
-    await store.delete("key-0");
-    await store.close();
-  });
+  // After either, btrfs copies each block at its next write, although it reports none as shared.
+  it.runIf(canMake("btrfs")).each(["balance", "deleted snapshot"])(
+    "names the cause on a full btrfs after a %s, and loses nothing",
+    { tags: "slow" },
+    async (event) => {
+      const place = mount(makeDisk("btrfs", 400 << 20), "full", "-o", "loop");
+      const options = { size: "64MiB", preallocate: true };
+      const value = Buffer.alloc(200_000, 1);
+      let store = await open(place, options);
+      let written = 0;
+      for (; written < 10; written++) await store.put(`key-${written}`, value);
+      await store.close();
+      if (event === "balance") {
+        btrfs("balance", "start", "-d", place);
+      } else {
+        btrfs("subvolume", "snapshot", place, join(place, "copy"));
+        btrfs("subvolume", "delete", "--commit-after", join(place, "copy"));
+        btrfs("filesystem", "sync", place); // starts the removal
+        btrfs("subvolume", "sync", place); // waits for it
+      }
+      store = await open(place, options);
+      const fill = async (): Promise<never> => {
+        for (; ; written++) {
+          takeFreeSpace(place); // each time, because btrfs returns the space of empty chunks later
+          await store.put(`key-${written}`, value);
+        }
+      };
+      await expect(fill()).rejects.toThrow(/copy-on-write.*No space left on device/);
+      await store.close();
+      rmSync(join(place, "other"));
+      btrfs("filesystem", "sync", place);
+      store = await open(place, options);
+      for (let i = 0; i < written; i++) expect(value.equals((await store.get(`key-${i}`)) ?? Buffer.of())).toBe(true);
+      await store.put("more", value);
+      await store.close();
+    },
+  );
 
   it("is a problem of its node on tmpfs", async () => {
     const [data, n1] = [mount("tmpfs", "memory", "-t", "tmpfs"), `127.0.0.1:${await freePort()}`];
