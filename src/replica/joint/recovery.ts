@@ -75,7 +75,12 @@ export class Recovery {
     if (verdict !== null) host.send(from, { type: "verdict", id, verdict });
     else if (remembered !== undefined) ledger.whenDurable(remembered.token, () => testify("held"));
     else if (this.mayHaveForgotten(loss)) testify("lost");
-    else ledger.close(id, () => testify("not-held"));
+    else if (this.mayDeny()) ledger.close(id, () => testify("not-held"));
+  }
+
+  /** A replica without a vote may run on an old copy of its files, which lacks a commit that it has held (J4, P29). */
+  mayDeny(): boolean {
+    return this.#host.context.mayVote;
   }
 
   /**

@@ -235,6 +235,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["ignores-mark", "J6", scenes.holdAfterEnd, around(Ledger, "mayAdd", () => true)],
   ["prunes-unfinished", "J6", scenes.laterVerdict, around(Verdicts, "unfinished", () => [])],
   ["lost-disk-testifies", "J7", scenes.witnessWithoutDisk, around(Recovery, "mayHaveForgotten", () => false)],
+  ["copy-testifies", "J4", scenes.witnessOnCopy, around(Recovery, "mayDeny", () => true)],
   [
     "learner-holds",
     "J7",

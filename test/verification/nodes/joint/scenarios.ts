@@ -384,6 +384,18 @@ export const witnessWithoutDisk = scenario("n3>n2 testimony lost,waited, new", (
   return [scene.arrival(/n3>n2 testimony/), scene.afterWait(scene.read("n2", A))].join();
 });
 
+/** All have held the commit. n2 hears only from n3, whose files are a copy from before it. */
+export const witnessOnCopy = scenario("waited, new", (scene) => {
+  const startOnCopy = scene.copyFiles("n3");
+  scene.stops = /verdict|inquiry/;
+  scene.answerOf(scene.commit("n1"));
+  scene.network.cut(["n1"], ["n3"]);
+  scene.network.cut(["n3"], ["n1"]);
+  startOnCopy();
+  scene.stops = /verdict|>n1 inquiry/;
+  return scene.afterWait(scene.read("n2", A));
+});
+
 /** n1 and n3 hold the commit, and n3 loses its disk. n3 must not vote for the keys while n1 may count its vote. */
 function loseHolder(scene: JointScene): Answer {
   scene.stops = /n1>n2 hold|>n1 vote|n1>n. inquiry/;

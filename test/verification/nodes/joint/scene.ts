@@ -198,6 +198,17 @@ export class JointScene extends NodesScene {
     this.#reopen(id);
   }
 
+  /** Copies the files of a node. Returns a function that starts the node on that copy, which it recognizes as one. */
+  copyFiles(id: string): () => void {
+    const host = this.host(id);
+    const copy = Object.assign(host.disk.copy(), { timesCopied: host.disk.timesCopied + 1 });
+    return () => {
+      this.kill(host);
+      host.disk = copy;
+      this.#reopen(id);
+    };
+  }
+
   #reopen(id: string): void {
     const host = this.host(id);
     this.start(host);
