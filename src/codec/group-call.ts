@@ -1,4 +1,4 @@
-/** A joint commit that a node asks of a member of another group, and the answers (G1 to G5). All of this needs level 18. */
+/** A joint commit that a node asks of a member of another group, and the answers (G1 to G5). */
 import type { Key } from "../base/key.js";
 import type { JointBranch, JointOutcome, JointRecord, SeenValue, ShareEnd } from "../values/joint-request.js";
 import { readNext, type Transaction, writeNext, type Writer } from "../values/transaction-fields.js";

@@ -58,7 +58,6 @@ export interface Commit extends CommitFields {
 }
 
 const FORMAT = 1;
-/** It needs level 18. */
 const FORMAT_OF_SHARE = 2;
 const NO_BYTES = new Uint8Array(0);
 /** Each message has an id, so this format is written by hand. */
@@ -176,7 +175,7 @@ export type JointMessage =
   | { readonly type: "testimony"; readonly id: CommitId; readonly testimony: Testimony }
   /** By replica and coordinator, up to where the sender knows all commits to be settled (J6). It `asks` for the same in return. */
   | { readonly type: "settled"; readonly reports: readonly (readonly Serial[])[]; readonly asks: boolean }
-  /** A blind request of the sender waits for one of its keys, and will begin when that is free (J8). Without keys: no longer. It needs level 18. */
+  /** A blind request of the sender waits for one of its keys, and will begin when that is free (J8). Without keys: no longer. */
   | { readonly type: "waiting"; readonly sinceMs: number; readonly keys: readonly Key[] };
 
 const UNREADABLE: Commit = makeCommit({

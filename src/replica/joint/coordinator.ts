@@ -3,7 +3,6 @@
  * and counts the votes (J3). An aborted commit is tried again, on the newest entries (J8).
  */
 import type { Key } from "../../base/key.js";
-import { PROTOCOL_18 } from "../../base/levels.js";
 import {
   type Commit,
   loneCommit,
@@ -171,7 +170,7 @@ export class Coordinator {
    */
   announce({ request, isAnswered }: Proposal): void {
     const { host } = this.#parts;
-    if (host.context.level < PROTOCOL_18 || !isBlind(request)) return;
+    if (!isBlind(request)) return;
     const keys = request.branches.map(({ key }) => key);
     if (keys.reduce((bytes, key) => bytes + key.length, 0) > MOST_ANNOUNCED_BYTES) return;
     const message = { type: "waiting", sinceMs: request.writer.sinceMs, keys: isAnswered ? [] : keys } as const;
@@ -217,7 +216,7 @@ export class Coordinator {
   #mayHoldShare(intents: readonly Entry[]): boolean {
     const { context, store } = this.#parts.host;
     const areSmall = intents.every(({ bytes }) => bytes.length < store.facts.largeValueBytes);
-    return areSmall && context.replicas > 1 && context.level >= PROTOCOL_18;
+    return areSmall && context.replicas > 1;
   }
 
   onVote(round: Round, from: ReplicaId, vote: "held" | Refusal): void {

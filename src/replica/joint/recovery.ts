@@ -1,5 +1,4 @@
 /** What a holder does when the verdict does not come: it asks all replicas whether they have held the commit (J4, J7). */
-import { PROTOCOL_18 } from "../../base/levels.js";
 import type { Commit, CommitId, Testimony, Verdict } from "../../codec/joint.js";
 import type { ReplicaId } from "../../paxos/ballot.js";
 import { isAside } from "../../paxos/context.js";
@@ -88,8 +87,7 @@ export class Recovery {
    * its own. So it says that at once, without waiting for its disk (J4).
    */
   sayAtWork(to: ReplicaId, id: CommitId): void {
-    const { self, level } = this.#host.context;
-    if (to !== self && level >= PROTOCOL_18) this.#host.send(to, { type: "testimony", id, testimony: "at-work" });
+    if (to !== this.#host.context.self) this.#host.send(to, { type: "testimony", id, testimony: "at-work" });
   }
 
   /** The holder proposes nothing until its next inquiry, unless it has waited too long. */

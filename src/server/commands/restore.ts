@@ -1,7 +1,6 @@
 /** REPLICA RESTORE: the steps of `plogdb restore` that concern users and clients (backup/cluster/restore-calls.ts). */
 import { decodeCall, encodeCall } from "../../backup/cluster/calls.js";
 import { type RestoreAnswer, type RestoreRequest, restoreRequestShape } from "../../backup/cluster/restore-calls.js";
-import { PROTOCOL_18 } from "../../base/levels.js";
 import { rulesText, type UserRules } from "../../redis/access/rules.js";
 import { SYNTAX_ERROR } from "../../redis/plans/arguments.js";
 import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
@@ -47,11 +46,9 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
   };
 }
 
-/** A node of 0.9.0 would not remove the mark when its clients write. */
-async function mark(source: string | null, { node, restoreHold }: Server): Promise<string | null> {
+async function mark(source: string | null, { restoreHold }: Server): Promise<string | null> {
   if (restoreHold.isHeld) return `LOADING ${HELD}`;
-  const isSet = source !== null && (node?.service.clusterLevel ?? 0) >= PROTOCOL_18;
-  return isSet || restoreHold.importing !== undefined ? restoreHold.mark(isSet ? source : undefined) : null;
+  return source !== null || restoreHold.importing !== undefined ? restoreHold.mark(source ?? undefined) : null;
 }
 
 /** Users and the end of the hold are one command, because the new rules can lock the restore out. */

@@ -38,13 +38,12 @@ export function* allKeys(
     function* pause(): Task<void> {
       resume = (yield* flush.pause([filter.database])) ?? resume;
     }
-    const problem = yield* clusterKeys.walk({ ...filter, notedFor: watch?.name }, 0, add, slots);
+    const problem = yield* clusterKeys.walk({ ...filter, notedFor: watch.name }, 0, add, slots);
     const isWhole = problem === null && size <= limit.most;
-    const found = isWhole && watch !== null ? yield* watch.corrections(filter, pause()) : problem;
+    const found = isWhole ? yield* watch.corrections(filter, pause()) : problem;
     resume();
-    if (watch !== null) clusterKeys.unwatch(watch);
+    clusterKeys.unwatch(watch);
     if (size > limit.most) return "too large";
-    if (found === null && watch === null) return pages;
     if (found === null) continue;
     if ("code" in found) return found;
     const present = [...found].flatMap(([key, isListed]) => (isListed && hasSlot(slots, slotOfName(key)) ? key : []));
