@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { openNode } from "../dist/index.js";
+import { openNode } from "../src/index.ts";
 import { freePort } from "../test/support/processes.mjs";
 import { withHome } from "./lib/home.mjs";
 import { readBenchOptions } from "./lib/options.mjs";

@@ -5,9 +5,9 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { FIO_MISSING, fioVersion } from "../dist/tools/disk/measure/fio.js";
-import { fill } from "../dist/tools/disk/measure/layout.js";
-import { figure, percent } from "../dist/tools/disk/units.js";
+import { FIO_MISSING, fioVersion } from "../src/tools/disk/measure/fio.ts";
+import { fill } from "../src/tools/disk/measure/layout.ts";
+import { figure, percent } from "../src/tools/disk/units.ts";
 import { wholeNumber } from "../scripts/options.mjs";
 import { readBenchOptions } from "./lib/options.mjs";
 

@@ -1,5 +1,5 @@
 // What real programs send, on one to nine nodes, beside Redis and another build. --help explains the points.
-import { slotOfKey } from "../dist/base/hash-slot.js";
+import { slotOfKey } from "../src/base/hash-slot.ts";
 import { comparisonOptions, KEYS, runComparison, VALUE } from "./lib/clusters/comparison.mjs";
 import { measureLoad } from "./lib/load-job.mjs";
 import { readBenchOptions } from "./lib/options.mjs";

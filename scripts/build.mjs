@@ -4,7 +4,7 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { bundleEntries } from "./bundles/entries.mjs";
+import { bundleEntries } from "./bundles.mjs";
 import { isDistCurrent, recordSource, sourceHash } from "./dist.mjs";
 import { npmScript } from "./options.mjs";
 import { shipLocal } from "./shipped.mjs";
@@ -71,5 +71,5 @@ if (debug) {
   run("debug addon", "cmake-js", [...tool("cmake-js/bin/cmake-js"), "build", "--debug", "--out", "build/cmake"]);
 }
 if (!ifChanged || !isDistCurrent()) await compileDist();
-if (hasEngine) await shipLocal();
+if (hasEngine) shipLocal();
 report({ summary: "build", ok: true, seconds: secondsSince(started) });

@@ -6,17 +6,17 @@
 import { fork } from "node:child_process";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
+import { runScope } from "../test/verification/explore/run-scope.ts";
+import { SCOPES } from "../test/verification/explore/scopes.ts";
 import { npmScript, printer, wholeNumber } from "./options.mjs";
-import { buildVerification, fromVerification } from "./steps.mjs";
 
 /**
- * @typedef {import("../test/verification/explore/run-scope.js").ScopeReport} ScopeReport
- * @typedef {import("../test/verification/explore/scope.js").Scope} Scope
+ * @typedef {import("../test/verification/explore/run-scope.ts").ScopeReport} ScopeReport
+ * @typedef {import("../test/verification/explore/scope.ts").Scope} Scope
  */
 
 if (process.argv[2] === "--worker") {
   const [scope, states, mutant, healEvery] = process.argv.slice(3);
-  const { runScope } = await fromVerification("explore/run-scope.js");
   process.send?.(runScope(scope, Number(states), mutant, Number(healEvery)));
 } else {
   await main();
@@ -34,9 +34,6 @@ async function main() {
   const options = command.parse().opts();
   const print = printer(options.json);
 
-  buildVerification();
-  /** @type {{ SCOPES: readonly Scope[] }} */
-  const { SCOPES } = await fromVerification("explore/scopes.js");
   if (options.list) {
     if (options.json) console.log(JSON.stringify(Object.fromEntries(SCOPES.map(({ name, aims }) => [name, aims]))));
     else for (const { name, aims } of SCOPES) console.log(`${name.padEnd(20)} ${aims}`);

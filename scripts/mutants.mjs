@@ -5,15 +5,15 @@
 import { join } from "node:path";
 import { readTable, SEEDS_FILE, storeInTable } from "./nightly/results.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
-import { buildVerification, fromVerification, root } from "./steps.mjs";
+import { root } from "./steps.mjs";
 
 /** Modules of test/verification that export a `suite`. */
 const SUITES = [
-  "swarm/mutants/mutant-suite.js",
-  "swarm/mutants/cluster-mutants.js",
-  "swarm/mutants/collection-mutants.js",
-  "nodes/mutants.js",
-  "fast/mutants.js",
+  "swarm/mutants/mutant-suite.ts",
+  "swarm/mutants/cluster-mutants.ts",
+  "swarm/mutants/collection-mutants.ts",
+  "nodes/mutants.ts",
+  "fast/mutants.ts",
 ];
 
 const { only, effort, list, json } = npmScript(
@@ -27,9 +27,8 @@ const { only, effort, list, json } = npmScript(
   .opts();
 const print = printer(json);
 
-buildVerification();
-/** @type {import("../test/verification/swarm/mutants/mutant-suite.js").MutantSuite[]} */
-const suites = await Promise.all(SUITES.map(async (module) => (await fromVerification(module)).suite));
+/** @type {import("../test/verification/swarm/mutants/mutant-suite.ts").MutantSuite[]} */
+const suites = await Promise.all(SUITES.map(async (module) => (await import(`../test/verification/${module}`)).suite));
 if (list) {
   const names = [...new Set(suites.flatMap(({ mutants }) => mutants.map(({ name }) => name)))];
   console.log(json ? JSON.stringify(names) : names.join("\n"));

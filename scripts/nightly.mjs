@@ -11,7 +11,7 @@ import { Results, RESULTS_FILE } from "./nightly/results.mjs";
 import { isSuccess, Schedule } from "./nightly/schedule.mjs";
 import { listSearches, releaseSet, stepsOfUnits } from "./nightly/work.mjs";
 import { npmScript, positiveNumber, printer } from "./options.mjs";
-import { buildVerification, printTable, root, run } from "./steps.mjs";
+import { printTable, root, run } from "./steps.mjs";
 
 /** For ending the last command, and for the summary. */
 const CLOSING_SECONDS = 3;
@@ -39,7 +39,6 @@ if (!built.ok) {
   console.error(built.output);
   process.exit(1);
 }
-buildVerification();
 
 const folder = resolve(root, dir ?? "build/nightly");
 const stored = new Results(dir === undefined ? join(root, RESULTS_FILE) : join(folder, "results.json"), root);

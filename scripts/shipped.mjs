@@ -4,6 +4,7 @@
 import { createHash } from "node:crypto";
 import { copyFileSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { platformName } from "../src/storage/native/addon-file.ts";
 import { root } from "./steps.mjs";
 
 const SHIPPED = join(root, "prebuilds");
@@ -49,9 +50,8 @@ export function hasPortable() {
 }
 
 /** Ships the binary compiled on this machine, unless there are portable ones of the same sources. */
-export async function shipLocal() {
+export function shipLocal() {
   if (hasPortable()) return;
   removeShipped();
-  const { platformName } = await import("../dist/storage/native/addon-file.js");
   copyFileSync(join(root, "build/Release/plogdb.node"), shippedFile(platformName()));
 }

@@ -7,8 +7,10 @@ import { createHash } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { Option } from "commander";
+import { SEARCHES, UNDECIDED } from "../test/verification/searches.ts";
+import * as swarm from "../test/verification/swarm/index.ts";
 import { namesFrom, npmScript, printer, wholeNumber } from "./options.mjs";
-import { buildVerification, fromVerification, root } from "./steps.mjs";
+import { root } from "./steps.mjs";
 
 /** A search passes with at most one undecided run in this many seeds. */
 const SEEDS_PER_UNDECIDED = 2000;
@@ -22,18 +24,12 @@ const SEEDS_PER_PROGRESS_LINE = 5000;
 const MAX_FAILED_SEEDS = 20;
 
 /**
- * @typedef {typeof import("../test/verification/swarm/index.js")} Swarm
- * @typedef {import("../test/verification/swarm/index.js").PlanOptions} PlanOptions
- * @typedef {import("../test/verification/searches.js").Search} Search
+ * @typedef {import("../test/verification/swarm/index.ts").PlanOptions} PlanOptions
+ * @typedef {import("../test/verification/searches.ts").Search} Search
  * @typedef {ReturnType<typeof runSeed>} SeedResult
  */
 
 const isWorker = process.argv[2] === "--worker";
-if (!isWorker) buildVerification();
-/** @type {Swarm} */
-const swarm = await fromVerification("swarm/index.js");
-/** @type {typeof import("../test/verification/searches.js")} */
-const { SEARCHES, UNDECIDED } = await fromVerification("searches.js");
 
 /**
  * The result is plain data, because workers send it to their parent.

@@ -4,7 +4,7 @@ import { spawn, spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { delimiter, join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { fileURLToPath } from "node:url";
 import { readCostlyTests } from "./costly-tests.mjs";
 
 /** @typedef {{ name: string, ok: boolean, seconds: number, output: string, passed: number, failed: number, skipped: string[], slow: number, long: number }} StepResult */
@@ -166,23 +166,6 @@ export const NATIVE_TOOLS = "sudo apt-get install -y g++ make cmake";
 export function canBuildNative() {
   const compiler = (process.env.CXX ?? "g++").trim().split(/\s+/);
   return [...compiler.slice(0, 1), "make", "cmake"].every(hasCommand);
-}
-
-/** Compiles test/verification, with the sources that it verifies, into build/verification. `npm run check` checks their types. */
-export function buildVerification() {
-  if (process.env["PLOGDB_VERIFICATION_BUILT"] === root) return; // by the script that has started this one
-  const [node = "", ...tsc] = tool("typescript-native/bin/tsc");
-  const built = spawnSync(node, [...tsc, "-p", "tsconfig.verification.json"], { cwd: root, stdio: ["ignore", 2, 2] });
-  if (built.status !== 0) process.exit(3);
-  process.env["PLOGDB_VERIFICATION_BUILT"] = root;
-}
-
-/**
- * A compiled module of test/verification.
- * @param {string} path
- */
-export function fromVerification(path) {
-  return import(pathToFileURL(join(root, "build/verification/test/verification", path)).href);
 }
 
 /** @param {readonly (readonly string[])[]} rows the first one is the heading */

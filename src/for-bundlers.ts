@@ -3,9 +3,9 @@
  * a bundler can put it into one file, and a tracer copies it. Only runtimes have the condition "node-addons" of package.json.
  */
 import * as yaml from "yaml";
-import { provideYaml } from "./config/yaml-library.js";
-import "./open-parts.js";
+import { provideYaml } from "./config/yaml-library.ts";
+import "./open-parts.ts";
 
-export * from "./index.js";
+export * from "./index.ts";
 
 provideYaml(yaml);

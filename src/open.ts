@@ -1,11 +1,11 @@
 /** `openNode` and `openServer`. A program that calls neither, such as a client, loads no replica and no server. */
 import type { Logger } from "pino";
-import { asPlogError } from "./api/errors.js";
-import { PlogNode } from "./api/node.js";
-import { type NodeOptions, settingsOf } from "./api/options.js";
-import type { ServerConfig } from "./config/index.js";
-import { refuseSurplus } from "./kv/no-options.js";
-import type { ConfigSource, RunningServer as Ports } from "./server/index.js";
+import { asPlogError } from "./api/errors.ts";
+import { PlogNode } from "./api/node.ts";
+import { type NodeOptions, settingsOf } from "./api/options.ts";
+import type { ServerConfig } from "./config/index.ts";
+import { refuseSurplus } from "./kv/no-options.ts";
+import type { ConfigSource, RunningServer as Ports } from "./server/index.ts";
 
 export interface RunningServer extends Ports {
   /** The calls of the library on this node. No rule for clients applies to them. Closing it closes the server. */
@@ -31,7 +31,7 @@ export async function openNode(options: NodeOptions): Promise<PlogNode> {
   const settings = settingsOf(options);
   const { http, httpTls, probes, protectedMode, log } = options;
   const ports = { http, httpTls, probes, protectedMode };
-  const { openEmbedded } = await import("./open-parts.js");
+  const { openEmbedded } = await import("./open-parts.ts");
   try {
     return new PlogNode(await openEmbedded(settings, ports, log));
   } catch (error) {
@@ -63,7 +63,7 @@ export async function openServer(
   log?: Logger,
   source?: ConfigSource | null,
 ): Promise<RunningServer> {
-  const { openPorts, serveHosted } = await import("./open-parts.js");
+  const { openPorts, serveHosted } = await import("./open-parts.ts");
   const { hosted, ...server } = await openPorts(config, log, source);
   const node = new PlogNode(serveHosted(hosted));
   const close = (): Promise<void> => node.close();

@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Command } from "commander";
-import { connect, openNode } from "../../dist/index.js";
+import { connect, openNode } from "../../src/index.ts";
 import { freePorts } from "../../test/support/processes.mjs";
 import { endWithUs } from "../../test/support/reaper.mjs";
 import { helpOf } from "../lib/options.mjs";

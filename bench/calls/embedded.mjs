@@ -3,8 +3,8 @@
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { openStore } from "../../dist/api/storage.js";
-import { openNode } from "../../dist/index.js";
+import { openStore } from "../../src/api/storage.ts";
+import { openNode } from "../../src/index.ts";
 import { namesFrom } from "../../scripts/options.mjs";
 import { freePorts } from "../../test/support/processes.mjs";
 import { withHome } from "../lib/home.mjs";

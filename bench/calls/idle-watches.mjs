@@ -2,7 +2,7 @@
 import { mkdtempSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { openNode } from "../../dist/index.js";
+import { openNode } from "../../src/index.ts";
 import { freePorts } from "../../test/support/processes.mjs";
 
 const KEYS = Array.from({ length: 1000 }, (_, at) => `tenant/orders/${at}`);
@@ -49,7 +49,7 @@ async function besideWatches(node, kind, { watches, rounds }) {
   await Promise.all(all.map(KINDS[kind]));
   const ends = Promise.all(all.map((watch) => watch.next()));
   // The streams of changes begin with a gap, after which the watches read once more.
-  for (let tries = 0; tries < MOST_QUIET_TRIES && (await idlePercent()) > QUIET_PERCENT; ) tries++;
+  for (let tries = 0; tries < MOST_QUIET_TRIES && (await idlePercent()) > QUIET_PERCENT;) tries++;
   const result = await costs(node, rounds);
   for (const watch of all) watch.close();
   if ((await ends).some(({ done }) => !done)) throw new Error("a watch was not idle");

@@ -4,7 +4,7 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { promisify } from "node:util";
-import { openNode } from "../../dist/index.js";
+import { openNode } from "../../src/index.ts";
 import { root } from "../../scripts/steps.mjs";
 import { freePort } from "../../test/support/processes.mjs";
 import { withHome } from "../lib/home.mjs";

@@ -1,8 +1,8 @@
 // Clusters of real processes, each on its own model of a mechanical disk (native/bench/on_disk.cc). As in the test of
 // PaxosStore, one machine dies, returns, and is then replaced.
 import { setTimeout as sleep } from "node:timers/promises";
-import { slotOfKey } from "../../dist/base/hash-slot.js";
-import { reasonToWait } from "../../dist/services/monitoring/readiness.js";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
+import { reasonToWait } from "../../src/services/monitoring/readiness.ts";
 import { hasRedis } from "../../test/support/redis-server.mjs";
 import { etcdVersion, startEtcd } from "../lib/clusters/etcd-system.mjs";
 import { startPlogdb } from "../lib/clusters/plogdb-system.mjs";

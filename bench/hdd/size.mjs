@@ -10,7 +10,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { reasonToWait } from "../../dist/services/monitoring/readiness.js";
+import { reasonToWait } from "../../src/services/monitoring/readiness.ts";
 import { namesFrom } from "../../scripts/options.mjs";
 import { Cluster, runCommand } from "../../test/support/cluster.mjs";
 import { RespFailure } from "../../test/support/resp.mjs";

@@ -1,20 +1,20 @@
 // Rewrites the keys of a stopped node's store as the node itself would: a vote above the last entry, and then a commit
 // notice, which does not reach the disk. Like a node that stops, it leaves a note of what was chosen (D32).
 // @ts-check
-import { userKey } from "../../dist/base/key.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../dist/codec/record.js";
-import { NodeNotes } from "../../dist/node/node-notes.js";
-import { NO_BALLOT } from "../../dist/paxos/ballot.js";
-import { decodeEntry, GENESIS, makeEntry } from "../../dist/paxos/entry.js";
-import { encodeBounds } from "../../dist/storage/chosen-ranges.js";
-import { NO_NAMESPACE } from "../../dist/storage/namespace.js";
-import { SharedStore } from "../../dist/storage/shared-store.js";
+import { userKey } from "../../src/base/key.ts";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";
+import { NodeNotes } from "../../src/node/node-notes.ts";
+import { NO_BALLOT } from "../../src/paxos/ballot.ts";
+import { decodeEntry, GENESIS, makeEntry } from "../../src/paxos/entry.ts";
+import { encodeBounds } from "../../src/storage/chosen-ranges.ts";
+import { NO_NAMESPACE } from "../../src/storage/namespace.ts";
+import { SharedStore } from "../../src/storage/shared-store.ts";
 import { BatchWriter, closeStore, openNodeStore } from "./filled-store.mjs";
 
 /** A prime. Each round takes the keys in another order. */
 const STRIDE = 7919;
 
-/** @param {import("../../dist/paxos/entry.js").Entry} base */
+/** @param {import("../../src/paxos/entry.ts").Entry} base */
 function recordsAbove(base) {
   const [position, leader] = [base.position + 1, (base.leader + 1) % 3];
   const id = { replica: leader, incarnation: 3, counter: 1e9 };

@@ -1,16 +1,16 @@
 // Fills a store of the engine with millions of keys, without a cluster. Each record is what a node stores of a key whose
 // newest entry is known to be chosen.
 // @ts-check
-import { userKey } from "../../dist/base/key.js";
-import { encodeHeader, RECORD_HASH_OFFSET, RECORD_HEADER_BYTES } from "../../dist/codec/record.js";
-import { NO_BALLOT } from "../../dist/paxos/ballot.js";
-import { makeEntry } from "../../dist/paxos/entry.js";
-import { openNativeStore } from "../../dist/storage/native/open-native.js";
+import { userKey } from "../../src/base/key.ts";
+import { encodeHeader, RECORD_HASH_OFFSET, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";
+import { NO_BALLOT } from "../../src/paxos/ballot.ts";
+import { makeEntry } from "../../src/paxos/entry.ts";
+import { openNativeStore } from "../../src/storage/native/open-native.ts";
 
 const KEYS_PER_BATCH = 5000;
 const BATCHES_AT_ONCE = 4;
 
-/** @typedef {import("../../dist/storage/native/native-store.js").NativeStore} NativeStore */
+/** @typedef {import("../../src/storage/native/native-store.ts").NativeStore} NativeStore */
 
 /**
  * A record of a value, or of a tombstone if `value` is null. Any number of keys can have the same one.
@@ -82,11 +82,11 @@ export class BatchWriter {
 
 /**
  * @param {{ readonly directory: string, readonly sizeBytes: number, readonly nodeId: string }} place
- * @param {import("../../dist/storage/store.js").StoreSink} sink
+ * @param {import("../../src/storage/store.ts").StoreSink} sink
  * @returns {Promise<NativeStore>}
  */
 export function openNodeStore({ directory, sizeBytes, nodeId }, sink) {
-  /** @type {import("../../dist/storage/native/open-native.js").NativeStoreOptions} */
+  /** @type {import("../../src/storage/native/open-native.ts").NativeStoreOptions} */
   const options = {
     volumes: [directory],
     sizeBytes,

@@ -31,7 +31,7 @@ serveJob(async ({ ports, shape, clients, rate, connections = 1, setUp = [], warm
   const request = async (caller) => {
     const { send } = lines[caller % connections];
     const [steps, beganMs, outcome] = [SHAPES[shape](), performance.now(), { isOk: true }];
-    for (let step = steps.next(); !step.done; ) step = steps.next(await send(step.value.concat(wait), outcome));
+    for (let step = steps.next(); !step.done;) step = steps.next(await send(step.value.concat(wait), outcome));
     if (phase === "warming") return;
     if (outcome.isOk) latencies.push((performance.now() - beganMs) * 1000);
     else errors++;

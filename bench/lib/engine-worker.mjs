@@ -155,7 +155,7 @@ async function stream(system) {
   const value = Buffer.alloc(STREAM_VALUE_BYTES, 5);
   let next = 0;
   const put = (done) => system.put(`s${String(next++ % STREAM_KEYS).padStart(15, "0")}`, value, done);
-  for (let filled = -1; system.stats().zeroFilledBytes > filled; ) {
+  for (let filled = -1; system.stats().zeroFilledBytes > filled;) {
     filled = system.stats().zeroFilledBytes;
     const until = system.stats().bytesWritten + job.sizeBytes / 4;
     while (system.stats().bytesWritten < until) await closedLoop(STREAM_CALLERS, 0.1, put);

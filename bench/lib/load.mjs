@@ -1,7 +1,7 @@
 // Generates load in its own process, so that it shares no event loop with the measured system. Each client has a
 // connection and waits for its reply; the clients are distributed over the nodes. They read and write single keys, or
 // send the `requests` of the job by turns (requests.mjs), which count as writes.
-import { SLOTS, slotOfKey } from "../../dist/base/hash-slot.js";
+import { SLOTS, slotOfKey } from "../../src/base/hash-slot.ts";
 import { GrpcConnection } from "./clusters/grpc-connection.mjs";
 import { liveKey } from "./live-key.mjs";
 import { serveJob } from "./load-job.mjs";

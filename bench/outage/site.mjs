@@ -25,7 +25,7 @@ const MOST_FAILED_SHARE = 1e-6;
 /** Seconds until the site holds all witnesses. Null: not within the limit. */
 async function catchUp(system, firstWitness) {
   const startMs = performance.now();
-  for (let found = 0; found < WITNESSES; ) {
+  for (let found = 0; found < WITNESSES;) {
     if (performance.now() - startMs > CATCH_UP_LIMIT_MS) return null;
     if ((await system.versionAtSite(liveKey(firstWitness + found))) > 0) found++;
     else await sleep(POLL_MS);

@@ -1,7 +1,7 @@
 // Clients of the memory cloud: application servers that read and write one key at a time, at a steady rate. They are the same
 // for both systems: they use any machine of the key, and another one after a failure or a second without a reply. They
 // remember for a while that a machine does not answer, and find out without a request of a user when it returns.
-import { Random } from "../../dist/base/random.js";
+import { Random } from "../../src/base/random.ts";
 
 const ATTEMPT_US = 1_000_000;
 const MOST_ATTEMPTS = 3;

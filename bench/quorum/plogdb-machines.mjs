@@ -1,9 +1,9 @@
 // Six machines with plogdb: the real nodes of two groups of three, on the simulator's network and mechanical disks. The two
 // groups stand for the six machines of one cluster, in which each key has three of them, one in each site.
-import { userKey } from "../../dist/base/key.js";
-import { Random } from "../../dist/base/random.js";
-import { HARDWARE, SimulatedNodes } from "../../dist/sim/nodes.js";
-import { memoryMedium } from "../../dist/sim/memory-medium.js";
+import { userKey } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import { HARDWARE, SimulatedNodes } from "../../src/sim/nodes.ts";
+import { memoryMedium } from "../../src/sim/memory-medium.ts";
 import { DiskHead } from "./disk-head.mjs";
 
 const SITES = 3;

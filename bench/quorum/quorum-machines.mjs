@@ -3,8 +3,8 @@
 //
 // Its two faults follow from these rules, and are not drawn at random. A value is "uncopied" if its only holder is down. A key
 // has "collided" if no two version machines agree. bench/README.md lists the assumptions.
-import { Random } from "../../dist/base/random.js";
-import { VirtualTime } from "../../dist/sim/virtual-time.js";
+import { Random } from "../../src/base/random.ts";
+import { VirtualTime } from "../../src/sim/virtual-time.ts";
 import { DiskHead } from "./disk-head.mjs";
 
 const SITES = 3;

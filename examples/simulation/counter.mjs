@@ -14,7 +14,7 @@ async function addOne(node, key, token) {
 async function client(sim, name) {
   for (let i = 0; i < 20; i++) {
     await sim.sleep(sim.random(40));
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       try {
         done = await addOne(sim.nodes[sim.random(3)], "visits", `${name}-${i}`);
       } catch (error) {

@@ -1,7 +1,7 @@
 // Compares two traces of one job file. What the options determine must be equal. What depends on chance or on time must
 // agree within its statistical error.
 // @ts-check
-import { groupedBy } from "../../dist/base/lists.js";
+import { groupedBy } from "../../src/base/lists.ts";
 import { UNITS } from "./jobs.mjs";
 
 /**

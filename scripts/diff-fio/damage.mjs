@@ -3,11 +3,11 @@
 // @ts-check
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { Random } from "../../dist/base/random.js";
-import { CommandError } from "../../dist/tools/common/exit.js";
-import { setUp } from "../../dist/tools/disk/measure/setup.js";
-import { stepsOf } from "../../dist/tools/disk/measure/steps.js";
-import { TestedDisk } from "../../dist/tools/disk/measure/tested-disk.js";
+import { Random } from "../../src/base/random.ts";
+import { CommandError } from "../../src/tools/common/exit.ts";
+import { setUp } from "../../src/tools/disk/measure/setup.ts";
+import { stepsOf } from "../../src/tools/disk/measure/steps.ts";
+import { TestedDisk } from "../../src/tools/disk/measure/tested-disk.ts";
 import { drawCheck, textOf } from "./jobs.mjs";
 import { run, runTraced } from "./trace.mjs";
 

@@ -1,6 +1,6 @@
 // The topic "full": both servers have no memory left, and get commands on large structures, alone, in scripts and in
 // transactions. Replies must be equal. Of an error, only the code counts.
-import { Random } from "../../dist/base/random.js";
+import { Random } from "../../src/base/random.ts";
 import { RespClient } from "../../test/support/resp-client.mjs";
 
 const ELEMENTS = 400;

@@ -5,7 +5,7 @@ import { execFileSync } from "node:child_process";
 import { readdirSync, readFileSync, rmSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import { dirname, join, relative } from "node:path";
-import { fromVerification, root } from "../steps.mjs";
+import { root } from "../steps.mjs";
 import { TINY } from "./benchmarks.mjs";
 
 /**
@@ -55,8 +55,7 @@ export async function listSearches(scale) {
     most: Math.round(most * scale),
     argvOf: (count, seed) => npm(line.replace("COUNT", String(count)).replace("SEED", String(seed))),
   });
-  /** @type {typeof import("../../test/verification/nodes/profiles.js")} */
-  const { NODE_PROFILES } = await fromVerification("nodes/profiles.js");
+  const { NODE_PROFILES } = await import("../../test/verification/nodes/profiles.ts");
   const writers = search("crashes of writers", 2, 100, "bench:disk crash --dir $TMPDIR --rounds COUNT --seed SEED");
   return [
     { ...writers, argvOf: (count, seed) => neverLeftOut(writers.argvOf(count, seed)) },
@@ -170,7 +169,6 @@ export function stepsOfUnits(scale, seed) {
         argv: ["node", "test/clients/matrix/matrix.mjs", "--faults", part],
         minutes: part === "restart" ? 10 : 5, // nine nodes warm up, one after the other
       })),
-    traces: one("sim:versions"),
     "engine mutants": one("mutants:engine"),
     "job queue": one(`bench queue --jobs ${scaled(10_000)}`),
     "outage of a site": one("bench outage --site --no-etcd --keys 20000 --rate 500 --after 15"),

@@ -1,7 +1,7 @@
 /** `loadConfig` for programs. Unlike the command line, they can pass flags that do not exist. */
-import { type FlagValues, loadConfig as load, type ServerConfig, SETTINGS } from "../config/index.js";
-import { refuseUnknownOptions, warnOnce } from "../config/known-options.js";
-import type { Environment } from "../config/settings.js";
+import { type FlagValues, loadConfig as load, type ServerConfig, SETTINGS } from "../config/index.ts";
+import { refuseUnknownOptions, warnOnce } from "../config/known-options.ts";
+import type { Environment } from "../config/settings.ts";
 
 const FLAG_NAMES = Object.fromEntries(SETTINGS.map(({ option }) => [option, true] as const));
 

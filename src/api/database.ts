@@ -4,21 +4,21 @@
  *
  * A condition that does not hold is a result, not an error. Errors are PlogErrors.
  */
-import { type Key, userKey } from "../base/key.js";
-import type { PlogError } from "../base/plog-error.js";
-import { isOptions, type OnlyKnown } from "../config/known-options.js";
-import type { Bytes } from "../kv/bytes.js";
-import { DELIMITERS } from "../services/keys/usage.js";
-import { shownName } from "./errors.js";
-import type { Ask, Backend } from "./calls/backend.js";
-import { asCalls, tracedCall } from "./calls/caller.js";
-import { KeyCalls } from "./calls/key-calls.js";
-import { Listings } from "./calls/listings.js";
-import { noteOutside, runTransaction } from "./calls/transactions.js";
-import { NodeElection } from "./locks/election.js";
-import type { NodeLock } from "./locks/lock.js";
-import { type LockOptions, Locks, type LockWaitOptions } from "./locks/locks.js";
-import { Logs } from "./logs/logs.js";
+import { type Key, userKey } from "../base/key.ts";
+import type { PlogError } from "../base/plog-error.ts";
+import { isOptions, type OnlyKnown } from "../config/known-options.ts";
+import type { Bytes } from "../kv/bytes.ts";
+import { DELIMITERS } from "../services/keys/usage.ts";
+import { shownName } from "./errors.ts";
+import type { Ask, Backend } from "./calls/backend.ts";
+import { asCalls, tracedCall } from "./calls/caller.ts";
+import { KeyCalls } from "./calls/key-calls.ts";
+import { Listings } from "./calls/listings.ts";
+import { noteOutside, runTransaction } from "./calls/transactions.ts";
+import { NodeElection } from "./locks/election.ts";
+import type { NodeLock } from "./locks/lock.ts";
+import { type LockOptions, Locks, type LockWaitOptions } from "./locks/locks.ts";
+import { Logs } from "./logs/logs.ts";
 import {
   checkArray,
   checkOptions,
@@ -29,17 +29,17 @@ import {
   prefixOf,
   signalOf,
   versionOf,
-} from "./node/arguments.js";
-import { type NodeBatchOperation, type VersionsOptions, wantsVersions } from "./node/batch.js";
-import type { Encoding } from "./calls/encodings.js";
-import { deleteAll, type KeyList, keyList, type KeysOptions } from "./node/keys.js";
-import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.js";
-import type { NodeStatus } from "./node/status.js";
-import type { WaitOptions } from "./node/structures/common.js";
-import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.js";
-import type { Versioned } from "./node/versioned.js";
-import { NodeView, type ViewOptions } from "./node/view.js";
-import { type KeysWatch, type Watch, WATCH_NAMES, watchKey, type WatchOptions, watchPrefix } from "./calls/watch.js";
+} from "./node/arguments.ts";
+import { type NodeBatchOperation, type VersionsOptions, wantsVersions } from "./node/batch.ts";
+import type { Encoding } from "./calls/encodings.ts";
+import { deleteAll, type KeyList, keyList, type KeysOptions } from "./node/keys.ts";
+import { entryOf, type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf } from "./node/range.ts";
+import type { NodeStatus } from "./node/status.ts";
+import type { WaitOptions } from "./node/structures/common.ts";
+import type { NodeTransaction, NodeTransactionOptions } from "./calls/transaction.ts";
+import type { Versioned } from "./node/versioned.ts";
+import { NodeView, type ViewOptions } from "./node/view.ts";
+import { type KeysWatch, type Watch, WATCH_NAMES, watchKey, type WatchOptions, watchPrefix } from "./calls/watch.ts";
 
 export interface UsageOptions {
   /** Only keys that begin with these bytes. Default: all keys. */

@@ -3,8 +3,8 @@
  *
  * @module plogdb/keyv
  */
-import type { KvStore } from "../kv/storage.js";
-import { refuseSurplus } from "../kv/no-options.js";
+import type { KvStore } from "../kv/storage.ts";
+import { refuseSurplus } from "../kv/no-options.ts";
 
 /** What Keyv calls. It sets `namespace`. */
 export interface KeyvAdapter {

@@ -8,14 +8,14 @@ import { existsSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { type AbstractDatabaseOptions, AbstractLevel, type AbstractOpenOptions } from "abstract-level";
-import { refuseUnknownOptions } from "../config/known-options.js";
-import { VOLUME_FILE } from "../storage/native/open-native.js";
-import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.js";
-import { STORE_NAMES } from "../kv/options.js";
-import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "../kv/storage.js";
-import { readText } from "../storage/places/read-text.js";
-import { queueMicrotask, setImmediate } from "../storage/real-timers.js";
-import { takeArgumentsAtOnce, withOwnBytes } from "./level/arguments.js";
+import { refuseUnknownOptions } from "../config/known-options.ts";
+import { VOLUME_FILE } from "../storage/native/open-native.ts";
+import { asBuffer, type LevelRange, LevelIterator, LevelSnapshot, rangeOf, storedKey } from "./level/reads.ts";
+import { STORE_NAMES } from "../kv/options.ts";
+import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions } from "../kv/storage.ts";
+import { readText } from "../storage/places/read-text.ts";
+import { queueMicrotask, setImmediate } from "../storage/real-timers.ts";
+import { takeArgumentsAtOnce, withOwnBytes } from "./level/arguments.ts";
 
 /** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
 export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}

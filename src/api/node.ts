@@ -1,17 +1,17 @@
 /** A replica in the caller's own process. It has the calls on data of database.ts, and those that operate a cluster. */
-import type { Address } from "../config/index.js";
-import type { Bytes } from "../kv/bytes.js";
-import { refuseSurplusArguments } from "../kv/no-options.js";
-import type { NodeStats, PLogView } from "../node/index.js";
-import type { MoveCommand } from "../services/orders/move-slots.js";
-import { PlogDatabase } from "./database.js";
-import { checkOptions, flagOf, keyOf, nodeNameOf, nodeNamesOf, signalOf } from "./node/arguments.js";
-import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.js";
-import type { Lifetime } from "./node/lifetime.js";
-import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.js";
-import { NodeBackend } from "./node/node-backend.js";
-import { OpenNode } from "./node/open-node.js";
-import type { TargetNode } from "./node/node-target.js";
+import type { Address } from "../config/index.ts";
+import type { Bytes } from "../kv/bytes.ts";
+import { refuseSurplusArguments } from "../kv/no-options.ts";
+import type { NodeStats, PLogView } from "../node/index.ts";
+import type { MoveCommand } from "../services/orders/move-slots.ts";
+import { PlogDatabase } from "./database.ts";
+import { checkOptions, flagOf, keyOf, nodeNameOf, nodeNamesOf, signalOf } from "./node/arguments.ts";
+import { backUp, type NodeBackupOptions, type NodeBackupResult } from "./node/backup.ts";
+import type { Lifetime } from "./node/lifetime.ts";
+import { awaitOrder, giveOrder, type MoveOptions } from "./node/members.ts";
+import { NodeBackend } from "./node/node-backend.ts";
+import { OpenNode } from "./node/open-node.ts";
+import type { TargetNode } from "./node/node-target.ts";
 import {
   endRestore,
   type NodeRestoreOptions,
@@ -19,9 +19,9 @@ import {
   restore,
   RESTORE_NAMES,
   restoreSettingsOf,
-} from "./node/restore.js";
-import type { ServingNode } from "./node/serving.js";
-import { Sessions } from "./sessions/sessions.js";
+} from "./node/restore.ts";
+import type { ServingNode } from "./node/serving.ts";
+import { Sessions } from "./sessions/sessions.ts";
 
 const SETTLED_POLL_MS = 100;
 

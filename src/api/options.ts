@@ -5,17 +5,17 @@
 import { resolve } from "node:path";
 import type { Logger } from "pino";
 import { z } from "zod";
-import { replicaOrder } from "../config/config.js";
-import type { Durability, NodeEntry } from "../config/index.js";
-import { isOptions, type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
-import { GROUPINGS, NO_PLACEMENT, placementOf } from "../map/placement.js";
-import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.js";
-import { isLoopback, parseName } from "../config/units.js";
-import { address, dialled, filePath, name, oneOf, read, sizeFrom } from "../config/value-shapes.js";
-import { DEFAULT_REPAIR } from "../replica/common/options.js";
-import type { NodeSettings } from "../services/replica.js";
-import { PlogError } from "../base/plog-error.js";
-import { StoreError } from "../storage/errors.js";
+import { replicaOrder } from "../config/config.ts";
+import type { Durability, NodeEntry } from "../config/index.ts";
+import { isOptions, type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.ts";
+import { GROUPINGS, NO_PLACEMENT, placementOf } from "../map/placement.ts";
+import { DEFAULT_SCRUB_BYTES_PER_SECOND, DEFAULT_SIZE_BYTES, largestValueBytes } from "../config/schema.ts";
+import { isLoopback, parseName } from "../config/units.ts";
+import { address, dialled, filePath, name, oneOf, read, sizeFrom } from "../config/value-shapes.ts";
+import { DEFAULT_REPAIR } from "../replica/common/options.ts";
+import type { NodeSettings } from "../services/replica.ts";
+import { PlogError } from "../base/plog-error.ts";
+import { StoreError } from "../storage/errors.ts";
 import {
   MERGE_NAMES,
   type MergeSettings,
@@ -23,11 +23,11 @@ import {
   SCRUB_NAMES,
   type ScrubSettings,
   scrubOptions,
-} from "../kv/options.js";
-import { memorySizes, nodesBeside, parseMemory } from "../config/cache-size.js";
-import { doubtsAboutNodes, doubtsAboutValues } from "../config/doubts.js";
-import { parseSecrets, SECRET_ADVICE } from "../config/secret.js";
-import { type Address, formatAddress } from "../config/server-config.js";
+} from "../kv/options.ts";
+import { memorySizes, nodesBeside, parseMemory } from "../config/cache-size.ts";
+import { doubtsAboutNodes, doubtsAboutValues } from "../config/doubts.ts";
+import { parseSecrets, SECRET_ADVICE } from "../config/secret.ts";
+import { type Address, formatAddress } from "../config/server-config.ts";
 
 /** A node of the cluster, with more than its address. */
 export interface NodeAddress {

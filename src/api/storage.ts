@@ -3,4 +3,4 @@
  *
  * @module plogdb/storage
  */
-export * from "../kv/storage.js";
+export * from "../kv/storage.ts";

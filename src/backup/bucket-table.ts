@@ -6,7 +6,7 @@
  * so only the items in the file that the table names are valid.
  */
 import { gunzipSync, gzipSync } from "node:zlib";
-import { DIGEST_BUCKETS } from "../storage/store.js";
+import { DIGEST_BUCKETS } from "../storage/store.ts";
 
 /** The bucket is in no file: it had no items. */
 export const NO_FILE = 0;

@@ -6,9 +6,9 @@ import { createHash, randomBytes } from "node:crypto";
 import { existsSync, readdirSync, readlinkSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { utimes } from "node:fs/promises";
 import { join } from "node:path";
-import { startOf } from "../storage/locks.js";
-import { BackupError } from "./backup-error.js";
-import { clearInterval, setInterval, sleep } from "../storage/real-timers.js";
+import { startOf } from "../storage/locks.ts";
+import { BackupError } from "./backup-error.ts";
+import { clearInterval, setInterval, sleep } from "../storage/real-timers.ts";
 
 /** The machine with its namespace of process ids, the process id, its start, and a random part. */
 export const CLAIM_FILE = /^running-(\w+)-(\d+)-(\w+)-\w+$/;

@@ -5,11 +5,11 @@
 import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { groupedBy } from "../base/lists.js";
-import { BackupError } from "./backup-error.js";
-import { BucketTable } from "./bucket-table.js";
-import { adoptFile, dataFileName, flushDirectory, verifyFile, writeDataFile, writeWhole } from "./files.js";
-import { itemsOf } from "./items.js";
+import { groupedBy } from "../base/lists.ts";
+import { BackupError } from "./backup-error.ts";
+import { BucketTable } from "./bucket-table.ts";
+import { adoptFile, dataFileName, flushDirectory, verifyFile, writeDataFile, writeWhole } from "./files.ts";
+import { itemsOf } from "./items.ts";
 import {
   type BackupFile,
   damaged,
@@ -19,7 +19,7 @@ import {
   readManifest,
   sha256Of,
   TABLE,
-} from "./manifest.js";
+} from "./manifest.ts";
 
 /**
  * Added to a file number in the new table of buckets, to show that the number refers to a file of the earlier backup.

@@ -6,10 +6,10 @@ import { createHash, type Hash } from "node:crypto";
 import { constants } from "node:fs";
 import { chmod, type FileHandle, link, open, readdir, rename, rm, rmdir, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { makeDirectory } from "../storage/make-directory.js";
-import { BackupError } from "./backup-error.js";
-import { CLAIM_FILE, DirectoryClaim } from "./directory-claim.js";
-import { type BackupFile, damaged, MANIFEST } from "./manifest.js";
+import { makeDirectory } from "../storage/make-directory.ts";
+import { BackupError } from "./backup-error.ts";
+import { CLAIM_FILE, DirectoryClaim } from "./directory-claim.ts";
+import { type BackupFile, damaged, MANIFEST } from "./manifest.ts";
 
 const OWNER_ONLY = 0o600;
 const PARTIAL = ".partial";
@@ -141,7 +141,7 @@ export class DataFile {
     const from = this.bytes;
     this.#hash.update(content);
     this.bytes += content.length;
-    for (let at = 0; at < content.length; ) {
+    for (let at = 0; at < content.length;) {
       at += (await named(this.#path, this.#handle.write(content, at, content.length - at, from + at))).bytesWritten;
     }
   }
@@ -230,7 +230,7 @@ export async function* chunksOf(directory: string, name: string, from = 0): Asyn
   }
   try {
     const buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES);
-    for (let at = from; ; ) {
+    for (let at = from; ;) {
       const { bytesRead } = await named(path, handle.read(buffer, 0, CHUNK_BYTES, at));
       at += bytesRead;
       if (bytesRead === 0) return;

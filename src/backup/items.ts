@@ -3,9 +3,9 @@
  * item is a bug.
  */
 import { join } from "node:path";
-import { itemBytes } from "../codec/key-value.js";
-import { chunksOf } from "./files.js";
-import { damaged } from "./manifest.js";
+import { itemBytes } from "../codec/key-value.ts";
+import { chunksOf } from "./files.ts";
+import { damaged } from "./manifest.ts";
 
 /**
  * Yields the items in groups of about a megabyte. All items of a group share one buffer. `parse` returns null for bytes
@@ -22,7 +22,7 @@ export async function* itemsOf<Item>(
     const bytes = Buffer.concat([rest, chunk]); // a copy: the chunk is reused
     const items: Item[] = [];
     let at = 0;
-    for (let size = itemBytes(bytes, at); size !== null && at + size <= bytes.length; ) {
+    for (let size = itemBytes(bytes, at); size !== null && at + size <= bytes.length;) {
       const item = parse(bytes.subarray(at, at + size));
       if (item === null) throw damaged(join(directory, name));
       items.push(item);

@@ -6,8 +6,8 @@ import { createHash } from "node:crypto";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { BackupError } from "./backup-error.js";
-import { savedUsersShape } from "./saved-users.js";
+import { BackupError } from "./backup-error.ts";
+import { savedUsersShape } from "./saved-users.ts";
 
 export const MANIFEST = "manifest.json";
 export const TABLE = "buckets.gz";

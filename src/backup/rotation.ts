@@ -5,12 +5,12 @@
 import { existsSync, lstatSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { makeDirectory } from "../storage/make-directory.js";
-import { BackupError } from "./backup-error.js";
-import { openBackup, verifyBackup } from "./directory.js";
-import { DirectoryClaim } from "./directory-claim.js";
-import { removeBackup, replaceWhole } from "./files.js";
-import { isWhole, MANIFEST, type Manifest, readManifest } from "./manifest.js";
+import { makeDirectory } from "../storage/make-directory.ts";
+import { BackupError } from "./backup-error.ts";
+import { openBackup, verifyBackup } from "./directory.ts";
+import { DirectoryClaim } from "./directory-claim.ts";
+import { removeBackup, replaceWhole } from "./files.ts";
+import { isWhole, MANIFEST, type Manifest, readManifest } from "./manifest.ts";
 
 const LIST = "backups.json";
 

@@ -1,12 +1,12 @@
 /** The keys in the backup of a cluster. A structure comes as one key, whose parts are read when they are needed. */
 import { join } from "node:path";
-import { isStructure, type KeyValue, readKeyValue } from "../codec/key-value.js";
-import { isLockOfLibrary } from "../values/lock-value.js";
-import { NO_EXPIRY } from "../values/operation.js";
-import type { BucketTable } from "./bucket-table.js";
-import { itemsOf } from "./items.js";
-import { type BackupFile, damaged } from "./manifest.js";
-import { isLastPart, type Parts } from "./structure-parts.js";
+import { isStructure, type KeyValue, readKeyValue } from "../codec/key-value.ts";
+import { isLockOfLibrary } from "../values/lock-value.ts";
+import { NO_EXPIRY } from "../values/operation.ts";
+import type { BucketTable } from "./bucket-table.ts";
+import { itemsOf } from "./items.ts";
+import { type BackupFile, damaged } from "./manifest.ts";
+import { isLastPart, type Parts } from "./structure-parts.ts";
 
 export interface SavedKey extends KeyValue {
   /** Its size in the file. */

@@ -1,10 +1,10 @@
 /** Turns the parts of a saved structure into a tree again. The pages of a large one wait in a Spool. */
 import { randomBytes } from "node:crypto";
-import { assert } from "../base/assert.js";
-import { type Key, userKey } from "../base/key.js";
-import { decodePage, type Page, PageNames, Tree, treeLimits } from "../values/structures/tree.js";
-import type { Spool, Spooled } from "./spool.js";
-import { type Parts, readPart } from "./structure-parts.js";
+import { assert } from "../base/assert.ts";
+import { type Key, userKey } from "../base/key.ts";
+import { decodePage, type Page, PageNames, Tree, treeLimits } from "../values/structures/tree.ts";
+import type { Spool, Spooled } from "./spool.ts";
+import { type Parts, readPart } from "./structure-parts.ts";
 
 /** Trees are read in order, so a few decoded pages are enough. */
 const CACHED_PAGES = 64;

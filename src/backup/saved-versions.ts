@@ -1,6 +1,6 @@
 /** What a restore must know of a backup, so that no version of the saved cluster is given again (E10). */
 import { z } from "zod";
-import { DATABASES } from "../base/key.js";
+import { DATABASES } from "../base/key.ts";
 
 export const savedVersionsShape = z.object({
   /** Of all keys in the backup. */

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { appendFileSync, closeSync, openSync, readSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { ByteWriter } from "../base/cursor.js";
+import { ByteWriter } from "../base/cursor.ts";
 
 const MEMORY_BYTES = 4 << 20;
 

@@ -2,9 +2,9 @@
  * A map from keys to bytes whose names and values lie in a Spool. Memory holds only a hash and a place for each key: 27 to
  * 54 bytes, outside the JavaScript heap, however long the key and its value are.
  */
-import { hashKey } from "../base/hash.js";
-import { type Key, rawKey } from "../base/key.js";
-import { Spool } from "./spool.js";
+import { hashKey } from "../base/hash.ts";
+import { type Key, rawKey } from "../base/key.ts";
+import { Spool } from "./spool.ts";
 
 const FIRST_PLACES = 256;
 const MOST_FILLED = 0.75;

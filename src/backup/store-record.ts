@@ -2,10 +2,10 @@
  * A key of a store (`openStore`) with its one or two records, as an item of a data file
  * (docs/internals/backup-format.md). Part of the format of backups: a change needs a new format number.
  */
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { hashBytes } from "../base/hash.js";
-import { type Key, rawKey } from "../base/key.js";
-import { HEADER_BYTES } from "../storage/store.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { hashBytes } from "../base/hash.ts";
+import { type Key, rawKey } from "../base/key.ts";
+import { HEADER_BYTES } from "../storage/store.ts";
 
 export interface BackupRecord {
   readonly position: number;

@@ -3,8 +3,8 @@
  * of backups (docs/internals/backup-format.md): a change needs a new format number.
  */
 import { createHash } from "node:crypto";
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { MAX_META_BYTES, type Tree } from "../values/structures/tree.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { MAX_META_BYTES, type Tree } from "../values/structures/tree.ts";
 
 /** A part ends with the element that reaches this size. */
 const PART_BYTES = 256 << 10;

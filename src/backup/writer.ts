@@ -4,7 +4,7 @@
  * Several workers can write at the same time, each into a file of its own. A worker proceeds in steps, and each step
  * covers a range of buckets. If a step fails, the worker can discard what the step has written.
  */
-import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.js";
+import { BucketTable, NO_FILE, UNKNOWN_DIGEST } from "./bucket-table.ts";
 import {
   type CorrectionsFile,
   EARLIER,
@@ -12,11 +12,11 @@ import {
   openBackup,
   type OpenedBackup,
   type OwnFacts,
-} from "./directory.js";
-import { type SavedKey, visitSaved } from "./saved-keys.js";
-import type { DirectoryClaim } from "./directory-claim.js";
-import { DataFile, dataFileName, prepareDirectory } from "./files.js";
-import type { BackupFile, Manifest } from "./manifest.js";
+} from "./directory.ts";
+import { type SavedKey, visitSaved } from "./saved-keys.ts";
+import type { DirectoryClaim } from "./directory-claim.ts";
+import { DataFile, dataFileName, prepareDirectory } from "./files.ts";
+import type { BackupFile, Manifest } from "./manifest.ts";
 
 const FILE_BYTES = 256 << 20;
 

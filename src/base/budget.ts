@@ -2,11 +2,11 @@
  * The one budget for all background work of a node, in time of its event loop (docs/internals/background.md). Each kind of
  * work has an account. It begins a step only while the account has time, and pays afterwards. Safety depends on none of it.
  */
-import type { Clock } from "./clock.js";
-import { Debt } from "./debt.js";
-import { LoadSignal } from "./load-signal.js";
-import { assert } from "./assert.js";
-import { type Sizes, USUAL_SIZES } from "./sizes.js";
+import type { Clock } from "./clock.ts";
+import { Debt } from "./debt.ts";
+import { LoadSignal } from "./load-signal.ts";
+import { assert } from "./assert.ts";
+import { type Sizes, USUAL_SIZES } from "./sizes.ts";
 
 /** The kinds that want time divide it by these weights (B3). */
 const WEIGHTS = { repair: 8, moves: 2, backup: 2, flush: 2, collection: 2, expiry: 1, pages: 1 } as const;

@@ -5,7 +5,7 @@
  * A buffer returns only if its owner calls `recycle`; any other is left to the garbage collector. It is filled with
  * zeros when it returns, so its next user sees nothing of the last one. All functions ignore bytes from elsewhere.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 /** The lengths that the pool serves. */
 export const LEAST_POOLED_BYTES = (1 << 10) + 1;

@@ -2,7 +2,7 @@
  * Reading and writing bytes, little-endian. The writer grows as needed. The reader never throws: after bad input it is
  * `failed` and returns zeros, and the caller checks that once at the end.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 const MAX_SAFE = Number.MAX_SAFE_INTEGER;
 

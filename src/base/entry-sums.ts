@@ -2,7 +2,7 @@
  * Sums over a set of entries. Two replicas with the same entries have the same sums, in whatever order they add them.
  * Replicas of different releases compare their sums, so the function never changes.
  */
-import type { Key } from "./key.js";
+import type { Key } from "./key.ts";
 
 const TWO_32 = 0x1_0000_0000;
 const WORDS = new Int32Array(5);

@@ -4,7 +4,7 @@
  * only the tag is hashed. Source: the Redis Cluster specification, "Key distribution model" and "Hash tags".
  */
 
-import { isPageKey, type Key } from "./key.js";
+import { isPageKey, type Key } from "./key.ts";
 
 export const SLOTS = 16_384;
 

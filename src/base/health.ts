@@ -2,7 +2,7 @@
  * The one verdict on the health of each node, this one included (docs/internals/health.md). The replicas of this node
  * enter the symptoms that they see, and other nodes report theirs. The verdict only selects among safe paths.
  */
-import type { Clock } from "./clock.js";
+import type { Clock } from "./clock.ts";
 
 /** Part of the wire format: append only. */
 export const SICKNESSES = ["stalled-disk", "late"] as const;

@@ -3,7 +3,7 @@
  * string hashes fast, is immutable and fits a Map. The first byte is the namespace, so that clients' keys never collide
  * with a node's own records.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 declare const keyBrand: unique symbol;
 

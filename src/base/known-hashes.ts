@@ -2,7 +2,7 @@
  * Confirms the hash of long bytes that this thread has hashed before, by a checksum that is much faster. Every byte is
  * still read, so damage in memory is found too. The table only saves time: what it does not confirm is hashed.
  */
-import { hashBytes } from "./hash.js";
+import { hashBytes } from "./hash.ts";
 
 /** Shorter bytes are hashed as fast as the table is read. */
 export const LEAST_KNOWN_BYTES = 1 << 10;

@@ -1,5 +1,5 @@
 /** How many subscriptions each channel and pattern has. A copy in another thread can follow it by its changes. */
-import { globMatches } from "./glob.js";
+import { globMatches } from "./glob.ts";
 
 /** Beyond this number of changed topics, a copy gets the whole table. */
 const MAX_CHANGES = 4096;

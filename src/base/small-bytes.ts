@@ -2,7 +2,7 @@
  * Small byte arrays that share larger buffers, because the overhead of a small ArrayBuffer exceeds its contents. One
  * array keeps its whole buffer in memory, so use this only for arrays that are soon dropped.
  */
-import { LEAST_POOLED_BYTES, pooledBytes } from "./byte-pool.js";
+import { LEAST_POOLED_BYTES, pooledBytes } from "./byte-pool.ts";
 
 const BUFFER_BYTES = 16 << 10;
 

@@ -2,7 +2,7 @@
  * A task is a sequence of steps that wait for callbacks, written as a generator. It reads like an async function. But
  * it continues through the Clock, so a simulation decides when each step runs. Not for the path of a request.
  */
-import type { Clock } from "./clock.js";
+import type { Clock } from "./clock.ts";
 
 export type Task<T> = Generator<(resume: () => void) => void, T, undefined>;
 

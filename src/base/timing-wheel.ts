@@ -3,7 +3,7 @@
  * pass. A removed item is unlinked at once. Otherwise the wheel would keep the item in memory, with everything that the
  * item refers to.
  */
-import { assert } from "./assert.js";
+import { assert } from "./assert.ts";
 
 /** The fields that an item needs. Only the wheel changes them. */
 export interface Sleeper<T> {

@@ -5,24 +5,24 @@
 import { Socket } from "node:net";
 import { resolve } from "node:path";
 import { type Logger, stdTimeFunctions } from "pino";
-import { sessionsOf } from "../api/sessions/sessions.js";
-import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.js";
-import { checkConfig, type RunningServer } from "../server/index.js";
-import { openLog } from "../server/log-output.js";
-import { OpenError } from "../services/common/open-error.js";
-import { openRunningNode } from "../services/replica.js";
-import { startServer } from "../server/server.js";
-import { wordsOf } from "../config/settings.js";
-import { workerConfigs } from "../config/workers.js";
-import { checkDisks } from "../tools/replace/check-disks.js";
-import { tuneGarbageCollector } from "../server/warm-up/garbage-collector.js";
-import { checkDirectories } from "./workers/directories.js";
-import { runMachine } from "./workers/machine.js";
-import { loadAddon } from "../storage/native/addon.js";
-import { EXIT, type ExitCode } from "../tools/common/exit.js";
-import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-signal.js";
-import { warningsAboutDisks } from "./doctor/disk.js";
-import { warningsAboutSizes } from "./doctor/sizes.js";
+import { sessionsOf } from "../api/sessions/sessions.ts";
+import { ConfigError, type FlagValues, formatAddress, loadConfig, type ServerConfig } from "../config/index.ts";
+import { checkConfig, type RunningServer } from "../server/index.ts";
+import { openLog } from "../server/log-output.ts";
+import { OpenError } from "../services/common/open-error.ts";
+import { openRunningNode } from "../services/replica.ts";
+import { startServer } from "../server/server.ts";
+import { wordsOf } from "../config/settings.ts";
+import { workerConfigs } from "../config/workers.ts";
+import { checkDisks } from "../tools/replace/check-disks.ts";
+import { tuneGarbageCollector } from "../server/warm-up/garbage-collector.ts";
+import { checkDirectories } from "./workers/directories.ts";
+import { runMachine } from "./workers/machine.ts";
+import { loadAddon } from "../storage/native/addon.ts";
+import { EXIT, type ExitCode } from "../tools/common/exit.ts";
+import { exitNow, stopWithStdin, watchStopSignals } from "../tools/common/stop-signal.ts";
+import { warningsAboutDisks } from "./doctor/disk.ts";
+import { warningsAboutSizes } from "./doctor/sizes.ts";
 
 /** `plogdb server --check`: checks the configuration, its certificates and its disks, and changes nothing. */
 export function checkServer(config: string, flags: FlagValues): ExitCode {

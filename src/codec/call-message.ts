@@ -1,11 +1,11 @@
 /** Messages between the executors of two nodes. docs/internals/hosts.md has the rules. */
-import { type HealthReport, SICKNESSES } from "../base/health.js";
-import type { Key } from "../base/key.js";
-import type { Receipt } from "../values/transaction-fields.js";
-import { readDataKey } from "./fields.js";
-import { choice, flag, type Format, list, messages, optional, record, text, varint } from "./format.js";
-import { GROUP_CALLS, type GroupCall } from "./group-call.js";
-import { transaction } from "./transactional.js";
+import { type HealthReport, SICKNESSES } from "../base/health.ts";
+import type { Key } from "../base/key.ts";
+import type { Receipt } from "../values/transaction-fields.ts";
+import { readDataKey } from "./fields.ts";
+import { choice, flag, type Format, list, messages, optional, record, text, varint } from "./format.ts";
+import { GROUP_CALLS, type GroupCall } from "./group-call.ts";
+import { transaction } from "./transactional.ts";
 
 /** What a confirmed run has left of a key. */
 export interface SeenKey {

@@ -2,10 +2,10 @@
  * Messages for the collection of dead keys (docs/internals/forgetting.md), and the value of a register. Each message
  * names a hash range. `token` is drawn for each attempt: an answer belongs to the attempt whose token it repeats.
  */
-import type { ByteReader } from "../base/cursor.js";
-import { type KeyState, keyState } from "./anti-entropy.js";
-import { checked, choice, flag, type Format, list, messages, optional, readMessage, record, varint } from "./format.js";
-import { byDatabase, type FlushState, flushState } from "./flush.js";
+import type { ByteReader } from "../base/cursor.ts";
+import { type KeyState, keyState } from "./anti-entropy.ts";
+import { checked, choice, flag, type Format, list, messages, optional, readMessage, record, varint } from "./format.ts";
+import { byDatabase, type FlushState, flushState } from "./flush.ts";
 
 /** The keys of a group are divided into this many hash ranges. */
 export const HASH_RANGES = 4096;

@@ -1,7 +1,7 @@
 /** Messages between nodes that share no group: introductions, the cluster map, and relayed messages. */
-import { ByteReader, ByteWriter, type Pieces } from "../base/cursor.js";
-import { decodeControl, encodeControl, type MapMessage, type RelayMessage } from "./control.js";
-import { readFlag, readText, writeFlag, writeText } from "./fields.js";
+import { ByteReader, ByteWriter, type Pieces } from "../base/cursor.ts";
+import { decodeControl, encodeControl, type MapMessage, type RelayMessage } from "./control.ts";
+import { readFlag, readText, writeFlag, writeText } from "./fields.ts";
 
 interface Address {
   readonly host: string;

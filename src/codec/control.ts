@@ -3,12 +3,12 @@
  * positions of many keys (P39). This file encodes and
  * validates them. The node decides what follows.
  */
-import type { ByteReader } from "../base/cursor.js";
-import type { Key } from "../base/key.js";
-import { readDataKey, readOwnBytes } from "./fields.js";
-import { choice, flag, list, messages, readMessage, record, retired, text, varint } from "./format.js";
-import type { LoadReport } from "../base/load-signal.js";
-import type { UsedReserve } from "../values/purpose.js";
+import type { ByteReader } from "../base/cursor.ts";
+import type { Key } from "../base/key.ts";
+import { readDataKey, readOwnBytes } from "./fields.ts";
+import { choice, flag, list, messages, readMessage, record, retired, text, varint } from "./format.ts";
+import type { LoadReport } from "../base/load-signal.ts";
+import type { UsedReserve } from "../values/purpose.ts";
 
 /** Sent at a steady rate. The reply returns `sentTick`, so that one clock measures the round trip. */
 export interface HeartbeatMessage {

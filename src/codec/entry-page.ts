@@ -1,9 +1,9 @@
 /** A page of entries: the form in which repairs and moves copy many keys (P37, M3). Each entry keeps its bytes. */
-import type { ByteReader } from "../base/cursor.js";
-import type { Key } from "../base/key.js";
-import { decodeEntry, type Entry, GENESIS } from "../paxos/entry.js";
-import { readOwnBytes } from "./fields.js";
-import { type Format, list } from "./format.js";
+import type { ByteReader } from "../base/cursor.ts";
+import type { Key } from "../base/key.ts";
+import { decodeEntry, type Entry, GENESIS } from "../paxos/entry.ts";
+import { readOwnBytes } from "./fields.ts";
+import { type Format, list } from "./format.ts";
 
 export interface KeyEntry {
   readonly key: Key;

@@ -3,12 +3,12 @@
  * validated and never asserted (section 8 of protocol.md). A value out of range sets the reader to `failed`, and the
  * whole message is dropped. All bytes that are read stay valid after the frame is overwritten.
  */
-import { assert } from "../base/assert.js";
-import { type ByteReader, type ByteWriter, OWN_BUFFER_BYTES } from "../base/cursor.js";
-import { isDataKey, type Key, rawKey } from "../base/key.js";
-import { copyOfBytes } from "../base/small-bytes.js";
-import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
-import { decodeEntry, type Entry, GENESIS, type RequestId } from "../paxos/entry.js";
+import { assert } from "../base/assert.ts";
+import { type ByteReader, type ByteWriter, OWN_BUFFER_BYTES } from "../base/cursor.ts";
+import { isDataKey, type Key, rawKey } from "../base/key.ts";
+import { copyOfBytes } from "../base/small-bytes.ts";
+import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.ts";
+import { decodeEntry, type Entry, GENESIS, type RequestId } from "../paxos/entry.ts";
 
 /** Limit in characters. A longer text is cut when it is written, and refused when it is read. */
 const MAX_TEXT = 512;

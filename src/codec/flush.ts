@@ -1,7 +1,7 @@
 /** What is decided about flushes, as the register stores it and as replicas tell each other (E1). */
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { DATABASES } from "../base/key.js";
-import { checked, list, readMessage, record, varint } from "./format.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { DATABASES } from "../base/key.ts";
+import { checked, list, readMessage, record, varint } from "./format.ts";
 
 export interface FlushState {
   /** So many attempts have ended. */

@@ -3,8 +3,8 @@
  * validated as in fields.ts: a wrong value fails the reader, and the whole message is dropped. The messages that every
  * request needs (message.ts) are written by hand instead, because that is faster.
  */
-import type { ByteReader, ByteWriter } from "../base/cursor.js";
-import type { Key } from "../base/key.js";
+import type { ByteReader, ByteWriter } from "../base/cursor.ts";
+import type { Key } from "../base/key.ts";
 import {
   readChoice,
   readDataKey,
@@ -14,7 +14,7 @@ import {
   writeChoice,
   writeFlag,
   writeText,
-} from "./fields.js";
+} from "./fields.ts";
 
 export interface Format<T> {
   readonly write: (out: ByteWriter, value: T) => void;

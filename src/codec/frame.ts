@@ -3,13 +3,13 @@
  * any keys, kind 2 one control message, kind 3 one message of anti-entropy, kind 4 one message of a collection, kind 5
  * messages of joint commits up to its end. Every frame carries the watermark of the sender's disk (P29). The transport adds length and checksum.
  */
-import { ByteReader, ByteWriter, type Pieces } from "../base/cursor.js";
-import type { Message } from "../paxos/message.js";
-import { type ControlMessage, decodeControl, encodeControl, type RelayMessage } from "./control.js";
-import { decodeAntiEntropy, encodeAntiEntropy, type AntiEntropyMessage } from "./anti-entropy.js";
-import { type CollectionMessage, decodeCollection, encodeCollection } from "./collection.js";
-import { decodeJoint, encodeJoint, type JointMessage } from "./joint.js";
-import { decodeMessage, encodeMessage, LEAST_MESSAGE_BYTES } from "./message.js";
+import { ByteReader, ByteWriter, type Pieces } from "../base/cursor.ts";
+import type { Message } from "../paxos/message.ts";
+import { type ControlMessage, decodeControl, encodeControl, type RelayMessage } from "./control.ts";
+import { decodeAntiEntropy, encodeAntiEntropy, type AntiEntropyMessage } from "./anti-entropy.ts";
+import { type CollectionMessage, decodeCollection, encodeCollection } from "./collection.ts";
+import { decodeJoint, encodeJoint, type JointMessage } from "./joint.ts";
+import { decodeMessage, encodeMessage, LEAST_MESSAGE_BYTES } from "./message.ts";
 
 const KIND_MESSAGES = 1;
 const KIND_CONTROL = 2;

@@ -1,10 +1,10 @@
 /** A joint commit that a node asks of a member of another group, and the answers (G1 to G5). */
-import type { Key } from "../base/key.js";
-import type { JointBranch, JointOutcome, JointRecord, SeenValue, ShareEnd } from "../values/joint-request.js";
-import { readNext, type Transaction, writeNext, type Writer } from "../values/transaction-fields.js";
-import { readDataKey, readOwnBytes } from "./fields.js";
-import { blob, choice, dataKey, flag, type Format, list, optional, record, text, varint } from "./format.js";
-import { change, transaction, writer } from "./transactional.js";
+import type { Key } from "../base/key.ts";
+import type { JointBranch, JointOutcome, JointRecord, SeenValue, ShareEnd } from "../values/joint-request.ts";
+import { readNext, type Transaction, writeNext, type Writer } from "../values/transaction-fields.ts";
+import { readDataKey, readOwnBytes } from "./fields.ts";
+import { blob, choice, dataKey, flag, type Format, list, optional, record, text, varint } from "./format.ts";
+import { change, transaction, writer } from "./transactional.ts";
 
 export interface FinishedIds {
   readonly key: Key;

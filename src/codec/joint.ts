@@ -1,12 +1,12 @@
 /** Joint commits as bytes: the commit itself, which is also the value of its record, the messages, and the list of verdicts. */
-import { assert } from "../base/assert.js";
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import type { Key } from "../base/key.js";
-import { copyOfBytes } from "../base/small-bytes.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import { decodeEntry, type Entry, isAbsent } from "../paxos/entry.js";
-import { readDataKey, readOwnBytes } from "./fields.js";
-import { checked, choice, dataKey, flag, type Format, list, messages, readMessage, record, varint } from "./format.js";
+import { assert } from "../base/assert.ts";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import type { Key } from "../base/key.ts";
+import { copyOfBytes } from "../base/small-bytes.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import { decodeEntry, type Entry, isAbsent } from "../paxos/entry.ts";
+import { readDataKey, readOwnBytes } from "./fields.ts";
+import { checked, choice, dataKey, flag, type Format, list, messages, readMessage, record, varint } from "./format.ts";
 
 /** A place in the series of one coordinator's commits. A higher incarnation comes later. */
 export interface Serial {

@@ -2,15 +2,15 @@
  * Calls between nodes: an operation on a key that only the other node holds, and the outcome that it sends back. One
  * relayed message carries one or more calls.
  */
-import { unreachable } from "../base/assert.js";
-import type { ByteReader, ByteWriter } from "../base/cursor.js";
-import type { Key } from "../base/key.js";
-import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { readChoice, readFlag, readOwnBytes, readDataKey, writeChoice, writeFlag } from "./fields.js";
-import { readOperation, readOutcome, writeOutcome, writeWithoutPurpose } from "./operation.js";
-import { KINDS } from "../values/content.js";
-import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields.js";
-import { isPurpose } from "../values/purpose.js";
+import { unreachable } from "../base/assert.ts";
+import type { ByteReader, ByteWriter } from "../base/cursor.ts";
+import type { Key } from "../base/key.ts";
+import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.ts";
+import { readChoice, readFlag, readOwnBytes, readDataKey, writeChoice, writeFlag } from "./fields.ts";
+import { readOperation, readOutcome, writeOutcome, writeWithoutPurpose } from "./operation.ts";
+import { KINDS } from "../values/content.ts";
+import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields.ts";
+import { isPurpose } from "../values/purpose.ts";
 
 /**
  * The outcome repeats the `number` of its operation. "read-past" is a "read-entry" for any state that the key once had (C7).

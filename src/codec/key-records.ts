@@ -22,12 +22,12 @@
  *
  * In this file, `absent` is the entry of an absent key, at position h.
  */
-import type { Key } from "../base/key.js";
-import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
-import { decodeEntry, type Entry, GENESIS, isAbsent } from "../paxos/entry.js";
-import { ABSENT_HASH, emptyPLog, leaderOf, type PLog } from "../paxos/plog.js";
-import { isOutline } from "../paxos/outline.js";
-import { hasOutline, type Head, headOf, outlineOf } from "./record.js";
+import type { Key } from "../base/key.ts";
+import { type Ballot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.ts";
+import { decodeEntry, type Entry, GENESIS, isAbsent } from "../paxos/entry.ts";
+import { ABSENT_HASH, emptyPLog, leaderOf, type PLog } from "../paxos/plog.ts";
+import { isOutline } from "../paxos/outline.ts";
+import { hasOutline, type Head, headOf, outlineOf } from "./record.ts";
 
 /** What loading needs of a record. */
 export interface KeyRecord {

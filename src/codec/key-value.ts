@@ -15,8 +15,8 @@
  * The value of a structure is its root in a message, and one of its parts in a file (backup/structure-parts.ts).
  * Numbers are little-endian; those of 1 to 8 bytes have 7 bits in each byte, the lowest first.
  */
-import { ByteReader, type ByteWriter } from "../base/cursor.js";
-import { type Kind, KINDS, type StructureKind } from "../values/content.js";
+import { ByteReader, type ByteWriter } from "../base/cursor.ts";
+import { type Kind, KINDS, type StructureKind } from "../values/content.ts";
 
 export interface KeyValue {
   readonly bucket: number;
@@ -80,7 +80,7 @@ export function isStringItem(bytes: Uint8Array): boolean {
 /** Items that follow each other. Null if the bytes are anything else. */
 export function readKeyValues(bytes: Uint8Array): readonly KeyValue[] | null {
   const items: KeyValue[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = itemBytes(bytes, at) ?? bytes.length;
     const item = readKeyValue(bytes.subarray(at, at + size));
     if (item === null) return null;

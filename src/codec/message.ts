@@ -3,10 +3,10 @@
  * ranges, and that entries belong to the named positions. It returns null for a malformed message and never throws.
  * Encoding allocates nothing.
  */
-import { assert, unreachable } from "../base/assert.js";
-import type { ByteReader, ByteWriter } from "../base/cursor.js";
-import { type Key, NODE_NAMESPACE, rawKey } from "../base/key.js";
-import { isBallot } from "../paxos/ballot.js";
+import { assert, unreachable } from "../base/assert.ts";
+import type { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { type Key, NODE_NAMESPACE, rawKey } from "../base/key.ts";
+import { isBallot } from "../paxos/ballot.ts";
 import type {
   AcceptedMessage,
   AcceptMessage,
@@ -19,7 +19,7 @@ import type {
   StateReplyMessage,
   SubmitMessage,
   SubmitRefusedMessage,
-} from "../paxos/message.js";
+} from "../paxos/message.ts";
 import {
   readBallot,
   readBallotFrom,
@@ -37,8 +37,8 @@ import {
   writeFlag,
   writeOptionalEntry,
   writeRequestId,
-} from "./fields.js";
-import { readOperation, readOutcome, writeOperation, writeOutcome } from "./operation.js";
+} from "./fields.ts";
+import { readOperation, readOutcome, writeOperation, writeOutcome } from "./operation.ts";
 
 /** Part of the wire format: append only. */
 const TYPES = [

@@ -29,15 +29,15 @@
  * the next full second. With an outline, bytes 56 to 63 hold the rest of the version, and the writer votes from the
  * beginning. That rest is never above the record's position.
  */
-import { assert } from "../base/assert.js";
-import { joinHalves } from "../base/cursor.js";
-import { isPageKey, type Key } from "../base/key.js";
-import { type Ballot, compareBallots, isBallot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.js";
-import type { RecordWrite } from "../paxos/effects.js";
-import { type Kind, KINDS } from "../values/content.js";
-import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
-import type { Entry } from "../paxos/entry.js";
-import { EXPIRY_STEP_MS, Outline, roundedExpiry } from "../paxos/outline.js";
+import { assert } from "../base/assert.ts";
+import { joinHalves } from "../base/cursor.ts";
+import { isPageKey, type Key } from "../base/key.ts";
+import { type Ballot, compareBallots, isBallot, NO_BALLOT, type ReplicaId } from "../paxos/ballot.ts";
+import type { RecordWrite } from "../paxos/effects.ts";
+import { type Kind, KINDS } from "../values/content.ts";
+import { isPinning, NO_FIELDS } from "../values/transaction-fields.ts";
+import type { Entry } from "../paxos/entry.ts";
+import { EXPIRY_STEP_MS, Outline, roundedExpiry } from "../paxos/outline.ts";
 
 export const RECORD_HEADER_BYTES = 64;
 /** The highest number of a loss (P31). */

@@ -3,9 +3,9 @@
  * the keys come first.
  */
 import { totalmem } from "node:os";
-import { machineLimits } from "./machine-limits.js";
-import type { NodeEntry, ServerConfig } from "./server-config.js";
-import { formatSize, isLoopback, type Parsed, parseSize } from "./units.js";
+import { machineLimits } from "./machine-limits.ts";
+import type { NodeEntry, ServerConfig } from "./server-config.ts";
+import { formatSize, isLoopback, type Parsed, parseSize } from "./units.ts";
 
 const MIB = 2 ** 20;
 const LEAST_BYTES = 256 * MIB;

@@ -1,6 +1,6 @@
 /** Compares two configurations, and names the differences by the keys of the file. */
 import { isDeepStrictEqual } from "node:util";
-import type { ServerConfig } from "./server-config.js";
+import type { ServerConfig } from "./server-config.ts";
 
 const FILE_KEYS: Readonly<Record<string, string>> = {
   clusterId: "cluster",

@@ -2,7 +2,7 @@
  * The error for an invalid configuration. It lists all problems at once: the place of each (file, line and column,
  * variable or flag), the key, the reason and the remedy.
  */
-import { PlogError } from "../base/plog-error.js";
+import { PlogError } from "../base/plog-error.ts";
 
 export interface ConfigProblem {
   /** "plogdb.yaml:12:5", "PLOGDB_LISTEN" or "--listen". */

@@ -2,9 +2,9 @@
  * The field names of ServerConfig. A program may change the result of loadConfig, so its fields are checked against
  * these names, and misspelt ones are refused.
  */
-import type { OptionNames } from "./known-options.js";
-import { byParameter } from "./parameters.js";
-import type { ServerConfig } from "./server-config.js";
+import type { OptionNames } from "./known-options.ts";
+import { byParameter } from "./parameters.ts";
+import type { ServerConfig } from "./server-config.ts";
 
 export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   warnings: true,

@@ -6,10 +6,10 @@
 import { readFileSync, statSync } from "node:fs";
 import { dirname, relative, resolve } from "node:path";
 import type { z } from "zod";
-import { memorySizes, nodesBeside } from "./cache-size.js";
-import { ConfigError, type ConfigProblem } from "./config-error.js";
-import { DEFAULT_COLLECTION, DEFAULT_REPAIR } from "../replica/common/options.js";
-import { DEFAULT_MERGE } from "../storage/store.js";
+import { memorySizes, nodesBeside } from "./cache-size.ts";
+import { ConfigError, type ConfigProblem } from "./config-error.ts";
+import { DEFAULT_COLLECTION, DEFAULT_REPAIR } from "../replica/common/options.ts";
+import { DEFAULT_MERGE } from "../storage/store.ts";
 import {
   type ConfigFile,
   configSchema,
@@ -18,15 +18,15 @@ import {
   knownKeys,
   largestValueBytes,
   parametersOf,
-} from "./schema.js";
-import { decodeText, falseSpaces } from "./file-text.js";
-import { NO_PLACEMENT, placementOfMachines } from "../map/placement.js";
-import type { NodeEntry, PeerTlsFiles, ServerConfig, TlsFiles } from "./server-config.js";
-import { type Environment, type FlagValues, type KeyPath, type Override, overridesFrom } from "./settings.js";
-import { formatSize, nearest, withoutPassword } from "./units.js";
-import { MAX_FILE_BYTES, YamlSource } from "./yaml-source.js";
-import { workerEntries } from "./workers.js";
-import { doubtsAboutNodes, doubtsAboutValues } from "./doubts.js";
+} from "./schema.ts";
+import { decodeText, falseSpaces } from "./file-text.ts";
+import { NO_PLACEMENT, placementOfMachines } from "../map/placement.ts";
+import type { NodeEntry, PeerTlsFiles, ServerConfig, TlsFiles } from "./server-config.ts";
+import { type Environment, type FlagValues, type KeyPath, type Override, overridesFrom } from "./settings.ts";
+import { formatSize, nearest, withoutPassword } from "./units.ts";
+import { MAX_FILE_BYTES, YamlSource } from "./yaml-source.ts";
+import { workerEntries } from "./workers.ts";
+import { doubtsAboutNodes, doubtsAboutValues } from "./doubts.ts";
 
 const BLOCK_BYTES = 4096;
 

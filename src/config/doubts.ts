@@ -3,9 +3,9 @@
  * node may depend on it. Each function returns a warning, or null.
  */
 import { isIP } from "node:net";
-import { type Address, formatAddress } from "./server-config.js";
-import type { KeyPath } from "./settings.js";
-import { isLoopback } from "./units.js";
+import { type Address, formatAddress } from "./server-config.ts";
+import type { KeyPath } from "./settings.ts";
+import { isLoopback } from "./units.ts";
 
 const PATH_KEYS = new Set(["data", "path", "snapshotDirectory", "unixSocket", "cert", "key", "ca", "clientCa"]);
 const NAME_KEYS = new Set(["cluster", "node", "zone", "name", "users", "log"]);

@@ -1,5 +1,5 @@
 /** Decodes a configuration file. YAML allows UTF-8 and UTF-16, with or without a byte-order mark. */
-import type { ConfigProblem } from "./config-error.js";
+import type { ConfigProblem } from "./config-error.ts";
 
 /** Decodes the bytes, or returns the reason why that is impossible. */
 export function decodeText(bytes: Uint8Array): { readonly text: string } | { readonly problem: string } {

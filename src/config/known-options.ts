@@ -2,8 +2,8 @@
  * Refuses options that do not exist. A JavaScript caller can misspell one, or use that of another library. The call would
  * then run without its condition, its bound or its expiry.
  */
-import { nearest } from "./units.js";
-import type { Doubt } from "./doubts.js";
+import { nearest } from "./units.ts";
+import type { Doubt } from "./doubts.ts";
 
 /** The names that an object of options may have. `true`: a value; an object: the names within it. */
 export type OptionNames<T> = {

@@ -4,7 +4,7 @@
  */
 import { availableParallelism, totalmem } from "node:os";
 import { join } from "node:path";
-import { readText } from "../storage/places/read-text.js";
+import { readText } from "../storage/places/read-text.ts";
 
 export interface MachineLimits {
   readonly memoryBytes: number;

@@ -2,8 +2,8 @@
  * The parameters that CONFIG SET changes, with the names and the values of Redis. The file has them under `parameters`.
  * Both read them with this table, so neither can know a parameter that the other lacks.
  */
-import type { ServerParameters } from "./server-config.js";
-import type { Parsed } from "./units.js";
+import type { ServerParameters } from "./server-config.ts";
+import type { Parsed } from "./units.ts";
 
 export type { ServerParameters };
 export type ParameterName = keyof ServerParameters;

@@ -3,16 +3,16 @@
  * values only; config.ts knows whether one comes from the file, a variable or a flag.
  */
 import { z } from "zod";
-import { byParameter, type ParameterName, parameterText, parseParameter, type ServerParameters } from "./parameters.js";
-import { parsePasswordHash, type PasswordHash } from "./password.js";
-import { GROUPINGS, placementOfMachines } from "../map/placement.js";
-import { formatAddress, type Address } from "./server-config.js";
-import { formatSize, isLoopback, type Parsed, parseHours, parseName, show } from "./units.js";
-import { address, countFrom, dialled, filePath, name, oneOf, read, sizeFrom, yesOrNo } from "./value-shapes.js";
-import { MOST_WORKERS } from "../base/workers.js";
-import { checkPortRanges, firstClusterPort, type PortRange } from "./workers.js";
-import { parseMemory } from "./cache-size.js";
-import { parseSecrets, SECRET_ADVICE } from "./secret.js";
+import { byParameter, type ParameterName, parameterText, parseParameter, type ServerParameters } from "./parameters.ts";
+import { parsePasswordHash, type PasswordHash } from "./password.ts";
+import { GROUPINGS, placementOfMachines } from "../map/placement.ts";
+import { formatAddress, type Address } from "./server-config.ts";
+import { formatSize, isLoopback, type Parsed, parseHours, parseName, show } from "./units.ts";
+import { address, countFrom, dialled, filePath, name, oneOf, read, sizeFrom, yesOrNo } from "./value-shapes.ts";
+import { MOST_WORKERS } from "../base/workers.ts";
+import { checkPortRanges, firstClusterPort, type PortRange } from "./workers.ts";
+import { parseMemory } from "./cache-size.ts";
+import { parseSecrets, SECRET_ADVICE } from "./secret.ts";
 
 const MIB = 2 ** 20;
 const BLOCK_BYTES = 4096;

@@ -1,5 +1,5 @@
 /** The `secret` with which the nodes of a cluster prove themselves to each other. No message repeats it. */
-import type { Parsed } from "./units.js";
+import type { Parsed } from "./units.ts";
 
 const LEAST_CHARACTERS = 16;
 const MOST_SECRETS = 3;

@@ -2,11 +2,11 @@
  * The complete and checked configuration of one node. It contains no defaults, units or relative paths. config.ts
  * creates it from file, variables and flags, and tests create it from literals.
  */
-import type { Placement } from "../map/placement.js";
-import type { PasswordHash } from "./password.js";
-import type { CollectionOptions, RepairOptions } from "../replica/common/options.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { MergeOptions, ScrubOptions } from "../storage/store.js";
+import type { Placement } from "../map/placement.ts";
+import type { PasswordHash } from "./password.ts";
+import type { CollectionOptions, RepairOptions } from "../replica/common/options.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { MergeOptions, ScrubOptions } from "../storage/store.ts";
 
 export interface Address {
   readonly host: string;

@@ -4,8 +4,8 @@
  * the working directory.
  */
 import { resolve } from "node:path";
-import { ConfigError } from "./config-error.js";
-import { nearest } from "./units.js";
+import { ConfigError } from "./config-error.ts";
+import { nearest } from "./units.ts";
 
 export type KeyPath = readonly (string | number)[];
 

@@ -2,7 +2,7 @@
  * Parsers for sizes with units, hours, addresses and names. Each returns a value, or a sentence with the error and the
  * remedy.
  */
-import type { Address } from "./server-config.js";
+import type { Address } from "./server-config.ts";
 
 export type Parsed<T> = { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: string };
 

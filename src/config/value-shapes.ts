@@ -1,7 +1,7 @@
 /** The schemas of single values, for configuration files and for the options of `openNode`. Each error names the fix. */
 import { z } from "zod";
-import type { Address } from "./server-config.js";
-import { formatSize, type Parsed, parseAddress, parseName, parseSize, show } from "./units.js";
+import type { Address } from "./server-config.ts";
+import { formatSize, type Parsed, parseAddress, parseName, parseSize, show } from "./units.ts";
 
 /** The schema of a value that `parse` reads. If the value is missing, the error shows `example`. */
 export function read<T>(parse: (input: unknown) => Parsed<T>, example: string) {

@@ -1,7 +1,7 @@
 /** Derives the nodes of a machine with several workers from its configuration: names, ports, directories and shares. */
 import { join } from "node:path";
-import { workerId, workerNumbers } from "../base/workers.js";
-import type { Address, NodeEntry, ServerConfig } from "./server-config.js";
+import { workerId, workerNumbers } from "../base/workers.ts";
+import type { Address, NodeEntry, ServerConfig } from "./server-config.ts";
 
 const BLOCK_BYTES = 4096;
 /** Without a port for cluster clients, they would get each key from every master. So workers always have one. */

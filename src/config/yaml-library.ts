@@ -1,7 +1,7 @@
 /** The parser of YAML, which only programs that read a configuration load. `import()` would make `loadConfig` asynchronous. */
 import { createRequire } from "node:module";
 import type * as Yaml from "yaml";
-import { OWN_FILE } from "../storage/package-root.js";
+import { OWN_FILE } from "../storage/package-root.ts";
 
 let library: typeof Yaml | undefined;
 

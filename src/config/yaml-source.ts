@@ -1,8 +1,8 @@
 /** A YAML text, and the place of each key in it. */
 import type { Document, Node } from "yaml";
-import { ConfigError } from "./config-error.js";
-import type { KeyPath } from "./settings.js";
-import { yaml } from "./yaml-library.js";
+import { ConfigError } from "./config-error.ts";
+import type { KeyPath } from "./settings.ts";
+import { yaml } from "./yaml-library.ts";
 
 /** Limit for the file that is read into memory. */
 export const MAX_FILE_BYTES = 1024 * 1024;

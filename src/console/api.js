@@ -40,37 +40,37 @@ function messageOf(text) {
   }
 }
 
-/** @param {string} query @returns {Promise<import("../services/monitoring/cluster-report.js").ClusterReport>} */
+/** @param {string} query @returns {Promise<import("../services/monitoring/cluster-report.ts").ClusterReport>} */
 export async function getCluster(query) {
   return await (await request(`v1/cluster${query}`)).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.js").HotKeysReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.ts").HotKeysReport>} */
 export async function getHotKeys() {
   return await (await request("v1/hotkeys")).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.js").UsageReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.ts").UsageReport>} */
 export async function getUsage() {
   return await (await request("v1/usage")).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.js").ClientsReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.ts").ClientsReport>} */
 export async function getClients() {
   return await (await request("v1/clients")).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.js").EventsReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.ts").EventsReport>} */
 export async function getEvents() {
   return await (await request("v1/events")).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.js").UsersReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.ts").UsersReport>} */
 export async function getUsers() {
   return await (await request("v1/users")).json();
 }
 
-/** @returns {Promise<import("../services/monitoring/cluster-report.js").SlowReport>} */
+/** @returns {Promise<import("../services/monitoring/cluster-report.ts").SlowReport>} */
 export async function getSlowCommands() {
   return await (await request("v1/slowlog")).json();
 }
@@ -78,7 +78,7 @@ export async function getSlowCommands() {
 /**
  * @param {Uint8Array} key
  * @param {number} database
- * @returns {Promise<import("../services/monitoring/cluster-report.js").PlogReport>}
+ * @returns {Promise<import("../services/monitoring/cluster-report.ts").PlogReport>}
  */
 export async function getPlog(key, database) {
   return await (await request(`v1/plog/?hex=${hexOf(key, "")}&database=${database}`)).json();
@@ -89,7 +89,7 @@ export async function getPlog(key, database) {
  * @param {number} database
  * @param {number} from
  * @param {"short" | "long"} texts how much of each text is wanted
- * @returns {Promise<import("../services/monitoring/cluster-report.js").ContentsReport>}
+ * @returns {Promise<import("../services/monitoring/cluster-report.ts").ContentsReport>}
  */
 export async function getContents(key, database, from, texts) {
   const query = `database=${database}&from=${from}${texts === "long" ? "&long" : ""}`;
@@ -100,13 +100,13 @@ export async function getContents(key, database, from, texts) {
  * @param {string} match
  * @param {number} database
  * @param {string} cursor
- * @returns {Promise<import("../services/monitoring/cluster-report.js").ScanReport>}
+ * @returns {Promise<import("../services/monitoring/cluster-report.ts").ScanReport>}
  */
 export async function getNames(match, database, cursor) {
   return await (await request(`v1/scan?${new URLSearchParams({ match, database: String(database), cursor })}`)).json();
 }
 
-/** @param {import("../services/monitoring/cluster-report.js").EncodedName} name */
+/** @param {import("../services/monitoring/cluster-report.ts").EncodedName} name */
 export function bytesOf({ value, encoding }) {
   if (encoding === "utf-8") return new TextEncoder().encode(value);
   return Uint8Array.from(atob(value), (character) => character.charCodeAt(0));

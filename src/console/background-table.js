@@ -2,7 +2,7 @@
 import { count, duration, latency } from "./format.js";
 
 /** @typedef {import("./live-table.js").Cell} Cell */
-/** @typedef {import("../base/budget.js").BudgetFigures["work"][number]} Work */
+/** @typedef {import("../base/budget.ts").BudgetFigures["work"][number]} Work */
 
 /** Each wave of expiring keys brings a lower one for a moment. */
 const NOTED_URGENCY = 0.5;
@@ -47,7 +47,7 @@ const FLOW_REASONS = {
 const percent = (/** @type {number} */ share) => `${Math.round(100 * share)} %`;
 
 /**
- * @param {import("../services/monitoring/cluster-report.js").ClusterReport} cluster
+ * @param {import("../services/monitoring/cluster-report.ts").ClusterReport} cluster
  * @returns {readonly import("./live-table.js").Row[]}
  */
 export function backgroundRows({ nodes }) {
@@ -74,7 +74,7 @@ function movesCell({ slotsLeft, slotsMoved, secondsLeft }) {
   return { text: `${count(slotsLeft)} slots, ${duration(1000 * secondsLeft)} left`, bar: [{ share, tone: "live" }] };
 }
 
-/** @param {import("../services/common/flow.js").FlowReport | undefined} flow @returns {Cell} */
+/** @param {import("../services/common/flow.ts").FlowReport | undefined} flow @returns {Cell} */
 function flowCell(flow) {
   if (flow === undefined) return "–";
   const text = flow.state + FLOW_REASONS[flow.reason];

@@ -3,7 +3,7 @@ import { bytesOf, getContents, RequestError } from "./api.js";
 import { element } from "./dom.js";
 import { bytes, count, hexOf, moment, plural, valueText } from "./format.js";
 
-/** @typedef {import("../services/monitoring/cluster-report.js").ContentsReport} Contents */
+/** @typedef {import("../services/monitoring/cluster-report.ts").ContentsReport} Contents */
 /** @typedef {Contents["rows"][number]} Row */
 
 const TYPES = {

@@ -8,7 +8,7 @@ import { element, find, setText } from "./dom.js";
 import { count, keyName, moment, plural } from "./format.js";
 import { factsOf } from "./key-contents.js";
 
-/** @typedef {import("../services/monitoring/cluster-report.js").EncodedName} EncodedName */
+/** @typedef {import("../services/monitoring/cluster-report.ts").EncodedName} EncodedName */
 /** @typedef {import("./address.js").KeysPlace} Place */
 /** A key, or a folder with its first key. @typedef {{ name: EncodedName, folder: string | null, keys: number }} Entry */
 /**

@@ -6,7 +6,7 @@ import { count, keyName } from "./format.js";
 import { KeyContents } from "./key-contents.js";
 import { LiveTable } from "./live-table.js";
 
-/** @typedef {import("../services/monitoring/cluster-report.js").PlogReport} PlogReport */
+/** @typedef {import("../services/monitoring/cluster-report.ts").PlogReport} PlogReport */
 
 const COLUMNS = [
   { title: "Node" },

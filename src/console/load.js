@@ -2,9 +2,9 @@
  * Computes the load between two reports: operations per second and quantiles of latency. The nodes only count.
  */
 
-/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
-/** @typedef {import("../services/monitoring/cluster-report.js").Durations} Durations */
-/** @typedef {Record<"old" | "now", import("../services/monitoring/cluster-report.js").LoadSample>} Step */
+/** @typedef {import("../services/monitoring/cluster-report.ts").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.ts").Durations} Durations */
+/** @typedef {Record<"old" | "now", import("../services/monitoring/cluster-report.ts").LoadSample>} Step */
 
 /**
  * @typedef {object} Load

@@ -30,7 +30,7 @@ import {
 } from "./node-tables.js";
 import { copiesText, summaryOf } from "./summary.js";
 
-/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.ts").ClusterReport} ClusterReport */
 
 const POLL_MS = 2000;
 /** After a longer pause, the history of the nodes fills the gap in the charts. */

@@ -1,9 +1,9 @@
 /** The rows of the tables about nodes: voting and load, memory, disks, repair, transactions. */
 import { bytes, count, duration, latency, plural, rate } from "./format.js";
 
-/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
-/** @typedef {import("../services/monitoring/cluster-report.js").NodeEntryReport} NodeEntry */
-/** @typedef {import("../services/monitoring/cluster-report.js").NodeReport} NodeReport */
+/** @typedef {import("../services/monitoring/cluster-report.ts").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.ts").NodeEntryReport} NodeEntry */
+/** @typedef {import("../services/monitoring/cluster-report.ts").NodeReport} NodeReport */
 /** @typedef {import("./live-table.js").Cell} Cell */
 /** @typedef {import("./live-table.js").Column} Column */
 /** @typedef {import("./live-table.js").Row} Row */

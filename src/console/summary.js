@@ -1,7 +1,7 @@
 /** The headlines: what the whole cluster can serve, and how safe its data are. */
 import { count, plural } from "./format.js";
 
-/** @typedef {import("../services/monitoring/cluster-report.js").ClusterReport} ClusterReport */
+/** @typedef {import("../services/monitoring/cluster-report.ts").ClusterReport} ClusterReport */
 
 /** @param {ClusterReport} cluster @returns {{ readonly tone: "good" | "warn" | "bad", readonly text: string }} */
 export function summaryOf(cluster) {

@@ -1,23 +1,23 @@
 /** Commits the last run of an attempt: its pages, and then its keys on condition of their stamps (C9, C16). */
-import { assert } from "../base/assert.js";
-import type { Clock } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { KeyState } from "../values/content.js";
-import { ageOf } from "./attempt-claims.js";
-import { STALLED, UNDECIDED } from "./call.js";
-import type { Steps } from "./deadlines.js";
-import { hasPages } from "./guesses.js";
-import { Offers } from "./hosts/guest.js";
-import type { Job } from "./job.js";
-import { runTask } from "../base/task.js";
-import type { ListGuard } from "./lists/list-guard.js";
-import { Latch } from "./latch.js";
-import type { Loads, PageStore } from "./loads.js";
-import { changesOf, purposeOfRun, type RunResult } from "./run.js";
-import { type Branch, type CommitOutcome, type Commits, DECLINED, type Terms } from "./transactions/commits.js";
-import { intentBytesOf, sumOf } from "./transactions/limits.js";
-import { FRESH_MS, PAGE_BYTES_BESIDE } from "./tuning.js";
-import type { PageRefusal } from "./pages/pages.js";
+import { assert } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { KeyState } from "../values/content.ts";
+import { ageOf } from "./attempt-claims.ts";
+import { STALLED, UNDECIDED } from "./call.ts";
+import type { Steps } from "./deadlines.ts";
+import { hasPages } from "./guesses.ts";
+import { Offers } from "./hosts/guest.ts";
+import type { Job } from "./job.ts";
+import { runTask } from "../base/task.ts";
+import type { ListGuard } from "./lists/list-guard.ts";
+import { Latch } from "./latch.ts";
+import type { Loads, PageStore } from "./loads.ts";
+import { changesOf, purposeOfRun, type RunResult } from "./run.ts";
+import { type Branch, type CommitOutcome, type Commits, DECLINED, type Terms } from "./transactions/commits.ts";
+import { intentBytesOf, sumOf } from "./transactions/limits.ts";
+import { FRESH_MS, PAGE_BYTES_BESIDE } from "./tuning.ts";
+import type { PageRefusal } from "./pages/pages.ts";
 
 export interface CommitParts {
   readonly commits: Commits;

@@ -2,12 +2,12 @@
  * Forms batches (C10). Each key has a queue of jobs, and belongs to at most one batch at a time. A job joins a batch when
  * it is the first in all its queues. All queues are in the order of arrival, so jobs never wait for each other in a cycle.
  */
-import { assert } from "../base/assert.js";
-import type { Key } from "../base/key.js";
-import { TransientMap } from "../base/transient-map.js";
-import { type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.js";
-import { MAX_BATCH_BYTES } from "./limits.js";
-import { type CommitOptions, SHARED_ROUND } from "./tuning.js";
+import { assert } from "../base/assert.ts";
+import type { Key } from "../base/key.ts";
+import { TransientMap } from "../base/transient-map.ts";
+import { type Batch, haveSameGroups, type Job, type KeyQueue, NO_QUEUES } from "./job.ts";
+import { MAX_BATCH_BYTES } from "./limits.ts";
+import { type CommitOptions, SHARED_ROUND } from "./tuning.ts";
 
 type Sizes = Pick<CommitOptions, "batchCalls" | "batchKeys">;
 
@@ -116,7 +116,7 @@ export class BatchQueue {
   /** When the work last made progress that the job waits for, directly or behind other jobs. */
   progressTickBefore(job: Job, tick: number): number {
     let progressTick = -Infinity;
-    for (let waiting = job; !this.#isNext(waiting, null); ) {
+    for (let waiting = job; !this.#isNext(waiting, null);) {
       const queue = this.#queues.get(waiting.keys[waiting.heldAt] as Key);
       const running = queue?.holder?.jobs.find(({ attempt }) => attempt !== null)?.attempt;
       progressTick = Math.max(progressTick, queue?.servedTick ?? -Infinity, running?.progressTickAt(tick) ?? -Infinity);

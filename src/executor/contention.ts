@@ -2,7 +2,7 @@
  * The keys for which this node competes with other writers (C11). A batch claims them before its first run, instead of
  * losing first. So the nodes take turns, and few runs are wasted.
  */
-import type { Key } from "../base/key.js";
+import type { Key } from "../base/key.ts";
 
 /** A key is forgotten after at most this time without a use, or after this many uses in a row without another writer. */
 const MEMORY_MS = 3000;

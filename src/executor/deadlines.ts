@@ -4,10 +4,10 @@
  * A call is overdue after `timeouts.requestMs` without either event. It begins no further attempt when it has had
  * MOST_TIMEOUTS times that limit, not counting its waits.
  */
-import type { Clock } from "../base/clock.js";
-import { TransientMap } from "../base/transient-map.js";
-import { type CallFailure, STALLED, UNDECIDED } from "./call.js";
-import { LONG_WORK_SHARE, MOST_TIMEOUTS, SHARE_FOR_WRITE, STEP_BYTES_PER_MS, STEP_MS_PER_KEY } from "./tuning.js";
+import type { Clock } from "../base/clock.ts";
+import { TransientMap } from "../base/transient-map.ts";
+import { type CallFailure, STALLED, UNDECIDED } from "./call.ts";
+import { LONG_WORK_SHARE, MOST_TIMEOUTS, SHARE_FOR_WRITE, STEP_BYTES_PER_MS, STEP_MS_PER_KEY } from "./tuning.ts";
 
 /** Checks in the time of one request. A job is overdue one check late, so that the more exact error of a replica wins. */
 const CHECKS = 30;

@@ -1,10 +1,10 @@
 /** The working copy of one key during a run. It opens the key's tree only if a call asks for it. */
-import type { Key } from "../base/key.js";
-import type { Content, KeyState, Kind, StructureKind } from "../values/content.js";
-import { WrongKind } from "../values/errors.js";
-import { NO_EXPIRY } from "../values/operation.js";
-import { type Garbage, garbageOf, type PageSource, Tree } from "../values/structures/tree.js";
-import type { WrittenTree } from "../values/tasks/work.js";
+import type { Key } from "../base/key.ts";
+import type { Content, KeyState, Kind, StructureKind } from "../values/content.ts";
+import { WrongKind } from "../values/errors.ts";
+import { NO_EXPIRY } from "../values/operation.ts";
+import { type Garbage, garbageOf, type PageSource, Tree } from "../values/structures/tree.ts";
+import type { WrittenTree } from "../values/tasks/work.ts";
 
 export const NO_BYTES = new Uint8Array(0);
 const NO_GARBAGE: readonly Garbage[] = [];

@@ -2,13 +2,13 @@
  * What keys held after recent runs. A run takes a missed key for that content, and stands if the load finds the same (C8).
  * So a script usually runs only once, although it computes the names of its keys. A wrong guess only costs another run.
  */
-import { Generations } from "../base/generations.js";
-import type { Key } from "../base/key.js";
-import type { Content, KeyState } from "../values/content.js";
-import { sameBytes } from "../values/evaluate.js";
-import { NO_EXPIRY } from "../values/operation.js";
-import { garbageOf } from "../values/structures/tree.js";
-import type { RunResult } from "./run.js";
+import { Generations } from "../base/generations.ts";
+import type { Key } from "../base/key.ts";
+import type { Content, KeyState } from "../values/content.ts";
+import { sameBytes } from "../values/evaluate.ts";
+import { NO_EXPIRY } from "../values/operation.ts";
+import { garbageOf } from "../values/structures/tree.ts";
+import type { RunResult } from "./run.ts";
 
 const MAX_VALUE_BYTES = 2048;
 /** Two generations of this size are kept. */

@@ -1,9 +1,9 @@
 /** A call inside the executor, with what its earlier attempts have shown. */
-import type { TimerHandle } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { Call, CallHandle, CallOutcome } from "./call.js";
-import { JobClock } from "./deadlines.js";
-import type { Guest } from "./hosts/guest.js";
+import type { TimerHandle } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { Call, CallHandle, CallOutcome } from "./call.ts";
+import { JobClock } from "./deadlines.ts";
+import type { Guest } from "./hosts/guest.ts";
 
 const NO_KEYS: readonly Key[] = [];
 export const NO_QUEUES: readonly KeyQueue[] = [];

@@ -1,5 +1,5 @@
 /** The bounds of calls and batches. docs/internals/executor.md says what happens beyond each. */
-import { LimitError } from "../values/errors.js";
+import { LimitError } from "../values/errors.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,6 +1,6 @@
 /** The states and pages that one attempt has loaded (C7, C17). It loads in portions, and stops at the limit of bytes. */
-import type { Key } from "../base/key.js";
-import type { KeyState } from "../values/content.js";
+import type { Key } from "../base/key.ts";
+import type { KeyState } from "../values/content.ts";
 import {
   decodePage,
   type Garbage,
@@ -10,14 +10,14 @@ import {
   type PageNames,
   type PageSource,
   type TreeLimits,
-} from "../values/structures/tree.js";
-import type { CallFailure, Meter } from "./call.js";
-import type { Steps } from "./deadlines.js";
-import type { Commits, Loaded, LoadKind } from "./transactions/commits.js";
-import { STILL_LOCKED } from "./transactions/resolver.js";
-import { LOAD_PORTION } from "./tuning.js";
-import { isOutOfSpace } from "../values/operation.js";
-import type { Purpose } from "../values/purpose.js";
+} from "../values/structures/tree.ts";
+import type { CallFailure, Meter } from "./call.ts";
+import type { Steps } from "./deadlines.ts";
+import type { Commits, Loaded, LoadKind } from "./transactions/commits.ts";
+import { STILL_LOCKED } from "./transactions/resolver.ts";
+import { LOAD_PORTION } from "./tuning.ts";
+import { isOutOfSpace } from "../values/operation.ts";
+import type { Purpose } from "../values/purpose.ts";
 
 export type Refusal = Extract<CallFailure, { status: "not-applied" }>;
 export type How = LoadKind | { readonly ageMs: number; readonly claimMs: number };

@@ -2,21 +2,21 @@
  * Commits a batch whose calls only overwrite and get strings, without a load and without a run (C54). Their changes depend on
  * no old state, so the replica takes whatever string each key has as its base (T22), and shows those that are wanted.
  */
-import type { Key } from "../base/key.js";
-import type { SeenKey } from "../codec/call-message.js";
-import type { Content, KeyState } from "../values/content.js";
-import { evaluate } from "../values/evaluate.js";
-import { type LiveValue, NO_EXPIRY } from "../values/operation.js";
-import { ageOf } from "./attempt-claims.js";
-import { type CommitParts, mayDecide } from "./attempt-commit.js";
-import { type Overwrites, STALLED, UNDECIDED } from "./call.js";
-import type { Steps } from "./deadlines.js";
-import { NO_BYTES } from "./draft.js";
-import type { Job } from "./job.js";
-import type { Branch, CommitOutcome, Terms } from "./transactions/commits.js";
-import { newBytesOf, sumOf } from "./transactions/limits.js";
-import { MOST_SEEN_BYTES } from "./tuning.js";
-import { MAX_KEY_BYTES } from "./workspace.js";
+import type { Key } from "../base/key.ts";
+import type { SeenKey } from "../codec/call-message.ts";
+import type { Content, KeyState } from "../values/content.ts";
+import { evaluate } from "../values/evaluate.ts";
+import { type LiveValue, NO_EXPIRY } from "../values/operation.ts";
+import { ageOf } from "./attempt-claims.ts";
+import { type CommitParts, mayDecide } from "./attempt-commit.ts";
+import { type Overwrites, STALLED, UNDECIDED } from "./call.ts";
+import type { Steps } from "./deadlines.ts";
+import { NO_BYTES } from "./draft.ts";
+import type { Job } from "./job.ts";
+import type { Branch, CommitOutcome, Terms } from "./transactions/commits.ts";
+import { newBytesOf, sumOf } from "./transactions/limits.ts";
+import { MOST_SEEN_BYTES } from "./tuning.ts";
+import { MAX_KEY_BYTES } from "./workspace.ts";
 
 const ABSENT: LiveValue = { exists: false, kind: "string", value: NO_BYTES, version: 0, expiryMs: NO_EXPIRY };
 /** The replica replaces it by the key's newest entry. */

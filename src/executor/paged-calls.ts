@@ -2,10 +2,10 @@
  * Reads and writes of single strings bypass the executor, but replicas do not look into pages. So an operation that meets
  * a string in pages, or would make one, changes nothing and is repeated as a call (C40).
  */
-import { Generations } from "../base/generations.js";
-import type { Key } from "../base/key.js";
-import { LimitError } from "../values/errors.js";
-import type { Keyspace } from "../values/keyspace.js";
+import { Generations } from "../base/generations.ts";
+import type { Key } from "../base/key.ts";
+import { LimitError } from "../values/errors.ts";
+import type { Keyspace } from "../values/keyspace.ts";
 import {
   type LiveValue,
   type Operation,
@@ -16,11 +16,11 @@ import {
   type Step,
   valueBytes,
   type WriteOutcome,
-} from "../values/operation.js";
-import { readOutcomeOf, readStepAnswers, type StepAnswer, writeOutcomeOf } from "../values/steps.js";
-import { DamagedStructure } from "../values/structures/tree.js";
-import { PLAIN_BYTES } from "../values/structures/tree-split.js";
-import type { Call, CallFailure, CallOutcome } from "./call.js";
+} from "../values/operation.ts";
+import { readOutcomeOf, readStepAnswers, type StepAnswer, writeOutcomeOf } from "../values/steps.ts";
+import { DamagedStructure } from "../values/structures/tree.ts";
+import { PLAIN_BYTES } from "../values/structures/tree-split.ts";
+import type { Call, CallFailure, CallOutcome } from "./call.ts";
 
 /** The bytes that a read needs. With "all", the string appears as a plain one. Otherwise it keeps the kind "paged". */
 export type WantedBytes = "all" | ((length: number) => readonly [from: number, to: number]);

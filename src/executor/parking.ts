@@ -3,10 +3,10 @@
  * that run and its parking is not missed. A watcher says when a key may have changed without a report.
  * A few keys are also read each second, in turn, because a key can become unreadable without any change.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { Job } from "./job.js";
-import type { Commits } from "./transactions/commits.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { Job } from "./job.ts";
+import type { Commits } from "./transactions/commits.ts";
 
 const POLL_MS = 1000;
 /** So the cost of idle jobs does not grow with their number. Without a watcher, all keys are read. */

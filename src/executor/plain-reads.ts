@@ -2,9 +2,9 @@
  * Reads keys at one moment without a run, for callers that only look at the states of keys which they name in advance (C9).
  * It handles only the plain case: one read of them all, without an exception (P39). Otherwise the caller submits a call.
  */
-import type { Clock } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { Commits, Found } from "./transactions/commits.js";
+import type { Clock } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { Commits, Found } from "./transactions/commits.ts";
 
 /** After reads in vain, ever more callers are declined at once, up to so many in a row. */
 const MOST_SKIPPED = 63;

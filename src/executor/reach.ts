@@ -1,7 +1,7 @@
 /** Access to the executor of a node for a caller that outlives the node's process, as a simulated application does. */
-import type { Executor } from "./executor.js";
-import type { PageStore } from "./loads.js";
-import type { Transactions } from "./transactions/transactions.js";
+import type { Executor } from "./executor.ts";
+import type { PageStore } from "./loads.ts";
+import type { Transactions } from "./transactions/transactions.ts";
 
 export interface ReachedParts {
   readonly executor: Executor;

@@ -2,10 +2,10 @@
  * The states that this node has just committed, with which the next batch begins (C7). The local replica may not have
  * them yet. Any past state is safe; an outdated one only costs an attempt. So states are kept briefly.
  */
-import { Generations } from "../base/generations.js";
-import type { Key } from "../base/key.js";
-import type { KeyState } from "../values/content.js";
-import { NO_EXPIRY } from "../values/operation.js";
+import { Generations } from "../base/generations.ts";
+import type { Key } from "../base/key.ts";
+import type { KeyState } from "../values/content.ts";
+import { NO_EXPIRY } from "../values/operation.ts";
 
 /** A generation ends at either limit. Two generations are kept. */
 const GENERATION_MS = 50;

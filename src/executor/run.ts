@@ -2,10 +2,10 @@
  * A run: a pure function from calls, states and pages to results, changes and misses (C6). Each call sees the changes of
  * the calls before it.
  */
-import type { Key } from "../base/key.js";
-import type { SeenKey } from "../codec/call-message.js";
-import type { Content } from "../values/content.js";
-import type { Keyspace } from "../values/keyspace.js";
+import type { Key } from "../base/key.ts";
+import type { SeenKey } from "../codec/call-message.ts";
+import type { Content } from "../values/content.ts";
+import type { Keyspace } from "../values/keyspace.ts";
 import {
   type Garbage,
   garbageOf,
@@ -13,9 +13,9 @@ import {
   PAGE_MISS,
   type PageNames,
   type TreeLimits,
-} from "../values/structures/tree.js";
-import type { Draft } from "./draft.js";
-import { MAX_RUN_KEYS, maxChangedKeys, tooManyBytes, tooManyChanges } from "./limits.js";
+} from "../values/structures/tree.ts";
+import type { Draft } from "./draft.ts";
+import { MAX_RUN_KEYS, maxChangedKeys, tooManyBytes, tooManyChanges } from "./limits.ts";
 import {
   type Footprint,
   type KeyEvent,
@@ -23,10 +23,10 @@ import {
   type RunInput,
   Workspace,
   type WorkspaceParts,
-} from "./workspace.js";
-import type { MissedList } from "./lists/list-loads.js";
-import type { TaskReport } from "./tasks/run-tasks.js";
-import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.js";
+} from "./workspace.ts";
+import type { MissedList } from "./lists/list-loads.ts";
+import type { TaskReport } from "./tasks/run-tasks.ts";
+import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.ts";
 
 export interface RunParts extends WorkspaceParts {
   readonly names: PageNames;

@@ -2,11 +2,11 @@
  * A replica of another group gets only the absolute time of an expiry, which can pass while the operation waits there. So a
  * write with a short duration becomes a call, at whichever entrance it arrives (C30).
  */
-import type { Key } from "../base/key.js";
-import type { Keyspace } from "../values/keyspace.js";
-import type { Operation, Step, WriteOutcome } from "../values/operation.js";
-import { writeOutcomeOf } from "../values/steps.js";
-import type { Call } from "./call.js";
+import type { Key } from "../base/key.ts";
+import type { Keyspace } from "../values/keyspace.ts";
+import type { Operation, Step, WriteOutcome } from "../values/operation.ts";
+import { writeOutcomeOf } from "../values/steps.ts";
+import type { Call } from "./call.ts";
 
 export function isShortLife(
   key: Key,

@@ -2,7 +2,7 @@
  * The tuned values of the executor and its transactions. Each trades one cost for another, and safety depends on none.
  * limits.ts has the bounds that a program can meet.
  */
-import { type CallLimits, DEFAULT_CALL_LIMITS } from "./limits.js";
+import { type CallLimits, DEFAULT_CALL_LIMITS } from "./limits.ts";
 
 /** The values at which the way of a call changes. Seeds of the simulator draw tiny ones, so that small calls take each way. */
 export interface CommitOptions {

@@ -2,9 +2,9 @@
  * Small calls commit in waves while they need other groups (C56). Such a commit has a high fixed cost, and calls that arrive
  * one by one would each pay it. So they wait for the wave before them, and briefly for its callers to come back.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { Batch } from "./job.js";
-import { WAVE } from "./tuning.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { Batch } from "./job.ts";
+import { WAVE } from "./tuning.ts";
 
 export class Waves {
   readonly #clock: Clock;

@@ -2,16 +2,16 @@
  * The `Keyspace` of one run: copies of the loaded keys, and a record of what each call used, changed and missed. It
  * sends and stores nothing, so it also works in the thread for scripts.
  */
-import { isWarmUpKey, type Key } from "../base/key.js";
-import { Random } from "../base/random.js";
-import { type Content, type KeyState, type ShownKind, shownKind, type StructureKind } from "../values/content.js";
-import { LimitError } from "../values/errors.js";
-import { evaluate } from "../values/evaluate.js";
-import type { Keyspace, TaskTarget } from "../values/keyspace.js";
-import { renews, NO_EXPIRY, type Step } from "../values/operation.js";
-import type { StepAnswer } from "../values/steps.js";
-import { type Page, PAGE_MISS, type PageSource, Tree, type TreeLimits } from "../values/structures/tree.js";
-import { Draft } from "./draft.js";
+import { isWarmUpKey, type Key } from "../base/key.ts";
+import { Random } from "../base/random.ts";
+import { type Content, type KeyState, type ShownKind, shownKind, type StructureKind } from "../values/content.ts";
+import { LimitError } from "../values/errors.ts";
+import { evaluate } from "../values/evaluate.ts";
+import type { Keyspace, TaskTarget } from "../values/keyspace.ts";
+import { renews, NO_EXPIRY, type Step } from "../values/operation.ts";
+import type { StepAnswer } from "../values/steps.ts";
+import { type Page, PAGE_MISS, type PageSource, Tree, type TreeLimits } from "../values/structures/tree.ts";
+import { Draft } from "./draft.ts";
 import {
   type CallLimits,
   DEFAULT_CALL_LIMITS,
@@ -20,16 +20,16 @@ import {
   tooManyBytes,
   tooManyKeys,
   tooManyNames,
-} from "./limits.js";
-import type { LoadedLists, MissedList } from "./lists/list-loads.js";
-import { RunLists } from "./lists/run-lists.js";
-import { isOverwrite } from "../paxos/outline.js";
-import { checkValueLength, DraftString, isString } from "./draft-string.js";
-import { RunTasks, type TaskInput } from "./tasks/run-tasks.js";
-import type { Task } from "../values/tasks/task.js";
-import { COPY_TREE } from "../values/tasks/copies.js";
-import { rootWithLength } from "../values/structures/paged-string.js";
-import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.js";
+} from "./limits.ts";
+import type { LoadedLists, MissedList } from "./lists/list-loads.ts";
+import { RunLists } from "./lists/run-lists.ts";
+import { isOverwrite } from "../paxos/outline.ts";
+import { checkValueLength, DraftString, isString } from "./draft-string.ts";
+import { RunTasks, type TaskInput } from "./tasks/run-tasks.ts";
+import type { Task } from "../values/tasks/task.ts";
+import { COPY_TREE } from "../values/tasks/copies.ts";
+import { rootWithLength } from "../values/structures/paged-string.ts";
+import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.ts";
 
 export const MAX_KEY_BYTES = 16 * 1024;
 const MAX_WHOLE_MIB = 64;

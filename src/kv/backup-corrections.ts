@@ -2,11 +2,11 @@
  * Makes the backup of a store one moment. It notes the keys that are written during the copy, and reads them again in
  * rounds. The last round has the gate, so no write follows it.
  */
-import { inLots, shareWork } from "../backup/cluster/share-work.js";
-import { SpooledMap } from "../backup/spooled-map.js";
-import type { Key } from "../base/key.js";
-import { nextTurn } from "../storage/real-timers.js";
-import type { PresentView } from "./views.js";
+import { inLots, shareWork } from "../backup/cluster/share-work.ts";
+import { SpooledMap } from "../backup/spooled-map.ts";
+import type { Key } from "../base/key.ts";
+import { nextTurn } from "../storage/real-timers.ts";
+import type { PresentView } from "./views.ts";
 
 /** Writes wait for a round of so many keys, or for one that is not much smaller than the one before. */
 const FEW_KEYS = 256;
@@ -39,7 +39,7 @@ export class StoreCorrections {
 
   /** Call it after the last key was read. `read` returns the item of a key. */
   async settle(read: (key: Key) => Promise<Uint8Array>): Promise<void> {
-    for (let before = Infinity; this.#noted.size > FEW_KEYS && this.#noted.size < before * SHRINKING; ) {
+    for (let before = Infinity; this.#noted.size > FEW_KEYS && this.#noted.size < before * SHRINKING;) {
       before = this.#noted.size;
       // A key is noted before the engine has its write.
       await this.#readAll(await this.#atRest(() => this.#take()), read);

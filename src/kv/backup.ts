@@ -5,31 +5,31 @@
 import { resolve } from "node:path";
 import { randomBytes } from "node:crypto";
 import { tmpdir } from "node:os";
-import { BackupError } from "../backup/backup-error.js";
-import { openBackup, type OpenedBackup, verifyBackup } from "../backup/directory.js";
-import type { Manifest } from "../backup/manifest.js";
-import { chooseBackup, keepOf, rotate, timeOf } from "../backup/rotation.js";
-import { SpooledMap } from "../backup/spooled-map.js";
-import { itemsOf } from "../backup/items.js";
-import { hashOfRecords, readStoreItem, type StoreItem, writeStoreItem } from "../backup/store-record.js";
-import { type BucketsRead, BackupWriter, type ItemFile } from "../backup/writer.js";
-import { ByteWriter } from "../base/cursor.js";
-import type { Key } from "../base/key.js";
-import type { OptionNames } from "../config/known-options.js";
-import { type BulkValues, needsSeeks } from "../storage/bulk.js";
-import { DiskOrder } from "../storage/disk-order.js";
-import { StoreError, statusError } from "../storage/errors.js";
-import { resultAt } from "../storage/loaded-key.js";
-import { readRecords } from "../storage/read-records.js";
-import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.js";
-import { loadKey, readRecord, stateOf } from "./reads.js";
-import { markedBackup, markRestore, unmarkRestore } from "./restore-mark.js";
-import { StoreCorrections } from "./backup-corrections.js";
-import type { PresentView } from "./views.js";
-import type { CallBatch } from "./call-batch.js";
-import { deletionOf, isJournalKey, recordWriteOf, type StoredRecord } from "./values.js";
-import type { Writer } from "./writer.js";
-import { nextTurn } from "../storage/real-timers.js";
+import { BackupError } from "../backup/backup-error.ts";
+import { openBackup, type OpenedBackup, verifyBackup } from "../backup/directory.ts";
+import type { Manifest } from "../backup/manifest.ts";
+import { chooseBackup, keepOf, rotate, timeOf } from "../backup/rotation.ts";
+import { SpooledMap } from "../backup/spooled-map.ts";
+import { itemsOf } from "../backup/items.ts";
+import { hashOfRecords, readStoreItem, type StoreItem, writeStoreItem } from "../backup/store-record.ts";
+import { type BucketsRead, BackupWriter, type ItemFile } from "../backup/writer.ts";
+import { ByteWriter } from "../base/cursor.ts";
+import type { Key } from "../base/key.ts";
+import type { OptionNames } from "../config/known-options.ts";
+import { type BulkValues, needsSeeks } from "../storage/bulk.ts";
+import { DiskOrder } from "../storage/disk-order.ts";
+import { StoreError, statusError } from "../storage/errors.ts";
+import { resultAt } from "../storage/loaded-key.ts";
+import { readRecords } from "../storage/read-records.ts";
+import { DIGEST_BUCKETS, type LoadedKey, type SlotView, type Store } from "../storage/store.ts";
+import { loadKey, readRecord, stateOf } from "./reads.ts";
+import { markedBackup, markRestore, unmarkRestore } from "./restore-mark.ts";
+import { StoreCorrections } from "./backup-corrections.ts";
+import type { PresentView } from "./views.ts";
+import type { CallBatch } from "./call-batch.ts";
+import { deletionOf, isJournalKey, recordWriteOf, type StoredRecord } from "./values.ts";
+import type { Writer } from "./writer.ts";
+import { nextTurn } from "../storage/real-timers.ts";
 
 export interface BackupOptions {
   /** Directory of an earlier backup of this store. Only what has changed is written, and unchanged files are shared. */
@@ -201,7 +201,7 @@ class StoreBackup {
   async #walk(first: number, buckets: number, each: (keys: readonly Listed[]) => Promise<void> | void): Promise<void> {
     const store = this.#store;
     const cursor = store.beginIteration(store.placeOfBucket(first), store.placeOfBucket(first + buckets));
-    for (const order = new DiskOrder(store, cursor); !order.done; ) {
+    for (const order = new DiskOrder(store, cursor); !order.done;) {
       await nextTurn();
       await this.#turn.call(async () => {
         const keys: Key[] = [];

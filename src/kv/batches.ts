@@ -2,12 +2,12 @@
  * Makes the batches of callers atomic and isolated. Within one volume, the engine does the first (D6), and readers wait
  * for the batch's keys. A batch on several volumes is written like a commit, in its place among the other writes.
  */
-import { writeIsolated } from "./commits.js";
-import { timedNow } from "./expiry.js";
-import { spansVolumes } from "./journal.js";
-import type { Write } from "./values.js";
-import type { PresentView } from "./views.js";
-import { copyOf, costOf } from "./writer.js";
+import { writeIsolated } from "./commits.ts";
+import { timedNow } from "./expiry.ts";
+import { spansVolumes } from "./journal.ts";
+import type { Write } from "./values.ts";
+import type { PresentView } from "./views.ts";
+import { copyOf, costOf } from "./writer.ts";
 
 /** Writes that share a journal. */
 interface Group {

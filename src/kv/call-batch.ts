@@ -4,13 +4,13 @@
  *
  * A batch succeeds or fails as a whole. So all its writes share one promise, which makes a single write cheap.
  */
-import { assert } from "../base/assert.js";
-import type { Key } from "../base/key.js";
-import { LARGE_VALUE_BYTES, type Store, type StoreStatus } from "../storage/store.js";
-import { StoreError, statusError } from "../storage/errors.js";
-import { setImmediate } from "../storage/real-timers.js";
-import { BatchKeys, countDown, countUp, Isolation } from "./isolation.js";
-import type { Write } from "./values.js";
+import { assert } from "../base/assert.ts";
+import type { Key } from "../base/key.ts";
+import { LARGE_VALUE_BYTES, type Store, type StoreStatus } from "../storage/store.ts";
+import { StoreError, statusError } from "../storage/errors.ts";
+import { setImmediate } from "../storage/real-timers.ts";
+import { BatchKeys, countDown, countUp, Isolation } from "./isolation.ts";
+import type { Write } from "./values.ts";
 
 /** What a record needs besides its key and value: header and overhead. */
 const RECORD_BYTES = 128;

@@ -1,11 +1,11 @@
 /** Validates transactions, and makes their writes durable. Transactions that are ready together share their flushes. */
-import type { Key } from "../base/key.js";
-import { type Expiry, timedNow } from "./expiry.js";
-import { writeAtomically } from "./journal.js";
-import { storedExpiries } from "./stored-expiries.js";
-import type { Write } from "./values.js";
-import type { PresentView } from "./views.js";
-import { costOf } from "./writer.js";
+import type { Key } from "../base/key.ts";
+import { type Expiry, timedNow } from "./expiry.ts";
+import { writeAtomically } from "./journal.ts";
+import { storedExpiries } from "./stored-expiries.ts";
+import type { Write } from "./values.ts";
+import type { PresentView } from "./views.ts";
+import { costOf } from "./writer.ts";
 
 export interface Commit {
   readonly writes: readonly Write[];

@@ -1,11 +1,11 @@
 /** Deletes expired keys once a second, to free their space. Reads hide them from the moment of their expiry. */
-import type { Key } from "../base/key.js";
-import { StoreError } from "../storage/errors.js";
-import { expiryOf, LAST_SECOND, NEVER } from "./expiry.js";
-import { stateOf } from "./reads.js";
-import { deletionOf } from "./values.js";
-import type { Writer } from "./writer.js";
-import { nextTurn, setTimeout } from "../storage/real-timers.js";
+import type { Key } from "../base/key.ts";
+import { StoreError } from "../storage/errors.ts";
+import { expiryOf, LAST_SECOND, NEVER } from "./expiry.ts";
+import { stateOf } from "./reads.ts";
+import { deletionOf } from "./values.ts";
+import type { Writer } from "./writer.ts";
+import { nextTurn, setTimeout } from "../storage/real-timers.ts";
 
 const SWEEP_MS = 1000;
 const KEYS_PER_STEP = 4096;

@@ -2,10 +2,10 @@
  * The expiry of a key, as an option and in the header of its record. The header has the engine's expiry time in seconds
  * (D24), the exact time, and a mark that tells it from the headers of `putRecord`.
  */
-import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
-import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../storage/store.js";
-import { NO_HEADER, type Write } from "./values.js";
-import { EARLIEST_EXPIRY_MS, whyTooEarly } from "../base/expiry-time.js";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
+import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES } from "../storage/store.ts";
+import { NO_HEADER, type Write } from "./values.ts";
+import { EARLIEST_EXPIRY_MS, whyTooEarly } from "../base/expiry-time.ts";
 
 /** When a value expires. Give at most one of the two. */
 export interface ExpiryOptions {

@@ -3,15 +3,15 @@
  * value is copied into memory. So a snapshot holds nothing in the store, and merge never waits for one. If the memory
  * is used up, the values go to a temporary file, or the oldest snapshots end.
  */
-import type { Key } from "../base/key.js";
-import { StoreError, statusError } from "../storage/errors.js";
-import type { Store } from "../storage/store.js";
-import { expiryOf, NEVER } from "./expiry.js";
-import { stateOf } from "./reads.js";
-import { sortedKeys } from "../storage/sorted-keys.js";
-import type { CallBatch } from "./call-batch.js";
+import type { Key } from "../base/key.ts";
+import { StoreError, statusError } from "../storage/errors.ts";
+import type { Store } from "../storage/store.ts";
+import { expiryOf, NEVER } from "./expiry.ts";
+import { stateOf } from "./reads.ts";
+import { sortedKeys } from "../storage/sorted-keys.ts";
+import type { CallBatch } from "./call-batch.ts";
 import { getHeapStatistics } from "node:v8";
-import { Spill, SpilledValue } from "./spill.js";
+import { Spill, SpilledValue } from "./spill.ts";
 
 /** The state of a key before a write. */
 export interface Earlier {

@@ -2,11 +2,11 @@
  * Isolates the writes that a caller has given together. The engine applies their keys one after the other, in a thread of
  * its own. Until it has reported their batch, reads of these keys wait. Reads that cannot wait get the state before it.
  */
-import type { Key } from "../base/key.js";
-import type { Store } from "../storage/store.js";
-import { type Expiry, expiryOf } from "./expiry.js";
-import { storedExpiries } from "./stored-expiries.js";
-import type { Write } from "./values.js";
+import type { Key } from "../base/key.ts";
+import type { Store } from "../storage/store.ts";
+import { type Expiry, expiryOf } from "./expiry.ts";
+import { storedExpiries } from "./stored-expiries.ts";
+import type { Write } from "./values.ts";
 
 /** A list that becomes a map only when somebody reads it, so that writers do not pay for that. The last entry of a key counts. */
 class Expiries {

@@ -2,16 +2,16 @@
  * Iteration for users of the storage API. It proceeds in steps of bounded size and lets the event loop run between
  * them. A step waits for the batches that are under way. All its disk reads run in parallel.
  */
-import { type Key, rawKey } from "../base/key.js";
-import type { Store } from "../storage/store.js";
-import { StoreError } from "../storage/errors.js";
-import { expiryOf } from "./expiry.js";
-import type { RangeIterator } from "./range.js";
-import { readRecord, stateOf } from "./reads.js";
-import type { CallBatch } from "./call-batch.js";
-import { infoOf, isJournalKey, keyBytes, type RecordInfo } from "./values.js";
-import type { PresentView } from "./views.js";
-import { nextTurn } from "../storage/real-timers.js";
+import { type Key, rawKey } from "../base/key.ts";
+import type { Store } from "../storage/store.ts";
+import { StoreError } from "../storage/errors.ts";
+import { expiryOf } from "./expiry.ts";
+import type { RangeIterator } from "./range.ts";
+import { readRecord, stateOf } from "./reads.ts";
+import type { CallBatch } from "./call-batch.ts";
+import { infoOf, isJournalKey, keyBytes, type RecordInfo } from "./values.ts";
+import type { PresentView } from "./views.ts";
+import { nextTurn } from "../storage/real-timers.ts";
 
 export interface Entry<Value = Uint8Array> {
   readonly key: Uint8Array;

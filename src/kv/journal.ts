@@ -3,13 +3,13 @@
  * as the value of a reserved key, then applied, and then that key is deleted. No other write passes meanwhile. An opening
  * that finds the key completes the writes. docs/internals/disk-format.md describes the value and its further parts.
  */
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { type Key, rawKey } from "../base/key.js";
-import { LOSS_REMEDY, StoreError, StoreOpenError } from "../storage/errors.js";
-import { HEADER_BYTES, type Store } from "../storage/store.js";
-import { loadKey, readRecord, stateOf } from "./reads.js";
-import { deletionOf, headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf, type Write } from "./values.js";
-import { costOf, type Writer } from "./writer.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { type Key, rawKey } from "../base/key.ts";
+import { LOSS_REMEDY, StoreError, StoreOpenError } from "../storage/errors.ts";
+import { HEADER_BYTES, type Store } from "../storage/store.ts";
+import { loadKey, readRecord, stateOf } from "./reads.ts";
+import { deletionOf, headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf, type Write } from "./values.ts";
+import { costOf, type Writer } from "./writer.ts";
 
 /** A record has a position. The second kind keeps the record below it. */
 const [DELETION, PUT, RECORD, UPPER_RECORD] = [0, 1, 2, 3];

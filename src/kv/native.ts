@@ -1,6 +1,6 @@
 /** `openNativeStore` for programs, whose options no compiler may have checked. */
-import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
-import { type NativeStoreOptions, type OnOpened, openNativeStore as open, type StoreSink } from "../storage/index.js";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
+import { type NativeStoreOptions, type OnOpened, openNativeStore as open, type StoreSink } from "../storage/index.ts";
 
 const NATIVE_NAMES: OptionNames<NativeStoreOptions> = {
   volumes: true,

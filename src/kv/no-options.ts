@@ -3,7 +3,7 @@
  * libraries have such calls, and JavaScript would drop the arguments in silence.
  */
 import { types } from "node:util";
-import { isOptions, refuseUnknownOptions } from "../config/known-options.js";
+import { isOptions, refuseUnknownOptions } from "../config/known-options.ts";
 
 type Method = (this: unknown, ...values: unknown[]) => unknown;
 type MethodName<T> = { [K in keyof T]: T[K] extends (...values: never[]) => unknown ? K : never }[keyof T] & string;

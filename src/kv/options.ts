@@ -2,17 +2,17 @@
  * The options of `openStore`, and their conversion to options of the engine. An invalid option causes a StoreError with
  * code "bad-options" that names the option.
  */
-import { DEFAULT_SIZE_BYTES } from "../config/schema.js";
+import { DEFAULT_SIZE_BYTES } from "../config/schema.ts";
 import { resolve } from "node:path";
-import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.js";
-import { parseHours, type Parsed, parseSize } from "../config/units.js";
-import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
-import { LAYOUT } from "../storage/native/layout.js";
-import type { NativeStoreOptions } from "../storage/native/open-native.js";
-import { DEFAULT_MERGE, type MergeOptions, NO_SCRUB, type ScrubOptions } from "../storage/store.js";
-import { StoreError } from "../storage/errors.js";
-import type { Bounds } from "./writer.js";
-import { doubtsAboutValues } from "../config/doubts.js";
+import { type OptionNames, warnOfDoubts, refuseUnknownOptions } from "../config/known-options.ts";
+import { parseHours, type Parsed, parseSize } from "../config/units.ts";
+import { MEDIUM, QUIET } from "../storage/native/disk-tools.ts";
+import { LAYOUT } from "../storage/native/layout.ts";
+import type { NativeStoreOptions } from "../storage/native/open-native.ts";
+import { DEFAULT_MERGE, type MergeOptions, NO_SCRUB, type ScrubOptions } from "../storage/store.ts";
+import { StoreError } from "../storage/errors.ts";
+import type { Bounds } from "./writer.ts";
+import { doubtsAboutValues } from "../config/doubts.ts";
 
 /** A number of bytes, or text such as "64MiB". */
 export type Size = number | string;

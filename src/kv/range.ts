@@ -1,10 +1,10 @@
 /** Ranges of keys in byte order: their options, and an iterator that reads them from a view, page by page. */
-import { rawKey } from "../base/key.js";
-import { type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
-import { endOfPrefix, type KeySpan, type PageItem, spanAfter } from "../storage/native/ordered-pages.js";
-import { type Bytes, keyOf, MAX_KEY_BYTES } from "./values.js";
-import type { View } from "./views.js";
-import { nextTurn } from "../storage/real-timers.js";
+import { rawKey } from "../base/key.ts";
+import { type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
+import { endOfPrefix, type KeySpan, type PageItem, spanAfter } from "../storage/native/ordered-pages.ts";
+import { type Bytes, keyOf, MAX_KEY_BYTES } from "./values.ts";
+import type { View } from "./views.ts";
+import { nextTurn } from "../storage/real-timers.ts";
 
 /** A range has the keys that meet all given conditions. Keys are compared byte by byte. */
 export interface RangeOptions {

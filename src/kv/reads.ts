@@ -2,12 +2,12 @@
  * Reads one record of a key, from memory or from the disk. After a read from the disk, the header in memory is checked
  * again. So a value is never returned with the header of another write.
  */
-import type { Key } from "../base/key.js";
-import { emptyLoadedKey } from "../storage/loaded-key.js";
-import type { LoadedKey, SlotView, Store } from "../storage/store.js";
-import { StoreError, statusError } from "../storage/errors.js";
-import type { CallBatch } from "./call-batch.js";
-import { infoOf, type StoredRecord } from "./values.js";
+import type { Key } from "../base/key.ts";
+import { emptyLoadedKey } from "../storage/loaded-key.ts";
+import type { LoadedKey, SlotView, Store } from "../storage/store.ts";
+import { StoreError, statusError } from "../storage/errors.ts";
+import type { CallBatch } from "./call-batch.ts";
+import { infoOf, type StoredRecord } from "./values.ts";
 
 /** A key can be rewritten during each read. After this many attempts, the read fails with "busy". */
 const MAX_ROUNDS = 100;

@@ -2,12 +2,12 @@
  * The record by which a store knows that it has a part of a restore, also after a crash. It is durable before the first
  * key of the restore, and deleted after the last one. Its header names the backup.
  */
-import { rawKey } from "../base/key.js";
-import { statusError } from "../storage/errors.js";
-import type { Store } from "../storage/store.js";
-import { stateOf } from "./reads.js";
-import { deletionOf, JOURNAL_CLASS, JOURNAL_KEY, MAX_HEADER_BYTES, putOf, type Write } from "./values.js";
-import type { Writer } from "./writer.js";
+import { rawKey } from "../base/key.ts";
+import { statusError } from "../storage/errors.ts";
+import type { Store } from "../storage/store.ts";
+import { stateOf } from "./reads.ts";
+import { deletionOf, JOURNAL_CLASS, JOURNAL_KEY, MAX_HEADER_BYTES, putOf, type Write } from "./values.ts";
+import type { Writer } from "./writer.ts";
 
 const KEY = rawKey(`${JOURNAL_KEY}restore`);
 /** Behind the bytes in which the engine looks for an expiry time (D24). */

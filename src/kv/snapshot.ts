@@ -1,11 +1,11 @@
 /** The reads that snapshots and transactions share, and the snapshot itself. */
-import type { OnlyKnown } from "../config/known-options.js";
-import type { Key } from "../base/key.js";
-import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
-import { type Bytes, keyOf } from "./values.js";
-import type { MomentView, View } from "./views.js";
-import { type Listing, listingOf } from "./listing.js";
-import { refuseSurplusArguments } from "./no-options.js";
+import type { OnlyKnown } from "../config/known-options.ts";
+import type { Key } from "../base/key.ts";
+import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.ts";
+import { type Bytes, keyOf } from "./values.ts";
+import type { MomentView, View } from "./views.ts";
+import { type Listing, listingOf } from "./listing.ts";
+import { refuseSurplusArguments } from "./no-options.ts";
 
 export interface StableView extends View {
   /** Null: the key is absent. */

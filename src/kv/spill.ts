@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, unlinkSync, writevSync } from "node:fs";
 import { join } from "node:path";
-import { StoreError } from "../storage/errors.js";
+import { StoreError } from "../storage/errors.ts";
 
 /** A file takes no further values beyond this size. It is freed as a whole, when none of its values is needed. */
 const FILE_BYTES = 256 << 20;

@@ -15,8 +15,8 @@
  * Operating errors are StoreErrors with a code. Programming errors are TypeErrors and RangeErrors. `get` and
  * `getRecord` reject with a programming error, and all other methods throw it.
  */
-import { type OnlyKnown, type OptionNames, refuseUnknownOptions } from "../config/known-options.js";
-import { openNativeStore } from "../storage/native/open-native.js";
+import { type OnlyKnown, type OptionNames, refuseUnknownOptions } from "../config/known-options.ts";
+import { openNativeStore } from "../storage/native/open-native.ts";
 import {
   DEFAULT_MERGE,
   DIGEST_BUCKETS,
@@ -27,9 +27,9 @@ import {
   type StoreFacts,
   type StoreSink,
   type StoreStats,
-} from "../storage/store.js";
-import { StoreError, statusError } from "../storage/errors.js";
-import { refuseSurplus, refuseSurplusArguments } from "./no-options.js";
+} from "../storage/store.ts";
+import { StoreError, statusError } from "../storage/errors.ts";
+import { refuseSurplus, refuseSurplusArguments } from "./no-options.ts";
 import {
   BACKUP_NAMES,
   type BackupOptions,
@@ -38,11 +38,11 @@ import {
   RESTORE_NAMES,
   type RestoreOptions,
   restoreStore,
-} from "./backup.js";
-import { EXPIRY_NAMES, type ExpiryOptions, expiryFrom, expiryOption, headerWithExpiry } from "./expiry.js";
-import { sweepPeriodically } from "./expiry-sweep.js";
-import { type Entry, iterateEntries, iterateKeys, orderedEntries } from "./iterate.js";
-import { replayJournal } from "./journal.js";
+} from "./backup.ts";
+import { EXPIRY_NAMES, type ExpiryOptions, expiryFrom, expiryOption, headerWithExpiry } from "./expiry.ts";
+import { sweepPeriodically } from "./expiry-sweep.ts";
+import { type Entry, iterateEntries, iterateKeys, orderedEntries } from "./iterate.ts";
+import { replayJournal } from "./journal.ts";
 import {
   isOn,
   maxPendingBytes,
@@ -55,14 +55,14 @@ import {
   type ScrubSettings,
   scrubOptions,
   type StoreOptions,
-} from "./options.js";
-import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.js";
-import { loadKey, readRecord } from "./reads.js";
-import { openRestoreMark } from "./restore-mark.js";
-import { Snapshot } from "./snapshot.js";
-import { Transaction, Transactions } from "./transaction.js";
-import { Batches } from "./batches.js";
-import { CallBatch } from "./call-batch.js";
+} from "./options.ts";
+import { keysIn, queryOf, type Range, RangeIterator, type RangeOptions, type ValueOf } from "./range.ts";
+import { loadKey, readRecord } from "./reads.ts";
+import { openRestoreMark } from "./restore-mark.ts";
+import { Snapshot } from "./snapshot.ts";
+import { Transaction, Transactions } from "./transaction.ts";
+import { Batches } from "./batches.ts";
+import { CallBatch } from "./call-batch.ts";
 import {
   type BatchOperation,
   type Bytes,
@@ -79,28 +79,28 @@ import {
   type StoredRecord,
   valueOf,
   type Write,
-} from "./values.js";
-import { MomentView, PresentView } from "./views.js";
-import { type Bounds, type Change, type Engine, Writer } from "./writer.js";
-import { MEDIUM, QUIET } from "../storage/native/disk-tools.js";
-import { emitWarnings, placeWarningsOf } from "../storage/places/place.js";
-import { type Listing, listingOf } from "./listing.js";
-import { callersContext, copied } from "./callers.js";
+} from "./values.ts";
+import { MomentView, PresentView } from "./views.ts";
+import { type Bounds, type Change, type Engine, Writer } from "./writer.ts";
+import { MEDIUM, QUIET } from "../storage/native/disk-tools.ts";
+import { emitWarnings, placeWarningsOf } from "../storage/places/place.ts";
+import { type Listing, listingOf } from "./listing.ts";
+import { callersContext, copied } from "./callers.ts";
 
 const READS_AT_ONCE = 64;
 
-export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.js";
-export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../storage/store.js";
-export { StoreError, type StoreErrorCode } from "../storage/errors.js";
-export type { BackupOptions, BackupResult, RestoreOptions } from "./backup.js";
-export type { ExpiryOptions } from "./expiry.js";
-export type { Entry } from "./iterate.js";
-export type { Listing } from "./listing.js";
-export type { Range, RangeEntry, RangeOptions, ValueOf } from "./range.js";
-export type { Reader, Snapshot } from "./snapshot.js";
-export type { Transaction } from "./transaction.js";
-export type { Change } from "./writer.js";
-export type { DamagedRecord, MergeSettings, ScrubSettings, Size, StoreOptions } from "./options.js";
+export { DIGEST_BUCKETS, type LostPlace, type StoreFacts, type StoreStats } from "../storage/store.ts";
+export type { CacheStats, MergeStats, ScrubStats, SpaceLevel, SpaceStats } from "../storage/store.ts";
+export { StoreError, type StoreErrorCode } from "../storage/errors.ts";
+export type { BackupOptions, BackupResult, RestoreOptions } from "./backup.ts";
+export type { ExpiryOptions } from "./expiry.ts";
+export type { Entry } from "./iterate.ts";
+export type { Listing } from "./listing.ts";
+export type { Range, RangeEntry, RangeOptions, ValueOf } from "./range.ts";
+export type { Reader, Snapshot } from "./snapshot.ts";
+export type { Transaction } from "./transaction.ts";
+export type { Change } from "./writer.ts";
+export type { DamagedRecord, MergeSettings, ScrubSettings, Size, StoreOptions } from "./options.ts";
 export {
   type BatchOperation,
   type Bytes,
@@ -109,10 +109,10 @@ export {
   type RecordInfo,
   type RecordWrite,
   type StoredRecord,
-} from "./values.js";
+} from "./values.ts";
 // The engine as a node uses it: batches and callbacks. Its keys are strings with one character per byte, made by
 // `rawKey`.
-export { type Key, rawKey } from "../base/key.js";
+export { type Key, rawKey } from "../base/key.ts";
 export {
   emptyLoadedKey,
   HEADER_BYTES,
@@ -123,8 +123,8 @@ export {
   StoreOpenError,
   type StoreSink,
   type StoreStatus,
-} from "../storage/index.js";
-export { openNativeStore } from "./native.js";
+} from "../storage/index.ts";
+export { openNativeStore } from "./native.ts";
 
 /** A record may be written as it was read, and a deletion may be made from an entry. */
 const RECORD_NAMES: OptionNames<StoredRecord> = {

@@ -1,8 +1,8 @@
 /** Reads when keys expire, from memory and without their values. */
-import type { Key } from "../base/key.js";
-import { newestRecord, resultAt } from "../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../storage/store.js";
-import { type Expiry, expiryOf } from "./expiry.js";
+import type { Key } from "../base/key.ts";
+import { newestRecord, resultAt } from "../storage/loaded-key.ts";
+import type { LoadedKey, Store } from "../storage/store.ts";
+import { type Expiry, expiryOf } from "./expiry.ts";
 
 const KEYS_PER_LOAD = 256;
 

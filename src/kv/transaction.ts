@@ -2,19 +2,19 @@
  * Transactions with optimistic concurrency control (Kung and Robinson, 1981). An attempt reads from one moment and
  * collects its writes. It commits if nothing that it has read was written since, and otherwise the function runs again.
  */
-import type { Key } from "../base/key.js";
-import { StoreError } from "../storage/errors.js";
-import type { KeySpan, Page } from "../storage/native/ordered-pages.js";
-import { type Commit, Commits } from "./commits.js";
-import { type ExpiryOptions, expiryOf, expiryOption, headerWithExpiry } from "./expiry.js";
-import { Reader, READER_ARGUMENTS, type StableView } from "./snapshot.js";
-import { coveredBy, overlay, sortedKeys } from "../storage/sorted-keys.js";
-import { type Bytes, deletionOf, keyOf, putOf, valueOf, type Write } from "./values.js";
-import { MomentView, type PresentView, type View } from "./views.js";
-import { copyOf, costOf } from "./writer.js";
-import { refuseSurplusArguments } from "./no-options.js";
-import { clearTimeout, setTimeout } from "../storage/real-timers.js";
-import { callersContext } from "./callers.js";
+import type { Key } from "../base/key.ts";
+import { StoreError } from "../storage/errors.ts";
+import type { KeySpan, Page } from "../storage/native/ordered-pages.ts";
+import { type Commit, Commits } from "./commits.ts";
+import { type ExpiryOptions, expiryOf, expiryOption, headerWithExpiry } from "./expiry.ts";
+import { Reader, READER_ARGUMENTS, type StableView } from "./snapshot.ts";
+import { coveredBy, overlay, sortedKeys } from "../storage/sorted-keys.ts";
+import { type Bytes, deletionOf, keyOf, putOf, valueOf, type Write } from "./values.ts";
+import { MomentView, type PresentView, type View } from "./views.ts";
+import { copyOf, costOf } from "./writer.ts";
+import { refuseSurplusArguments } from "./no-options.ts";
+import { clearTimeout, setTimeout } from "../storage/real-timers.ts";
+import { callersContext } from "./callers.ts";
 
 const MAX_ATTEMPTS = 8;
 /** The second attempt holds other writes back for at most this long, and each further one for twice as long. */

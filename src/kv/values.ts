@@ -2,10 +2,10 @@
  * Keys, values and records of the storage API, and their conversion to and from those of the engine. Invalid arguments
  * cause a TypeError or RangeError.
  */
-import { type Key, rawKey } from "../base/key.js";
-import { HEADER_BYTES, type SlotView } from "../storage/store.js";
-import { type Bytes, bytesOf } from "./bytes.js";
-import { StoreError } from "../storage/errors.js";
+import { type Key, rawKey } from "../base/key.ts";
+import { HEADER_BYTES, type SlotView } from "../storage/store.ts";
+import { type Bytes, bytesOf } from "./bytes.ts";
+import { StoreError } from "../storage/errors.ts";
 
 export type { Bytes };
 

@@ -1,16 +1,16 @@
 /** What reads see: the present state of the store, or its state at one moment. Ranges work on any view. */
-import { type Key, rawKey } from "../base/key.js";
-import { StoreError, statusError } from "../storage/errors.js";
-import type { KeySpan, Page, PageFilter } from "../storage/native/ordered-pages.js";
-import { EXPIRING_CLASS, type Expiry, expiryOf } from "./expiry.js";
-import { type Earlier, stateAt } from "./history.js";
-import { readRecord, stateOf } from "./reads.js";
-import { storedExpiry } from "./stored-expiries.js";
-import { entriesIn, overlay } from "../storage/sorted-keys.js";
-import { JOURNAL_CLASS, isJournalKey, MAX_KEY_BYTES } from "./values.js";
-import type { Writer } from "./writer.js";
-import { SpilledValue } from "./spill.js";
-import { nextTurn } from "../storage/real-timers.js";
+import { type Key, rawKey } from "../base/key.ts";
+import { StoreError, statusError } from "../storage/errors.ts";
+import type { KeySpan, Page, PageFilter } from "../storage/native/ordered-pages.ts";
+import { EXPIRING_CLASS, type Expiry, expiryOf } from "./expiry.ts";
+import { type Earlier, stateAt } from "./history.ts";
+import { readRecord, stateOf } from "./reads.ts";
+import { storedExpiry } from "./stored-expiries.ts";
+import { entriesIn, overlay } from "../storage/sorted-keys.ts";
+import { JOURNAL_CLASS, isJournalKey, MAX_KEY_BYTES } from "./values.ts";
+import type { Writer } from "./writer.ts";
+import { SpilledValue } from "./spill.ts";
+import { nextTurn } from "../storage/real-timers.ts";
 
 export interface View {
   /** Throws if the view or its store has ended. */

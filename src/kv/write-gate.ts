@@ -3,7 +3,7 @@
  * so such work first waits for the submitted writes, and new ones wait meanwhile. Without such work the gate is open,
  * and costs nothing.
  */
-import type { CallBatch } from "./call-batch.js";
+import type { CallBatch } from "./call-batch.ts";
 
 /** If it returns a promise, nothing else passes until that has resolved. */
 type Passage = () => Promise<void> | undefined;

@@ -1,15 +1,15 @@
 /** The path of every write of a store: limits, the gate, the history for snapshots, the engine, and the listeners. */
-import type { Key } from "../base/key.js";
-import { StoreError } from "../storage/errors.js";
-import type { NativeStore } from "../storage/native/native-store.js";
-import type { Store } from "../storage/store.js";
-import { EXPIRING_CLASS, timedNow } from "./expiry.js";
-import { History } from "./history.js";
-import { CallBatch } from "./call-batch.js";
-import { isJournalKey, keyBytes, keyTooLong, type Write } from "./values.js";
-import { WriteGate } from "./write-gate.js";
-import { queueMicrotask } from "../storage/real-timers.js";
-import type { InContext } from "./callers.js";
+import type { Key } from "../base/key.ts";
+import { StoreError } from "../storage/errors.ts";
+import type { NativeStore } from "../storage/native/native-store.ts";
+import type { Store } from "../storage/store.ts";
+import { EXPIRING_CLASS, timedNow } from "./expiry.ts";
+import { History } from "./history.ts";
+import { CallBatch } from "./call-batch.ts";
+import { isJournalKey, keyBytes, keyTooLong, type Write } from "./values.ts";
+import { WriteGate } from "./write-gate.ts";
+import { queueMicrotask } from "../storage/real-timers.ts";
+import type { InContext } from "./callers.ts";
 
 export type Engine = Store & Pick<NativeStore, "buildOrder" | "range" | "fail">;
 

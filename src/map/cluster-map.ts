@@ -3,8 +3,8 @@
  * M2). This file defines its contents and look-ups. A map is never changed: map-changes.ts makes the next version,
  * map-text.ts stores it, and move-plan.ts decides what changes.
  */
-import { assert } from "../base/assert.js";
-import { SLOTS } from "../base/hash-slot.js";
+import { assert } from "../base/assert.ts";
+import { SLOTS } from "../base/hash-slot.ts";
 
 /** The first group of a cluster. It keeps the map until another group takes it over. */
 export const BOOTSTRAP_GROUP = 0;
@@ -192,7 +192,7 @@ export function groupOf({ groups }: ClusterMap, number: number): MapGroup | unde
  */
 export function partsOf({ first, last }: SlotInterval, size: number): SlotInterval[] {
   const parts: SlotInterval[] = [];
-  for (let from = first; from <= last; ) {
+  for (let from = first; from <= last;) {
     const to = Math.min(last, from - (from % size) + size - 1);
     parts.push({ first: from, last: to });
     from = to + 1;

@@ -3,9 +3,9 @@
  * each slot is pinned to a group. The slot stays there until nodes join or leave, or until the next `rebalanced`. Pure
  * functions.
  */
-import { SLOTS } from "../base/hash-slot.js";
-import { groupOf, holderOf, type MoveOrder, type PinnedSlots, type ClusterMap } from "./cluster-map.js";
-import { membersKey } from "./move-plan.js";
+import { SLOTS } from "../base/hash-slot.ts";
+import { groupOf, holderOf, type MoveOrder, type PinnedSlots, type ClusterMap } from "./cluster-map.ts";
+import { membersKey } from "./move-plan.ts";
 
 /** A group, and the bytes in the slots that are assigned to it. */
 interface Share {

@@ -2,8 +2,8 @@
  * Which nodes hold which keys: hash slots, the placement of slots on groups of nodes, and the versioned cluster map.
  * cluster-map-service.ts reads and changes the map.
  */
-export { BOOTSTRAP_GROUP, type ClusterMap, type MapNode, type Replacement } from "./cluster-map.js";
-export { mapText } from "./map-text.js";
+export { BOOTSTRAP_GROUP, type ClusterMap, type MapNode, type Replacement } from "./cluster-map.ts";
+export { mapText } from "./map-text.ts";
 export {
   decodeMap,
   encodeMap,
@@ -13,7 +13,7 @@ export {
   mapHolders,
   placedGroups,
   withDrained,
-} from "./stored-map.js";
-export { completeReplacement, withReplacement, withOwnAddresses } from "./replacement.js";
-export { SLOTS, slotOfKey, slotOfName } from "../base/hash-slot.js";
-export { type Group, groupBySlot, type Placement, placementOf, placementOfMachines } from "./placement.js";
+} from "./stored-map.ts";
+export { completeReplacement, withReplacement, withOwnAddresses } from "./replacement.ts";
+export { SLOTS, slotOfKey, slotOfName } from "../base/hash-slot.ts";
+export { type Group, groupBySlot, type Placement, placementOf, placementOfMachines } from "./placement.ts";

@@ -5,13 +5,13 @@
  * Until a machine is replaced or added, a stored map does not name the nodes. So far, nodes and groups are those of the
  * configuration, and a node that has joined knows none.
  */
-import { SLOTS, slotOfName } from "../base/hash-slot.js";
-import { groupOfMapKey, isDataKey, type Key } from "../base/key.js";
-import type { PeerAddress } from "../net/options.js";
-import { NO_NAMESPACE } from "../storage/namespace.js";
-import { decodeMap, encodeMap, firstMap } from "./stored-map.js";
-import { areSeparate, NO_PLACEMENT, type Placement } from "./placement.js";
-import { isReplacedIn, withOwnAddresses } from "./replacement.js";
+import { SLOTS, slotOfName } from "../base/hash-slot.ts";
+import { groupOfMapKey, isDataKey, type Key } from "../base/key.ts";
+import type { PeerAddress } from "../net/options.ts";
+import { NO_NAMESPACE } from "../storage/namespace.ts";
+import { decodeMap, encodeMap, firstMap } from "./stored-map.ts";
+import { areSeparate, NO_PLACEMENT, type Placement } from "./placement.ts";
+import { isReplacedIn, withOwnAddresses } from "./replacement.ts";
 import {
   BOOTSTRAP_GROUP,
   type ClusterMap,
@@ -22,8 +22,8 @@ import {
   onlyMember,
   rangeOfSlot,
   type SlotRange,
-} from "./cluster-map.js";
-import { workerOf } from "../base/workers.js";
+} from "./cluster-map.ts";
+import { workerOf } from "../base/workers.ts";
 
 /** Number of bits in the mask that a heartbeat carries. In a cluster with more nodes, all are connected with each other. */
 export const MASKED_NODES = 53;

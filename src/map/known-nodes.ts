@@ -2,7 +2,7 @@
  * The list of nodes in a cluster map. Messages between nodes name a node by its place in this list, so a node keeps its
  * place while it is in the cluster. Pure functions.
  */
-import type { MapNode, ClusterMap } from "./cluster-map.js";
+import type { MapNode, ClusterMap } from "./cluster-map.ts";
 
 /** Number of nodes that keep their places after they have left, because clients may still use them. */
 const LEFT_NODES = 4;

@@ -3,7 +3,7 @@
  * why the step is not possible from this map. A new version is written only if the map that it was made from is still
  * the newest (M1). If another node was quicker, the step is computed again.
  */
-import { SLOTS } from "../base/hash-slot.js";
+import { SLOTS } from "../base/hash-slot.ts";
 import {
   BOOTSTRAP_GROUP,
   groupOf,
@@ -16,7 +16,7 @@ import {
   type ClusterMap,
   type SlotRange,
   type Stage,
-} from "./cluster-map.js";
+} from "./cluster-map.ts";
 
 /**
  * A node is in at most this many groups. Its store has a namespace for each group, and one more for the node's own

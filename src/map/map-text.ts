@@ -6,8 +6,8 @@
  * - A group other than the first one keeps the map: `next` and `home` in place of `nextGroup` (M13).
  */
 import { z } from "zod";
-import { SLOTS } from "../base/hash-slot.js";
-import { isAlike, MAX_GROUPS_OF_NODE } from "./map-changes.js";
+import { SLOTS } from "../base/hash-slot.ts";
+import { isAlike, MAX_GROUPS_OF_NODE } from "./map-changes.ts";
 import {
   BOOTSTRAP_GROUP,
   fixedMap,
@@ -16,7 +16,7 @@ import {
   type PlacedGroup,
   type ClusterMap,
   type SlotRange,
-} from "./cluster-map.js";
+} from "./cluster-map.ts";
 
 const count = z.int().nonnegative();
 const name = z.string().min(1);

@@ -2,8 +2,8 @@
  * Objections to an order to move slots. Such an order is possible, but would put copies of a key into the same zone,
  * make a node hold everything, or fill a store. Operators can overrule an objection. Pure functions.
  */
-import type { MapNode, ClusterMap } from "./cluster-map.js";
-import { orderedNodes } from "./move-plan.js";
+import type { MapNode, ClusterMap } from "./cluster-map.ts";
+import { orderedNodes } from "./move-plan.ts";
 
 /** Merge needs free space, so a store is not filled further than this. */
 export const FILLED_SHARE = 0.75;

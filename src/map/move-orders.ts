@@ -3,7 +3,7 @@
  * next version of the map, the same map if it contains the order already, or a text that says why the order is not
  * possible and what to do instead. move-plan.ts computes what moves. Pure functions.
  */
-import { SLOTS } from "../base/hash-slot.js";
+import { SLOTS } from "../base/hash-slot.ts";
 import {
   groupOf,
   holderOf,
@@ -12,14 +12,14 @@ import {
   overlaps,
   type SlotInterval,
   type ClusterMap,
-} from "./cluster-map.js";
-import { pinnedByHand, slotsWithEqualBytes } from "./equal-bytes.js";
-import { withKnownNodes } from "./known-nodes.js";
-import { membersKey, orderedNodes } from "./move-plan.js";
-import type { ConfiguredCluster } from "./replacement.js";
-import { targetGroups } from "./target-groups.js";
-import { machineOf, nodesNamed, shareMachine } from "../base/workers.js";
-import type { Grouping } from "./placement.js";
+} from "./cluster-map.ts";
+import { pinnedByHand, slotsWithEqualBytes } from "./equal-bytes.ts";
+import { withKnownNodes } from "./known-nodes.ts";
+import { membersKey, orderedNodes } from "./move-plan.ts";
+import type { ConfiguredCluster } from "./replacement.ts";
+import { targetGroups } from "./target-groups.ts";
+import { machineOf, nodesNamed, shareMachine } from "../base/workers.ts";
+import type { Grouping } from "./placement.ts";
 
 const USUAL_COPIES = 3;
 const SAME_MACHINE = "one machine would hold two copies of a key: name workers of different machines";

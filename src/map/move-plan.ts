@@ -12,9 +12,9 @@ import {
   type SlotInterval,
   type ClusterMap,
   type SlotRange,
-} from "./cluster-map.js";
-import { SLOTS } from "../base/hash-slot.js";
-import { areSeparate } from "./placement.js";
+} from "./cluster-map.ts";
+import { SLOTS } from "../base/hash-slot.ts";
+import { areSeparate } from "./placement.ts";
 
 /** Slots that are to be held by a group of these nodes. */
 export interface PlannedMove extends SlotInterval {
@@ -140,7 +140,7 @@ export function sharesLike(held: readonly number[], total: number): number[] {
 function distributed(free: readonly SlotInterval[], shares: readonly Share[]): PlannedMove[] {
   const moves: PlannedMove[] = [];
   for (const { first, last } of free) {
-    for (let from = first; from <= last; ) {
+    for (let from = first; from <= last;) {
       const slots = { first: from, last };
       const open = shares.filter(({ left }) => left > 0);
       const share = open.find((one) => newSlots(one.groups, slots) > 0) ?? open[0];

@@ -1,8 +1,8 @@
 /** Describes how far the slots have moved between groups. */
-import { SLOTS } from "../base/hash-slot.js";
-import type { ClusterMap } from "./cluster-map.js";
-import { nextHomes, plannedMoves, sizeOf } from "./move-plan.js";
-import { nextStep } from "./move-steps.js";
+import { SLOTS } from "../base/hash-slot.ts";
+import type { ClusterMap } from "./cluster-map.ts";
+import { nextHomes, plannedMoves, sizeOf } from "./move-plan.ts";
+import { nextStep } from "./move-steps.ts";
 
 export interface MoveProgress {
   /** Slots that have not reached their group yet. */

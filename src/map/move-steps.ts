@@ -1,6 +1,6 @@
 /** Chooses the next step towards the plan of move-plan.ts, from the cluster map alone. Pure functions. */
-import { type ClusterMap, homeOf, type MapGroup, overlaps, type SlotInterval, type SlotRange } from "./cluster-map.js";
-import { beginCopy, cancelCopy, sharesMember, withGroup } from "./map-changes.js";
+import { type ClusterMap, homeOf, type MapGroup, overlaps, type SlotInterval, type SlotRange } from "./cluster-map.ts";
+import { beginCopy, cancelCopy, sharesMember, withGroup } from "./map-changes.ts";
 import {
   groupsByNodes,
   membersKey,
@@ -11,7 +11,7 @@ import {
   slotsByGroup,
   wantedMembers,
   within,
-} from "./move-plan.js";
+} from "./move-plan.ts";
 
 export type PlanStep =
   /** Write this version of the map. */

@@ -1,6 +1,6 @@
 /** What the placement that an operator has ordered gives to clients (docs/operate/scaling.md). */
-import { machineOf } from "../base/workers.js";
-import type { ClusterMap } from "./cluster-map.js";
+import { machineOf } from "../base/workers.ts";
+import type { ClusterMap } from "./cluster-map.ts";
 
 /** A line for operators, if the keys will lie on more machines than one group needs, but on too few for two separate groups. */
 export function warningOfGain({ order }: Pick<ClusterMap, "order">): string | null {

@@ -3,11 +3,11 @@
  * three, form groups of three, each with nodes of three zones and an equal share of the slots. Each node derives the
  * placement from its configuration, and nodes with different placements refuse each other (P32). Pure functions.
  */
-import { hashBytes } from "../base/hash.js";
-import { NAMESPACES } from "../storage/namespace.js";
-import { SLOTS } from "../base/hash-slot.js";
-import type { PlacedGroup } from "./cluster-map.js";
-import { workerId, workerNumbers } from "../base/workers.js";
+import { hashBytes } from "../base/hash.ts";
+import { NAMESPACES } from "../storage/namespace.ts";
+import { SLOTS } from "../base/hash-slot.ts";
+import type { PlacedGroup } from "./cluster-map.ts";
+import { workerId, workerNumbers } from "../base/workers.ts";
 
 const GROUP_SIZE = 3;
 const LARGEST_SINGLE_GROUP = 7;

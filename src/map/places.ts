@@ -1,8 +1,8 @@
 /** Which groups hold which slots, in the forms that readers of all keys compare. */
-import { hashBytes } from "../base/hash.js";
-import type { ClusterMap } from "./cluster-map.js";
-import { placedGroups } from "./stored-map.js";
-import type { Group, Placement } from "./placement.js";
+import { hashBytes } from "../base/hash.ts";
+import type { ClusterMap } from "./cluster-map.ts";
+import { placedGroups } from "./stored-map.ts";
+import type { Group, Placement } from "./placement.ts";
 
 /** A number that changes when slots get another group. */
 export function digestOf(map: ClusterMap, placement: Placement): number {

@@ -2,10 +2,10 @@
  * The replacement of a machine by another one, as two changes of the cluster map (P33). With the first one, the old
  * node sends its clients to other nodes. With the second one, the new node has its place in the group. Pure functions.
  */
-import { BOOTSTRAP_GROUP, type ClusterMap, type MapGroup, type MapNode } from "./cluster-map.js";
-import { withKnownNodes } from "./known-nodes.js";
-import type { Placement } from "./placement.js";
-import { machineOf, workerOf } from "../base/workers.js";
+import { BOOTSTRAP_GROUP, type ClusterMap, type MapGroup, type MapNode } from "./cluster-map.ts";
+import { withKnownNodes } from "./known-nodes.ts";
+import type { Placement } from "./placement.ts";
+import { machineOf, workerOf } from "../base/workers.ts";
 
 /** What the configuration says of the cluster. The first replacement copies these facts into the map. */
 export interface ConfiguredCluster {

@@ -4,9 +4,9 @@
  * functions.
  */
 import { isUtf8 } from "node:buffer";
-import { fixedGroups, parseMap, mapText } from "./map-text.js";
-import { fixedMap, holderOf, homeOf, type ClusterMap } from "./cluster-map.js";
-import type { Group, Placement } from "./placement.js";
+import { fixedGroups, parseMap, mapText } from "./map-text.ts";
+import { fixedMap, holderOf, homeOf, type ClusterMap } from "./cluster-map.ts";
+import type { Group, Placement } from "./placement.ts";
 
 /**
  * The initial map of a cluster. It has version 0 if this node joins a running cluster, whose map it does not know yet.

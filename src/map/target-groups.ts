@@ -4,10 +4,10 @@
  * Those nodes hold more, because the copies of a key must be in different zones. As many of the present groups as
  * possible remain, so that few slots have to move. Pure functions.
  */
-import { freeSpace } from "./map-changes.js";
-import { membersKey } from "./move-plan.js";
-import { type Grouping, GROUPINGS, groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.js";
-import { machineOf, workerOf } from "../base/workers.js";
+import { freeSpace } from "./map-changes.ts";
+import { membersKey } from "./move-plan.ts";
+import { type Grouping, GROUPINGS, groupsOfWorkers, MOST_NODES, type PlacedNode } from "./placement.ts";
+import { machineOf, workerOf } from "../base/workers.ts";
 
 /** Limit for the groups of a node. It leaves namespaces in the node's store for old groups while slots move. */
 const MOST_GROUPS_OF_NODE = 12;

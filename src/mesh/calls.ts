@@ -2,8 +2,8 @@
  * Open calls to other nodes: their numbers, their answers and their time limits. Messages can be lost, so a call stops
  * waiting for a node that is silent for too long. Each user has its own channel of the relay, and its own bytes.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { TransientMap } from "../base/transient-map.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import { TransientMap } from "../base/transient-map.ts";
 
 /** While this many calls are open, a new call sends its request but does not wait for answers. */
 const MAX_CALLS = 10_000;

@@ -3,7 +3,7 @@
  * other nodes stay connected to these nodes, and still name them to clients. That matters because a cluster client
  * drops the connection to a node that CLUSTER SLOTS does not name, and fails the requests that are in progress there.
  */
-import type { KnownMap } from "../map/known-map.js";
+import type { KnownMap } from "../map/known-map.ts";
 
 /**
  * How long a node counts as leaving. This exceeds the time of a request, and the interval at which clients refresh

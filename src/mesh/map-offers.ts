@@ -3,10 +3,10 @@
  * themselves: a peer connects, or the node finds the map among its own votes. So the maps are judged again and again, and
  * only a doubt that lasts is reported.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { ClusterMap } from "../map/cluster-map.js";
-import type { KnownMap } from "../map/known-map.js";
-import { doubtAbout, isVouchedBy, judgeMap, type MapStanding } from "./map-trust.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { ClusterMap } from "../map/cluster-map.ts";
+import type { KnownMap } from "../map/known-map.ts";
+import { doubtAbout, isVouchedBy, judgeMap, type MapStanding } from "./map-trust.ts";
 
 /** A map, with the disk that its sender had. */
 export interface Offer {

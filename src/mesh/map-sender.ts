@@ -3,10 +3,10 @@
  * while slots move. So only the nodes that take part in a move get each version at once. All other nodes get the newest
  * version at a bounded rate. A node whose connection is full gets it later.
  */
-import { encodeContact } from "../codec/contact.js";
-import type { Pieces } from "../base/cursor.js";
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { KnownMap } from "../map/known-map.js";
+import { encodeContact } from "../codec/contact.ts";
+import type { Pieces } from "../base/cursor.ts";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { KnownMap } from "../map/known-map.ts";
 
 export interface MapSenderParts {
   readonly map: KnownMap;

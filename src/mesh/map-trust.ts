@@ -3,8 +3,8 @@
  * copy, and then needs the map. But the sender may also be left over from an older cluster of the same name, and
  * following its map would delete this node's data. Pure functions.
  */
-import type { ClusterMap } from "../map/cluster-map.js";
-import { decodeMap, mapText } from "../map/index.js";
+import type { ClusterMap } from "../map/cluster-map.ts";
+import { decodeMap, mapText } from "../map/index.ts";
 
 export interface MapStanding {
   /** Of the newest map that this node has followed. */

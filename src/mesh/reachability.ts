@@ -4,8 +4,8 @@
  * that node than this one is. So reports never travel in a circle, and a node that dies is forgotten everywhere. This
  * is advice for clients only.
  */
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Hops } from "./hops.js";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { Hops } from "./hops.ts";
 
 /** The part of a replica that is needed here. */
 export interface Reaching {

@@ -4,9 +4,9 @@
  * once, and no node queues it: if too many bytes already wait for the next peer, the message is dropped. The sender
  * learns of that only if it happens on the first hop. So later hops let many more bytes wait before they drop a call on keys.
  */
-import type { RelayChannel, RelayMessage } from "../codec/control.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import { type Hops, hopsBetween } from "./hops.js";
+import type { RelayChannel, RelayMessage } from "../codec/control.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import { type Hops, hopsBetween } from "./hops.ts";
 
 /** A replica, as the relay uses it. */
 export interface RelayLink {

@@ -2,7 +2,7 @@
  * The extent size of each node's store, as the nodes have introduced themselves. It limits the size of a value, and it
  * depends on the size with which the store was created. A value must fit at all nodes that may come to hold it.
  */
-import type { KnownMap } from "../map/known-map.js";
+import type { KnownMap } from "../map/known-map.ts";
 
 export class StoreLimits {
   readonly ownExtentBytes: number;

@@ -6,7 +6,7 @@
  * A TLS socket works too, through Node's streams.
  */
 import { writevSync } from "node:fs";
-import { connect, type LookupFunction, type OnReadOpts, Socket, type SocketConstructorOpts } from "node:net";
+import { connect, type LookupFunction, type OnReadOpts, Socket } from "node:net";
 
 /** Taken now, because a test of the user's program may replace it by a fake. */
 const nextTick = process.nextTick.bind(process);
@@ -110,8 +110,8 @@ export class ByteStream {
     const handle = owner._handle;
     if (typeof handle?.useUserBuffer !== "function") return ByteStream.over(accepted.resume());
     owner._handle = null;
-    const options = { handle, allowHalfOpen: accepted.allowHalfOpen };
-    const stream = new ByteStream((onread) => new Socket({ ...options, onread } as SocketConstructorOpts));
+    const options: object = { handle, allowHalfOpen: accepted.allowHalfOpen }; // the types know only public handles
+    const stream = new ByteStream((onread) => new Socket({ ...options, onread }));
     // The server counts the connection until the accepted socket is destroyed.
     stream.socket.once("close", () => accepted.destroy());
     stream.#findDescriptor();

@@ -3,10 +3,10 @@
  * reused, and usually leave with one system call at the end of the turn.
  */
 import { Buffer } from "node:buffer";
-import { pooledBytes, recycle } from "../base/byte-pool.js";
-import type { Pieces } from "../base/cursor.js";
-import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.js";
-import type { Wire } from "./sockets.js";
+import { pooledBytes, recycle } from "../base/byte-pool.ts";
+import type { Pieces } from "../base/cursor.ts";
+import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.ts";
+import type { Wire } from "./sockets.ts";
 
 /** The buffer grows with the largest turn, between these sizes. It is sent when it is full, and a larger piece at once. */
 const LEAST_BYTES = 512;

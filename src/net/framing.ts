@@ -8,8 +8,8 @@
  */
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
-import { assert } from "../base/assert.js";
-import { OWN_BUFFER_BYTES, type Pieces } from "../base/cursor.js";
+import { assert } from "../base/assert.ts";
+import { OWN_BUFFER_BYTES, type Pieces } from "../base/cursor.ts";
 
 /** The kinds of frames. They are part of the wire format. */
 export const FRAME_DATA = 0;

@@ -14,11 +14,11 @@
  * An open link that is no longer needed *retires*. Each side sends a last keepalive with a mark, and no data after it. When
  * the side that began has the mark of the other, nothing is under way, and it ends the connection.
  */
-import { assert } from "../base/assert.js";
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { Pieces } from "../base/cursor.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import { type AtTurnEnd, FrameQueue } from "./frame-queue.js";
+import { assert } from "../base/assert.ts";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { Pieces } from "../base/cursor.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import { type AtTurnEnd, FrameQueue } from "./frame-queue.ts";
 import {
   FRAME_CLIENT,
   FRAME_DATA,
@@ -30,7 +30,7 @@ import {
   FRAME_WELCOME,
   FrameParser,
   type FrameReceiver,
-} from "./framing.js";
+} from "./framing.ts";
 import {
   decodeGreeting,
   decodeReason,
@@ -38,10 +38,10 @@ import {
   encodeReason,
   type Greeting,
   MAX_HANDSHAKE_BYTES,
-} from "./handshake.js";
-import type { TcpLimits } from "./options.js";
-import type { Wire, WireSink } from "./sockets.js";
-import type { Hello } from "./transport.js";
+} from "./handshake.ts";
+import type { TcpLimits } from "./options.ts";
+import type { Wire, WireSink } from "./sockets.ts";
+import type { Hello } from "./transport.ts";
 
 const NO_PAYLOAD: Pieces = [new Uint8Array(0)];
 /** The mark of the last keepalive. */

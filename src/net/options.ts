@@ -1,7 +1,7 @@
 /** Options of the TCP transport: the nodes, and its limits. The default limits allow values of the largest size. */
-import type { Random } from "../base/random.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { SecretKey } from "./secret-tls.js";
+import type { Random } from "../base/random.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { SecretKey } from "./secret-tls.ts";
 
 export interface PeerAddress {
   readonly replica: ReplicaId;

@@ -5,7 +5,7 @@
  */
 import { type LookupAddress, lookup } from "node:dns";
 import type { LookupFunction } from "node:net";
-import type { Clock } from "../base/clock.js";
+import type { Clock } from "../base/clock.ts";
 
 /** An attempt waits so long for a look-up before it takes the known addresses. */
 const PATIENCE_MS = 200;

@@ -3,18 +3,18 @@
  * group, and that group's transport owns the connection from then on. This file owns the
  * limit for connections without a handshake.
  */
-import { assert } from "../base/assert.js";
-import type { Clock } from "../base/clock.js";
-import type { Random } from "../base/random.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { AtTurnEnd } from "./frame-queue.js";
-import type { Greeting } from "./handshake.js";
-import { Link, type LinkEnd, type LinkOwner } from "./link.js";
-import { DEFAULT_LIMITS, type TcpLimits } from "./options.js";
-import type { Acceptor, DialledAddress, Sockets, Wire } from "./sockets.js";
-import type { Hello } from "./transport.js";
-import { Channel, Trunk } from "./trunk.js";
-import { Trunks } from "./trunks.js";
+import { assert } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Random } from "../base/random.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { AtTurnEnd } from "./frame-queue.ts";
+import type { Greeting } from "./handshake.ts";
+import { Link, type LinkEnd, type LinkOwner } from "./link.ts";
+import { DEFAULT_LIMITS, type TcpLimits } from "./options.ts";
+import type { Acceptor, DialledAddress, Sockets, Wire } from "./sockets.ts";
+import type { Hello } from "./transport.ts";
+import { Channel, Trunk } from "./trunk.ts";
+import { Trunks } from "./trunks.ts";
 
 /** The transport of one group, as its port uses it. */
 export interface GroupTransport extends LinkOwner {

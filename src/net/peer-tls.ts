@@ -6,11 +6,11 @@
  */
 import { connect, createServer, type Server, type TlsOptions, TLSSocket } from "node:tls";
 import type { LookupFunction, Socket } from "node:net";
-import { ByteStream } from "./byte-stream.js";
-import type { PeerProof, PeerSecrets, PeerTls } from "./options.js";
-import { acceptingOptions, diallingOptions } from "./secret-tls.js";
-import type { Hello } from "./transport.js";
-import { machineOf } from "../base/workers.js";
+import { ByteStream } from "./byte-stream.ts";
+import type { PeerProof, PeerSecrets, PeerTls } from "./options.ts";
+import { acceptingOptions, diallingOptions } from "./secret-tls.ts";
+import type { Hello } from "./transport.ts";
+import { machineOf } from "../base/workers.ts";
 
 /**
  * Options for a listening socket and for an outgoing one. Using them throws if certificate and key do not belong

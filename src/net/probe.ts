@@ -1,7 +1,7 @@
 /** Tries whether a peer's address can be dialled, and sends nothing. */
-import type { Clock } from "../base/clock.js";
-import { DEFAULT_LIMITS } from "./options.js";
-import type { DialledAddress, Sockets } from "./sockets.js";
+import type { Clock } from "../base/clock.ts";
+import { DEFAULT_LIMITS } from "./options.ts";
+import type { DialledAddress, Sockets } from "./sockets.ts";
 
 /** `done` gets the reason of a failure, or null. */
 export function probe(

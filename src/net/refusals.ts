@@ -3,9 +3,9 @@
  * time window, and a peer's repeated refusal is reported once. The number of omitted reports is reported at the end of
  * a window.
  */
-import { assert } from "../base/assert.js";
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { ReplicaId } from "../paxos/ballot.js";
+import { assert } from "../base/assert.ts";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
 
 type Report = (peer: ReplicaId | -1, reason: string) => void;
 

@@ -2,7 +2,7 @@
  * Connections between machines, as links and the peer port use them: bytes arrive in order until a connection ends.
  * tcp-sockets.ts has the real ones. The simulator has its own, and runs everything above them.
  */
-import type { Hello } from "./transport.js";
+import type { Hello } from "./transport.ts";
 
 export interface DialledAddress {
   readonly host: string;

@@ -1,9 +1,9 @@
 /** The sockets of a node towards its peers: TCP, with or without TLS. */
 import { createServer, type LookupFunction, type Server, type Socket } from "node:net";
 import { type Server as SecureServer, TLSSocket } from "node:tls";
-import { assert } from "../base/assert.js";
-import { ByteStream } from "./byte-stream.js";
-import { DEFAULT_LIMITS, type PeerProof, type PeerTls } from "./options.js";
+import { assert } from "../base/assert.ts";
+import { ByteStream } from "./byte-stream.ts";
+import { DEFAULT_LIMITS, type PeerProof, type PeerTls } from "./options.ts";
 import {
   beginsTls,
   createSecureServer,
@@ -11,9 +11,9 @@ import {
   isCertifiedFor,
   judgeCertificate,
   secureContextOf,
-} from "./peer-tls.js";
-import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "./sockets.js";
-import type { Hello } from "./transport.js";
+} from "./peer-tls.ts";
+import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "./sockets.ts";
+import type { Hello } from "./transport.ts";
 
 export class TcpSockets implements Sockets {
   /** Undefined: each attempt asks the system. */

@@ -6,17 +6,17 @@
  * A sink can rely on this order: per peer, onConnected and onClosed alternate, and onFrame comes only in between.
  * `disconnect` calls onClosed before it returns. After `close` only `done` is called.
  */
-import { assert } from "../base/assert.js";
-import { every, type TimerHandle } from "../base/clock.js";
-import type { Pieces } from "../base/cursor.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import { judgeHello, judgeVersion, type Greeting } from "./handshake.js";
-import type { Link, LinkEnd } from "./link.js";
-import type { GroupOptions, PeerAddress, TcpLimits } from "./options.js";
-import type { GroupTransport, PeerPort } from "./peer-port.js";
-import { Refusals } from "./refusals.js";
-import type { Hello, Transport, TransportSink } from "./transport.js";
-import { OLDEST_PROTOCOL_VERSION } from "../base/levels.js";
+import { assert } from "../base/assert.ts";
+import { every, type TimerHandle } from "../base/clock.ts";
+import type { Pieces } from "../base/cursor.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import { judgeHello, judgeVersion, type Greeting } from "./handshake.ts";
+import type { Link, LinkEnd } from "./link.ts";
+import type { GroupOptions, PeerAddress, TcpLimits } from "./options.ts";
+import type { GroupTransport, PeerPort } from "./peer-port.ts";
+import { Refusals } from "./refusals.ts";
+import type { Hello, Transport, TransportSink } from "./transport.ts";
+import { OLDEST_PROTOCOL_VERSION } from "../base/levels.ts";
 
 interface Peer {
   address: PeerAddress;

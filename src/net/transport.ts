@@ -2,9 +2,9 @@
  * The network as a node uses it. Each frame arrives at most once, in order per connection, and connections come and go.
  * Keys and ballots are unknown here. There are two implementations: TCP and the simulator's.
  */
-import type { Pieces } from "../base/cursor.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { PeerAddress } from "./options.js";
+import type { Pieces } from "../base/cursor.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { PeerAddress } from "./options.ts";
 
 /**
  * Sent by both sides before anything else. A peer is refused if cluster, placement or epoch differ, if its protocol

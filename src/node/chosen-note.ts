@@ -2,10 +2,10 @@
  * Carries the flags "chosen" over a restart (D32). A commit notice only changes a header in memory (P13). Without this
  * note, a node would find the newest entry of almost every key undecided, and would have to ask its peers about each.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { ChosenRanges, decodeBounds, encodeBounds } from "../storage/chosen-ranges.js";
-import type { Cursor, Store } from "../storage/store.js";
-import type { NodeNotes } from "./node-notes.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import { ChosenRanges, decodeBounds, encodeBounds } from "../storage/chosen-ranges.ts";
+import type { Cursor, Store } from "../storage/store.ts";
+import type { NodeNotes } from "./node-notes.ts";
 
 const NOTE = "chosen";
 /** A survey takes about a fiftieth of the event loop's time while it runs. */

@@ -6,10 +6,10 @@
  * Each version names the group in which the next version is written. When that home changes, a node first copies the
  * present version to the new home, before any further change (M13).
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { clusterMapKey } from "../base/key.js";
-import type { Random } from "../base/random.js";
-import { runTask, type Task, waitFor } from "../base/task.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import { clusterMapKey } from "../base/key.ts";
+import type { Random } from "../base/random.ts";
+import { runTask, type Task, waitFor } from "../base/task.ts";
 import {
   type ClusterMap,
   completeReplacement,
@@ -24,15 +24,15 @@ import {
   withDrained,
   withOwnAddresses,
   withReplacement,
-} from "../map/index.js";
-import { IGNORE_REPLIES } from "../values/keys.js";
-import type { Log } from "./log.js";
-import type { MovesPace } from "../map/move-progress.js";
-import { type AskProgress, MoveService } from "./move-service.js";
-import { homeOf, onlyMember } from "../map/cluster-map.js";
-import type { KnownMap } from "../map/known-map.js";
-import type { KeyService } from "../replica/service.js";
-import { type Condition, NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
+} from "../map/index.ts";
+import { IGNORE_REPLIES } from "../values/keys.ts";
+import type { Log } from "./log.ts";
+import type { MovesPace } from "../map/move-progress.ts";
+import { type AskProgress, MoveService } from "./move-service.ts";
+import { homeOf, onlyMember } from "../map/cluster-map.ts";
+import type { KnownMap } from "../map/known-map.ts";
+import type { KeyService } from "../replica/service.ts";
+import { type Condition, NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.ts";
 
 /**
  * Interval at which the map is read. These reads find changes that no peer announced, because the node that made them

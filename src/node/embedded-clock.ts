@@ -2,7 +2,7 @@
  * The clock of a node that shares its thread with a program. Its ticks pause while the event loop is blocked, so no time limit
  * ends because the program has computed, or stood at a breakpoint. Microseconds go on: the cluster's time follows them (P25).
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
 
 /** The interval of the timer that proves that the loop runs. A stall costs one and a half intervals at most. */
 const WATCH_TICKS = 100;

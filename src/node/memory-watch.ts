@@ -1,7 +1,7 @@
 /** Measures the memory of a node periodically, and passes the verdict of storage/memory-limit.ts to its store (D37). */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { judgeMemory, type MemoryUse, UNLIMITED_MEMORY } from "../storage/memory-limit.js";
-import type { Store } from "../storage/store.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import { judgeMemory, type MemoryUse, UNLIMITED_MEMORY } from "../storage/memory-limit.ts";
+import type { Store } from "../storage/store.ts";
 
 /** Measures the process, and names the limit that it has now. */
 export type MachineMemory = () => MemoryUse & { readonly limitBytes: number };

@@ -4,26 +4,26 @@
  * contains the whole state of a move, so another member can continue. Two members that act at once do no harm, because
  * a step is written only over the version that it was computed from (M1).
  */
-import type { Clock } from "../base/clock.js";
-import { listed } from "../base/listed.js";
-import type { Random } from "../base/random.js";
-import { runTask, type Task, waitFor, waitForAll } from "../base/task.js";
+import type { Clock } from "../base/clock.ts";
+import { listed } from "../base/listed.ts";
+import type { Random } from "../base/random.ts";
+import { runTask, type Task, waitFor, waitForAll } from "../base/task.ts";
 import {
   type MemberProgress,
   MoveAgreement,
   type MoveStep,
   type ProgressQuery,
   type Reports,
-} from "../replica/moves/agreement.js";
-import { KEYS_PER_MOVE } from "../replica/moves/slot-counts.js";
-import { groupOf, type MapGroup, type SlotInterval, type ClusterMap, type SlotRange } from "../map/cluster-map.js";
-import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/map-changes.js";
-import { mapHolders } from "../map/stored-map.js";
-import type { Log } from "./log.js";
-import type { Budget } from "../base/budget.js";
-import { nextHomes, plannedMoves, sizeOf } from "../map/move-plan.js";
-import { moveProgress, type MovesPace } from "../map/move-progress.js";
-import { nextStep, type PlanStep } from "../map/move-steps.js";
+} from "../replica/moves/agreement.ts";
+import { KEYS_PER_MOVE } from "../replica/moves/slot-counts.ts";
+import { groupOf, type MapGroup, type SlotInterval, type ClusterMap, type SlotRange } from "../map/cluster-map.ts";
+import { beginCopy, cancelCopy, close, complete, moveHome, reopen, take } from "../map/map-changes.ts";
+import { mapHolders } from "../map/stored-map.ts";
+import type { Log } from "./log.ts";
+import type { Budget } from "../base/budget.ts";
+import { nextHomes, plannedMoves, sizeOf } from "../map/move-plan.ts";
+import { moveProgress, type MovesPace } from "../map/move-progress.ts";
+import { nextStep, type PlanStep } from "../map/move-steps.ts";
 
 /** The most slots of a range that moves at once. Its writes wait while it is closed. */
 export const SLOTS_PER_MOVE = 2048;

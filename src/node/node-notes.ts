@@ -5,11 +5,11 @@
  *
  * Each note is stored twice, in separate runs, because a group loses its data with the note that names it as the owner.
  */
-import { type Key, nodeKey } from "../base/key.js";
-import { loadKey, newestRecord } from "../storage/loaded-key.js";
-import { NAMESPACES } from "../storage/namespace.js";
-import type { SharedStore } from "../storage/shared-store.js";
-import { HEADER_BYTES, type Store, type StoreSink, type StoreStatus } from "../storage/store.js";
+import { type Key, nodeKey } from "../base/key.ts";
+import { loadKey, newestRecord } from "../storage/loaded-key.ts";
+import { NAMESPACES } from "../storage/namespace.ts";
+import type { SharedStore } from "../storage/shared-store.ts";
+import { HEADER_BYTES, type Store, type StoreSink, type StoreStatus } from "../storage/store.ts";
 
 /** No group uses this namespace. */
 export const NOTES_NAMESPACE = NAMESPACES - 1;

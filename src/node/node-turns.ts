@@ -2,7 +2,7 @@
  * The clock of a node, which gives all its parts one common turn. Everything that they have deferred runs in one callback
  * of the event loop. So what its groups and its router send to one connection leaves with one system call.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
 
 export class NodeTurns implements Clock {
   readonly pausedTicks: Clock["pausedTicks"];

@@ -2,10 +2,10 @@
  * Reads and writes as promises, for the layers above the node. The node itself uses callbacks only, so
  * that a simulation decides when each of them runs.
  */
-import type { Key } from "../base/key.js";
-import type { ClusterMap } from "../map/index.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import { IGNORE_REPLIES, type Keys } from "../values/keys.js";
+import type { Key } from "../base/key.ts";
+import type { ClusterMap } from "../map/index.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.ts";
+import { IGNORE_REPLIES, type Keys } from "../values/keys.ts";
 
 export function readKey(service: Keys, key: Key): Promise<ReadOutcome> {
   return new Promise((resolve) => {

@@ -2,25 +2,25 @@
  * The replicas of a node: one for each group that the layout names it in. They share the store, the port and the clock.
  * The set follows the layout while the node runs.
  */
-import { clusterMapKey } from "../base/key.js";
-import { Random } from "../base/random.js";
-import type { PeerAddress } from "../net/options.js";
-import type { PeerPort } from "../net/peer-port.js";
-import type { DialledAddress } from "../net/sockets.js";
-import { TcpTransport } from "../net/tcp-transport.js";
-import { NO_NAMESPACE } from "../storage/namespace.js";
-import type { SharedStore } from "../storage/shared-store.js";
-import type { Clock } from "../base/clock.js";
-import type { ClusterTime } from "../replica/common/cluster-time.js";
-import { NodeError } from "../replica/common/node-error.js";
-import type { NodeEvents } from "../replica/parts.js";
-import { type OnReplica, type ReplicaOptions, selfOf, SinkRelay, startReplica } from "../replica/open-replica.js";
-import type { Replica } from "../replica/replica.js";
-import type { KnownMap, GroupInUse } from "../map/known-map.js";
-import type { MoveChannel } from "../replica/moves/move-channel.js";
-import type { Spaces } from "./spaces.js";
-import { BOOTSTRAP_GROUP, groupOf } from "../map/cluster-map.js";
-import type { Placement } from "../map/placement.js";
+import { clusterMapKey } from "../base/key.ts";
+import { Random } from "../base/random.ts";
+import type { PeerAddress } from "../net/options.ts";
+import type { PeerPort } from "../net/peer-port.ts";
+import type { DialledAddress } from "../net/sockets.ts";
+import { TcpTransport } from "../net/tcp-transport.ts";
+import { NO_NAMESPACE } from "../storage/namespace.ts";
+import type { SharedStore } from "../storage/shared-store.ts";
+import type { Clock } from "../base/clock.ts";
+import type { ClusterTime } from "../replica/common/cluster-time.ts";
+import { NodeError } from "../replica/common/node-error.ts";
+import type { NodeEvents } from "../replica/parts.ts";
+import { type OnReplica, type ReplicaOptions, selfOf, SinkRelay, startReplica } from "../replica/open-replica.ts";
+import type { Replica } from "../replica/replica.ts";
+import type { KnownMap, GroupInUse } from "../map/known-map.ts";
+import type { MoveChannel } from "../replica/moves/move-channel.ts";
+import type { Spaces } from "./spaces.ts";
+import { BOOTSTRAP_GROUP, groupOf } from "../map/cluster-map.ts";
+import type { Placement } from "../map/placement.ts";
 
 export interface ReplicaSetParts {
   /** Equal for all groups. */

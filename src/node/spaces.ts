@@ -3,15 +3,15 @@
  * emptied in between. Before the first record is deleted, a note says that the namespace has no owner. So the next
  * start deletes what a crash has left there, and no group mistakes partly deleted data for complete data.
  */
-import { nextSelected } from "../storage/bulk.js";
-import { NAMESPACES, NO_NAMESPACE } from "../storage/namespace.js";
-import type { SharedStore } from "../storage/shared-store.js";
-import type { StoreStatus } from "../storage/store.js";
-import type { Clock } from "../base/clock.js";
-import { NodeError } from "../replica/common/node-error.js";
-import { SinkRelay } from "../replica/open-replica.js";
-import type { GroupInUse } from "../map/known-map.js";
-import type { NodeNotes } from "./node-notes.js";
+import { nextSelected } from "../storage/bulk.ts";
+import { NAMESPACES, NO_NAMESPACE } from "../storage/namespace.ts";
+import type { SharedStore } from "../storage/shared-store.ts";
+import type { StoreStatus } from "../storage/store.ts";
+import type { Clock } from "../base/clock.ts";
+import { NodeError } from "../replica/common/node-error.ts";
+import { SinkRelay } from "../replica/open-replica.ts";
+import type { GroupInUse } from "../map/known-map.ts";
+import type { NodeNotes } from "./node-notes.ts";
 
 /** Number of keys that are deleted at a time, and the pause afterwards, so that clients' writes come first. */
 const KEYS_PER_STEP = 1000;

@@ -1,7 +1,7 @@
 /** The clocks and timers of a real process. */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { loadAddon } from "../storage/native/addon.js";
-import { clearTimeout, elapsedMs, setImmediate, setTimeout } from "../storage/real-timers.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import { loadAddon } from "../storage/native/addon.ts";
+import { clearTimeout, elapsedMs, setImmediate, setTimeout } from "../storage/real-timers.ts";
 
 /** Returns the engine's clock, or that of Node.js if the engine is missing. */
 function findClock(): () => number {

@@ -2,14 +2,14 @@
  * The acceptor: it promises and accepts at one position, the one above the newest chosen entry. Each vote leaves
  * through `sendWhenDurable`, because its record must be durable first (P2).
  */
-import { assert } from "../base/assert.js";
-import { isDataKey } from "../base/key.js";
-import { type Ballot, compareBallots, isBallot, isFastBallot, type ReplicaId, sameBallot } from "./ballot.js";
-import type { Context } from "./context.js";
-import type { Effects } from "./effects.js";
-import type { Entry } from "./entry.js";
-import { revivesValue } from "./expiry.js";
-import type { KeyInstance } from "./key-instance.js";
+import { assert } from "../base/assert.ts";
+import { isDataKey } from "../base/key.ts";
+import { type Ballot, compareBallots, isBallot, isFastBallot, type ReplicaId, sameBallot } from "./ballot.ts";
+import type { Context } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import type { Entry } from "./entry.ts";
+import { revivesValue } from "./expiry.ts";
+import type { KeyInstance } from "./key-instance.ts";
 import {
   catchUpTo,
   hasSpaceToAccept,
@@ -20,11 +20,11 @@ import {
   sendBehind,
   sendChosenEntry,
   takeMemory,
-} from "./learner.js";
-import type { AcceptMessage, PrepareMessage } from "./message.js";
-import { leaderOf } from "./plog.js";
-import { hasVote } from "./quorum.js";
-import { mustRead } from "./outline.js";
+} from "./learner.ts";
+import type { AcceptMessage, PrepareMessage } from "./message.ts";
+import { leaderOf } from "./plog.ts";
+import { hasVote } from "./quorum.ts";
+import { mustRead } from "./outline.ts";
 
 /** Messages that would raise the promised round by more than this are ignored (section 8 of protocol.md). */
 const MAX_ROUND_JUMP = 1_000_000;

@@ -2,13 +2,13 @@
  * Plain writes that wait in their key instance, because the chosen entry has an intent or a claim (T8). They keep their
  * order. The operations of transactions pass them, because only those can end the wait.
  */
-import { isPlainWrite } from "../values/operation.js";
-import { blocksWrites, NO_FIELDS } from "../values/transaction-fields.js";
-import type { Context } from "./context.js";
-import type { Effects } from "./effects.js";
-import { isExpired } from "./entry.js";
-import type { KeyInstance, PendingOperation } from "./key-instance.js";
-import { askWhetherDecided } from "./reader.js";
+import { isPlainWrite } from "../values/operation.ts";
+import { blocksWrites, NO_FIELDS } from "../values/transaction-fields.ts";
+import type { Context } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import { isExpired } from "./entry.ts";
+import type { KeyInstance, PendingOperation } from "./key-instance.ts";
+import { askWhetherDecided } from "./reader.ts";
 
 function isPlain({ operation }: PendingOperation): boolean {
   return isPlainWrite(operation);

@@ -3,10 +3,10 @@
  * the node that runs the consensus core, sets these fields before each step. So the consensus core reads no clock and
  * has no random source of its own.
  */
-import type { Random } from "../base/random.js";
-import type { ReplicaId } from "./ballot.js";
-import type { HandoffLog } from "./handoffs.js";
-import type { Space } from "./space/space.js";
+import type { Random } from "../base/random.ts";
+import type { ReplicaId } from "./ballot.ts";
+import type { HandoffLog } from "./handoffs.ts";
+import type { Space } from "./space/space.ts";
 
 export interface Context {
   readonly self: ReplicaId;

@@ -2,13 +2,13 @@
  * What a key instance does next. `drive` runs after each input: it ends the rounds and requests that are decided or
  * overdue. Then it starts a round, on the first of the write paths in section 3 of protocol.md that applies.
  */
-import { isUntouched, mayVote } from "./acceptor.js";
-import { isBallot, type ReplicaId } from "./ballot.js";
-import { type Context, isAside, isSuspected, isSuspectedOrAvoided } from "./context.js";
-import type { Effects } from "./effects.js";
-import type { Entry } from "./entry.js";
-import { isExpiryInDoubt, mustAwaitTime, proposeTombstone } from "./expiry.js";
-import { buildFold } from "./fold.js";
+import { isUntouched, mayVote } from "./acceptor.ts";
+import { isBallot, type ReplicaId } from "./ballot.ts";
+import { type Context, isAside, isSuspected, isSuspectedOrAvoided } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import type { Entry } from "./entry.ts";
+import { isExpiryInDoubt, mustAwaitTime, proposeTombstone } from "./expiry.ts";
+import { buildFold } from "./fold.ts";
 import {
   forward,
   forwardTombstone,
@@ -17,13 +17,13 @@ import {
   nextTakeBackTick,
   passOnOutrun,
   takeBackForwards,
-} from "./forwarding.js";
-import type { Folded, KeyInstance, PendingOperation } from "./key-instance.js";
-import { mayUseFastBallot } from "./leader.js";
-import { hasSpaceToAccept, hasSpaceToPromise } from "./learner.js";
-import { purposeOf, type WriteOutcome } from "../values/operation.js";
-import { endOverdue, finish, refusal, testWaiting } from "./outcome.js";
-import { leaderOf } from "./plog.js";
+} from "./forwarding.ts";
+import type { Folded, KeyInstance, PendingOperation } from "./key-instance.ts";
+import { mayUseFastBallot } from "./leader.ts";
+import { hasSpaceToAccept, hasSpaceToPromise } from "./learner.ts";
+import { purposeOf, type WriteOutcome } from "../values/operation.ts";
+import { endOverdue, finish, refusal, testWaiting } from "./outcome.ts";
+import { leaderOf } from "./plog.ts";
 import {
   askAll,
   concludeRound,
@@ -32,14 +32,14 @@ import {
   startFastRound,
   startPrepare,
   startSubmit,
-} from "./proposer.js";
-import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.js";
-import { driveRestore } from "./restore.js";
-import { abandonRound, limitPause } from "./round.js";
-import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised, refuseWithoutPromise } from "./space/waits.js";
-import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.js";
-import { isOutline, mustRead } from "./outline.js";
-import { PURPOSE } from "../values/purpose.js";
+} from "./proposer.ts";
+import { askWhetherDecided, confirmByReading, driveReads, refuseReads } from "./reader.ts";
+import { driveRestore } from "./restore.ts";
+import { abandonRound, limitPause } from "./round.ts";
+import { awaitSpace, mustAwaitSpace, refuseIfFull, refuseUnpromised, refuseWithoutPromise } from "./space/waits.ts";
+import { hasBlockedWrites, takeBlockedWrites, watchBlockedWrites } from "./blocked.ts";
+import { isOutline, mustRead } from "./outline.ts";
+import { PURPOSE } from "../values/purpose.ts";
 
 /** Number of retry timeouts that this replica waits while another proposer is active at the position (P12). */
 const OTHER_PROPOSER_RETRY_TIMEOUTS = 3;

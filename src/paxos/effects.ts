@@ -3,11 +3,11 @@
  * all records that this key instance has asked to write are durable, those of the current step included (P2). If a
  * message is addressed to this replica itself, the host passes it back as an input. One object is reused for all steps.
  */
-import { empty } from "../base/lists.js";
-import type { Ballot, ReplicaId } from "./ballot.js";
-import type { Entry } from "./entry.js";
-import type { Message } from "./message.js";
-import type { ReadOutcome, WriteOutcome } from "../values/operation.js";
+import { empty } from "../base/lists.ts";
+import type { Ballot, ReplicaId } from "./ballot.ts";
+import type { Entry } from "./entry.ts";
+import type { Message } from "./message.ts";
+import type { ReadOutcome, WriteOutcome } from "../values/operation.ts";
 
 /** The state of one position, to be written as one record. See D5 in disk-format.md for position and floor. */
 export interface RecordWrite {

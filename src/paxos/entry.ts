@@ -3,20 +3,20 @@
  * once. Disks and networks carry those bytes unchanged, and the entry's hash is their hash. The list of requests (P14)
  * is decoded only where it is needed.
  */
-import { assert } from "../base/assert.js";
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { knownHashes } from "../base/known-hashes.js";
-import { newBytes } from "../base/small-bytes.js";
-import { FAIL_REASONS, type FailReason, type LiveValue, NO_EXPIRY, type Result } from "../values/operation.js";
-import type { ReplicaId } from "./ballot.js";
-import { type Kind, KINDS } from "../values/content.js";
+import { assert } from "../base/assert.ts";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { knownHashes } from "../base/known-hashes.ts";
+import { newBytes } from "../base/small-bytes.ts";
+import { FAIL_REASONS, type FailReason, type LiveValue, NO_EXPIRY, type Result } from "../values/operation.ts";
+import type { ReplicaId } from "./ballot.ts";
+import { type Kind, KINDS } from "../values/content.ts";
 import {
   intendedOf,
   NO_FIELDS,
   readFields,
   type TransactionFields,
   writeFields,
-} from "../values/transaction-fields.js";
+} from "../values/transaction-fields.ts";
 
 /** Names one write permanently. It is never made from a clock. */
 export interface RequestId {

@@ -2,15 +2,15 @@
  * Proposes the tombstone of an expired value (P25). The proposer is the replica that first reads the value, or first
  * finds the passed expiry time in its store.
  */
-import { isBallot } from "./ballot.js";
-import type { Context } from "./context.js";
-import type { Effects } from "./effects.js";
-import { type Entry, isExpired, requestsOf } from "./entry.js";
-import { type KeyInstance, newPending, type PendingRead } from "./key-instance.js";
-import { hasSpaceToPromise, persistChosen, persistPosition } from "./learner.js";
-import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.js";
-import { addOperation, refusal } from "./outcome.js";
-import { isBlind, isOutline } from "./outline.js";
+import { isBallot } from "./ballot.ts";
+import type { Context } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import { type Entry, isExpired, requestsOf } from "./entry.ts";
+import { type KeyInstance, newPending, type PendingRead } from "./key-instance.ts";
+import { hasSpaceToPromise, persistChosen, persistPosition } from "./learner.ts";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../values/operation.ts";
+import { addOperation, refusal } from "./outcome.ts";
+import { isBlind, isOutline } from "./outline.ts";
 
 const NOTHING_DUE: WriteOutcome = { status: "failed", reason: "not-due", version: 0, result: null };
 const LATER = refusal("BUSY", "other writes to the key are under way, or the store is low on space");

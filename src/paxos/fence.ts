@@ -3,9 +3,9 @@
  * that a round has already counted. Entries that the peer reported stay known, because it is always safe to propose an
  * entry again.
  */
-import type { ReplicaId } from "./ballot.js";
-import type { KeyInstance } from "./key-instance.js";
-import { withoutVote } from "./quorum.js";
+import type { ReplicaId } from "./ballot.ts";
+import type { KeyInstance } from "./key-instance.ts";
+import { withoutVote } from "./quorum.ts";
 
 export function forgetVotes(instance: KeyInstance, replica: ReplicaId): void {
   const { round, read } = instance;

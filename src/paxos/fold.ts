@@ -2,14 +2,14 @@
  * Builds the entries that are proposed. Either all waiting operations are evaluated in order on the newest chosen entry
  * and folded into one entry (P15), or the entry is a no-op that copies the chosen one (P20).
  */
-import { assert } from "../base/assert.js";
-import type { Context } from "./context.js";
-import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.js";
-import { Draft } from "../values/draft.js";
-import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.js";
-import { isPlainWrite, type LiveValue, type WriteOutcome } from "../values/operation.js";
-import { carryWindow } from "./window.js";
-import { EXPIRY_STEP_MS, isBlind, isOutline } from "./outline.js";
+import { assert } from "../base/assert.ts";
+import type { Context } from "./context.ts";
+import { type AppliedRequest, type Entry, isExpired, liveValueOf, makeEntry } from "./entry.ts";
+import { Draft } from "../values/draft.ts";
+import { type Folded, type KeyInstance, MAX_FOLD } from "./key-instance.ts";
+import { isPlainWrite, type LiveValue, type WriteOutcome } from "../values/operation.ts";
+import { carryWindow } from "./window.ts";
+import { EXPIRY_STEP_MS, isBlind, isOutline } from "./outline.ts";
 
 export interface Fold {
   /** Null if no operation would change the value. A strong read then confirms the failed conditions (P21). */

@@ -3,16 +3,16 @@
  * replica forwards to the leader when the position is already in use (P16). A replica without a vote forwards to a
  * voter (P30). The sender takes the operations back when no reply comes in time.
  */
-import { assert } from "../base/assert.js";
-import { mayVote } from "./acceptor.js";
-import type { ReplicaId } from "./ballot.js";
-import { type Context, isAside, isFirstDelivery, isSuspected, nextHandoff } from "./context.js";
-import type { Effects } from "./effects.js";
-import { hasRoomFor, type KeyInstance, newPending, type PendingOperation } from "./key-instance.js";
-import { fetchFrom } from "./learner.js";
-import type { ForwardMessage, ForwardReplyMessage } from "./message.js";
-import { sameRequest } from "./entry.js";
-import { isTransactional, valueBytes, type WriteOutcome } from "../values/operation.js";
+import { assert } from "../base/assert.ts";
+import { mayVote } from "./acceptor.ts";
+import type { ReplicaId } from "./ballot.ts";
+import { type Context, isAside, isFirstDelivery, isSuspected, nextHandoff } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import { hasRoomFor, type KeyInstance, newPending, type PendingOperation } from "./key-instance.ts";
+import { fetchFrom } from "./learner.ts";
+import type { ForwardMessage, ForwardReplyMessage } from "./message.ts";
+import { sameRequest } from "./entry.ts";
+import { isTransactional, valueBytes, type WriteOutcome } from "../values/operation.ts";
 import {
   addOperation,
   BEHIND_CODE,
@@ -23,9 +23,9 @@ import {
   refusal,
   TOO_MANY_WRITES,
   UNKNOWN_TIME,
-} from "./outcome.js";
-import { leaderOf } from "./plog.js";
-import { ticksToPass } from "./round.js";
+} from "./outcome.ts";
+import { leaderOf } from "./plog.ts";
+import { ticksToPass } from "./round.ts";
 
 /** Retry timeouts until an operation is taken back. Other operations may be queued ahead of it at the target. */
 const FORWARD_RETRY_TIMEOUTS = 8;

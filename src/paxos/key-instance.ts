@@ -3,12 +3,12 @@
  * and the unfinished writes and reads. It exists in memory only. After a crash a new key instance starts from the PLog
  * on the disk. This file defines the shape; the other files of this folder change it.
  */
-import { isDataKey, type Key } from "../base/key.js";
-import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type AppliedRequest, type Entry, isLikelyLive, type RequestId } from "./entry.js";
-import type { StateReplyMessage } from "./message.js";
-import { type AnyOperation, isTransactional, type WriteOutcome } from "../values/operation.js";
-import type { PLog, VotingRights } from "./plog.js";
+import { isDataKey, type Key } from "../base/key.ts";
+import { type Ballot, isBallot, NO_BALLOT, type ReplicaId } from "./ballot.ts";
+import { type AppliedRequest, type Entry, isLikelyLive, type RequestId } from "./entry.ts";
+import type { StateReplyMessage } from "./message.ts";
+import { type AnyOperation, isTransactional, type WriteOutcome } from "../values/operation.ts";
+import type { PLog, VotingRights } from "./plog.ts";
 
 /** Limit for the waiting operations of a key. One more is refused as BUSY. */
 export const MAX_INSTANCE_OPERATIONS = 4096;

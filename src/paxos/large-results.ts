@@ -2,9 +2,9 @@
  * Results that are too large for an entry's list of requests (P14). Only a proposer of the entry has them. It keeps them
  * beyond its round, because it may learn from a later entry that its own was chosen.
  */
-import type { WriteOutcome } from "../values/operation.js";
-import { type AppliedRequest, isLarge, sameRequest } from "./entry.js";
-import type { Folded, PendingOperation } from "./key-instance.js";
+import type { WriteOutcome } from "../values/operation.ts";
+import { type AppliedRequest, isLarge, sameRequest } from "./entry.ts";
+import type { Folded, PendingOperation } from "./key-instance.ts";
 
 /** Call it for each request of a proposed entry. */
 export function noteLargeResult(

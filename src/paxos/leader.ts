@@ -2,21 +2,21 @@
  * The leader of a position grants its fast ballot to one entry (P7). It refuses other Submits, and their senders
  * forward the operations instead (P16).
  */
-import { assert } from "../base/assert.js";
-import { accept, answerAccept, isUntouched, mayVote, sendAccept } from "./acceptor.js";
-import { type Ballot, fastBallot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type Context, isFirstDelivery, isSuspectedOrAvoided } from "./context.js";
-import type { Effects } from "./effects.js";
-import type { Entry } from "./entry.js";
-import { revivesValue } from "./expiry.js";
-import type { KeyInstance } from "./key-instance.js";
-import { catchUpTo, hasSpaceToAccept, sendBehind } from "./learner.js";
-import type { SubmitMessage } from "./message.js";
-import { leaderOf } from "./plog.js";
-import { addVote, ALL, countVotes, hasVote, majorityOf } from "./quorum.js";
-import { mayLeaveOut } from "./round.js";
-import { hasBlockedWrites } from "./blocked.js";
-import { mustRead } from "./outline.js";
+import { assert } from "../base/assert.ts";
+import { accept, answerAccept, isUntouched, mayVote, sendAccept } from "./acceptor.ts";
+import { type Ballot, fastBallot, NO_BALLOT, type ReplicaId } from "./ballot.ts";
+import { type Context, isFirstDelivery, isSuspectedOrAvoided } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import type { Entry } from "./entry.ts";
+import { revivesValue } from "./expiry.ts";
+import type { KeyInstance } from "./key-instance.ts";
+import { catchUpTo, hasSpaceToAccept, sendBehind } from "./learner.ts";
+import type { SubmitMessage } from "./message.ts";
+import { leaderOf } from "./plog.ts";
+import { addVote, ALL, countVotes, hasVote, majorityOf } from "./quorum.ts";
+import { mayLeaveOut } from "./round.ts";
+import { hasBlockedWrites } from "./blocked.ts";
+import { mustRead } from "./outline.ts";
 
 /** True if this replica can grant its fast ballot at the position above the newest chosen entry (P7). */
 export function mayUseFastBallot(context: Context, instance: KeyInstance): boolean {

@@ -3,17 +3,17 @@
  * entry of a key. If a different entry appears at a decided position, the replica stops serving the key (P6). This file
  * also writes the records of a key.
  */
-import { assert } from "../base/assert.js";
-import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
-import type { Context } from "./context.js";
-import type { Effects } from "./effects.js";
-import { type Entry, isAbsent } from "./entry.js";
-import { type AcceptSnapshot, countsAsLive, type KeyInstance, votingRightsOf } from "./key-instance.js";
-import type { AcceptMessage, ChosenMessage, PrepareMessage, SubmitMessage } from "./message.js";
-import { isDataKey, isPageKey, type Key } from "../base/key.js";
-import { ABSENT_HASH, type PLog } from "./plog.js";
-import { isPinning, NO_FIELDS } from "../values/transaction-fields.js";
-import { fillOutline, isOutline, mustRead, sizeOf } from "./outline.js";
+import { assert } from "../base/assert.ts";
+import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.ts";
+import type { Context } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import { type Entry, isAbsent } from "./entry.ts";
+import { type AcceptSnapshot, countsAsLive, type KeyInstance, votingRightsOf } from "./key-instance.ts";
+import type { AcceptMessage, ChosenMessage, PrepareMessage, SubmitMessage } from "./message.ts";
+import { isDataKey, isPageKey, type Key } from "../base/key.ts";
+import { ABSENT_HASH, type PLog } from "./plog.ts";
+import { isPinning, NO_FIELDS } from "../values/transaction-fields.ts";
+import { fillOutline, isOutline, mustRead, sizeOf } from "./outline.ts";
 
 const MAX_RESERVED_BYTES = 512;
 const INDEX_BYTES_PER_KEY = 150;

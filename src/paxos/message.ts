@@ -3,10 +3,10 @@
  * `position` is the position that a message is about. `base` is the chosen entry one position below, attached after a
  * Behind (P4). `baseBallot` is the ballot at which that entry was chosen: the repeated commit notice of P13.
  */
-import type { Key } from "../base/key.js";
-import type { Ballot, ReplicaId } from "./ballot.js";
-import type { Entry, RequestId } from "./entry.js";
-import type { AnyOperation, WriteOutcome } from "../values/operation.js";
+import type { Key } from "../base/key.ts";
+import type { Ballot, ReplicaId } from "./ballot.ts";
+import type { Entry, RequestId } from "./entry.ts";
+import type { AnyOperation, WriteOutcome } from "../values/operation.ts";
 
 /** Phase one: promise to accept nothing below `ballot` at `position`. */
 export interface PrepareMessage {

@@ -2,16 +2,16 @@
  * How writes end. Each one is answered once: OK, condition failed, NOT APPLIED or UNKNOWN. The answer goes to a client
  * of this replica, or to the replica that forwarded the write (P16).
  */
-import { assert } from "../base/assert.js";
-import type { Context } from "./context.js";
-import type { Effects } from "./effects.js";
-import { requestsOf } from "./entry.js";
-import type { KeyInstance, PendingOperation } from "./key-instance.js";
-import { sendChosenEntry } from "./learner.js";
-import { isPlainWrite, type RefuseCode, type WriteOutcome } from "../values/operation.js";
-import { testRequest } from "./window.js";
-import { keptOutcome } from "./large-results.js";
-import { mustRead } from "./outline.js";
+import { assert } from "../base/assert.ts";
+import type { Context } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import { requestsOf } from "./entry.ts";
+import type { KeyInstance, PendingOperation } from "./key-instance.ts";
+import { sendChosenEntry } from "./learner.ts";
+import { isPlainWrite, type RefuseCode, type WriteOutcome } from "../values/operation.ts";
+import { testRequest } from "./window.ts";
+import { keptOutcome } from "./large-results.ts";
+import { mustRead } from "./outline.ts";
 
 const UNKNOWN_LOST: WriteOutcome = {
   status: "unknown",

@@ -3,14 +3,14 @@
  * record's header names, which are enough to vote above the entry and to replace its value. A step that needs more asks
  * the host for the bytes, and leaves that part of its work undone, as if a message had been delayed.
  */
-import { AssertionFailed } from "../base/assert.js";
-import type { Kind } from "../values/content.js";
-import { type AnyOperation, type Condition, KEEP_EXPIRY, type SetOperation } from "../values/operation.js";
-import { NO_FIELDS } from "../values/transaction-fields.js";
-import type { ReplicaId } from "./ballot.js";
-import type { Effects } from "./effects.js";
-import type { Entry } from "./entry.js";
-import type { PLog } from "./plog.js";
+import { AssertionFailed } from "../base/assert.ts";
+import type { Kind } from "../values/content.ts";
+import { type AnyOperation, type Condition, KEEP_EXPIRY, type SetOperation } from "../values/operation.ts";
+import { NO_FIELDS } from "../values/transaction-fields.ts";
+import type { ReplicaId } from "./ballot.ts";
+import type { Effects } from "./effects.ts";
+import type { Entry } from "./entry.ts";
+import type { PLog } from "./plog.ts";
 
 /** The expiry time of an outline is rounded up to a multiple of this. */
 export const EXPIRY_STEP_MS = 4;

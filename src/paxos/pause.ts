@@ -3,9 +3,9 @@
  * the instance has nothing in flight except requests that were never proposed. A new instance gets these requests
  * later.
  */
-import { isBallot } from "./ballot.js";
-import type { KeyInstance, PendingOperation } from "./key-instance.js";
-import type { Input } from "./step.js";
+import { isBallot } from "./ballot.ts";
+import type { KeyInstance, PendingOperation } from "./key-instance.ts";
+import type { Input } from "./step.ts";
 
 /** The inputs that brought the waiting requests, or null if something else is in flight. */
 export function waitingInputs(instance: KeyInstance): Input[] | null {

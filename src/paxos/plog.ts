@@ -2,10 +2,10 @@
  * The PLog of a key: the newest chosen entry and at most one undecided position above it. It is the whole durable state
  * of the key, and the database record too.
  */
-import { hashKey } from "../base/hash.js";
-import type { Key } from "../base/key.js";
-import { type Ballot, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type Entry, GENESIS, isAbsent } from "./entry.js";
+import { hashKey } from "../base/hash.ts";
+import type { Key } from "../base/key.ts";
+import { type Ballot, NO_BALLOT, type ReplicaId } from "./ballot.ts";
+import { type Entry, GENESIS, isAbsent } from "./entry.ts";
 
 /** The base hash in a record that builds on the entry of an absent key (F1). */
 export const ABSENT_HASH = 0;

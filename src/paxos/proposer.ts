@@ -2,8 +2,8 @@
  * The proposer runs one round at a time, at the position above the newest chosen entry. A round uses the fast ballot of
  * this replica or of another leader (P7), or two phases (P11). drive.ts decides which.
  */
-import { assert } from "../base/assert.js";
-import { accept, answerAccept, answerPrepare, mayVote, noteUndecided, sendAccept } from "./acceptor.js";
+import { assert } from "../base/assert.ts";
+import { accept, answerAccept, answerPrepare, mayVote, noteUndecided, sendAccept } from "./acceptor.ts";
 import {
   type Ballot,
   compareBallots,
@@ -13,18 +13,18 @@ import {
   ordinaryBallot,
   type ReplicaId,
   sameBallot,
-} from "./ballot.js";
-import { type Context, isSuspected, nextHandoff } from "./context.js";
-import type { Effects } from "./effects.js";
-import type { Entry } from "./entry.js";
-import { buildFold, buildNoop } from "./fold.js";
-import type { Folded, KeyInstance, Round } from "./key-instance.js";
-import { firstVoters, grantFastBallot } from "./leader.js";
-import { advanceByNotice, hasSpaceToAccept, learn, persistPosition, sendChosenEntry } from "./learner.js";
-import type { AcceptedMessage, BehindMessage, PromiseMessage, SubmitRefusedMessage } from "./message.js";
-import { endOverdue, finish } from "./outcome.js";
-import { leaderOf } from "./plog.js";
-import { addVote, ALL, countVotes, hasVote, majorityOf, withoutVote } from "./quorum.js";
+} from "./ballot.ts";
+import { type Context, isSuspected, nextHandoff } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import type { Entry } from "./entry.ts";
+import { buildFold, buildNoop } from "./fold.ts";
+import type { Folded, KeyInstance, Round } from "./key-instance.ts";
+import { firstVoters, grantFastBallot } from "./leader.ts";
+import { advanceByNotice, hasSpaceToAccept, learn, persistPosition, sendChosenEntry } from "./learner.ts";
+import type { AcceptedMessage, BehindMessage, PromiseMessage, SubmitRefusedMessage } from "./message.ts";
+import { endOverdue, finish } from "./outcome.ts";
+import { leaderOf } from "./plog.ts";
+import { addVote, ALL, countVotes, hasVote, majorityOf, withoutVote } from "./quorum.ts";
 import {
   answerOf,
   canReachMajority,
@@ -34,10 +34,10 @@ import {
   openRound,
   waitForMajority,
   waitUntil,
-} from "./round.js";
-import { isOutline, mustRead } from "./outline.js";
-import { noteLargeResult } from "./large-results.js";
-import { mustAwaitTime } from "./expiry.js";
+} from "./round.ts";
+import { isOutline, mustRead } from "./outline.ts";
+import { noteLargeResult } from "./large-results.ts";
+import { mustAwaitTime } from "./expiry.ts";
 
 /** From now on these requests may have been proposed at `position` (P14). */
 function noteProposed(folded: readonly Folded[], position: number): void {

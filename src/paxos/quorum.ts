@@ -2,7 +2,7 @@
  * Votes are sets of replicas, so that duplicates do not count (P5). The bits of a number hold such a set, which limits
  * a group to 31 replicas.
  */
-import type { ReplicaId } from "./ballot.js";
+import type { ReplicaId } from "./ballot.ts";
 
 /** The set of all replicas. */
 export const ALL = -1;

@@ -3,26 +3,26 @@
  * acknowledged before the query lie at or below it. The newest chosen entry is the answer as soon as it is at or above
  * that position. The same query confirms a failed condition, and checks an undecided position (P27).
  */
-import { assert } from "../base/assert.js";
-import { mayVote } from "./acceptor.js";
-import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.js";
-import { type Context, isSuspected, isSuspectedOrLagging } from "./context.js";
-import type { Effects } from "./effects.js";
-import type { Entry } from "./entry.js";
-import { awaitTombstone, isExpiryInDoubt, mayHaveExpired, refusalOfExpired } from "./expiry.js";
+import { assert } from "../base/assert.ts";
+import { mayVote } from "./acceptor.ts";
+import { type Ballot, isBallot, isFastBallot, NO_BALLOT, type ReplicaId, sameBallot } from "./ballot.ts";
+import { type Context, isSuspected, isSuspectedOrLagging } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import type { Entry } from "./entry.ts";
+import { awaitTombstone, isExpiryInDoubt, mayHaveExpired, refusalOfExpired } from "./expiry.ts";
 import {
   durablyAccepted,
   type KeyInstance,
   type PendingOperation,
   type PendingRead,
   type ReadRound,
-} from "./key-instance.js";
-import { advanceByNotice, matchesNotice, learn, sendChosenEntry } from "./learner.js";
-import type { FetchMessage, StateQueryMessage, StateReplyMessage } from "./message.js";
-import type { ReadOutcome } from "../values/operation.js";
-import { leaderOf } from "./plog.js";
-import { addVote, countVotes, hasVote, majorityOf } from "./quorum.js";
-import { isOutline, mustRead } from "./outline.js";
+} from "./key-instance.ts";
+import { advanceByNotice, matchesNotice, learn, sendChosenEntry } from "./learner.ts";
+import type { FetchMessage, StateQueryMessage, StateReplyMessage } from "./message.ts";
+import type { ReadOutcome } from "../values/operation.ts";
+import { leaderOf } from "./plog.ts";
+import { addVote, countVotes, hasVote, majorityOf } from "./quorum.ts";
+import { isOutline, mustRead } from "./outline.ts";
 
 /** A state reply carries the chosen entry up to this size (P21). */
 const MAX_PIGGYBACKED_BYTES = 1024;

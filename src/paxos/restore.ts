@@ -3,14 +3,14 @@
  * positions of the key they hold. This file writes the record that gives the vote back, and the replica does not vote
  * before that record is durable.
  */
-import { isUntouched } from "./acceptor.js";
-import type { ReplicaId } from "./ballot.js";
-import type { Context } from "./context.js";
-import type { Effects } from "./effects.js";
-import { isAbsent } from "./entry.js";
-import type { KeyInstance } from "./key-instance.js";
-import { fetchFrom, hasSpaceToPromise, persistChosen, persistPosition } from "./learner.js";
-import { mustRead, sizeOf } from "./outline.js";
+import { isUntouched } from "./acceptor.ts";
+import type { ReplicaId } from "./ballot.ts";
+import type { Context } from "./context.ts";
+import type { Effects } from "./effects.ts";
+import { isAbsent } from "./entry.ts";
+import type { KeyInstance } from "./key-instance.ts";
+import { fetchFrom, hasSpaceToPromise, persistChosen, persistPosition } from "./learner.ts";
+import { mustRead, sizeOf } from "./outline.ts";
 
 /** Retry timeouts to wait for the entry that is fetched. */
 const FETCH_RETRY_TIMEOUTS = 8;

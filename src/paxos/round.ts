@@ -2,13 +2,13 @@
  * The timing of rounds: how long a round waits for answers, when it is given up, and the pause before the next one
  * (P12).
  */
-import { type Ballot, compareBallots, NO_BALLOT, type ReplicaId } from "./ballot.js";
-import { type Context, isAside, isSuspected } from "./context.js";
-import type { Entry } from "./entry.js";
-import type { KeyInstance, Round } from "./key-instance.js";
-import { leaderOf } from "./plog.js";
-import { addVote, hasVote, majorityOf } from "./quorum.js";
-import { sizeOf } from "./outline.js";
+import { type Ballot, compareBallots, NO_BALLOT, type ReplicaId } from "./ballot.ts";
+import { type Context, isAside, isSuspected } from "./context.ts";
+import type { Entry } from "./entry.ts";
+import type { KeyInstance, Round } from "./key-instance.ts";
+import { leaderOf } from "./plog.ts";
+import { addVote, hasVote, majorityOf } from "./quorum.ts";
+import { sizeOf } from "./outline.ts";
 
 /** Retry timeouts until unanswered messages are repeated. Messages are rarely lost while a connection stays open. */
 const ROUND_RETRY_TIMEOUTS = 3;

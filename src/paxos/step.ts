@@ -6,25 +6,25 @@
  * The core leaves three tasks to its host, the node: the poll of the peers before a key gets its vote back (P31), the
  * recovery of positions after a restart (P27, level 3), and the verification of all data (P28).
  */
-import { unreachable } from "../base/assert.js";
-import { onAccept, onPrepare } from "./acceptor.js";
-import type { ReplicaId } from "./ballot.js";
-import type { Context } from "./context.js";
-import { drive } from "./drive.js";
-import type { Effects } from "./effects.js";
-import { answerNothingDue } from "./expiry.js";
-import { follow, mustFollow, onForward, onForwardReply } from "./forwarding.js";
-import { hasRoomFor, type KeyInstance, newPending } from "./key-instance.js";
-import { onSubmit } from "./leader.js";
-import { learn, onChosen, onPersisted } from "./learner.js";
-import type { Message } from "./message.js";
-import type { AnyOperation } from "../values/operation.js";
-import type { RequestId } from "./entry.js";
-import { addOperation, TOO_MANY_WRITES } from "./outcome.js";
-import { onAccepted, onBehind, onPromise, onSubmitRefused } from "./proposer.js";
-import { addRead, answerFromPast, onFetch, onStateQuery, onStateReply } from "./reader.js";
-import { onRestore, type RestoreInput } from "./restore.js";
-import type { Entry } from "./entry.js";
+import { unreachable } from "../base/assert.ts";
+import { onAccept, onPrepare } from "./acceptor.ts";
+import type { ReplicaId } from "./ballot.ts";
+import type { Context } from "./context.ts";
+import { drive } from "./drive.ts";
+import type { Effects } from "./effects.ts";
+import { answerNothingDue } from "./expiry.ts";
+import { follow, mustFollow, onForward, onForwardReply } from "./forwarding.ts";
+import { hasRoomFor, type KeyInstance, newPending } from "./key-instance.ts";
+import { onSubmit } from "./leader.ts";
+import { learn, onChosen, onPersisted } from "./learner.ts";
+import type { Message } from "./message.ts";
+import type { AnyOperation } from "../values/operation.ts";
+import type { RequestId } from "./entry.ts";
+import { addOperation, TOO_MANY_WRITES } from "./outcome.ts";
+import { onAccepted, onBehind, onPromise, onSubmitRefused } from "./proposer.ts";
+import { addRead, answerFromPast, onFetch, onStateQuery, onStateReply } from "./reader.ts";
+import { onRestore, type RestoreInput } from "./restore.ts";
+import type { Entry } from "./entry.ts";
 
 export type Input =
   | { readonly type: "message"; readonly from: ReplicaId; readonly message: Message }

@@ -10,9 +10,9 @@ import {
   type RequestId,
   requestsOf,
   sameRequest,
-} from "./entry.js";
-import type { WriteOutcome } from "../values/operation.js";
-import { isOutline } from "./outline.js";
+} from "./entry.ts";
+import type { WriteOutcome } from "../values/operation.ts";
+import { isOutline } from "./outline.ts";
 
 /** The list covers at most this many positions. Those before the entry's own take at most this many bytes (P14). */
 export const WINDOW_POSITIONS = 8;

@@ -2,8 +2,8 @@
  * The limits of connections, keys and values, and what happens beyond them. Some come from the configuration, the
  * others are fixed.
  */
-import type { ServerConfig } from "../config/index.js";
-import type { ParserLimits } from "./resp/resp-parser.js";
+import type { ServerConfig } from "../config/index.ts";
+import type { ParserLimits } from "./resp/resp-parser.ts";
 
 export interface ServerLimits {
   /** Longest key. Longer ones are rejected with -ERR. */

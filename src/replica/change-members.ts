@@ -3,9 +3,9 @@
  * ignores the old machine, and treats the new one like the old one on an empty disk. So a replacement is a loss of all
  * state of one replica: the new machine votes once all others have bound that loss and it has polled them (P31).
  */
-import type { ReplicaParts } from "./parts.js";
-import { type KnownMembers, replacePeers } from "./peers/identity.js";
-import type { PeerSessions } from "./peers/peer-sessions.js";
+import type { ReplicaParts } from "./parts.ts";
+import { type KnownMembers, replacePeers } from "./peers/identity.ts";
+import type { PeerSessions } from "./peers/peer-sessions.ts";
 
 export const REPLACED = "another machine has replaced this node: stop it; its data are not needed any more";
 

@@ -1,13 +1,13 @@
 /** Connects the pulse with the parts of a node whose work needs beats. */
-import type { Collection } from "./collection/collection.js";
-import type { Expiry } from "./expiry/expiry.js";
-import type { FlushParticipant } from "./flush/participant.js";
-import { Pulse, type PulseHost } from "./loop/pulse.js";
-import type { TurnLoop } from "./loop/turn.js";
-import type { RangeMoves } from "./moves/range-moves.js";
-import type { PeerSessions } from "./peers/peer-sessions.js";
-import { isAwaited, needsHeartbeat } from "./peers/peers.js";
-import type { Repair } from "./repair/repair.js";
+import type { Collection } from "./collection/collection.ts";
+import type { Expiry } from "./expiry/expiry.ts";
+import type { FlushParticipant } from "./flush/participant.ts";
+import { Pulse, type PulseHost } from "./loop/pulse.ts";
+import type { TurnLoop } from "./loop/turn.ts";
+import type { RangeMoves } from "./moves/range-moves.ts";
+import type { PeerSessions } from "./peers/peer-sessions.ts";
+import { isAwaited, needsHeartbeat } from "./peers/peers.ts";
+import type { Repair } from "./repair/repair.ts";
 
 interface PulseParts extends Pick<PulseHost, "clock" | "stall" | "beat"> {
   readonly node: { readonly isServing: boolean; readonly moves: RangeMoves; readonly flushes: FlushParticipant };

@@ -5,12 +5,12 @@
  * - A key with an instance in memory is not affected: its next record replaces the damaged one.
  * - For any other key, this replica becomes a learner. A read makes it fetch the chosen entry from the others.
  */
-import { isReplicated, type Key } from "../base/key.js";
-import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
-import type { TurnLoop } from "./loop/turn.js";
-import type { ReplicaParts } from "./parts.js";
-import { IDENTITY_KEYS } from "./peers/identity-record.js";
-import type { Losses } from "./peers/losses.js";
+import { isReplicated, type Key } from "../base/key.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../values/keys.ts";
+import type { TurnLoop } from "./loop/turn.ts";
+import type { ReplicaParts } from "./parts.ts";
+import { IDENTITY_KEYS } from "./peers/identity-record.ts";
+import type { Losses } from "./peers/losses.ts";
 
 interface DamageHost {
   readonly parts: ReplicaParts;

@@ -2,21 +2,21 @@
  * Lists the clients' keys that this replica holds with their values, in bounded pages and by digest bucket. A backup
  * compares the digests of a majority to find out which buckets this replica holds completely.
  */
-import { isUserKey, type Key } from "../base/key.js";
-import { heldState, loadPLog } from "../codec/key-records.js";
-import { CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.js";
-import type { Context } from "../paxos/context.js";
-import { decodeExpected, type Entry } from "../paxos/entry.js";
-import { needsSeeks } from "../storage/bulk.js";
-import { DiskOrder } from "../storage/disk-order.js";
-import { newestRecord, resultAt } from "../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../storage/store.js";
-import type { ChangingKeys } from "./loop/changing-keys.js";
-import type { OpenSlots } from "./gate/open-slots.js";
-import type { HashRanges } from "./gate/ranges.js";
-import { rangeOfBucket } from "./gate/survey.js";
-import { digestBytes } from "./repair/answers.js";
-import type { NodeStats } from "./stats/statistics.js";
+import { isUserKey, type Key } from "../base/key.ts";
+import { heldState, loadPLog } from "../codec/key-records.ts";
+import { CLASS_PAGE, isChosenTombstone, mayBeLive } from "../codec/record.ts";
+import type { Context } from "../paxos/context.ts";
+import { decodeExpected, type Entry } from "../paxos/entry.ts";
+import { needsSeeks } from "../storage/bulk.ts";
+import { DiskOrder } from "../storage/disk-order.ts";
+import { newestRecord, resultAt } from "../storage/loaded-key.ts";
+import type { LoadedKey, Store } from "../storage/store.ts";
+import type { ChangingKeys } from "./loop/changing-keys.ts";
+import type { OpenSlots } from "./gate/open-slots.ts";
+import type { HashRanges } from "./gate/ranges.ts";
+import { rangeOfBucket } from "./gate/survey.ts";
+import { digestBytes } from "./repair/answers.ts";
+import type { NodeStats } from "./stats/statistics.ts";
 
 /** Limits of a page, so that clients wait only a millisecond or two. A single larger value is a page of its own. */
 const PAGE_BYTES = 256 << 10;
@@ -152,7 +152,7 @@ export class GroupKeys {
     let bytes = 0;
     let limit = KEYS_PER_STEP;
     const mostKeys = isLarge ? MOST_EXAMINED : PAGE_KEYS;
-    for (let examined = 0; page.keys.length < mostKeys && bytes < PAGE_BYTES && examined < MOST_EXAMINED; ) {
+    for (let examined = 0; page.keys.length < mostKeys && bytes < PAGE_BYTES && examined < MOST_EXAMINED;) {
       const found: Key[] = [];
       store.iterate(cursor, limit, (key, _position, header) => {
         if (this.#mayHaveValue(key, header)) found.push(key);
@@ -188,7 +188,7 @@ export class GroupKeys {
         });
       }
       const page = { keys: [] as ListedKey[], damaged: 0 };
-      for (let bytes = 0; found.length > 0 && bytes < DISK_PAGE_BYTES; ) {
+      for (let bytes = 0; found.length > 0 && bytes < DISK_PAGE_BYTES;) {
         const keys = found.splice(0, KEYS_PER_STEP);
         this.#load(keys);
         let taken = 0;

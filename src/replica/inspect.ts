@@ -2,16 +2,16 @@
  * Queries every replica for its state of one key, for operators (PLOG). No key instance takes part, because nothing is
  * decided with the answers.
  */
-import type { Clock } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import { NO_BALLOT } from "../paxos/ballot.js";
-import type { Context } from "../paxos/context.js";
-import type { Message, StateReplyMessage } from "../paxos/message.js";
-import { INSPECTION } from "../paxos/reader.js";
-import type { TurnLoop } from "./loop/turn.js";
-import type { Identity } from "./peers/identity.js";
-import type { PLogView } from "./service.js";
+import type { Clock } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import { NO_BALLOT } from "../paxos/ballot.ts";
+import type { Context } from "../paxos/context.ts";
+import type { Message, StateReplyMessage } from "../paxos/message.ts";
+import { INSPECTION } from "../paxos/reader.ts";
+import type { TurnLoop } from "./loop/turn.ts";
+import type { Identity } from "./peers/identity.ts";
+import type { PLogView } from "./service.ts";
 
 /** Waiting time for replicas that do not answer. */
 const REPLY_TIMEOUT_TICKS = 500;

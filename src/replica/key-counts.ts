@@ -1,12 +1,12 @@
 /** The numbers of keys whose newest stored record has a value, for statistics. */
-import { slotOfName } from "../base/hash-slot.js";
-import { databaseNamespace, databaseOf, isUserKey, settingKey } from "../base/key.js";
-import type { KeyEntry } from "../codec/entry-page.js";
-import { CLASS_LIVE, expiryTimeOf } from "../codec/record.js";
-import { newestRecord, visitLoaded } from "../storage/loaded-key.js";
-import type { Store } from "../storage/store.js";
-import { NO_EXPIRY } from "../values/operation.js";
-import type { CountChange } from "./common/count-change.js";
+import { slotOfName } from "../base/hash-slot.ts";
+import { databaseNamespace, databaseOf, isUserKey, settingKey } from "../base/key.ts";
+import type { KeyEntry } from "../codec/entry-page.ts";
+import { CLASS_LIVE, expiryTimeOf } from "../codec/record.ts";
+import { newestRecord, visitLoaded } from "../storage/loaded-key.ts";
+import type { Store } from "../storage/store.ts";
+import { NO_EXPIRY } from "../values/operation.ts";
+import type { CountChange } from "./common/count-change.ts";
 
 export function countChangesOf(store: Store, unsaved: readonly KeyEntry[]): CountChange[] {
   const changes: CountChange[] = [];

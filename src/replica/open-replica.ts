@@ -1,27 +1,27 @@
 /** Starts a replica on an open store: the identity with a new incarnation (P29), the transport, and the node. */
-import type { Clock } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { Random } from "../base/random.js";
-import type { KnownMap } from "../map/known-map.js";
-import type { Reachability } from "../mesh/reachability.js";
-import type { Relay } from "../mesh/relay.js";
-import type { PeerAddress } from "../net/options.js";
-import type { Transport } from "../net/transport.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Context } from "../paxos/context.js";
-import { HandoffLog } from "../paxos/handoffs.js";
-import type { StoreOpenError } from "../storage/errors.js";
-import type { Store, StoreFacts, StoreSink, StoreStatus } from "../storage/store.js";
-import { REPLACED } from "./change-members.js";
-import { ClusterTime } from "./common/cluster-time.js";
-import { NodeError } from "./common/node-error.js";
-import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairTuning } from "./common/options.js";
-import { type Background, newBackground } from "./common/allowance.js";
-import { HashRanges } from "./gate/ranges.js";
-import { SlotNotes } from "./gate/slot-notes.js";
-import { isDamaged, readLedger, type StoredLedger } from "./joint/ledger.js";
-import type { MoveParts } from "./moves/parts.js";
-import type { NodeEvents } from "./parts.js";
+import type { Clock } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { Random } from "../base/random.ts";
+import type { KnownMap } from "../map/known-map.ts";
+import type { Reachability } from "../mesh/reachability.ts";
+import type { Relay } from "../mesh/relay.ts";
+import type { PeerAddress } from "../net/options.ts";
+import type { Transport } from "../net/transport.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { Context } from "../paxos/context.ts";
+import { HandoffLog } from "../paxos/handoffs.ts";
+import type { StoreOpenError } from "../storage/errors.ts";
+import type { Store, StoreFacts, StoreSink, StoreStatus } from "../storage/store.ts";
+import { REPLACED } from "./change-members.ts";
+import { ClusterTime } from "./common/cluster-time.ts";
+import { NodeError } from "./common/node-error.ts";
+import { type CollectionOptions, DEFAULT_COLLECTION, DEFAULT_REPAIR, type RepairTuning } from "./common/options.ts";
+import { type Background, newBackground } from "./common/allowance.ts";
+import { HashRanges } from "./gate/ranges.ts";
+import { SlotNotes } from "./gate/slot-notes.ts";
+import { isDamaged, readLedger, type StoredLedger } from "./joint/ledger.ts";
+import type { MoveParts } from "./moves/parts.ts";
+import type { NodeEvents } from "./parts.ts";
 import {
   firstIdentity,
   type Identity,
@@ -31,11 +31,11 @@ import {
   recordRecoveredWatermark,
   recordLostPlaces,
   storedMembers,
-} from "./peers/identity.js";
-import { CUT_OFF_TICKS } from "./peers/majority.js";
-import { type FoundIdentity, readIdentity } from "./peers/read-identity.js";
-import { Replica } from "./replica.js";
-import { Space } from "../paxos/space/space.js";
+} from "./peers/identity.ts";
+import { CUT_OFF_TICKS } from "./peers/majority.ts";
+import { type FoundIdentity, readIdentity } from "./peers/read-identity.ts";
+import { Replica } from "./replica.ts";
+import { Space } from "../paxos/space/space.ts";
 
 /** Age of an undecided position at which a replica recovers it (P27, level 2). */
 const RECOVER_TICKS = 1000;

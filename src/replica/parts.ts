@@ -1,22 +1,22 @@
 /**
  * The opened parts that a Replica is built from, and the events that it reports. open-replica.ts opens the parts.
  */
-import type { Clock } from "../base/clock.js";
-import { PROTOCOL_VERSION } from "../base/levels.js";
-import type { KnownMap } from "../map/known-map.js";
-import type { Reachability } from "../mesh/reachability.js";
-import type { Relay } from "../mesh/relay.js";
-import type { Hello, Transport } from "../net/transport.js";
-import type { Context } from "../paxos/context.js";
-import type { Store } from "../storage/store.js";
-import type { ClusterTime } from "./common/cluster-time.js";
-import type { NodeError } from "./common/node-error.js";
-import type { CollectionOptions, RepairTuning } from "./common/options.js";
-import type { Background } from "./common/allowance.js";
-import type { HashRanges } from "./gate/ranges.js";
-import type { SlotNotes } from "./gate/slot-notes.js";
-import type { StoredLedger } from "./joint/ledger.js";
-import type { Identity } from "./peers/identity.js";
+import type { Clock } from "../base/clock.ts";
+import { PROTOCOL_VERSION } from "../base/levels.ts";
+import type { KnownMap } from "../map/known-map.ts";
+import type { Reachability } from "../mesh/reachability.ts";
+import type { Relay } from "../mesh/relay.ts";
+import type { Hello, Transport } from "../net/transport.ts";
+import type { Context } from "../paxos/context.ts";
+import type { Store } from "../storage/store.ts";
+import type { ClusterTime } from "./common/cluster-time.ts";
+import type { NodeError } from "./common/node-error.ts";
+import type { CollectionOptions, RepairTuning } from "./common/options.ts";
+import type { Background } from "./common/allowance.ts";
+import type { HashRanges } from "./gate/ranges.ts";
+import type { SlotNotes } from "./gate/slot-notes.ts";
+import type { StoredLedger } from "./joint/ledger.ts";
+import type { Identity } from "./peers/identity.ts";
 
 export interface NodeEvents {
   /** The node votes from now on, after its bootstrap. */

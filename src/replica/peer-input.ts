@@ -2,20 +2,20 @@
  * Receives everything from the peers. It decodes their frames and passes each message to the part of the node that
  * handles it, if this node may act on it.
  */
-import type { Clock } from "../base/clock.js";
-import { type FrameVisitor, readFrame } from "../codec/frame.js";
-import type { Hello, Transport, TransportSink } from "../net/transport.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Context } from "../paxos/context.js";
-import type { Message } from "../paxos/message.js";
-import type { Collection } from "./collection/collection.js";
-import type { Counters } from "./common/counters.js";
-import type { FlushReminders } from "./flush/reminders.js";
-import type { Inspections } from "./inspect.js";
-import type { Pulse } from "./loop/pulse.js";
-import type { TurnLoop } from "./loop/turn.js";
-import type { PeerSessions } from "./peers/peer-sessions.js";
-import type { Repair } from "./repair/repair.js";
+import type { Clock } from "../base/clock.ts";
+import { type FrameVisitor, readFrame } from "../codec/frame.ts";
+import type { Hello, Transport, TransportSink } from "../net/transport.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { Context } from "../paxos/context.ts";
+import type { Message } from "../paxos/message.ts";
+import type { Collection } from "./collection/collection.ts";
+import type { Counters } from "./common/counters.ts";
+import type { FlushReminders } from "./flush/reminders.ts";
+import type { Inspections } from "./inspect.ts";
+import type { Pulse } from "./loop/pulse.ts";
+import type { TurnLoop } from "./loop/turn.ts";
+import type { PeerSessions } from "./peers/peer-sessions.ts";
+import type { Repair } from "./repair/repair.ts";
 
 interface PeerInputHost {
   readonly context: Context;

@@ -1,10 +1,10 @@
 /** Carries the messages between executors. Each arrives at most once, and can overtake earlier ones. */
-import type { Clock } from "../base/clock.js";
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { newBytes } from "../base/small-bytes.js";
-import { CALL_MESSAGE, type CallMessage } from "../codec/call-message.js";
-import type { Relay } from "../mesh/relay.js";
-import { CallOutbox } from "./call-outbox.js";
+import type { Clock } from "../base/clock.ts";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { newBytes } from "../base/small-bytes.ts";
+import { CALL_MESSAGE, type CallMessage } from "../codec/call-message.ts";
+import type { Relay } from "../mesh/relay.ts";
+import { CallOutbox } from "./call-outbox.ts";
 
 /** A message that no peer takes is tried again after this time, and so often. */
 const REPEAT_TICKS = 10;
@@ -30,7 +30,7 @@ export class CallChannel {
     this.#relay = relay;
     this.#outbox = new CallOutbox({ atTurnEnd, tick: () => clock.tick(), send });
     relay.listen("calls", (from, bytes) => {
-      for (const reader = new ByteReader(bytes); reader.remaining > 0; ) {
+      for (const reader = new ByteReader(bytes); reader.remaining > 0;) {
         const message = CALL_MESSAGE.read(reader);
         if (reader.failed) return;
         receive(from, message);

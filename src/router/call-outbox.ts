@@ -1,7 +1,7 @@
 /** Collects the calls and outcomes of one turn, and sends those for the same node as one message. */
-import { ByteWriter } from "../base/cursor.js";
-import { newBytes } from "../base/small-bytes.js";
-import { encodeKeyCall, type KeyCall } from "../codec/key-call.js";
+import { ByteWriter } from "../base/cursor.ts";
+import { newBytes } from "../base/small-bytes.ts";
+import { encodeKeyCall, type KeyCall } from "../codec/key-call.ts";
 
 /** Bound for a message, so that a large value does not delay many small ones. A single larger item travels alone. */
 const MESSAGE_BYTES = 64 << 10;

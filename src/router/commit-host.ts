@@ -1,9 +1,9 @@
 /** Gives the joint commits of other nodes (remote-commits.ts) to this node's replicas, and sends back the outcomes. */
-import type { Clock } from "../base/clock.js";
-import { Generations } from "../base/generations.js";
-import type { Key } from "../base/key.js";
-import type { GroupCall } from "../codec/group-call.js";
-import { type EndShare, JOINT_DECLINED, type JointCommitter, type JointOutcome } from "../values/joint-request.js";
+import type { Clock } from "../base/clock.ts";
+import { Generations } from "../base/generations.ts";
+import type { Key } from "../base/key.ts";
+import type { GroupCall } from "../codec/group-call.ts";
+import { type EndShare, JOINT_DECLINED, type JointCommitter, type JointOutcome } from "../values/joint-request.ts";
 
 type Of<Type> = Extract<GroupCall, { readonly type: Type }>;
 

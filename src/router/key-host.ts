@@ -2,13 +2,13 @@
  * Carries out operations on this node's keys for nodes that do not hold these keys (remote-keys.ts), and sends back the
  * outcomes.
  */
-import { assert } from "../base/assert.js";
-import type { KeyCall } from "../codec/key-call.js";
-import type { ReplySink } from "../values/keys.js";
-import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import type { Clock } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { CallOutbox } from "./call-outbox.js";
+import { assert } from "../base/assert.ts";
+import type { KeyCall } from "../codec/key-call.ts";
+import type { ReplySink } from "../values/keys.ts";
+import type { AnyOperation, ReadOutcome, WriteOutcome } from "../values/operation.ts";
+import type { Clock } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { CallOutbox } from "./call-outbox.ts";
 
 export type KeyRequest = Extract<KeyCall, { readonly key: Key }>;
 

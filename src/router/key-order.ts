@@ -5,8 +5,8 @@
  * Writes that wait for the same key begin together, in their order. Otherwise a client that pipelines writes of one key
  * would wait for a round trip for each of them.
  */
-import type { Key } from "../base/key.js";
-import { TransientMap } from "../base/transient-map.js";
+import type { Key } from "../base/key.ts";
+import { TransientMap } from "../base/transient-map.ts";
 
 /** The key of a call. A call that keeps no order has a number of its own instead. */
 export type QueueName = Key | number;

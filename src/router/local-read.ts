@@ -2,11 +2,11 @@
  * A read that has begun at a replica of this node. If another group takes the key over before the replica has answered,
  * the read begins anew at that group. So the caller only waits longer. For writes, see local-writes.ts.
  */
-import { assert } from "../base/assert.js";
-import type { Key } from "../base/key.js";
-import type { ReadOutcome } from "../values/operation.js";
-import type { ReplySink } from "../values/keys.js";
-import type { RemoteKeys } from "./remote-keys.js";
+import { assert } from "../base/assert.ts";
+import type { Key } from "../base/key.ts";
+import type { ReadOutcome } from "../values/operation.ts";
+import type { ReplySink } from "../values/keys.ts";
+import type { RemoteKeys } from "./remote-keys.ts";
 
 export class LocalRead implements ReplySink {
   readonly #remote: RemoteKeys;

@@ -4,11 +4,11 @@
  *
  * Every local write passes through here. So records are reused, and only a new layout searches them.
  */
-import { assert } from "../base/assert.js";
-import { type Key, rawKey } from "../base/key.js";
-import type { AnyOperation, WriteOutcome } from "../values/operation.js";
-import { IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
-import type { RemoteKeys } from "./remote-keys.js";
+import { assert } from "../base/assert.ts";
+import { type Key, rawKey } from "../base/key.ts";
+import type { AnyOperation, WriteOutcome } from "../values/operation.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../values/keys.ts";
+import type { RemoteKeys } from "./remote-keys.ts";
 
 const NO_KEY = rawKey("");
 

@@ -2,10 +2,10 @@
  * Reads many keys as one operation, at all replicas of this node (P39). It takes all entries at one moment, and then asks
  * each group whether they were the newest ones. The keys of other groups are exceptions, like those that a replica declines.
  */
-import type { Clock } from "../base/clock.js";
-import type { Key } from "../base/key.js";
-import type { Entry } from "../paxos/entry.js";
-import type { ManyKeysReader } from "../replica/service.js";
+import type { Clock } from "../base/clock.ts";
+import type { Key } from "../base/key.ts";
+import type { Entry } from "../paxos/entry.ts";
+import type { ManyKeysReader } from "../replica/service.ts";
 
 const KEYS_PER_LOAD = 256;
 /** The read ends early at these, because the caller keeps all values in memory, and does not know those of exceptions. */

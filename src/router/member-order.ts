@@ -2,12 +2,12 @@
  * The order in which a node asks the members of another group. The member in its own zone comes first. Then a call
  * crosses no slow link, an outage of another zone cannot interrupt it, and the calls of a turn go to few nodes.
  */
-import type { Reachability } from "../mesh/reachability.js";
-import type { Relay } from "../mesh/relay.js";
-import { machineOf } from "../base/workers.js";
-import { hashKey } from "../base/hash.js";
-import type { Health } from "../base/health.js";
-import type { Key } from "../base/key.js";
+import type { Reachability } from "../mesh/reachability.ts";
+import type { Relay } from "../mesh/relay.ts";
+import { machineOf } from "../base/workers.ts";
+import { hashKey } from "../base/hash.ts";
+import type { Health } from "../base/health.ts";
+import type { Key } from "../base/key.ts";
 
 export interface MemberOrderParts {
   readonly nodeId: string;

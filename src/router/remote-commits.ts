@@ -2,9 +2,9 @@
  * Joint commits in groups of which this node is no member: a member coordinates them (commit-host.ts). Each is sent once and to
  * one member, because a second share of a transaction could be applied a second time (G1).
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import { TransientMap } from "../base/transient-map.js";
-import type { GroupCall } from "../codec/group-call.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import { TransientMap } from "../base/transient-map.ts";
+import type { GroupCall } from "../codec/group-call.ts";
 import {
   type EndShare,
   JOINT_DECLINED,
@@ -14,8 +14,8 @@ import {
   type JointOutcome,
   type JointRequest,
   type ShareEnd,
-} from "../values/joint-request.js";
-import { MemberOrder, type MemberOrderParts } from "./member-order.js";
+} from "../values/joint-request.ts";
+import { MemberOrder, type MemberOrderParts } from "./member-order.ts";
 
 /** Interval at which the members with open commits are checked. */
 const CHECK_TICKS = 10;

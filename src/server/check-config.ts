@@ -1,9 +1,9 @@
 /** What a start would refuse beyond the schema of the configuration, found without opening anything. */
-import type { ServerConfig } from "../config/index.js";
-import { CommandTable } from "../redis/plans/command-table.js";
-import { checkFiles } from "../services/monitoring/certificates.js";
-import { COMMANDS } from "./commands/commands.js";
-import { configuredRules } from "./state/access/configured-rules.js";
+import type { ServerConfig } from "../config/index.ts";
+import { CommandTable } from "../redis/plans/command-table.ts";
+import { checkFiles } from "../services/monitoring/certificates.ts";
+import { COMMANDS } from "./commands/commands.ts";
+import { configuredRules } from "./state/access/configured-rules.ts";
 
 /** Checks the certificates and the rules of users. Throws an OpenError. */
 export function checkConfig(config: ServerConfig): void {

@@ -1,14 +1,14 @@
 /** The users of a server, for the clients of the library. As at the HTTP port, a call needs the rights of the commands that do the same. */
-import { clientBytes, userKey } from "../base/key.js";
-import { PlogError } from "../base/plog-error.js";
-import type { NameSpan } from "../replica/group-names.js";
-import type { LogIn } from "../services/hosted-node.js";
-import { spanOfPrefix } from "../services/keys/ranges.js";
-import { logIn, permitOf } from "./http/access.js";
-import { HttpError } from "./http/http-error.js";
-import { isPeerPortOpen } from "./state/access/peer-guard.js";
-import type { ServerContext } from "./state/server-context.js";
-import type { User } from "./state/users.js";
+import { clientBytes, userKey } from "../base/key.ts";
+import { PlogError } from "../base/plog-error.ts";
+import type { NameSpan } from "../replica/group-names.ts";
+import type { LogIn } from "../services/hosted-node.ts";
+import { spanOfPrefix } from "../services/keys/ranges.ts";
+import { logIn, permitOf } from "./http/access.ts";
+import { HttpError } from "./http/http-error.ts";
+import { isPeerPortOpen } from "./state/access/peer-guard.ts";
+import type { ServerContext } from "./state/server-context.ts";
+import type { User } from "./state/users.ts";
 
 /** Behind a prefix, only a pattern that ends with a star matches it. */
 const ANY_REST = "\xff\0 any key";

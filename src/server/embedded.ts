@@ -3,23 +3,23 @@
  * port. The commands of operators reach it through the port of its peers, with their proof.
  */
 import type { Logger } from "pino";
-import { type Clock, every } from "../base/clock.js";
-import { configOfValues } from "../config/config.js";
-import { type Address, ConfigError, type ServerConfig } from "../config/index.js";
-import { limitsFrom } from "../redis/limits.js";
-import { CommandTable } from "../redis/plans/command-table.js";
-import { OpenError } from "../services/common/open-error.js";
-import { realPlatform } from "../services/common/platform.js";
-import type { HostedNode } from "../services/hosted-node.js";
-import { watchCertificates } from "../services/monitoring/certificate-watch.js";
-import { certificatesOf, type Files } from "../services/monitoring/certificates.js";
-import { type NodeSettings, openRunningNode, type RunningNode } from "../services/replica.js";
-import { COMMANDS } from "./commands/commands.js";
-import { Dispatcher } from "./commands/dispatch.js";
-import { RespListener } from "./connection/listener.js";
-import { HttpListener } from "./http/http.js";
-import { connectNode, hostedBy, probesOf } from "./server.js";
-import { ServerContext } from "./state/server-context.js";
+import { type Clock, every } from "../base/clock.ts";
+import { configOfValues } from "../config/config.ts";
+import { type Address, ConfigError, type ServerConfig } from "../config/index.ts";
+import { limitsFrom } from "../redis/limits.ts";
+import { CommandTable } from "../redis/plans/command-table.ts";
+import { OpenError } from "../services/common/open-error.ts";
+import { realPlatform } from "../services/common/platform.ts";
+import type { HostedNode } from "../services/hosted-node.ts";
+import { watchCertificates } from "../services/monitoring/certificate-watch.ts";
+import { certificatesOf, type Files } from "../services/monitoring/certificates.ts";
+import { type NodeSettings, openRunningNode, type RunningNode } from "../services/replica.ts";
+import { COMMANDS } from "./commands/commands.ts";
+import { Dispatcher } from "./commands/dispatch.ts";
+import { RespListener } from "./connection/listener.ts";
+import { HttpListener } from "./http/http.ts";
+import { connectNode, hostedBy, probesOf } from "./server.ts";
+import { ServerContext } from "./state/server-context.ts";
 
 /** As in a configuration file. */
 export type PortOptions = Readonly<Record<"http" | "httpTls" | "probes" | "protectedMode", unknown>>;

@@ -11,18 +11,18 @@
  * The tables of docs/reference/commands.md follow the list of commands.
  */
 import { type Logger, pino } from "pino";
-import { CONFIG_NAMES, type ServerConfig } from "../config/index.js";
-import { refuseUnknownOptions } from "../config/known-options.js";
-import type { ConfigSource } from "../services/common/lone-node.js";
-import { OpenError } from "../services/common/open-error.js";
-import { openRunningNode } from "../services/replica.js";
-import { startServer } from "./server.js";
+import { CONFIG_NAMES, type ServerConfig } from "../config/index.ts";
+import { refuseUnknownOptions } from "../config/known-options.ts";
+import type { ConfigSource } from "../services/common/lone-node.ts";
+import { OpenError } from "../services/common/open-error.ts";
+import { openRunningNode } from "../services/replica.ts";
+import { startServer } from "./server.ts";
 
-export type { ConfigSource } from "../services/common/lone-node.js";
-export { OpenError } from "../services/common/open-error.js";
-export type { NodeFacts } from "../services/replica.js";
-export type { RunningServer } from "./server.js";
-export { checkConfig } from "./check-config.js";
+export type { ConfigSource } from "../services/common/lone-node.ts";
+export { OpenError } from "../services/common/open-error.ts";
+export type { NodeFacts } from "../services/replica.ts";
+export type { RunningServer } from "./server.ts";
+export { checkConfig } from "./check-config.ts";
 
 /** Opens the replica of a configuration and serves it. src/open.ts has the public form. */
 export async function openServer(

@@ -1,16 +1,16 @@
 /** The settings that change while a server runs: by a new configuration, or by renewed certificate files. */
 import type { Logger } from "pino";
-import { changedKeys } from "../config/changed-keys.js";
-import type { ServerConfig } from "../config/index.js";
-import { limitsFrom } from "../redis/limits.js";
-import { watchCertificates } from "../services/monitoring/certificate-watch.js";
-import { checkRenewal, type Files } from "../services/monitoring/certificates.js";
-import type { RunningNode } from "../services/replica.js";
-import type { RespListener } from "./connection/listener.js";
-import type { HttpListener } from "./http/http.js";
-import type { ServerContext } from "./state/server-context.js";
-import { mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.js";
-import { OpenError } from "../services/common/open-error.js";
+import { changedKeys } from "../config/changed-keys.ts";
+import type { ServerConfig } from "../config/index.ts";
+import { limitsFrom } from "../redis/limits.ts";
+import { watchCertificates } from "../services/monitoring/certificate-watch.ts";
+import { checkRenewal, type Files } from "../services/monitoring/certificates.ts";
+import type { RunningNode } from "../services/replica.ts";
+import type { RespListener } from "./connection/listener.ts";
+import type { HttpListener } from "./http/http.ts";
+import type { ServerContext } from "./state/server-context.ts";
+import { mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.ts";
+import { OpenError } from "../services/common/open-error.ts";
 
 interface Parts {
   readonly context: ServerContext;

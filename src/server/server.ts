@@ -3,34 +3,34 @@
  * that the start can be observed. A function that opens the replica is passed in.
  */
 import type { Logger } from "pino";
-import { slotOfName } from "../base/hash-slot.js";
-import { type Address, formatAddress, type ServerConfig } from "../config/index.js";
-import { openServices, type ServedNode, type Services, followLargestValue } from "../services/services.js";
-import { listedSlots } from "./state/cluster-view.js";
-import { slowCallsOf } from "./state/slow-log.js";
-import { watchShares } from "./state/share-watch.js";
-import { CommandTable } from "../redis/plans/command-table.js";
-import { guestCalls } from "./calls/program-call.js";
-import { COMMANDS } from "./commands/commands.js";
-import { Dispatcher } from "./commands/dispatch.js";
-import { HttpListener } from "./http/http.js";
-import { limitsFrom, type ServerLimits } from "../redis/limits.js";
-import { RespListener } from "./connection/listener.js";
-import type { ConfigSource } from "../services/common/lone-node.js";
-import { OpenError } from "../services/common/open-error.js";
-import type { NodeFacts, RunningNode } from "../services/replica.js";
-import { ServerContext } from "./state/server-context.js";
-import { certificatesOf } from "../services/monitoring/certificates.js";
-import { type Probe, ProbeListener } from "./http/probe-port.js";
-import { clientLogins } from "./client-rights.js";
-import { followSettings } from "./reload.js";
-import { failureOf } from "./log-output.js";
-import { isReady, settledCheck } from "../services/monitoring/readiness.js";
-import { drillTakeovers } from "./warm-up/drill.js";
-import { rehearseVisit } from "./warm-up/rehearsal.js";
-import { WarmUp } from "./warm-up/warm-up.js";
-import type { HostedNode } from "../services/hosted-node.js";
-import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.js";
+import { slotOfName } from "../base/hash-slot.ts";
+import { type Address, formatAddress, type ServerConfig } from "../config/index.ts";
+import { openServices, type ServedNode, type Services, followLargestValue } from "../services/services.ts";
+import { listedSlots } from "./state/cluster-view.ts";
+import { slowCallsOf } from "./state/slow-log.ts";
+import { watchShares } from "./state/share-watch.ts";
+import { CommandTable } from "../redis/plans/command-table.ts";
+import { guestCalls } from "./calls/program-call.ts";
+import { COMMANDS } from "./commands/commands.ts";
+import { Dispatcher } from "./commands/dispatch.ts";
+import { HttpListener } from "./http/http.ts";
+import { limitsFrom, type ServerLimits } from "../redis/limits.ts";
+import { RespListener } from "./connection/listener.ts";
+import type { ConfigSource } from "../services/common/lone-node.ts";
+import { OpenError } from "../services/common/open-error.ts";
+import type { NodeFacts, RunningNode } from "../services/replica.ts";
+import { ServerContext } from "./state/server-context.ts";
+import { certificatesOf } from "../services/monitoring/certificates.ts";
+import { type Probe, ProbeListener } from "./http/probe-port.ts";
+import { clientLogins } from "./client-rights.ts";
+import { followSettings } from "./reload.ts";
+import { failureOf } from "./log-output.ts";
+import { isReady, settledCheck } from "../services/monitoring/readiness.ts";
+import { drillTakeovers } from "./warm-up/drill.ts";
+import { rehearseVisit } from "./warm-up/rehearsal.ts";
+import { WarmUp } from "./warm-up/warm-up.ts";
+import type { HostedNode } from "../services/hosted-node.ts";
+import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/access/peer-guard.ts";
 
 /** The parts of a replica that a server uses. */
 export type OpenNode = ServedNode &

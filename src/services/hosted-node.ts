@@ -1,13 +1,13 @@
 /** An open node behind the ports of a server, as the library needs it to run its calls there. */
-import type { Key } from "../base/key.js";
-import type { Wire } from "../net/sockets.js";
-import type { NameSpan } from "../replica/group-names.js";
-import type { Address } from "../config/index.js";
-import type { KeyHold } from "./backup/restore-hold.js";
-import type { Doubt } from "./common/lease.js";
-import type { ChangeFeed } from "./notifications/change-feed.js";
-import type { RunningNode } from "./replica.js";
-import type { Services } from "./services.js";
+import type { Key } from "../base/key.ts";
+import type { Wire } from "../net/sockets.ts";
+import type { NameSpan } from "../replica/group-names.ts";
+import type { Address } from "../config/index.ts";
+import type { KeyHold } from "./backup/restore-hold.ts";
+import type { Doubt } from "./common/lease.ts";
+import type { ChangeFeed } from "./notifications/change-feed.ts";
+import type { RunningNode } from "./replica.ts";
+import type { Services } from "./services.ts";
 
 /** Where a client of the library has come in. At the port of the peers, it has given their proof, if they need one. */
 export type ClientPort = "peer" | "redis";

@@ -3,10 +3,10 @@
  * node, its start and its duration. The faults are mild, because they are meant for tests of applications: except
  * for "kill-all", at most one node has a fault at a time, so a majority is alive most of the time.
  */
-import { assert } from "../base/assert.js";
-import type { Random } from "../base/random.js";
-import type { TimerHandle } from "../base/clock.js";
-import type { Host, SimulatedNodes } from "./nodes.js";
+import { assert } from "../base/assert.ts";
+import type { Random } from "../base/random.ts";
+import type { TimerHandle } from "../base/clock.ts";
+import type { Host, SimulatedNodes } from "./nodes.ts";
 
 export const WEATHER_KINDS = ["kill", "kill-all", "pause", "isolate", "one-way", "slow-disk", "clock-jump"] as const;
 export type WeatherKind = (typeof WEATHER_KINDS)[number];

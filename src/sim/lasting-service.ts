@@ -3,17 +3,17 @@
  * the process dies during a write, the outcome is unknown. As with a real node, an outcome is never reported
  * synchronously.
  */
-import { assert } from "../base/assert.js";
-import { SLOTS } from "../base/hash-slot.js";
-import type { Key } from "../base/key.js";
-import type { GroupKeys } from "../replica/group-keys.js";
-import { type ChangeListener, IGNORE_REPLIES, type ReplySink } from "../values/keys.js";
-import type { GroupStats, ReplicaService, NodeStats, Now, PLogView } from "../replica/service.js";
-import type { Node } from "../node/node.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.js";
-import type { Host, SimulatedNodes } from "./nodes.js";
-import { wallMsAt } from "./virtual-time.js";
-import type { GroupNames } from "../replica/group-names.js";
+import { assert } from "../base/assert.ts";
+import { SLOTS } from "../base/hash-slot.ts";
+import type { Key } from "../base/key.ts";
+import type { GroupKeys } from "../replica/group-keys.ts";
+import { type ChangeListener, IGNORE_REPLIES, type ReplySink } from "../values/keys.ts";
+import type { GroupStats, ReplicaService, NodeStats, Now, PLogView } from "../replica/service.ts";
+import type { Node } from "../node/node.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../values/operation.ts";
+import type { Host, SimulatedNodes } from "./nodes.ts";
+import { wallMsAt } from "./virtual-time.ts";
+import type { GroupNames } from "../replica/group-names.ts";
 
 export class LastingService implements ReplicaService {
   readonly holds = (key: Key): boolean => this.#node()?.holds(key) ?? true;

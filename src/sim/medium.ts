@@ -3,8 +3,8 @@
  * both. The published package has one medium, in memory (memory-medium.ts). The verification code of this repository
  * has another one: the native engine on simulated devices.
  */
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Store, StoreSink } from "../storage/store.js";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { Store, StoreSink } from "../storage/store.ts";
 
 /** A disk outlives the processes that use it. */
 export interface SimulatedDisk {

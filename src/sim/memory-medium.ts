@@ -1,9 +1,9 @@
 /** The default Medium: disks and stores in memory, without blocks, caches or device faults. */
-import { assert } from "../base/assert.js";
-import type { ReplicaId } from "../paxos/ballot.js";
-import type { Medium } from "./medium.js";
-import { MemoryDisk } from "./store/memory-disk.js";
-import { type MemoryFaults, openMemoryStore } from "./store/memory-store.js";
+import { assert } from "../base/assert.ts";
+import type { ReplicaId } from "../paxos/ballot.ts";
+import type { Medium } from "./medium.ts";
+import { MemoryDisk } from "./store/memory-disk.ts";
+import { type MemoryFaults, openMemoryStore } from "./store/memory-store.ts";
 
 /** A read that misses the cache takes this long, as on a mechanical disk. */
 export const SEEK_US = 5000;

@@ -2,12 +2,12 @@
  * Sockets on virtual time. As in TCP, the bytes of a connection arrive in order, wait while the way is cut, and are lost
  * only with their connection. Frames, handshakes, keepalives and reconnection are those of the product.
  */
-import type { Random } from "../base/random.js";
-import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "../net/sockets.js";
-import type { FaultHits, FaultKind } from "./fault-kinds.js";
-import type { ProcessSwitch } from "./process-switch.js";
-import type { Trace } from "./trace.js";
-import type { VirtualTime } from "./virtual-time.js";
+import type { Random } from "../base/random.ts";
+import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "../net/sockets.ts";
+import type { FaultHits, FaultKind } from "./fault-kinds.ts";
+import type { ProcessSwitch } from "./process-switch.ts";
+import type { Trace } from "./trace.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 export interface NetworkOptions {
   readonly leastDelayUs: number;

@@ -2,7 +2,7 @@
  * The events of a simulated run as one running hash: the same seed and code give the same hash. An event is a few
  * numbers, so a trace costs little. A trace with a renderer also keeps a log as text.
  */
-import { hashBytes } from "../base/hash.js";
+import { hashBytes } from "../base/hash.ts";
 
 /** Kinds of events. Their order is part of the hash: append only. */
 const EVENTS = [

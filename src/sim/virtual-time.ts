@@ -3,8 +3,8 @@
  * which they were scheduled. Each process has a clock of its own. The clock's timers go through the gate of the process
  * (process-switch.ts), so they wait while the process is stopped and never fire after it has died.
  */
-import type { Clock, TimerHandle } from "../base/clock.js";
-import type { ProcessSwitch } from "./process-switch.js";
+import type { Clock, TimerHandle } from "../base/clock.ts";
+import type { ProcessSwitch } from "./process-switch.ts";
 
 /** Time from the first event of an event-loop turn to the end of the turn. */
 const DEFER_US = 5;

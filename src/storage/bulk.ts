@@ -1,8 +1,8 @@
 /** Basics of work on many keys: how it selects them, and whether it has to follow the disk. */
-import type { Key } from "../base/key.js";
-import type { Cursor, Selection, Store, StoreStats } from "./store.js";
+import type { Key } from "../base/key.ts";
+import type { Cursor, Selection, Store, StoreStats } from "./store.ts";
 
-export type { BulkAccess, BulkValues, RecordName, Selection } from "./store.js";
+export type { BulkAccess, BulkValues, RecordName, Selection } from "./store.ts";
 
 /** Handles are below this number. */
 export const HANDLES = 2 ** 37;

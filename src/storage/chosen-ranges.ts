@@ -2,7 +2,7 @@
  * Ranges of LSNs in which no newest record is undecided (D32). A list of *bounds* has two numbers for each range, rising:
  * its first LSN, and the one after its last. Leaving a range out is always safe.
  */
-import { ByteReader, ByteWriter } from "../base/cursor.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
 
 /** So many fit into a value that a nearly full store still accepts (D12). */
 const MOST_RANGES = 60;

@@ -3,8 +3,8 @@
  * eight bytes per key. So, as in the order of hashes, a key that exists throughout is visited exactly once, even if it
  * is written or merged meanwhile. It reads no value.
  */
-import { HANDLES, PLACE, PLACES_PER_STEP, type Selection } from "./bulk.js";
-import type { Cursor, KeyVisitor, Store } from "./store.js";
+import { HANDLES, PLACE, PLACES_PER_STEP, type Selection } from "./bulk.ts";
+import type { Cursor, KeyVisitor, Store } from "./store.ts";
 
 /** The keys of a zone are sorted when the iteration reaches it. */
 const ZONE_BLOCKS = 1024;

@@ -3,7 +3,7 @@
  * (store.ts), and only the opening of a store fails with an error object. Programming errors of the caller, such as an
  * empty key, are TypeErrors and RangeErrors.
  */
-import type { StoreStatus } from "./store.js";
+import type { StoreStatus } from "./store.ts";
 
 export type StoreOpenCode =
   /** Another process, or another store of this process, uses the volume (D9). */

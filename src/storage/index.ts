@@ -2,10 +2,10 @@
  * Storage: durable records, written in batches. `store.ts` is the interface, `native/` connects the engine. The API
  * with promises is in `src/api`.
  */
-export { emptyLoadedKey } from "./loaded-key.js";
-export { NativeStore } from "./native/native-store.js";
-export { type NativeStoreOptions, type OnOpened, openNativeStore } from "./native/open-native.js";
-export { type StoreOpenCode, StoreOpenError } from "./errors.js";
+export { emptyLoadedKey } from "./loaded-key.ts";
+export { NativeStore } from "./native/native-store.ts";
+export { type NativeStoreOptions, type OnOpened, openNativeStore } from "./native/open-native.ts";
+export { type StoreOpenCode, StoreOpenError } from "./errors.ts";
 export {
   ALL_HOURS,
   type CacheStats,
@@ -30,4 +30,4 @@ export {
   type StoreSink,
   type StoreStats,
   type StoreStatus,
-} from "./store.js";
+} from "./store.ts";

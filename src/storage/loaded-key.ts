@@ -1,6 +1,6 @@
 /** Creates and reads the reusable objects that `Store.load` fills. */
-import type { Key } from "../base/key.js";
-import { HEADER_BYTES, type HiddenRecords, type LoadedKey, type SlotView, type Store } from "./store.js";
+import type { Key } from "../base/key.ts";
+import { HEADER_BYTES, type HiddenRecords, type LoadedKey, type SlotView, type Store } from "./store.ts";
 
 function emptySlot(): SlotView {
   return { position: 0, floor: 0, lsn: 0, header: new Uint8Array(HEADER_BYTES), valueBytes: 0, value: null };

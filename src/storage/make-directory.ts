@@ -1,7 +1,7 @@
 /** Creates a directory whose path a user has given, for commands and stores. */
 import { closeSync, fsyncSync, mkdirSync, openSync, statSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { checkNewPlace } from "./places/place.js";
+import { checkNewPlace } from "./places/place.ts";
 
 /**
  * Creates the directory, and missing ones above it, with access for the owner only. `mkdirSync` with `recursive` would

@@ -1,5 +1,5 @@
 /** The keys of a replica that may have a value, as its store lists and counts them (D33). They come without a namespace. */
-import type { Key } from "../base/key.js";
+import type { Key } from "../base/key.ts";
 
 export interface StoredNames {
   /** By rising rank. */

@@ -3,8 +3,8 @@
  * of the namespace. The engine hashes such keys so that a namespace is contiguous in iterations and has its own digest
  * buckets (native/format/format.h).
  */
-import { type Key, rawKey } from "../base/key.js";
-import { DIGEST_BUCKETS } from "./store.js";
+import { type Key, rawKey } from "../base/key.ts";
+import { DIGEST_BUCKETS } from "./store.ts";
 
 export const NAMESPACE_BITS = 4;
 export const NAMESPACES = 1 << NAMESPACE_BITS;

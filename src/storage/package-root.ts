@@ -1,15 +1,24 @@
 /**
- * Finds the root folder of the package. A fixed relative path does not work: the sources, dist/ and the build of the
- * verification code have different depths, and a bundler moves this code out of the package. The package's own
- * bundles leave this module in its place.
+ * Finds the root folder of the package, and its programs. A fixed relative path does not work: the bundler of a user moves
+ * this code out of the package. The package's own bundles leave this module in its place.
  */
 import { readFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, extname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { readText } from "./places/read-text.js";
+import { readText } from "./places/read-text.ts";
 
 /** This module, or the bundle that contains it. A bundle in CommonJS has no `import.meta`. */
 export const OWN_FILE = typeof import.meta.url === "string" ? fileURLToPath(import.meta.url) : __filename;
+
+/** A file of src/ or of dist/, whichever runs. */
+export function ownFile(path: string): string {
+  return join(dirname(OWN_FILE), "..", path);
+}
+
+/** The same for a module that runs as a process, such as "cli/main". */
+export function ownProgram(name: string): string {
+  return ownFile(name + extname(OWN_FILE));
+}
 
 /** Null: a bundle runs without the package. */
 export const PACKAGE_ROOT = findRoot(dirname(OWN_FILE));

@@ -2,8 +2,8 @@
  * Parts of digest buckets (D34). A bucket is divided into 2^bits parts of equal width, so that each has only a few keys.
  * The number of a part is that of its bucket times 2^bits, plus its index in the bucket.
  */
-import { NAMESPACE_BUCKETS } from "./namespace.js";
-import { DIGEST_BUCKETS, type Store } from "./store.js";
+import { NAMESPACE_BUCKETS } from "./namespace.ts";
+import { DIGEST_BUCKETS, type Store } from "./store.ts";
 
 export const MAX_PART_BITS = 16;
 export const SUM_BYTES = 8;

@@ -1,6 +1,6 @@
 /** Gets the values of many records for background work: from the cache, or else with one bulk read (D31). */
-import type { BulkValues, RecordName } from "./bulk.js";
-import type { LoadedKey, SlotView, Store } from "./store.js";
+import type { BulkValues, RecordName } from "./bulk.ts";
+import type { LoadedKey, SlotView, Store } from "./store.ts";
 
 /** A load copies the cached values, so few keys are loaded beyond the limit. */
 const KEYS_PER_LOAD = 32;

@@ -9,11 +9,11 @@
  * One caller can use NO_NAMESPACE, and then owns all keys without a namespace prefix. These keys share digest buckets
  * with the namespaces. So two nodes can hold the same keys in a namespace, and still have different digests for it.
  */
-import { assert } from "../base/assert.js";
-import type { Key } from "../base/key.js";
-import { empty } from "../base/lists.js";
-import { TransientMap } from "../base/transient-map.js";
-import type { BulkAccess } from "./bulk.js";
+import { assert } from "../base/assert.ts";
+import type { Key } from "../base/key.ts";
+import { empty } from "../base/lists.ts";
+import { TransientMap } from "../base/transient-map.ts";
+import type { BulkAccess } from "./bulk.ts";
 import {
   keyInNamespace,
   NAMESPACE_BUCKETS,
@@ -21,7 +21,7 @@ import {
   namespaceOf,
   namespacePrefix,
   NO_NAMESPACE,
-} from "./namespace.js";
+} from "./namespace.ts";
 import {
   type Cursor,
   DIGEST_BUCKETS,
@@ -35,9 +35,9 @@ import {
   type StoreSink,
   type StoreStats,
   type StoreStatus,
-} from "./store.js";
-import { hideLoaded } from "./loaded-key.js";
-import type { MemoryState } from "./memory-limit.js";
+} from "./store.ts";
+import { hideLoaded } from "./loaded-key.ts";
+import type { MemoryState } from "./memory-limit.ts";
 
 /**
  * Each caller sees DIGEST_BUCKETS buckets, but its namespace has only NAMESPACE_BUCKETS in the store. This is the

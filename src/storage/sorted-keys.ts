@@ -1,7 +1,7 @@
 /** A map in the byte order of its keys, and pages of the engine with such a map laid over them. */
 import sortedBtree from "sorted-btree";
-import { type Key, rawKey } from "../base/key.js";
-import type { KeySpan, Page, PageItem } from "./native/ordered-pages.js";
+import { type Key, rawKey } from "../base/key.ts";
+import type { KeySpan, Page, PageItem } from "./native/ordered-pages.ts";
 
 export type SortedKeys<T> = sortedBtree.default<Key, T>;
 

@@ -2,9 +2,9 @@
  * Evaluates operations such as SET, INCR and APPEND on a value. Pure functions from operation, value and wall clock to
  * new value and result.
  */
-import { unreachable } from "../base/assert.js";
-import { addLongDoubles, formatLongDouble, parseLongDouble } from "./long-double.js";
-import { xxh3 } from "./xxh3.js";
+import { unreachable } from "../base/assert.ts";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "./long-double.ts";
+import { xxh3 } from "./xxh3.ts";
 import {
   bytesResult,
   type Condition,
@@ -18,9 +18,9 @@ import {
   type Operation,
   type Result,
   type Step,
-} from "./operation.js";
-import { PLAIN_BYTES } from "./structures/tree-split.js";
-import { StepAnswers } from "./steps.js";
+} from "./operation.ts";
+import { PLAIN_BYTES } from "./structures/tree-split.ts";
+import { StepAnswers } from "./steps.ts";
 
 const EMPTY = new Uint8Array(0);
 /** Digests that were computed, by value. They stay right, because a value is never changed in place. */

@@ -1,7 +1,7 @@
 /** What the executor asks of a replica that commits several keys of its group in one round, and what it gets back (J1 to J9). */
-import type { Key } from "../base/key.js";
-import type { Content } from "./content.js";
-import type { Next, Transaction, Writer } from "./transaction-fields.js";
+import type { Key } from "../base/key.ts";
+import type { Content } from "./content.ts";
+import type { Next, Transaction, Writer } from "./transaction-fields.ts";
 
 export interface JointBranch {
   readonly key: Key;

@@ -1,8 +1,8 @@
 /** What a list of keys asks for and returns, alike for a client, a transaction and a script. */
-import { globMatches, type GlobWork } from "../base/glob.js";
-import { clientBytes, databaseKey, type Key } from "../base/key.js";
-import { LimitError } from "./errors.js";
-import { type Kind, shownKind } from "./content.js";
+import { globMatches, type GlobWork } from "../base/glob.ts";
+import { clientBytes, databaseKey, type Key } from "../base/key.ts";
+import { LimitError } from "./errors.ts";
+import { type Kind, shownKind } from "./content.ts";
 
 /** Keys are listed by their ranks, which are hashes below this number. A key has the same rank at every node (L1). */
 export const RANKS = 2 ** 28;

@@ -1,6 +1,6 @@
 /** Reading and writing keys, as every layer from a replica upwards offers it. Outcomes return by callbacks with a tag. */
-import type { Key } from "../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "./operation.js";
+import type { Key } from "../base/key.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "./operation.ts";
 
 export interface ReplySink {
   /** The requests come from another node, so they may have waited in a socket (P12). */

@@ -2,10 +2,10 @@
  * The libraries of Redis functions, as hidden keys: one with the code of each, and a catalog. A transaction changes them
  * together (C50). Texts have one character per byte.
  */
-import { type Key, settingKey } from "../base/key.js";
-import { LimitError } from "./errors.js";
-import type { Keyspace } from "./keyspace.js";
-import { toBytes, toByteString } from "./structures/byte-string.js";
+import { type Key, settingKey } from "../base/key.ts";
+import { LimitError } from "./errors.ts";
+import type { Keyspace } from "./keyspace.ts";
+import { toBytes, toByteString } from "./structures/byte-string.ts";
 
 export const CATALOG_KEY = settingKey("functions");
 /** Of the code of all libraries. */

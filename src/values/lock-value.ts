@@ -1,7 +1,7 @@
 /** The string that the key of a held lock has. It stays the same while the lock is renewed. The form is stored data. */
-import type { Key } from "../base/key.js";
-import type { Keyspace } from "./keyspace.js";
-import { toBytes, toByteString } from "./structures/byte-string.js";
+import type { Key } from "../base/key.ts";
+import type { Keyspace } from "./keyspace.ts";
+import { toBytes, toByteString } from "./structures/byte-string.ts";
 
 export interface LockValue {
   /** The version that the key got when the lock was taken. So each later holder has a higher one (F17). */

@@ -3,7 +3,7 @@
  * holds the answer of each step, in the encoding of this file. The evaluation writes the answers, and the server reads
  * them. This file does not know the commands behind the steps.
  */
-import { ByteReader, ByteWriter } from "../base/cursor.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
 import {
   type Evaluation,
   FAIL_REASONS,
@@ -13,9 +13,9 @@ import {
   type Result,
   resultBytes,
   type WriteOutcome,
-} from "./operation.js";
-import { KINDS } from "./content.js";
-import { NO_FIELDS } from "./transaction-fields.js";
+} from "./operation.ts";
+import { KINDS } from "./content.ts";
+import { NO_FIELDS } from "./transaction-fields.ts";
 
 /** The answer of one step. A read returns the value as it was at that step. */
 export type StepAnswer =

@@ -2,9 +2,9 @@
  * What transactions store in a key's entry beside its value, and the bytes of these fields. Entries and messages use the
  * same bytes, so they are validated when they are read. docs/internals/transactions.md has the rules.
  */
-import { ByteReader, ByteWriter } from "../base/cursor.js";
-import { type Key, rawKey } from "../base/key.js";
-import { type Content, KINDS } from "./content.js";
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
+import { type Key, rawKey } from "../base/key.ts";
+import { type Content, KINDS } from "./content.ts";
 
 /** One attempt to commit several keys. The state of its primary key alone shows its outcome (T4). */
 export interface Transaction {

@@ -2,19 +2,19 @@
  * A write batch of the library: checks of versions, and writes that depend on no result. It is JSON data, so any node can run
  * it (H1). The form is part of the wire format. Bytes are text with one character per byte.
  */
-import { addInt64, isInt64 } from "./int64.js";
-import type { Key } from "../base/key.js";
-import type { Keyspace } from "./keyspace.js";
-import { tokenAt } from "./lock-value.js";
-import type { FailReason, SetOperation, Step } from "./operation.js";
-import { Hash } from "./structures/hash.js";
-import { List } from "./structures/list.js";
-import { MemberSet } from "./structures/set.js";
-import { SortedSet } from "./structures/sorted-set.js";
-import { MAX_ID } from "./structures/stream-id.js";
-import { Stream } from "./structures/stream.js";
-import { PAGE_MISS } from "./structures/tree.js";
-import { toBytes, toByteString } from "./structures/byte-string.js";
+import { addInt64, isInt64 } from "./int64.ts";
+import type { Key } from "../base/key.ts";
+import type { Keyspace } from "./keyspace.ts";
+import { tokenAt } from "./lock-value.ts";
+import type { FailReason, SetOperation, Step } from "./operation.ts";
+import { Hash } from "./structures/hash.ts";
+import { List } from "./structures/list.ts";
+import { MemberSet } from "./structures/set.ts";
+import { SortedSet } from "./structures/sorted-set.ts";
+import { MAX_ID } from "./structures/stream-id.ts";
+import { Stream } from "./structures/stream.ts";
+import { PAGE_MISS } from "./structures/tree.ts";
+import { toBytes, toByteString } from "./structures/byte-string.ts";
 
 export class RefusedWrite extends Error {
   readonly reason: FailReason;

@@ -5,12 +5,12 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
-import { encodeGreeting } from "../../src/net/handshake.js";
-import type { Hello } from "../../src/net/transport.js";
-import { PROTOCOL_VERSION } from "../../src/base/levels.js";
+import { Random } from "../../src/base/random.ts";
+import { FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
+import { encodeGreeting } from "../../src/net/handshake.ts";
+import type { Hello } from "../../src/net/transport.ts";
+import { PROTOCOL_VERSION } from "../../src/base/levels.ts";
 import { Cluster, SEED } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";

@@ -6,11 +6,11 @@ import { nodeFileTrace } from "@vercel/nft";
 import { build } from "rolldown";
 import { expect, it } from "vitest";
 import { root } from "../../scripts/steps.mjs";
-import { addonFile } from "../../src/storage/native/addon-file.js";
-import { writeConfig } from "../cli/command.js";
+import { addonFile } from "../../src/storage/native/addon-file.ts";
+import { writeConfig } from "../cli/command.ts";
 import "../support/built.mjs";
 import { freePort } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const run = (cwd: string, file: string): string =>
   execFileSync(process.execPath, [file], { cwd, encoding: "utf8", stdio: "pipe" });

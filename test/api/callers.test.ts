@@ -1,11 +1,11 @@
 // A function of the user runs in the async context of the call that got it, and no call keeps a caller's buffer.
 import { AsyncLocalStorage } from "node:async_hooks";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { PlogLevel } from "../../src/api/level.js";
-import { simulate } from "../../src/api/simulation.js";
-import { type KvStore, openStore } from "../../src/api/storage.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { STORAGE } from "./real-nodes.js";
+import { PlogLevel } from "../../src/api/level.ts";
+import { simulate } from "../../src/api/simulation.ts";
+import { type KvStore, openStore } from "../../src/api/storage.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { STORAGE } from "./real-nodes.ts";
 
 const NUMBERS = Array.from({ length: 12 }, (_, at) => at + 1);
 const BUFFERS = { keyEncoding: "buffer", valueEncoding: "buffer" };

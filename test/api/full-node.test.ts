@@ -1,6 +1,6 @@
 // Goal: the calls of the library that free space work on a full store (D12).
 import { expect, it } from "vitest";
-import { openCluster, STORAGE } from "./real-nodes.js";
+import { openCluster, STORAGE } from "./real-nodes.ts";
 
 it("removes, consumes and checkpoints on a full store, also if that writes far more than it frees", {
   tags: "slow",

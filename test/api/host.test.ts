@@ -1,16 +1,16 @@
 // Goal: the library works in a program that blocks its thread, fakes timers, or makes very many calls at once.
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { keyvAdapter } from "../../src/api/keyv.js";
-import { PlogLevel } from "../../src/api/level.js";
-import { Backlog } from "../../src/api/node/backlog.js";
-import { PlogError } from "../../src/base/plog-error.js";
-import { EmbeddedClock } from "../../src/node/embedded-clock.js";
-import { EventLoopStall } from "../../src/replica/loop/event-loop-stall.js";
-import { Admission } from "../../src/services/common/admission.js";
-import { Entrance } from "../../src/services/monitoring/entrance.js";
-import { CLOCK } from "../services/faked-clock.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { openCluster } from "./real-nodes.js";
+import { keyvAdapter } from "../../src/api/keyv.ts";
+import { PlogLevel } from "../../src/api/level.ts";
+import { Backlog } from "../../src/api/node/backlog.ts";
+import { PlogError } from "../../src/base/plog-error.ts";
+import { EmbeddedClock } from "../../src/node/embedded-clock.ts";
+import { EventLoopStall } from "../../src/replica/loop/event-loop-stall.ts";
+import { Admission } from "../../src/services/common/admission.ts";
+import { Entrance } from "../../src/services/monitoring/entrance.ts";
+import { CLOCK } from "../services/faked-clock.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { openCluster } from "./real-nodes.ts";
 
 function fakeTimers(options?: Parameters<typeof vi.useFakeTimers>[0]): void {
   vi.useFakeTimers(options);

@@ -6,10 +6,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { Keyv } from "keyv";
 import { expect, it, onTestFinished } from "vitest";
-import { keyvAdapter } from "../../src/api/keyv.js";
-import { PlogLevel } from "../../src/api/level.js";
-import { openStore } from "../../src/kv/storage.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { keyvAdapter } from "../../src/api/keyv.ts";
+import { PlogLevel } from "../../src/api/level.ts";
+import { openStore } from "../../src/kv/storage.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 it("passes the test suite of abstract-level", { tags: "long" }, async () => {
   const suite = fileURLToPath(new URL("level-suite.mjs", import.meta.url));

@@ -1,10 +1,10 @@
 // Goal: `node.logs` does what docs/use/log.md says. Method: simulated clusters, on whose virtual time rates are exact,
 // and six real nodes for logs in other groups. verification/nodes/logs.ts searches the faults.
 import { describe, expect, it } from "vitest";
-import { type Simulation, simulate } from "../../src/api/simulation.js";
-import type { LogEvent, StateMachineOptions } from "../../src/api/logs/types.js";
-import type { PlogError, PlogNode } from "../../src/index.js";
-import { openCluster, PATIENT } from "./real-nodes.js";
+import { type Simulation, simulate } from "../../src/api/simulation.ts";
+import type { LogEvent, StateMachineOptions } from "../../src/api/logs/types.ts";
+import type { PlogError, PlogNode } from "../../src/index.ts";
+import { openCluster, PATIENT } from "./real-nodes.ts";
 
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();
 const numbers = (count: number) => Array.from({ length: count }, (_, at) => String(at + 1));

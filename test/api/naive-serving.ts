@@ -1,16 +1,16 @@
 // What a PlogNode runs on, without ports, over a replica or a service in memory.
 import { onTestFinished } from "vitest";
-import { admissionOf, serveHosted, type ServingNode } from "../../src/api/node/serving.js";
-import { pausingMicroseconds } from "../../src/node/embedded-clock.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { KeyHold } from "../../src/services/backup/restore-hold.js";
-import { realPlatform } from "../../src/services/common/platform.js";
-import { Vitals } from "../../src/services/monitoring/vitals.js";
-import { ChangeFeed } from "../../src/services/notifications/change-feed.js";
-import type { NodeSettings, RunningNode } from "../../src/services/replica.js";
-import { followLargestValue, openServices, type ServedNode } from "../../src/services/services.js";
-import { naiveReplica, silent, testConfig } from "../server/harness.js";
-import { NaiveService } from "../server/naive-service.js";
+import { admissionOf, serveHosted, type ServingNode } from "../../src/api/node/serving.ts";
+import { pausingMicroseconds } from "../../src/node/embedded-clock.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { KeyHold } from "../../src/services/backup/restore-hold.ts";
+import { realPlatform } from "../../src/services/common/platform.ts";
+import { Vitals } from "../../src/services/monitoring/vitals.ts";
+import { ChangeFeed } from "../../src/services/notifications/change-feed.ts";
+import type { NodeSettings, RunningNode } from "../../src/services/replica.ts";
+import { followLargestValue, openServices, type ServedNode } from "../../src/services/services.ts";
+import { naiveReplica, silent, testConfig } from "../server/harness.ts";
+import { NaiveService } from "../server/naive-service.ts";
 
 export function naiveServing(service = new NaiveService()): ServingNode {
   const config = testConfig();

@@ -6,7 +6,7 @@ import {
   type PlogNode,
   type Simulation,
   simulate,
-} from "../../src/api/simulation.js";
+} from "../../src/api/simulation.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString();

@@ -2,12 +2,12 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { simulate } from "../../src/api/simulation.js";
-import { parseConfig } from "../../src/config/config.js";
-import { openServer, type PlogNode } from "../../src/index.js";
+import { simulate } from "../../src/api/simulation.ts";
+import { parseConfig } from "../../src/config/config.ts";
+import { openServer, type PlogNode } from "../../src/index.ts";
 import { PATIENT_MS } from "../support/patience.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { addresses, fill, open, openCluster, STORAGE } from "./real-nodes.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { addresses, fill, open, openCluster, STORAGE } from "./real-nodes.ts";
 
 const ask = ({ http }: PlogNode, path: string, accept = "*/*") =>
   fetch(`http://127.0.0.1:${http?.port}${path}`, { headers: { accept, connection: "close" } });

@@ -1,9 +1,9 @@
 // Ranges, cursors and views of a node: against a sorted list, on the real engine with one group and with several.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { cursorOf, spanFrom } from "../../src/api/node/cursor.js";
-import type { NodeRangeOptions, PlogNode } from "../../src/index.js";
-import { fill, openCluster, PATIENT } from "./real-nodes.js";
+import { cursorOf, spanFrom } from "../../src/api/node/cursor.ts";
+import type { NodeRangeOptions, PlogNode } from "../../src/index.ts";
+import { fill, openCluster, PATIENT } from "./real-nodes.ts";
 
 const bytes = (text: string): Buffer => Buffer.from(text, "latin1");
 const text = (given: Uint8Array): string => Buffer.from(given).toString("latin1");

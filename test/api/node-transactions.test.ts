@@ -1,7 +1,7 @@
 // Goal: a node's transactions are atomic and isolated, and each gets its turn; the typed calls work alike on a node and in
 // a transaction. Method: simulated clusters. PLOGDB_SEED chooses other faults.
 import { describe, expect, it } from "vitest";
-import { type NodeTransaction, PlogError, type PlogNode, type Simulation, simulate } from "../../src/api/simulation.js";
+import { type NodeTransaction, PlogError, type PlogNode, type Simulation, simulate } from "../../src/api/simulation.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString();

@@ -1,8 +1,8 @@
 // Goal: calls wait where a program needs it: for the first contact, for an element, and for an entry of a stream. Durations
 // work as expiries. Method: real nodes for the start, and otherwise simulated clusters.
 import { describe, expect, it } from "vitest";
-import { type PlogNode, type Simulation, simulate } from "../../src/api/simulation.js";
-import { addresses, open } from "./real-nodes.js";
+import { type PlogNode, type Simulation, simulate } from "../../src/api/simulation.ts";
+import { addresses, open } from "./real-nodes.ts";
 
 const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString();
 const idsOf = (entries: readonly { id: string }[]): string[] => entries.map(({ id }) => id);

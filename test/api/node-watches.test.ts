@@ -1,10 +1,10 @@
 // The watch of a prefix, on virtual time. The profile "ranges" of `npm run sim` adds several groups, moves and flushes.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { type KeyState, type PlogNode, type Simulation, simulate, type Watch } from "../../src/api/simulation.js";
-import { userKey } from "../../src/base/key.js";
-import { PrefixWatch } from "../../src/services/keys/prefix-watch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
-import { fill } from "./real-nodes.js";
+import { type KeyState, type PlogNode, type Simulation, simulate, type Watch } from "../../src/api/simulation.ts";
+import { userKey } from "../../src/base/key.ts";
+import { PrefixWatch } from "../../src/services/keys/prefix-watch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
+import { fill } from "./real-nodes.ts";
 
 function linesOf(watch: Watch<KeyState<string, string>>): string[] {
   const lines: string[] = [];

@@ -1,16 +1,16 @@
 // Goal: the promise API reports the result of every call: values, versions, failed conditions, and errors with code and
 // outcome. Method: three real nodes in this process with memory stores, and forced outcomes for rare cases.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { ConfigError, OpenError, openNode, PlogError, PlogNode } from "../../src/index.js";
-import { settingsOf } from "../../src/api/options.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { Admission } from "../../src/services/common/admission.js";
-import { Entrance } from "../../src/services/monitoring/entrance.js";
-import { naiveServing, serve } from "./naive-serving.js";
+import { ConfigError, OpenError, openNode, PlogError, PlogNode } from "../../src/index.ts";
+import { settingsOf } from "../../src/api/options.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { Admission } from "../../src/services/common/admission.ts";
+import { Entrance } from "../../src/services/monitoring/entrance.ts";
+import { naiveServing, serve } from "./naive-serving.ts";
 import { freePorts } from "../support/processes.mjs";
-import { freshDisk, memoryOpener } from "../server/memory-replica.js";
-import { NaiveService } from "../server/naive-service.js";
-import { text } from "./outcomes.js";
+import { freshDisk, memoryOpener } from "../server/memory-replica.ts";
+import { NaiveService } from "../server/naive-service.ts";
+import { text } from "./outcomes.ts";
 
 async function openThree(maxValue?: string): Promise<readonly [PlogNode, PlogNode, PlogNode]> {
   const ports = await freePorts(3);

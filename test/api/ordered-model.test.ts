@@ -4,11 +4,11 @@
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { decodeJournal, encodeJournal } from "../../src/kv/journal.js";
-import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/kv/storage.js";
-import { deletionOf, headerOf, keyOf, putOf } from "../../src/kv/values.js";
+import { decodeJournal, encodeJournal } from "../../src/kv/journal.ts";
+import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/kv/storage.ts";
+import { deletionOf, headerOf, keyOf, putOf } from "../../src/kv/values.ts";
 import { LONG } from "../support/cluster.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 type Model = Map<string, string>;
 type Drawn<T> = T extends fc.Arbitrary<infer Value> ? Value : never;

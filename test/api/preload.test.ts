@@ -1,8 +1,8 @@
 // Goal: with `preload`, an opened store answers from memory (D29).
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/kv/storage.js";
+import { openStore } from "../../src/kv/storage.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 it.each([true, false])("preload: %s", async (preload) => {
   const options = { path: temporaryDirectory(), size: "16MiB", durability: "none", preload } as const;

@@ -1,10 +1,10 @@
 // Nodes of `openNode`, and servers beside them, in this process, on real stores and sockets. They close when the test ends.
 import { expect, onTestFinished } from "vitest";
-import { type KeyList, type NodeOptions, openNode, type PlogNode } from "../../src/index.js";
+import { type KeyList, type NodeOptions, openNode, type PlogNode } from "../../src/index.ts";
 import { freePorts } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { TestCluster } from "../support/test-cluster.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { TestCluster } from "../support/test-cluster.ts";
 import { PATIENT_MS } from "../support/patience.mjs";
 
 export const PATIENT = { timeout: 60_000 };

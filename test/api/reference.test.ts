@@ -6,8 +6,8 @@ import { type ProjectReflection, type Reflection, ReflectionKind } from "typedoc
 import { describe, expect, it } from "vitest";
 import { readReference } from "../../scripts/reference.mjs";
 import "../support/built.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { blocksOf } from "../support/manual.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { blocksOf } from "../support/manual.ts";
 
 const RUNNER = fileURLToPath(new URL("run-examples.mjs", import.meta.url));
 const CALLS = [ReflectionKind.Function, ReflectionKind.Method, ReflectionKind.Constructor, ReflectionKind.Accessor];

@@ -3,8 +3,8 @@
  * Method: small scenarios with promises, like those in a user's tests.
  */
 import { describe, expect, it } from "vitest";
-import { PlogError, type PlogNode, type Simulation, simulate, WEATHER_KINDS } from "../../src/api/simulation.js";
-import { text } from "./outcomes.js";
+import { PlogError, type PlogNode, type Simulation, simulate, WEATHER_KINDS } from "../../src/api/simulation.ts";
+import { text } from "./outcomes.ts";
 
 const CALM = { faults: [] } as const;
 
@@ -20,7 +20,7 @@ function nodeOf(simulation: Simulation, index: number): PlogNode {
  */
 async function countTo(simulation: Simulation, times: number): Promise<number> {
   let unknown = 0;
-  for (let done = 0; done < times; ) {
+  for (let done = 0; done < times;) {
     try {
       await nodeOf(simulation, simulation.random(simulation.nodes.length)).increment("count");
       done++;

@@ -6,9 +6,9 @@ import { openSync, readFileSync, writeSync, closeSync } from "node:fs";
 import { join } from "node:path";
 import { Worker } from "node:worker_threads";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { type KvStore, openStore, StoreError, StoreOpenError, type StoreOptions } from "../../src/kv/storage.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { codeOf, text } from "./outcomes.js";
+import { type KvStore, openStore, StoreError, StoreOpenError, type StoreOptions } from "../../src/kv/storage.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { codeOf, text } from "./outcomes.ts";
 
 let directory: string;
 

@@ -3,15 +3,15 @@
  * with a memory store that fails on request.
  */
 import { describe, expect, it } from "vitest";
-import { KvStore } from "../../src/kv/storage.js";
-import { CallBatch } from "../../src/kv/call-batch.js";
-import { PresentView } from "../../src/kv/views.js";
-import { type Engine, Writer } from "../../src/kv/writer.js";
-import { userKey } from "../../src/base/key.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { type MemoryFaults, type MemoryStore, openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
-import { codeOf, text } from "./outcomes.js";
+import { KvStore } from "../../src/kv/storage.ts";
+import { CallBatch } from "../../src/kv/call-batch.ts";
+import { PresentView } from "../../src/kv/views.ts";
+import { type Engine, Writer } from "../../src/kv/writer.ts";
+import { userKey } from "../../src/base/key.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { type MemoryFaults, type MemoryStore, openMemoryStore } from "../../src/sim/store/memory-store.ts";
+import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.ts";
+import { codeOf, text } from "./outcomes.ts";
 
 const BOUNDS = { maxValueBytes: 1 << 20, maxBatchBytes: 1 << 20 };
 

@@ -14,10 +14,10 @@ import {
   rawKey,
   type Store,
   type StoreOptions,
-} from "../../src/kv/storage.js";
-import { closed } from "../storage/contract-tools.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { codeOf, text } from "./outcomes.js";
+} from "../../src/kv/storage.ts";
+import { closed } from "../storage/contract-tools.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { codeOf, text } from "./outcomes.ts";
 
 let directory: string;
 

@@ -2,17 +2,17 @@
 // acknowledged one is there. This also holds if the opening that completes it loses power too. Method: the native engine on simulated
 // disks, which lose, tear and reorder what was not flushed.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Batches } from "../../src/kv/batches.js";
-import { replayJournal } from "../../src/kv/journal.js";
-import { KvStore } from "../../src/kv/storage.js";
-import { CallBatch } from "../../src/kv/call-batch.js";
-import { PresentView } from "../../src/kv/views.js";
-import { Writer } from "../../src/kv/writer.js";
-import { headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf } from "../../src/kv/values.js";
-import { StoreOpenError } from "../../src/storage/errors.js";
-import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
-import { EngineDisk } from "../verification/swarm/engine-disk.js";
-import { openEngineStore } from "../verification/swarm/engine-store.js";
+import { Batches } from "../../src/kv/batches.ts";
+import { replayJournal } from "../../src/kv/journal.ts";
+import { KvStore } from "../../src/kv/storage.ts";
+import { CallBatch } from "../../src/kv/call-batch.ts";
+import { PresentView } from "../../src/kv/views.ts";
+import { Writer } from "../../src/kv/writer.ts";
+import { headerOf, JOURNAL_CLASS, JOURNAL_KEY, putOf } from "../../src/kv/values.ts";
+import { StoreOpenError } from "../../src/storage/errors.ts";
+import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.ts";
+import { EngineDisk } from "../verification/swarm/engine-disk.ts";
+import { openEngineStore } from "../verification/swarm/engine-store.ts";
 
 const BOUNDS = {
   maxValueBytes: 32 << 10,

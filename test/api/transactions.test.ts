@@ -5,12 +5,12 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { History } from "../../src/kv/history.js";
-import { type Change, type KvStore, openStore, type StoreOptions } from "../../src/kv/storage.js";
-import { Random } from "../../src/base/random.js";
+import { History } from "../../src/kv/history.ts";
+import { type Change, type KvStore, openStore, type StoreOptions } from "../../src/kv/storage.ts";
+import { Random } from "../../src/base/random.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { codeOf, text } from "./outcomes.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { codeOf, text } from "./outcomes.ts";
 
 async function opened(options: Partial<StoreOptions> = {}): Promise<KvStore> {
   const store = await openStore({ path: temporaryDirectory(), size: "32MiB", durability: "none", ...options });

@@ -1,13 +1,13 @@
 // Goal: a call with an option or argument that it does not understand is refused, and its error names the right form.
 import { expect, it } from "vitest";
-import { PlogNode } from "../../src/api/node.js";
-import { settingsOf } from "../../src/api/options.js";
-import { simulate } from "../../src/api/simulation.js";
-import { openNativeStore, openStore } from "../../src/api/storage.js";
-import { loadConfig, openServer } from "../../src/index.js";
-import { testConfig } from "../server/harness.js";
-import { naiveServing } from "./naive-serving.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { PlogNode } from "../../src/api/node.ts";
+import { settingsOf } from "../../src/api/options.ts";
+import { simulate } from "../../src/api/simulation.ts";
+import { openNativeStore, openStore } from "../../src/api/storage.ts";
+import { loadConfig, openServer } from "../../src/index.ts";
+import { testConfig } from "../server/harness.ts";
+import { naiveServing } from "./naive-serving.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const node = { cluster: "c", node: "n1", data: "d", nodes: { n1: "127.0.0.1:1" } };
 /** An invalid address, so that no server opens. */

@@ -1,7 +1,7 @@
 // Goal: a backup reads the keys of a bucket from one node only if a majority has the same ones, and notices that also while
 // clients write. Method: digests as three nodes report them.
 import { expect, it } from "vitest";
-import { agreementOf, extend, type Report } from "../../src/backup/cluster/agreement.js";
+import { agreementOf, extend, type Report } from "../../src/backup/cluster/agreement.ts";
 
 const MAJORITY = 2;
 

@@ -1,10 +1,10 @@
 // Goal: whoever reads all keys of a cluster gets each key once, and none that was deleted before its step was read to the
 // end. Method: a damaged record makes the first reading of a step fail after it has found the key.
 import { expect, it, onTestFinished } from "vitest";
-import { readAllKeys } from "../../src/tools/transfer/backup/all-keys.js";
-import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
-import type { KeyValue } from "../../src/codec/key-value.js";
-import { TestCluster } from "./nodes.js";
+import { readAllKeys } from "../../src/tools/transfer/backup/all-keys.ts";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.ts";
+import type { KeyValue } from "../../src/codec/key-value.ts";
+import { TestCluster } from "./nodes.ts";
 
 /** Buckets that belong to one step. The first steps of a range are smaller. */
 const [FIRST, END] = [2000, 16_000];

@@ -1,12 +1,12 @@
 // Goal: changes that cannot be copied yet wait at the Redis server, and not in the memory of the import. Method: a real
 // redis-server with two followers, one of which accepts no changes for a while.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { connectRedis, parseRedisAddress } from "../../src/tools/transfer/redis/address.js";
-import { ChangeFeed } from "../../src/tools/transfer/redis/change-feed.js";
-import { KeyFinder } from "../../src/tools/transfer/redis/key-finder.js";
+import { connectRedis, parseRedisAddress } from "../../src/tools/transfer/redis/address.ts";
+import { ChangeFeed } from "../../src/tools/transfer/redis/change-feed.ts";
+import { KeyFinder } from "../../src/tools/transfer/redis/key-finder.ts";
 import { freePort, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const CHANGES = 20_000;
 

@@ -4,18 +4,18 @@
 import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
-import { GroupReader } from "../../src/backup/cluster/group-reader.js";
-import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
-import { RetryLimit } from "../../src/backup/cluster/retry-limit.js";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
-import { DIGEST_BUCKETS } from "../../src/storage/store.js";
-import { RunningCommand } from "../cli/command.js";
+import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.ts";
+import { GroupReader } from "../../src/backup/cluster/group-reader.ts";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.ts";
+import { RetryLimit } from "../../src/backup/cluster/retry-limit.ts";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
+import { DIGEST_BUCKETS } from "../../src/storage/store.ts";
+import { RunningCommand } from "../cli/command.ts";
 import { until } from "../support/processes.mjs";
-import { bulk } from "../server/sessions.js";
-import { backup, restore } from "./commands.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { bulk } from "../server/sessions.ts";
+import { backup, restore } from "./commands.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const FAR_MS = 4_102_444_800_000;
 

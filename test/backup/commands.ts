@@ -1,8 +1,8 @@
 // `plogdb backup` and `plogdb restore` in this process. Each returns the event of its name.
 import { expect } from "vitest";
-import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
-import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.js";
-import { Printed, type TestCluster } from "./nodes.js";
+import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.ts";
+import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.ts";
+import { Printed, type TestCluster } from "./nodes.ts";
 
 export async function backup(
   cluster: TestCluster,

@@ -4,22 +4,22 @@ import { syncBuiltinESMExports } from "node:module";
 import timers, { setImmediate as nextTurn } from "node:timers/promises";
 import fc from "fast-check";
 import { beforeAll, expect, it, vi } from "vitest";
-import { answerShape, type AskGroup, type ShortAnswer } from "../../src/backup/cluster/calls.js";
-import { Corrections } from "../../src/backup/cluster/corrections.js";
-import { ReportsLost } from "../../src/backup/cluster/change-reports.js";
-import { KeyCopies } from "../../src/backup/cluster/key-copies.js";
-import { MemberLink, NotNow } from "../../src/backup/cluster/members.js";
-import { Spool } from "../../src/backup/spool.js";
-import { partsOf, readPart } from "../../src/backup/structure-parts.js";
-import { ByteWriter } from "../../src/base/cursor.js";
-import { type Key, userKey } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import { writeKeyValue } from "../../src/codec/key-value.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { ChangeNotes } from "../../src/services/backup/change-notes.js";
-import { itemOf } from "../../src/services/backup/items.js";
-import { decodePage, PageNames, Tree, treeLimits } from "../../src/values/structures/tree.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { answerShape, type AskGroup, type ShortAnswer } from "../../src/backup/cluster/calls.ts";
+import { Corrections } from "../../src/backup/cluster/corrections.ts";
+import { ReportsLost } from "../../src/backup/cluster/change-reports.ts";
+import { KeyCopies } from "../../src/backup/cluster/key-copies.ts";
+import { MemberLink, NotNow } from "../../src/backup/cluster/members.ts";
+import { Spool } from "../../src/backup/spool.ts";
+import { partsOf, readPart } from "../../src/backup/structure-parts.ts";
+import { ByteWriter } from "../../src/base/cursor.ts";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import { writeKeyValue } from "../../src/codec/key-value.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { ChangeNotes } from "../../src/services/backup/change-notes.ts";
+import { itemOf } from "../../src/services/backup/items.ts";
+import { decodePage, PageNames, Tree, treeLimits } from "../../src/values/structures/tree.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 // Pauses take one turn of the event loop, so that a seed determines the order of events.
 beforeAll(() => {

@@ -2,15 +2,15 @@
 // stores in memory that cache nothing and count their seeks.
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { clusterWait } from "../../src/cli/admin/cluster-wait.js";
-import { readAllKeys } from "../../src/tools/transfer/backup/all-keys.js";
-import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
-import { userEntry } from "../server/harness.js";
-import { bulk } from "../server/sessions.js";
+import { clusterWait } from "../../src/cli/admin/cluster-wait.ts";
+import { readAllKeys } from "../../src/tools/transfer/backup/all-keys.ts";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.ts";
+import { userEntry } from "../server/harness.ts";
+import { bulk } from "../server/sessions.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup, restore } from "./commands.js";
-import { Printed, TestCluster } from "./nodes.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup, restore } from "./commands.ts";
+import { Printed, TestCluster } from "./nodes.ts";
 
 const PAIRS = Array.from({ length: 2400 }, (_, at) => [`k${at}`, `v${at}`] as const);
 const ALL = [0, 1, 2];

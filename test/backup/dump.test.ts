@@ -2,12 +2,12 @@
 // Redis 7.2 with its strict check of payloads, and seeded random damage behind a valid checksum.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { payloadOf, rdbLength, rdbString } from "../../src/redis/rdb/payload.js";
-import { LocalCommands } from "../support/local-commands.js";
-import { contentsOf, fillWithAllTypes, valueOf } from "./contents.js";
-import { TestCluster } from "./nodes.js";
-import { startRedis } from "./redis-servers.js";
-import { littleEndian } from "../../src/redis/rdb/writer.js";
+import { payloadOf, rdbLength, rdbString } from "../../src/redis/rdb/payload.ts";
+import { LocalCommands } from "../support/local-commands.ts";
+import { contentsOf, fillWithAllTypes, valueOf } from "./contents.ts";
+import { TestCluster } from "./nodes.ts";
+import { startRedis } from "./redis-servers.ts";
+import { littleEndian } from "../../src/redis/rdb/writer.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const REDIS_72 = process.env.PLOGDB_REDIS_72;

@@ -2,13 +2,13 @@
 // The profile "backups" of the simulator has the races.
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { BackupRequest } from "../../src/backup/cluster/calls.js";
-import { BackupCalls } from "../../src/services/backup/calls.js";
-import { OK } from "../server/sessions.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup, restore } from "./commands.js";
-import { contentsOf } from "./contents.js";
-import { TestCluster } from "./nodes.js";
+import type { BackupRequest } from "../../src/backup/cluster/calls.ts";
+import { BackupCalls } from "../../src/services/backup/calls.ts";
+import { OK } from "../server/sessions.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup, restore } from "./commands.ts";
+import { contentsOf } from "./contents.ts";
+import { TestCluster } from "./nodes.ts";
 
 interface Interruption {
   readonly isDue: (request: BackupRequest, answer: Buffer) => boolean;

@@ -1,12 +1,12 @@
 // Goal: a backup succeeds while slots move, and the moves go on afterwards (M15). Method: real servers over stores in memory.
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { moveProgress } from "../../src/map/move-progress.js";
+import { moveProgress } from "../../src/map/move-progress.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup, restore } from "./commands.js";
-import { contentsOf } from "./contents.js";
-import { TestCluster } from "./nodes.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup, restore } from "./commands.ts";
+import { contentsOf } from "./contents.ts";
+import { TestCluster } from "./nodes.ts";
 
 const PAIRS = Array.from({ length: 300 }, (_, at) => [`k${at}`, `v${at}`] as const);
 

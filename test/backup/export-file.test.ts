@@ -1,8 +1,8 @@
 // Goal: an export names the streams of an RDB file on which newer servers would crash.
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
-import { Printed, TestCluster } from "./nodes.js";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
+import { Printed, TestCluster } from "./nodes.ts";
 
 it("only streams with an element of the disputed size are named, and make the export fail", async () => {
   const [cluster, printed] = [await TestCluster.start(1), new Printed()];

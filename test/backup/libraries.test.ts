@@ -1,16 +1,16 @@
 // Goal: libraries of functions pass through backup, restore, import and export. Method: real servers of both kinds.
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { readManifest } from "../../src/backup/manifest.js";
-import { importFromFile } from "../../src/tools/transfer/redis/file-import.js";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
-import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
+import { readManifest } from "../../src/backup/manifest.ts";
+import { importFromFile } from "../../src/tools/transfer/redis/file-import.ts";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.ts";
 import { hasRedis } from "../support/redis-server.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup, restore } from "./commands.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { startRedis } from "./redis-servers.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup, restore } from "./commands.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { startRedis } from "./redis-servers.ts";
 
 const load = (client: RespClient, name: string, result = name) =>
   client.must(

@@ -1,7 +1,7 @@
 // What tests of the commands for backups need: a cluster, and an output that they can read.
-import type { Output } from "../../src/tools/common/output.js";
+import type { Output } from "../../src/tools/common/output.ts";
 
-export { TestCluster } from "../support/test-cluster.js";
+export { TestCluster } from "../support/test-cluster.ts";
 
 /** Collects what a command prints. */
 export class Printed implements Output {

@@ -3,12 +3,12 @@
 import { readFileSync } from "node:fs";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { RdbBytes, sourceOfBytes } from "../../src/redis/rdb/bytes.js";
-import { itemOfDump, itemsOfRdb } from "../../src/tools/transfer/redis/rdb-file.js";
+import { RdbBytes, sourceOfBytes } from "../../src/redis/rdb/bytes.ts";
+import { itemOfDump, itemsOfRdb } from "../../src/tools/transfer/redis/rdb-file.ts";
 import { hasRedis } from "../support/redis-server.mjs";
-import { valueOf } from "./contents.js";
-import { startRedis, valueOfItem } from "./redis-servers.js";
-import { openPayload, payloadOf, rdbString } from "../../src/redis/rdb/payload.js";
+import { valueOf } from "./contents.ts";
+import { startRedis, valueOfItem } from "./redis-servers.ts";
+import { openPayload, payloadOf, rdbString } from "../../src/redis/rdb/payload.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const PLACE = { database: 0, key: "k", expiryMs: 0 };

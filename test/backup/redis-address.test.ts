@@ -4,14 +4,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { connectRedis, isRedisAddress, nameOf, parseRedisAddress } from "../../src/tools/transfer/redis/address.js";
-import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
+import { connectRedis, isRedisAddress, nameOf, parseRedisAddress } from "../../src/tools/transfer/redis/address.ts";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.ts";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { freePort, until } from "../support/processes.mjs";
 import { hasRedis } from "../support/redis-server.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { startRedis } from "./redis-servers.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { startRedis } from "./redis-servers.ts";
 
 describe("an address", () => {
   it.each([

@@ -1,15 +1,15 @@
 // Goal: an import from a Redis Cluster loses no key and no change while slots move between masters, also to one that
 // joins meanwhile. Method: three real redis-server processes in cluster mode, and slots that move as redis-cli moves them.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { SLOTS, slotOfKey } from "../../src/base/hash-slot.js";
-import type { ImportOptions } from "../../src/tools/transfer/redis/import-target.js";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
-import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
+import { SLOTS, slotOfKey } from "../../src/base/hash-slot.ts";
+import type { ImportOptions } from "../../src/tools/transfer/redis/import-target.ts";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.ts";
 import { freePorts, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";
 import { RespFailure } from "../support/resp.mjs";
-import { Printed, TestCluster } from "./nodes.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { Printed, TestCluster } from "./nodes.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const KEYS = 500;
 const keyOf = (i: number): string => `key:${i % KEYS}`;
@@ -74,7 +74,7 @@ class RedisCluster {
   /** Sends a command to the master that has the key, as clients do. */
   async write(key: string, ...words: string[]): Promise<void> {
     let master = this.owners[slotOfKey(Buffer.from(key))] ?? 0;
-    for (let isAsking = false; ; ) {
+    for (let isAsking = false; ;) {
       const client = this.masters[master]?.server.client;
       if (isAsking) void client?.call(["ASKING"]);
       const answer = await client?.call(words);

@@ -3,14 +3,14 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
-import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.ts";
 import { freePort, ServerProcess, until } from "../support/processes.mjs";
 import { hasRedis } from "../support/redis-server.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { contentsOf } from "./contents.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { RELEASES, run, startRedis, startReplica, untilInfo } from "./redis-servers.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { contentsOf } from "./contents.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { RELEASES, run, startRedis, startReplica, untilInfo } from "./redis-servers.ts";
 
 /** Starts an import that follows changes. Returns what ends it, with the exit code or the text of the error. */
 async function follow(

@@ -4,15 +4,15 @@ import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { importFromFile } from "../../src/tools/transfer/redis/file-import.js";
-import { KeySet } from "../../src/tools/transfer/backup/key-set.js";
-import { SourceFiles } from "../../src/tools/transfer/redis/source-files.js";
+import { Random } from "../../src/base/random.ts";
+import { importFromFile } from "../../src/tools/transfer/redis/file-import.ts";
+import { KeySet } from "../../src/tools/transfer/backup/key-set.ts";
+import { SourceFiles } from "../../src/tools/transfer/redis/source-files.ts";
 import { encodeCommand } from "../support/resp.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { contentsOf } from "./contents.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { RELEASES, run, startRedis, untilInfo, valueOfItem } from "./redis-servers.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { contentsOf } from "./contents.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { RELEASES, run, startRedis, untilInfo, valueOfItem } from "./redis-servers.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 delete process.env.PLOGDB_SEED; // the commands refuse unknown variables with this prefix

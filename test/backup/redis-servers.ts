@@ -1,13 +1,13 @@
 // Real servers for tests of import and export: the installed Redis, and the releases that variables name.
 import { onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import type { FileItem } from "../../src/tools/transfer/redis/rdb-file.js";
-import { LocalCommands } from "../support/local-commands.js";
+import { userKey } from "../../src/base/key.ts";
+import type { FileItem } from "../../src/tools/transfer/redis/rdb-file.ts";
+import { LocalCommands } from "../support/local-commands.ts";
 import { freePort, until } from "../support/processes.mjs";
 import { hasRedis, RedisServer } from "../support/redis-server.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { valueOf, withoutCache } from "./contents.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { valueOf, withoutCache } from "./contents.ts";
 
 const PROGRAMS = {
   "the installed Redis": hasRedis ? "redis-server" : undefined,

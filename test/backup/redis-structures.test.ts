@@ -2,16 +2,16 @@
 // with ordinary commands on both sides.
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { importFromFile } from "../../src/tools/transfer/redis/file-import.js";
-import { ImportTarget } from "../../src/tools/transfer/redis/import-target.js";
-import { exportCluster } from "../../src/tools/transfer/redis/redis-export.js";
-import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.js";
+import { importFromFile } from "../../src/tools/transfer/redis/file-import.ts";
+import { ImportTarget } from "../../src/tools/transfer/redis/import-target.ts";
+import { exportCluster } from "../../src/tools/transfer/redis/redis-export.ts";
+import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.ts";
 import { hasRedis } from "../support/redis-server.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { contentsOf, fillWithAllTypes } from "./contents.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { RELEASES, run, startRedis, untilInfo } from "./redis-servers.js";
-import { TYPES } from "../../src/redis/rdb/types.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { contentsOf, fillWithAllTypes } from "./contents.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { RELEASES, run, startRedis, untilInfo } from "./redis-servers.ts";
+import { TYPES } from "../../src/redis/rdb/types.ts";
 
 const LOGGED = ["--appendonly", "yes", "--appendfsync", "no"];
 

@@ -2,14 +2,14 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
-import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.js";
-import { letClientsIn } from "../../src/tools/transfer/backup/cluster-restore.js";
-import { bulk } from "../server/sessions.js";
+import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.ts";
+import { restoreCluster, type RestoreOptions } from "../../src/tools/transfer/backup/cluster-restore.ts";
+import { letClientsIn } from "../../src/tools/transfer/backup/cluster-restore.ts";
+import { bulk } from "../server/sessions.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup } from "./commands.js";
-import { Printed, TestCluster } from "./nodes.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup } from "./commands.ts";
+import { Printed, TestCluster } from "./nodes.ts";
 
 const OK = { simple: "OK" };
 const SIZE = Buffer.from("größe").toString("latin1");

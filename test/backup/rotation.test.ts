@@ -2,12 +2,12 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { backupsIn, Rotation } from "../../src/backup/rotation.js";
-import { checkBackups } from "../../src/tools/transfer/backup/check.js";
-import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.js";
-import { TestCluster } from "../support/test-cluster.js";
-import { restore } from "./commands.js";
-import { Printed } from "./nodes.js";
+import { backupsIn, Rotation } from "../../src/backup/rotation.ts";
+import { checkBackups } from "../../src/tools/transfer/backup/check.ts";
+import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.ts";
+import { TestCluster } from "../support/test-cluster.ts";
+import { restore } from "./commands.ts";
+import { Printed } from "./nodes.ts";
 
 async function start() {
   const cluster = await TestCluster.start(1);

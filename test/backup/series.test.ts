@@ -1,14 +1,14 @@
 // Goal: a series of commands keeps its bytes, and each key gets exactly one final reply although nodes refuse some commands.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { RetryLimit } from "../../src/backup/cluster/retry-limit.js";
-import { Random } from "../../src/base/random.js";
-import { KeyClient } from "../../src/tools/transfer/backup/key-client.js";
-import { Nodes } from "../../src/tools/transfer/backup/nodes.js";
-import { CommandWriter } from "../../src/tools/common/command-writer.js";
-import { Connection } from "../../src/tools/common/connection.js";
-import { listOf, type Reply, ReplyError, ReplyParser } from "../../src/tools/common/reply-parser.js";
+import { RetryLimit } from "../../src/backup/cluster/retry-limit.ts";
+import { Random } from "../../src/base/random.ts";
+import { KeyClient } from "../../src/tools/transfer/backup/key-client.ts";
+import { Nodes } from "../../src/tools/transfer/backup/nodes.ts";
+import { CommandWriter } from "../../src/tools/common/command-writer.ts";
+import { Connection } from "../../src/tools/common/connection.ts";
+import { listOf, type Reply, ReplyError, ReplyParser } from "../../src/tools/common/reply-parser.ts";
 import { SEED } from "../support/cluster.mjs";
-import { TestCluster } from "./nodes.js";
+import { TestCluster } from "./nodes.ts";
 
 it(`reads from pieces of any size what was written (PLOGDB_SEED=${SEED})`, () => {
   const random = new Random(SEED);
@@ -23,7 +23,7 @@ it(`reads from pieces of any size what was written (PLOGDB_SEED=${SEED})`, () =>
     return [words, line];
   });
   const found: unknown[] = [];
-  for (let rest = Buffer.concat(written); rest.length > 0; ) {
+  for (let rest = Buffer.concat(written); rest.length > 0;) {
     const piece = rest.subarray(0, 1 + random.below(20));
     rest = rest.subarray(piece.length);
     parser.add(piece);

@@ -1,11 +1,11 @@
 // Goal: small structures are written in bounded batches, and an outdated copy at the node decides nothing.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { join } from "node:path";
-import { Transactions } from "../../src/executor/transactions/transactions.js";
-import { SmallStructures } from "../../src/backup/restore/small-structures.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup, restore } from "./commands.js";
-import { TestCluster } from "./nodes.js";
+import { Transactions } from "../../src/executor/transactions/transactions.ts";
+import { SmallStructures } from "../../src/backup/restore/small-structures.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup, restore } from "./commands.ts";
+import { TestCluster } from "./nodes.ts";
 
 it("has few structures under way to one node, and answers each", async () => {
   let [underWay, most] = [0, 0];

@@ -3,9 +3,9 @@
 import { readdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type KvStore, openStore } from "../../src/kv/storage.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { MEDIUM } from "../../src/storage/native/disk-tools.js";
+import { type KvStore, openStore } from "../../src/kv/storage.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { MEDIUM } from "../../src/storage/native/disk-tools.ts";
 
 async function start(path: string): Promise<KvStore> {
   const store = await openStore({ path, size: "16MiB", durability: "none", cache: "1MiB" });

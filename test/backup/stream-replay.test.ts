@@ -1,9 +1,9 @@
 // Goal: XADD and XTRIM are replayed in the forms that servers log, also those that clients may not send.
 import { expect, it } from "vitest";
-import { LoggedCommand } from "../../src/tools/transfer/redis/aof/command-reader.js";
-import { ReplayedKeys } from "../../src/tools/transfer/redis/aof/keyspace.js";
-import { replay } from "../../src/tools/transfer/redis/aof/replay.js";
-import { Stream } from "../../src/values/structures/stream.js";
+import { LoggedCommand } from "../../src/tools/transfer/redis/aof/command-reader.ts";
+import { ReplayedKeys } from "../../src/tools/transfer/redis/aof/keyspace.ts";
+import { replay } from "../../src/tools/transfer/redis/aof/replay.ts";
+import { Stream } from "../../src/values/structures/stream.ts";
 
 it.each([
   ["xadd s maxlen = 1 limit 1 3-0 c 3", "c 3", 0],

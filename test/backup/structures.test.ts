@@ -3,17 +3,17 @@
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { type BackupRequest } from "../../src/backup/cluster/calls.js";
-import { Corrections } from "../../src/backup/cluster/corrections.js";
-import { MemberLink } from "../../src/backup/cluster/members.js";
-import { letClientsIn } from "../../src/tools/transfer/backup/cluster-restore.js";
-import { KeyClient } from "../../src/tools/transfer/backup/key-client.js";
+import { type BackupRequest } from "../../src/backup/cluster/calls.ts";
+import { Corrections } from "../../src/backup/cluster/corrections.ts";
+import { MemberLink } from "../../src/backup/cluster/members.ts";
+import { letClientsIn } from "../../src/tools/transfer/backup/cluster-restore.ts";
+import { KeyClient } from "../../src/tools/transfer/backup/key-client.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { backup, restore } from "./commands.js";
-import { contentsOf, fillWithAllTypes } from "./contents.js";
-import { Printed, TestCluster } from "./nodes.js";
-import { readManifest } from "../../src/backup/manifest.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { backup, restore } from "./commands.ts";
+import { contentsOf, fillWithAllTypes } from "./contents.ts";
+import { Printed, TestCluster } from "./nodes.ts";
+import { readManifest } from "../../src/backup/manifest.ts";
 
 const newPath = (): string => join(temporaryDirectory(), "backup");
 const ACCOUNTS = Array.from({ length: 60 }, (_, i) => `account${i}`);

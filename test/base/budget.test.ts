@@ -1,7 +1,7 @@
 // Goal: the rules B1 to B4. Method: workers that take all that they get, on virtual time.
 import { expect, it } from "vitest";
-import { Budget, type WorkKind } from "../../src/base/budget.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { Budget, type WorkKind } from "../../src/base/budget.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
 
 const BEAT_MS = 4;
 

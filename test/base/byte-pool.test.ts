@@ -1,7 +1,7 @@
 // Goal: a buffer is reused only when nothing refers to it, and shows nothing of its earlier use.
 import { expect, it } from "vitest";
-import { endLoan, keep, lend, MOST_FREE_BYTES, pooledBytes, recycle } from "../../src/base/byte-pool.js";
-import { ReplyWriter } from "../../src/redis/resp/reply-writer.js";
+import { endLoan, keep, lend, MOST_FREE_BYTES, pooledBytes, recycle } from "../../src/base/byte-pool.ts";
+import { ReplyWriter } from "../../src/redis/resp/reply-writer.ts";
 
 const filled = (length = 5000): Uint8Array => pooledBytes(length).fill(7);
 const contentOf = (bytes: Uint8Array): number[] => [...new Set(bytes)];

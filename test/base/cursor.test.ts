@@ -1,8 +1,8 @@
 /** Byte cursors return what was written. No input makes the reader throw or read beyond its end. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { AssertionFailed } from "../../src/base/assert.js";
-import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.js";
+import { AssertionFailed } from "../../src/base/assert.ts";
+import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.ts";
 
 const u53 = fc.oneof(fc.maxSafeNat(), fc.constantFrom(0, 127, 128, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER));
 

@@ -1,7 +1,7 @@
 // Goal: replicas of different releases compute the same sums (F5, M6). The expected numbers are those of 0.7.0.
 import { expect, it } from "vitest";
-import { addEntry } from "../../src/base/entry-sums.js";
-import { rawKey } from "../../src/base/key.js";
+import { addEntry } from "../../src/base/entry-sums.ts";
+import { rawKey } from "../../src/base/key.ts";
 
 it("adds entries as earlier releases do", () => {
   const sums = new Uint32Array(4);

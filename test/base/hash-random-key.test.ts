@@ -1,7 +1,7 @@
 /** Hashes, seeded random numbers, keys and assertions. Replicas compare the hashes and disks store them. */
 import { describe, expect, it } from "vitest";
-import { AssertionFailed, assert, unreachable } from "../../src/base/assert.js";
-import { hashBytes, hashKey } from "../../src/base/hash.js";
+import { AssertionFailed, assert, unreachable } from "../../src/base/assert.ts";
+import { hashBytes, hashKey } from "../../src/base/hash.ts";
 import {
   clientBytes,
   clusterKey,
@@ -13,8 +13,8 @@ import {
   nodeKey,
   rawKey,
   userKey,
-} from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
+} from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
 
 describe("hashes", () => {
   it("never change", () => {

@@ -1,8 +1,8 @@
 // Goal: when a node counts as sick, steps aside, and sends its clients away (S2 to S4). Method: three tables of health that
 // tell each other their reports, with symptoms as input.
 import { describe, expect, it } from "vitest";
-import { Health, MemberHealth, type Sickness } from "../../src/base/health.js";
-import { SickLeave } from "../../src/server/state/sentinel/sick-leave.js";
+import { Health, MemberHealth, type Sickness } from "../../src/base/health.ts";
+import { SickLeave } from "../../src/server/state/sentinel/sick-leave.ts";
 
 const IDS = ["a", "b", "c"];
 
@@ -28,7 +28,7 @@ function group() {
     complain: (at: string, about: string, complaint: Sickness | null) => change(at, about, { complaint }),
     /** Returns the nodes that have stepped aside, as each node sees it. */
     run(ticks: number): string[] {
-      for (const until = tick + ticks; tick < until; ) {
+      for (const until = tick + ticks; tick < until;) {
         tick += 10;
         for (const { health, lateTicks } of nodes) health.advance(tick, lateTicks);
       }

@@ -1,9 +1,9 @@
 // Goal: the table of known hashes changes no result, whatever the bytes and the expected hash are.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { hashBytes } from "../../src/base/hash.js";
-import { KnownHashes, LEAST_KNOWN_BYTES } from "../../src/base/known-hashes.js";
-import { loadAddon } from "../../src/storage/native/addon.js";
+import { hashBytes } from "../../src/base/hash.ts";
+import { KnownHashes, LEAST_KNOWN_BYTES } from "../../src/base/known-hashes.ts";
+import { loadAddon } from "../../src/storage/native/addon.ts";
 
 const { crc32c = () => 0 } = loadAddon();
 

@@ -1,7 +1,7 @@
 /** Goal: what is kept for long does not keep the shared buffers of small arrays in memory with it. */
 import { expect, it } from "vitest";
-import { newBytes } from "../../src/base/small-bytes.js";
-import { newHashRange, setHorizon } from "../../src/replica/gate/hash-range.js";
+import { newBytes } from "../../src/base/small-bytes.ts";
+import { newHashRange, setHorizon } from "../../src/replica/gate/hash-range.ts";
 
 const RANGES = 200;
 

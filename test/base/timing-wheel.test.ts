@@ -1,7 +1,7 @@
 // Each item wakes once, at the tick that was requested last. Tests single cases, then random ones against a plain list.
 import { describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { type Sleeper, TimingWheel } from "../../src/base/timing-wheel.js";
+import { Random } from "../../src/base/random.ts";
+import { type Sleeper, TimingWheel } from "../../src/base/timing-wheel.ts";
 
 interface Named extends Sleeper<Named> {
   readonly name: number;

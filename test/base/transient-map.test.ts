@@ -1,7 +1,7 @@
 /** A TransientMap behaves like a Map, also while it replaces the one inside. */
 import { expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { TransientMap } from "../../src/base/transient-map.js";
+import { Random } from "../../src/base/random.ts";
+import { TransientMap } from "../../src/base/transient-map.ts";
 
 it("keeps the entries of a Map, in the same order, through many deletions", () => {
   const random = new Random(1);

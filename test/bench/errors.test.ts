@@ -3,7 +3,7 @@ import { expect, it } from "vitest";
 import { Clients } from "../../bench/hdd/clients.mjs";
 import { runJob } from "../../bench/lib/load-job.mjs";
 import { RespConnection } from "../../bench/lib/resp-connection.mjs";
-import { startTestServer, userEntry } from "../server/harness.js";
+import { startTestServer, userEntry } from "../server/harness.ts";
 
 async function refusingServer(): Promise<{ protocol: string; ports: number[] }> {
   const { server } = await startTestServer({ users: [await userEntry("nobody", "read")] });

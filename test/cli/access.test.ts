@@ -8,8 +8,8 @@ import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { COMMAND } from "../support/built.mjs";
 import { freePorts, until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { RunningCommand, runCommand, writeConfig } from "./command.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { RunningCommand, runCommand, writeConfig } from "./command.ts";
 
 let home = "";
 

@@ -7,8 +7,8 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { canMakeCertificates } from "../support/certificates.mjs";
 import { freePorts, until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { RunningCommand, runCommand, writeConfig } from "./command.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { RunningCommand, runCommand, writeConfig } from "./command.ts";
 
 function statusOver(port: number, ca: Buffer): Promise<number | undefined> {
   return new Promise((resolve, reject) => {

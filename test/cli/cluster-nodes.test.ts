@@ -3,9 +3,9 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { runningCluster } from "../../src/tools/common/cluster-nodes.js";
+import { runningCluster } from "../../src/tools/common/cluster-nodes.ts";
 import { freePorts } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 it("needs a running node if the file does not name the members", async () => {
   const [peer, client] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);

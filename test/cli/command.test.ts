@@ -4,11 +4,11 @@ import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { hashPassword } from "../../src/config/index.js";
-import { askNode } from "../../src/tools/common/node-client.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { hashPassword } from "../../src/config/index.ts";
+import { askNode } from "../../src/tools/common/node-client.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { until } from "../support/processes.mjs";
-import { freeBasePort, isAlive, RunningCommand, runCommand } from "./command.js";
+import { freeBasePort, isAlive, RunningCommand, runCommand } from "./command.ts";
 
 let directory = "";
 

@@ -4,13 +4,13 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { completeList, type Member } from "../../src/storage/native/find-volumes.js";
-import { LoopDevice, loopDevicesWork } from "../storage/loop-device.js";
+import { completeList, type Member } from "../../src/storage/native/find-volumes.ts";
+import { LoopDevice, loopDevicesWork } from "../storage/loop-device.ts";
 import { COMMAND } from "../support/built.mjs";
 import { freePorts, ServerProcess, until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { runCommand, writeConfig } from "./command.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { runCommand, writeConfig } from "./command.ts";
 
 const DEVICE_BYTES = 64 << 20;
 const hasCompiler = spawnSync("cc", ["--version"]).status === 0;

@@ -4,13 +4,13 @@ import { readFileSync, statSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { lockDirectory } from "../../src/cli/local/directory-lock.js";
-import { CommandError, EXIT, exitCodeOf } from "../../src/tools/common/exit.js";
-import { planCluster, writeConfigs } from "../../src/cli/local/layout.js";
-import { checkPorts } from "../../src/cli/local/ports.js";
-import { OpenError } from "../../src/services/common/open-error.js";
-import { ConfigError, loadConfig } from "../../src/config/index.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { lockDirectory } from "../../src/cli/local/directory-lock.ts";
+import { CommandError, EXIT, exitCodeOf } from "../../src/tools/common/exit.ts";
+import { planCluster, writeConfigs } from "../../src/cli/local/layout.ts";
+import { checkPorts } from "../../src/cli/local/ports.ts";
+import { OpenError } from "../../src/services/common/open-error.ts";
+import { ConfigError, loadConfig } from "../../src/config/index.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 let directory = "";
 beforeEach(() => {

@@ -2,8 +2,8 @@
 import { readFileSync, statSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { NodeLog } from "../../src/cli/local/node-log.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { NodeLog } from "../../src/cli/local/node-log.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const BOUND = 16 * 2 ** 20;
 

@@ -6,10 +6,10 @@ import { describe, expect, it } from "vitest";
 import { root } from "../../scripts/steps.mjs";
 import { COMMAND } from "../support/built.mjs";
 import { ServerProcess } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { TestCluster } from "../support/test-cluster.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { TestCluster } from "../support/test-cluster.ts";
 import { V8_FLAGS } from "../support/v8-flags.mjs";
-import { writeConfig } from "./command.js";
+import { writeConfig } from "./command.ts";
 
 const SENTENCE = /needs Linux.*container.*WSL/;
 

@@ -1,6 +1,6 @@
 // Goal: text of users, which errors of servers can repeat, never controls the terminal or breaks a line of --json.
 import { expect, it } from "vitest";
-import { jsonLine, visible } from "../../src/tools/common/output.js";
+import { jsonLine, visible } from "../../src/tools/common/output.ts";
 
 /** Sets the title of a terminal, goes back to the start of the line, and starts a new one. */
 const TRICKY = "\u001b]0;title\u0007\r\u009b2J\n{}\u2028\u202e";

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeAll, describe, expect, it } from "vitest";
 import "../support/built.mjs";
-import { directoryOfFile } from "../support/temporary-directory.js";
+import { directoryOfFile } from "../support/temporary-directory.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const COMPILES = process.env.PLOGDB_LONG !== undefined;

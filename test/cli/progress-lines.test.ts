@@ -1,7 +1,7 @@
 // Goal: `cluster status` says how far a repair is, and how long it will take. Method: the lines for given reports.
 import { expect, it } from "vitest";
-import { reportRepairs } from "../../src/cli/admin/progress-lines.js";
-import { Printed } from "../backup/nodes.js";
+import { reportRepairs } from "../../src/cli/admin/progress-lines.ts";
+import { Printed } from "../backup/nodes.ts";
 
 it.each([
   [null, ""],

@@ -4,13 +4,13 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { loadConfig } from "../../src/config/index.js";
+import { loadConfig } from "../../src/config/index.ts";
 import { COMMAND } from "../support/built.mjs";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { freePorts } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { RunningCommand, runCommand, writeConfig } from "./command.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { RunningCommand, runCommand, writeConfig } from "./command.ts";
 
 const WITHOUT_SECRET = /^(?!.*secret).+$/s;
 

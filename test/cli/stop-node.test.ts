@@ -3,12 +3,12 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, Socket } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/api/storage.js";
-import { type Ask, stopNode } from "../../src/tools/replace/stop-node.js";
-import { Connection } from "../../src/tools/common/connection.js";
-import { askNode } from "../../src/tools/common/node-client.js";
-import { startTestServer, userEntry } from "../server/harness.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { openStore } from "../../src/api/storage.ts";
+import { type Ask, stopNode } from "../../src/tools/replace/stop-node.ts";
+import { Connection } from "../../src/tools/common/connection.ts";
+import { askNode } from "../../src/tools/common/node-client.ts";
+import { startTestServer, userEntry } from "../server/harness.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const REPLY_MS = 60_000;
 const REFUSED = "connect ECONNREFUSED 127.0.0.1:1";

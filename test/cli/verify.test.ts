@@ -1,8 +1,8 @@
 // Goal: `verify --now` passes only if all keys were compared. Method: real servers, one of which gives comparisons up.
 import { expect, it, vi } from "vitest";
-import { verifyNow } from "../../src/cli/admin/cluster-admin.js";
-import { noFindings } from "../../src/replica/repair/findings.js";
-import { Printed, TestCluster } from "../backup/nodes.js";
+import { verifyNow } from "../../src/cli/admin/cluster-admin.ts";
+import { noFindings } from "../../src/replica/repair/findings.ts";
+import { Printed, TestCluster } from "../backup/nodes.ts";
 
 const givesUp = (done: (found: ReturnType<typeof noFindings>, isWhole: boolean) => void): void =>
   done(noFindings(), false);

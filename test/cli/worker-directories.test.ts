@@ -2,11 +2,11 @@
 import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { beginStart, checkDirectories, completeStart } from "../../src/cli/workers/directories.js";
-import { workerDirectory } from "../../src/config/workers.js";
-import { VOLUME_FILE } from "../../src/storage/native/open-native.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { setAside } from "../../src/tools/replace/old-data.js";
+import { beginStart, checkDirectories, completeStart } from "../../src/cli/workers/directories.ts";
+import { workerDirectory } from "../../src/config/workers.ts";
+import { VOLUME_FILE } from "../../src/storage/native/open-native.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { setAside } from "../../src/tools/replace/old-data.ts";
 
 it("repeats an interrupted first start, but refuses an empty folder later", () => {
   const path = temporaryDirectory();

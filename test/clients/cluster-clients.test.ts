@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster, type ClusterNode, LONG } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { missing, NO_PYTHON, PYTHON, run } from "./installed.js";
+import { missing, NO_PYTHON, PYTHON, run } from "./installed.ts";
 
 const KEYS = LONG ? 300 : 120;
 

@@ -1,7 +1,7 @@
 // Goal: unmodified ioredis works, including its handshake, pipelines and types. Method: the library with a real node.
 import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startHttpNode } from "../server/http/http-harness.js";
+import { startHttpNode } from "../server/http/http-harness.ts";
 
 async function connect(): Promise<Redis> {
   const { server } = await startHttpNode();

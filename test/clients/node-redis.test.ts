@@ -1,8 +1,8 @@
 // Goal: unmodified node-redis works with both protocols. Method: the library with a real node.
 import { createClient, RESP_TYPES } from "redis";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { COMMANDS } from "../../src/server/commands/commands.js";
-import { startHttpNode } from "../server/http/http-harness.js";
+import { COMMANDS } from "../../src/server/commands/commands.ts";
+import { startHttpNode } from "../server/http/http-harness.ts";
 import { until } from "../support/processes.mjs";
 
 async function connect(RESP: 2 | 3) {

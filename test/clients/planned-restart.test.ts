@@ -2,7 +2,7 @@
 // this process.
 import { expect, it, vi } from "vitest";
 import { freePort, until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
+import { TestCluster } from "../support/test-cluster.ts";
 
 const EVENTS = { mode: "standalone", parameters: { "notify-keyspace-events": "E$h" } };
 

@@ -4,8 +4,8 @@ import { appendFileSync } from "node:fs";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { Cluster } from "../support/cluster.mjs";
 import { freePort } from "../support/processes.mjs";
-import { startHttpNode } from "../server/http/http-harness.js";
-import { NO_PYTHON, PYTHON, run } from "./installed.js";
+import { startHttpNode } from "../server/http/http-harness.ts";
+import { NO_PYTHON, PYTHON, run } from "./installed.ts";
 
 const SCRIPT = `
 import redis, sys

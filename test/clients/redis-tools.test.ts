@@ -1,8 +1,8 @@
 // Goal: unmodified redis-cli and redis-benchmark work. Method: the installed programs with a real node. If one is
 // missing, its tests are skipped, and their names say so.
 import { describe, expect, it } from "vitest";
-import { startHttpNode } from "../server/http/http-harness.js";
-import { missing, run } from "./installed.js";
+import { startHttpNode } from "../server/http/http-harness.ts";
+import { missing, run } from "./installed.ts";
 
 const noCli = missing("redis-cli");
 describe.skipIf(noCli !== "")(`redis-cli${noCli}`, () => {

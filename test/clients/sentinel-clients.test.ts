@@ -5,7 +5,7 @@ import { createSentinel } from "redis";
 import { expect, it, onTestFinished } from "vitest";
 import { LONG } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
+import { TestCluster } from "../support/test-cluster.ts";
 
 const INCREMENT = "return redis.call('INCR', KEYS[1])";
 

@@ -2,8 +2,8 @@
 // this process, with plain connections. test/clients/matrix has unmodified clients.
 import { describe, expect, it, vi } from "vitest";
 import { freePorts, until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
-import { openClient } from "../server/harness.js";
+import { TestCluster } from "../support/test-cluster.ts";
+import { openClient } from "../server/harness.ts";
 
 const ASK = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME"] as const;
 

@@ -4,10 +4,10 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { slotOfKey } from "../../src/base/hash-slot.js";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
 import { type Cluster, type ClusterNode, runCommand, startCommand, tempDir, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
-import { each, listed, lost, SlotLoad } from "./loads/slot-load.js";
+import { each, listed, lost, SlotLoad } from "./loads/slot-load.ts";
 
 const KEYS = Number(process.env["PLOGDB_KEYS"] ?? 20_000);
 /** Ends a run that hangs, also on a busy machine. */

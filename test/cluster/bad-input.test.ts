@@ -4,7 +4,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import { describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
+import { Random } from "../../src/base/random.ts";
 import { type Cluster, runCommand, SEED, withCluster } from "../support/cluster.mjs";
 import { freePorts, type ServerProcess } from "../support/processes.mjs";
 

@@ -5,8 +5,8 @@
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { type Cluster, LONG, runCommand, withCluster } from "../support/cluster.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { Bank } from "./loads/bank.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { Bank } from "./loads/bank.ts";
 import { Network, whyNoNetwork } from "../support/network.mjs";
 
 const NODES = LONG ? 6 : 3;

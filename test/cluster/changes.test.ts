@@ -16,7 +16,7 @@ describe("changes on three real nodes", () => {
           .map(async (node) => {
             const client = await node.connect();
             const versions: number[] = [];
-            for (let version = 0; version < WRITES; ) {
+            for (let version = 0; version < WRITES;) {
               const answer = await client.call(["VWAIT", "watched", String(version), "20000"], 30_000);
               if (answer.status !== "reply" || !Array.isArray(answer.value)) throw new Error(JSON.stringify(answer));
               version = Number(answer.value[0]);

@@ -4,12 +4,12 @@
 // The fault follows a report of a frozen hash range at once, but the freeze can end before it. PLOGDB_LONG=1 runs more
 // rounds. PLOGDB_SEED=n repeats the random choices. The second test needs root, ip and nft.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { type HistoryOperation, VERSIONS_PER_POSITION } from "../verification/swarm/history.js";
-import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
+import { type HistoryOperation, VERSIONS_PER_POSITION } from "../verification/swarm/history.ts";
+import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.ts";
 import { type Cluster, type ClusterNode, LONG, SEED, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "../support/network.mjs";
-import { nowUs, Workload } from "./loads/workload.js";
+import { nowUs, Workload } from "./loads/workload.ts";
 
 const ROUNDS = LONG ? 20 : 2;
 const JUMPS_PER_ROUND = LONG ? 5 : 3;

@@ -10,8 +10,8 @@
 // quickest series show this. A notice waits 1 to 2 ms for such a frame, and a busy machine can be too slow for that.
 import { describe, expect, it } from "vitest";
 import { type Cluster, withCluster } from "../support/cluster.mjs";
-import { quantile } from "./loads/histogram.js";
-import { nowUs } from "./loads/workload.js";
+import { quantile } from "./loads/histogram.ts";
+import { nowUs } from "./loads/workload.ts";
 
 const STRETCHES = 11;
 const STRETCH_WRITES = 40;

@@ -5,8 +5,8 @@
 import { describe, expect, it } from "vitest";
 import { type Cluster, type ClusterNode, TIMED, withCluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { histogram, quantile } from "./loads/histogram.js";
-import { nowUs } from "./loads/workload.js";
+import { histogram, quantile } from "./loads/histogram.ts";
+import { nowUs } from "./loads/workload.ts";
 
 const KEYS = 150;
 const GAP_BOUND_US = 1_000_000;

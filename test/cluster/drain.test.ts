@@ -4,7 +4,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster, type Cluster as Running, runCommand } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { listed, lost, SlotLoad } from "./loads/slot-load.js";
+import { listed, lost, SlotLoad } from "./loads/slot-load.ts";
 import { PATIENT } from "../support/patience.mjs";
 
 const DRAINED = 0;

@@ -2,7 +2,7 @@
 // is reported as unknown. Method: real processes and the command line.
 import { existsSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { askNode } from "../../src/tools/common/node-client.js";
+import { askNode } from "../../src/tools/common/node-client.ts";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { Cluster, type ClusterNode, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";

@@ -2,11 +2,11 @@
 // writers put one value under each key of their own and record the acknowledged ones. At the same time, a shared
 // workload runs over all rounds, and its complete history is checked. PLOGDB_SEED=n repeats the random choices.
 import { describe, expect, it } from "vitest";
-import { SLOTS } from "../../src/base/hash-slot.js";
-import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
+import { SLOTS } from "../../src/base/hash-slot.ts";
+import { checkHistory, describeFailures } from "../verification/swarm/linearizability.ts";
 import { LONG, SEED, withCluster } from "../support/cluster.mjs";
-import { lost, SlotLoad } from "./loads/slot-load.js";
-import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
+import { lost, SlotLoad } from "./loads/slot-load.ts";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.ts";
 
 const ROUNDS = LONG ? 20 : 2;
 const WRITERS = 6;

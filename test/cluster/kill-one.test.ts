@@ -2,9 +2,9 @@
 // write is immediately visible through every node. Method: 20 clients record a history, which is then checked.
 // PLOGDB_LONG=1 kills more often. PLOGDB_SEED=n repeats the random choices.
 import { describe, expect, it } from "vitest";
-import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
+import { checkHistory, describeFailures } from "../verification/swarm/linearizability.ts";
 import { LONG, TIMED, SEED, withCluster } from "../support/cluster.mjs";
-import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.ts";
 
 const KILLS = LONG ? 24 : 3;
 /** Acknowledged writes before each kill, and before each start. */

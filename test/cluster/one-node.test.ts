@@ -4,13 +4,13 @@
 // then all at once.
 import { appendFileSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { slotOfKey } from "../../src/base/hash-slot.js";
-import { parseMap } from "../../src/map/map-text.js";
-import { holderOf, rangeOfSlot } from "../../src/map/cluster-map.js";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
+import { parseMap } from "../../src/map/map-text.ts";
+import { holderOf, rangeOfSlot } from "../../src/map/cluster-map.ts";
 import { type Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { countDuring, Counters, ioredis, orderWithKills } from "./loads/counters.js";
-import { MOVED_WITHIN_MS, order } from "./loads/orders.js";
+import { countDuring, Counters, ioredis, orderWithKills } from "./loads/counters.ts";
+import { MOVED_WITHIN_MS, order } from "./loads/orders.ts";
 import { startSpare } from "../support/spare.mjs";
 
 /** Does what `cluster add` demands when it refuses: adds the line that its error names to the configuration. */

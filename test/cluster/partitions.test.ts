@@ -3,11 +3,11 @@
 // in network namespaces, packets dropped by nftables, and 18 clients that stay with their nodes and record a history.
 // The short form has the first two faults, and no limits of time. Skipped without root, ip or nft.
 import { describe, expect, it } from "vitest";
-import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
+import { checkHistory, describeFailures } from "../verification/swarm/linearizability.ts";
 import { LONG, TIMED, SEED, withCluster } from "../support/cluster.mjs";
 import { pause } from "../support/processes.mjs";
 import { Network, whyNoNetwork } from "../support/network.mjs";
-import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.ts";
 
 const SECONDS = LONG ? 10 : 2;
 const WRITES = LONG ? 300 : 50;

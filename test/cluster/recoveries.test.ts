@@ -7,13 +7,13 @@ import { execFileSync } from "node:child_process";
 import { closeSync, fstatSync, openSync, readSync, rmSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFailed } from "vitest";
-import { Random } from "../../src/base/random.js";
+import { Random } from "../../src/base/random.ts";
 import { Cluster, type ClusterNode, LONG, runCommand } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
-import { scatteredOffsets } from "../support/scattered.js";
+import { scatteredOffsets } from "../support/scattered.ts";
 import { startSpare } from "../support/spare.mjs";
-import { order } from "./loads/orders.js";
+import { order } from "./loads/orders.ts";
 
 const STORAGE = "{ size: 64MiB }";
 const NAMES = Array.from({ length: 60 }, (_, i) => `key:${String(i)}`);

@@ -3,17 +3,17 @@
 import { copyFileSync, writeFileSync } from "node:fs";
 import { pino } from "pino";
 import { expect, it, onTestFinished } from "vitest";
-import { openServing } from "../../src/api/node/serving.js";
-import { loadConfig } from "../../src/config/index.js";
-import { openWithPorts } from "../../src/server/embedded.js";
-import { startServer } from "../../src/server/server.js";
+import { openServing } from "../../src/api/node/serving.ts";
+import { loadConfig } from "../../src/config/index.ts";
+import { openWithPorts } from "../../src/server/embedded.ts";
+import { startServer } from "../../src/server/server.ts";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
 import { until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { TestCluster, WITH_SECRET } from "../support/test-cluster.js";
-import { openClient, testConfig, userEntry } from "../server/harness.js";
-import { freshDisk, memoryOpener } from "../server/memory-replica.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { TestCluster, WITH_SECRET } from "../support/test-cluster.ts";
+import { openClient, testConfig, userEntry } from "../server/harness.ts";
+import { freshDisk, memoryOpener } from "../server/memory-replica.ts";
 import { connect } from "node:tls";
 
 const NO_PORTS = { http: undefined, httpTls: undefined, probes: undefined, protectedMode: undefined };

@@ -46,7 +46,7 @@ async function writeAll(node: ClusterNode, from: number, to: number, version: st
   const client = await node.connect();
   const write = async (key: string): Promise<void> => {
     const value = `${version} of ${key}`;
-    for (let done = false; !done; ) {
+    for (let done = false; !done;) {
       const answer = await client.call(["SET", key, value], 20_000);
       if (answer.status !== "reply") throw new Error(`SET ${key}: ${answer.status}`);
       done = answer.value === "OK";

@@ -6,11 +6,11 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { slotOfKey } from "../../src/base/hash-slot.js";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
 import { runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
-import { CALLERS, listed, listedEvenly, lost, SlotLoad } from "./loads/slot-load.js";
+import { CALLERS, listed, listedEvenly, lost, SlotLoad } from "./loads/slot-load.ts";
 import { PATIENT } from "../support/patience.mjs";
 
 const NODES = 6;

@@ -3,11 +3,11 @@
 // three real processes and clients that stay with their nodes and record a history. Writes of clients that have
 // disconnected wait in the sockets of the frozen node. PLOGDB_LONG=1 runs the full minute.
 import { describe, expect, it } from "vitest";
-import { checkHistory, describeFailures } from "../verification/swarm/linearizability.js";
+import { checkHistory, describeFailures } from "../verification/swarm/linearizability.ts";
 import { type ClusterNode, LONG, TIMED, SEED, withCluster } from "../support/cluster.mjs";
 import { pause, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { NO_COLLECTIONS, Workload } from "./loads/workload.js";
+import { NO_COLLECTIONS, Workload } from "./loads/workload.ts";
 
 const STOP_MS = LONG ? 60_000 : 5_000;
 /** Longer than the time limit of a node (3 s) and of the clients. */

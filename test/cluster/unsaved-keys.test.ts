@@ -1,6 +1,6 @@
 // Goal: an answer that cannot wait shows a joint commit whose entries are not durable yet (J5). Method: real processes.
 import { expect, it } from "vitest";
-import { slotOfKey } from "../../src/base/hash-slot.js";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
 import { withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 

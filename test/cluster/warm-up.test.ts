@@ -3,19 +3,18 @@
 // some of them overrate the load that they measure.
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, it } from "vitest";
-import type { ClusterReport, EventsReport } from "../../src/services/monitoring/cluster-report.js";
-import { DIST } from "../support/built.mjs";
+import { beforeEach, expect, it, vi } from "vitest";
+import type { ClusterReport, EventsReport } from "../../src/services/monitoring/cluster-report.ts";
 import { type ClusterNode, withCluster } from "../support/cluster.mjs";
 import { PATIENT } from "../support/patience.mjs";
 import { pause, until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
-const OPTIONS = { command: join(DIST, "cli/main.js"), storage: "{ size: 64MiB, durability: none }", extra: PATIENT };
+const OPTIONS = { storage: "{ size: 64MiB, durability: none }", extra: PATIENT };
 const OVERRATING = `
-  const load = (path) => import(${JSON.stringify(`${DIST}/`)} + path);
+  const load = (path) => import(${JSON.stringify(new URL("../../src/", import.meta.url))} + path);
   const [{ PeerLoad }, { LoadSignal }, { Node }, { Histogram }] = await Promise.all(
-    ["server/warm-up/peer-load.js", "base/load-signal.js", "node/node.js", "services/monitoring/histogram.js"].map(load),
+    ["server/warm-up/peer-load.ts", "base/load-signal.ts", "node/node.ts", "services/monitoring/histogram.ts"].map(load),
   );
   const { measure } = PeerLoad.prototype;
   PeerLoad.prototype.measure = function (...all) {
@@ -27,7 +26,13 @@ const OVERRATING = `
   };
   Object.defineProperty(LoadSignal.prototype, "havePeersClients", { value: true });
   Object.defineProperty(Node.prototype, "leastWriteUs", { value: 1 });
-  await load("cli/main.js");`;
+  await load("cli/main.ts");`;
+
+// These servers start as those of users do.
+beforeEach(() => {
+  vi.stubEnv("PLOGDB_TEST_LAZY", undefined);
+  return () => vi.unstubAllEnvs();
+});
 
 /** From its next start on, any load of its peers is substantial, and its own writes are many and quick. */
 function overrate(node: ClusterNode): void {

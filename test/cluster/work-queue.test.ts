@@ -4,7 +4,7 @@
 import { expect, it } from "vitest";
 import { type ClusterNode, LONG, withCluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { type Fate, fateOf, Load, REPLY_MS, type Sent } from "./loads/load.js";
+import { type Fate, fateOf, Load, REPLY_MS, type Sent } from "./loads/load.ts";
 
 const NODES = 3;
 /** The first client of each node produces. */

@@ -3,7 +3,7 @@
 import { appendFileSync, mkdirSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { startOf } from "../../src/storage/locks.js";
+import { startOf } from "../../src/storage/locks.ts";
 import { canMakeCertificates } from "../support/certificates.mjs";
 import { Cluster, type ClusterNode, firstPorts, runCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";

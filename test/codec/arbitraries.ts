@@ -1,12 +1,12 @@
 /** Random valid messages and entries of a group of three. */
 import fc from "fast-check";
-import { rawKey } from "../../src/base/key.js";
-import { type ControlMessage, RELAY_CHANNELS, SPACES, VOTES } from "../../src/codec/control.js";
-import type { KeyState, AntiEntropyMessage } from "../../src/codec/anti-entropy.js";
-import { type CollectionMessage, HASH_RANGES, REFUSALS } from "../../src/codec/collection.js";
-import { type Ballot, isBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
-import { type Entry, makeEntry, type RequestId } from "../../src/paxos/entry.js";
-import type { Message } from "../../src/paxos/message.js";
+import { rawKey } from "../../src/base/key.ts";
+import { type ControlMessage, RELAY_CHANNELS, SPACES, VOTES } from "../../src/codec/control.ts";
+import type { KeyState, AntiEntropyMessage } from "../../src/codec/anti-entropy.ts";
+import { type CollectionMessage, HASH_RANGES, REFUSALS } from "../../src/codec/collection.ts";
+import { type Ballot, isBallot, NO_BALLOT } from "../../src/paxos/ballot.ts";
+import { type Entry, makeEntry, type RequestId } from "../../src/paxos/entry.ts";
+import type { Message } from "../../src/paxos/message.ts";
 import {
   type Condition,
   EXPIRY_RULES,
@@ -14,7 +14,7 @@ import {
   type Operation,
   type Step,
   type WriteOutcome,
-} from "../../src/values/operation.js";
+} from "../../src/values/operation.ts";
 
 export const REPLICAS = 3;
 

@@ -1,11 +1,11 @@
 // Goal: the messages between executors arrive unchanged, and damaged ones do no harm.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
-import { isDataKey, userKey } from "../../src/base/key.js";
-import { CALL_MESSAGE, type CallMessage } from "../../src/codec/call-message.js";
-import { readMessage } from "../../src/codec/format.js";
-import { fromText, toText } from "../../src/executor/hosts/parts.js";
+import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
+import { isDataKey, userKey } from "../../src/base/key.ts";
+import { CALL_MESSAGE, type CallMessage } from "../../src/codec/call-message.ts";
+import { readMessage } from "../../src/codec/format.ts";
+import { fromText, toText } from "../../src/executor/hosts/parts.ts";
 
 const RUNS = { numRuns: 300 };
 const is = <const Value>(...values: Value[]): fc.Arbitrary<Value> => fc.constantFrom(...values);

@@ -1,7 +1,7 @@
 // Goal: nodes without a group in common understand each other, and malformed messages have no effect.
 import { expect, it } from "vitest";
-import { joinPieces } from "../../src/base/cursor.js";
-import { type ContactMessage, decodeContact, encodeContact } from "../../src/codec/contact.js";
+import { joinPieces } from "../../src/base/cursor.ts";
+import { type ContactMessage, decodeContact, encodeContact } from "../../src/codec/contact.ts";
 
 const at = (port: number) => ({ host: "10.0.0.1", port });
 const INTRODUCTION = {

@@ -4,18 +4,18 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.js";
-import { readOperation, writeOperation } from "../../src/codec/operation.js";
-import type { ControlMessage } from "../../src/codec/control.js";
-import { FrameWriter, readFrame } from "../../src/codec/frame.js";
-import type { AntiEntropyMessage } from "../../src/codec/anti-entropy.js";
-import { type CollectionMessage, decodeRegister, encodeRegister, HASH_RANGES } from "../../src/codec/collection.js";
-import type { JointMessage } from "../../src/codec/joint.js";
-import { rawKey, userKey } from "../../src/base/key.js";
-import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import { type Entry, makeEntry } from "../../src/paxos/entry.js";
-import type { Message } from "../../src/paxos/message.js";
-import { MAX_STEPS, type Operation } from "../../src/values/operation.js";
+import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.ts";
+import { readOperation, writeOperation } from "../../src/codec/operation.ts";
+import type { ControlMessage } from "../../src/codec/control.ts";
+import { FrameWriter, readFrame } from "../../src/codec/frame.ts";
+import type { AntiEntropyMessage } from "../../src/codec/anti-entropy.ts";
+import { type CollectionMessage, decodeRegister, encodeRegister, HASH_RANGES } from "../../src/codec/collection.ts";
+import type { JointMessage } from "../../src/codec/joint.ts";
+import { rawKey, userKey } from "../../src/base/key.ts";
+import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.ts";
+import { type Entry, makeEntry } from "../../src/paxos/entry.ts";
+import type { Message } from "../../src/paxos/message.ts";
+import { MAX_STEPS, type Operation } from "../../src/values/operation.ts";
 import {
   anyControl,
   anyMessage,
@@ -25,7 +25,7 @@ import {
   REPLICAS,
   ANTI_ENTROPY_MESSAGES,
   COLLECTION_MESSAGES,
-} from "./arbitraries.js";
+} from "./arbitraries.ts";
 
 interface Received {
   watermark: number;

@@ -1,11 +1,11 @@
 /** Goal: records are read correctly according to the horizon of their hash range (F13, F14). Method: a table of cases. */
 import { expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { loadPLog, stateOf } from "../../src/codec/key-records.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../src/codec/record.js";
-import { ordinaryBallot } from "../../src/paxos/ballot.js";
-import { absentEntry, makeEntry } from "../../src/paxos/entry.js";
-import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
+import { userKey } from "../../src/base/key.ts";
+import { loadPLog, stateOf } from "../../src/codec/key-records.ts";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";
+import { ordinaryBallot } from "../../src/paxos/ballot.ts";
+import { absentEntry, makeEntry } from "../../src/paxos/entry.ts";
+import { emptyLoadedKey } from "../../src/storage/loaded-key.ts";
 
 const ABSENT = absentEntry(10);
 const BALLOT = ordinaryBallot(1, 0, 1);

@@ -1,9 +1,9 @@
 /** Joint commits, their messages and their verdicts come back as they were written, and no other bytes make a decoder throw. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { joinPieces } from "../../src/base/cursor.js";
-import { nodeKey } from "../../src/base/key.js";
-import { FrameWriter, readFrame } from "../../src/codec/frame.js";
+import { joinPieces } from "../../src/base/cursor.ts";
+import { nodeKey } from "../../src/base/key.ts";
+import { FrameWriter, readFrame } from "../../src/codec/frame.ts";
 import {
   type Commit,
   type CommitFields,
@@ -13,10 +13,10 @@ import {
   type JointMessage,
   makeCommit,
   type Part,
-} from "../../src/codec/joint.js";
-import { isAbsent } from "../../src/paxos/entry.js";
-import { IGNORED } from "../verification/ignored-frames.js";
-import { entryAt, key, REPLICAS } from "./arbitraries.js";
+} from "../../src/codec/joint.ts";
+import { isAbsent } from "../../src/paxos/entry.ts";
+import { IGNORED } from "../verification/ignored-frames.ts";
+import { entryAt, key, REPLICAS } from "./arbitraries.ts";
 
 const wide = fc.oneof(fc.nat(300), fc.maxSafeNat());
 const members = fc.nat(2 ** REPLICAS - 1);

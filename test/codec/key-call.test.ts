@@ -2,10 +2,10 @@
 // and random changes of their bytes.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
-import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.js";
-import { key, operation, outcome } from "./arbitraries.js";
-import { plainRead } from "../support/read-outcome.js";
+import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
+import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.ts";
+import { key, operation, outcome } from "./arbitraries.ts";
+import { plainRead } from "../support/read-outcome.ts";
 
 const number = fc.maxSafeNat();
 const refused = fc.record({

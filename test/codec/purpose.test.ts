@@ -1,10 +1,10 @@
 // Goal: the purpose of a write reaches other nodes (D12).
 import { expect, it } from "vitest";
-import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
-import { userKey } from "../../src/base/key.js";
-import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.js";
-import { readOperation, writeOperation } from "../../src/codec/operation.js";
-import { PURPOSE } from "../../src/values/purpose.js";
+import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
+import { userKey } from "../../src/base/key.ts";
+import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.ts";
+import { readOperation, writeOperation } from "../../src/codec/operation.ts";
+import { PURPOSE } from "../../src/values/purpose.ts";
 
 const PLAIN = { kind: "add", delta: "1" } as const;
 

@@ -4,8 +4,8 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { heldState, type KeyRecords, loadPLog, type KeyRecord, stateOf } from "../../src/codec/key-records.js";
+import { userKey } from "../../src/base/key.ts";
+import { heldState, type KeyRecords, loadPLog, type KeyRecord, stateOf } from "../../src/codec/key-records.ts";
 import {
   CLASS_DELETED,
   CLASS_LIVE,
@@ -14,14 +14,14 @@ import {
   encodeHeader,
   RECORD_HEADER_BYTES,
   recordValue,
-} from "../../src/codec/record.js";
-import { type Ballot, compareBallots, NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import type { RecordWrite } from "../../src/paxos/effects.js";
-import { type Entry, GENESIS, makeEntry } from "../../src/paxos/entry.js";
-import { emptyPLog, leaderOf, type PLog } from "../../src/paxos/plog.js";
-import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../src/storage/store.js";
-import { headerAsChosen } from "../verification/model/disk.js";
-import { entryAt, REPLICAS } from "./arbitraries.js";
+} from "../../src/codec/record.ts";
+import { type Ballot, compareBallots, NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.ts";
+import type { RecordWrite } from "../../src/paxos/effects.ts";
+import { type Entry, GENESIS, makeEntry } from "../../src/paxos/entry.ts";
+import { emptyPLog, leaderOf, type PLog } from "../../src/paxos/plog.ts";
+import { EXPIRY_AT, EXPIRY_FORMAT, HEADER_BYTES, HEADER_FORMAT_AT } from "../../src/storage/store.ts";
+import { headerAsChosen } from "../verification/model/disk.ts";
+import { entryAt, REPLICAS } from "./arbitraries.ts";
 
 const CONTEXT = { replicas: REPLICAS, loss: 0, lossAll: 0, lossOpen: false };
 

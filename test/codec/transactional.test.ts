@@ -1,13 +1,13 @@
 /** Goal: kinds and the fields of transactions survive disks and networks, and plain strings keep their released bytes. */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ByteReader, ByteWriter } from "../../src/base/cursor.js";
-import { userKey } from "../../src/base/key.js";
-import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.js";
-import { encodeHeader, isPastDeadline, isPinned, kindOf } from "../../src/codec/record.js";
-import { decodeEntry, type Entry, type EntryFields, makeEntry } from "../../src/paxos/entry.js";
-import { KINDS } from "../../src/values/content.js";
-import { isPinning, normalized } from "../../src/values/transaction-fields.js";
+import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
+import { userKey } from "../../src/base/key.ts";
+import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.ts";
+import { encodeHeader, isPastDeadline, isPinned, kindOf } from "../../src/codec/record.ts";
+import { decodeEntry, type Entry, type EntryFields, makeEntry } from "../../src/paxos/entry.ts";
+import { KINDS } from "../../src/values/content.ts";
+import { isPinning, normalized } from "../../src/values/transaction-fields.ts";
 
 const RUNS = { numRuns: 300 };
 const is = fc.constant;

@@ -3,12 +3,12 @@
 import { readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { placeOf } from "../../src/tools/disk/crash/circumstances.js";
+import { placeOf } from "../../src/tools/disk/crash/circumstances.ts";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster, type ClusterNode, LONG, runCommand, withCluster } from "../support/cluster.mjs";
 import { AGED_NODE, Contents, JOBS, wordsOfJob } from "./aged.mjs";
 import { repliesTo } from "./contents.mjs";
-import { hasProgram, PREVIOUS, releasesWith, unpack, unpackProgram } from "./recorded.js";
+import { hasProgram, PREVIOUS, releasesWith, unpack, unpackProgram } from "./recorded.ts";
 
 async function expectAt(node: ClusterNode, { values, expiries }: Contents): Promise<void> {
   expect(await node.insist(["MGET", ...values.keys()])).toEqual([...values.values()]);

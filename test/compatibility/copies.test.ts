@@ -3,9 +3,9 @@
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { LONG } from "../support/cluster.mjs";
-import { COPIES } from "../verification/nodes/copies.js";
-import { runNodes } from "../verification/nodes/run.js";
-import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
+import { COPIES } from "../verification/nodes/copies.ts";
+import { runNodes } from "../verification/nodes/run.ts";
+import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.ts";
 
 const SEEDS = { least: LONG ? 10 : 1, most: 100 } as const;
 

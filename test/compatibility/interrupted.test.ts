@@ -2,15 +2,15 @@
 // Method: real processes of the recorded program and of this one. They fetch so slowly that the work outlasts the upgrade.
 import { readFileSync, writeFileSync } from "node:fs";
 import { assert, describe, expect, it } from "vitest";
-import { parseMap } from "../../src/map/map-text.js";
-import { moveProgress } from "../../src/map/move-progress.js";
-import { MOVED_WITHIN_MS, order } from "../cluster/loads/orders.js";
+import { parseMap } from "../../src/map/map-text.ts";
+import { moveProgress } from "../../src/map/move-progress.ts";
+import { MOVED_WITHIN_MS, order } from "../cluster/loads/orders.ts";
 import { COMMAND } from "../support/built.mjs";
 import { type Cluster, type ClusterNode, runCommand, withCluster } from "../support/cluster.mjs";
 import { PATIENT } from "../support/patience.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
-import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.ts";
 
 const STORAGE = "{ size: 64MiB }";
 const SLOWLY = "repair: { keys: 1 }";

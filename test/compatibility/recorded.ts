@@ -4,8 +4,8 @@ import { existsSync, readdirSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect } from "vitest";
-import { RELEASES } from "../../src/base/levels.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { RELEASES } from "../../src/base/levels.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 export const RELEASED = fileURLToPath(new URL("released/", import.meta.url));

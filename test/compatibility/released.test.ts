@@ -6,9 +6,9 @@ import { readFileSync, renameSync } from "node:fs";
 import { join } from "node:path";
 import { Cluster } from "ioredis";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/kv/storage.js";
-import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
-import { openNode } from "../../src/index.js";
+import { openStore } from "../../src/kv/storage.ts";
+import { PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.ts";
+import { openNode } from "../../src/index.ts";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster as Nodes, LONG, runCommand, startCommand } from "../support/cluster.mjs";
 import {
@@ -21,10 +21,10 @@ import {
   storageFor,
   unfinishedAt,
 } from "./contents.mjs";
-import { PREVIOUS, RELEASED, releasesWith, ROOT, unpack } from "./recorded.js";
+import { PREVIOUS, RELEASED, releasesWith, ROOT, unpack } from "./recorded.ts";
 import { surfaceOf } from "./surface.mjs";
 import { freePort, killAll, until } from "../support/processes.mjs";
-import { directoryOfFile } from "../support/temporary-directory.js";
+import { directoryOfFile } from "../support/temporary-directory.ts";
 
 type Surface = Readonly<Record<string, readonly string[]>>;
 

@@ -4,12 +4,12 @@
 import { renameSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { parseMap } from "../../src/map/map-text.js";
-import { moveProgress } from "../../src/map/move-progress.js";
-import { MOVED_WITHIN_MS } from "../cluster/loads/orders.js";
+import { parseMap } from "../../src/map/map-text.ts";
+import { moveProgress } from "../../src/map/move-progress.ts";
+import { MOVED_WITHIN_MS } from "../cluster/loads/orders.ts";
 import { type Cluster, type ClusterNode, LONG, runCommand } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
-import { releasesWith, unpack } from "./recorded.js";
+import { releasesWith, unpack } from "./recorded.ts";
 import { CYCLED, clientOf, FLUSHED, KEPT, planCluster, valueOf } from "./unfinished.mjs";
 
 const releases = releasesWith("unfinished");

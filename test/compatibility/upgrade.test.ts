@@ -3,19 +3,19 @@
 // lost, and the history of all clients is linearizable. Method: real processes of the recorded program and of this one.
 // The short form has three nodes. PLOGDB_LONG=1 adds six nodes, and takes every node forwards and back.
 import { describe, expect, it } from "vitest";
-import { slotOfKey } from "../../src/base/hash-slot.js";
-import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.js";
-import { Bank } from "../cluster/loads/bank.js";
-import { order } from "../cluster/loads/orders.js";
-import { listed, lost, SlotLoad } from "../cluster/loads/slot-load.js";
-import { Workload } from "../cluster/loads/workload.js";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
+import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION, RELEASES } from "../../src/base/levels.ts";
+import { Bank } from "../cluster/loads/bank.ts";
+import { order } from "../cluster/loads/orders.ts";
+import { listed, lost, SlotLoad } from "../cluster/loads/slot-load.ts";
+import { Workload } from "../cluster/loads/workload.ts";
 import { COMMAND } from "../support/built.mjs";
 import { Cluster, type ClusterNode, LONG, runCommand, SEED, startCommand, withCluster } from "../support/cluster.mjs";
 import { until } from "../support/processes.mjs";
 import { startSpare } from "../support/spare.mjs";
-import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.js";
+import { checkHistory, describeFailures, MAX_CONFIGURATIONS } from "../verification/swarm/linearizability.ts";
 import { repliesTo, sharedReads, writeShared } from "./contents.mjs";
-import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.js";
+import { hasProgram, PREVIOUS, unpackProgram } from "./recorded.ts";
 import { PATIENT } from "../support/patience.mjs";
 
 type Step = readonly [node: number, to: "new" | "old"];

@@ -1,6 +1,6 @@
 // Goal: without a given size, the cache follows the machine, and the nodes of one machine share it.
 import { expect, it } from "vitest";
-import { defaultCache, nodesBeside } from "../../src/config/cache-size.js";
+import { defaultCache, nodesBeside } from "../../src/config/cache-size.ts";
 
 const MIB = 2 ** 20;
 

@@ -3,10 +3,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { ConfigError, type FlagValues, loadConfig, parseConfig, type ServerConfig } from "../../src/config/index.js";
-import { hashPassword } from "../../src/config/password.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { defaultCache } from "../../src/config/cache-size.js";
+import { ConfigError, type FlagValues, loadConfig, parseConfig, type ServerConfig } from "../../src/config/index.ts";
+import { hashPassword } from "../../src/config/password.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { defaultCache } from "../../src/config/cache-size.ts";
 
 const GOOD = `cluster: demo
 node: n1

@@ -1,8 +1,8 @@
 // Goal: a value that is probably misread gets a warning, and keeps its meaning. Method: examples.
 import { expect, it, vi } from "vitest";
-import { settingsOf } from "../../src/api/options.js";
-import { parseConfig } from "../../src/config/config.js";
-import { passwordIn } from "../../src/tools/common/secrets.js";
+import { settingsOf } from "../../src/api/options.ts";
+import { parseConfig } from "../../src/config/config.ts";
+import { passwordIn } from "../../src/tools/common/secrets.ts";
 
 const FILE = `cluster: "1.000"
 node: n1

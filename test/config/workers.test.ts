@@ -1,15 +1,15 @@
 // Goal: one setting gives the workers their ports, shares and groups, and no order puts two copies of a key on one
 // machine. Method: configurations as text, and seeded sets of machines.
 import { describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { shareMachine, workerId, workerNumbers, workerOf } from "../../src/base/workers.js";
-import { parseConfig } from "../../src/config/index.js";
-import { workerConfig } from "../../src/config/workers.js";
-import { type ClusterMap, firstMap } from "../../src/map/index.js";
-import { withCopies, withPinnedSlots } from "../../src/map/move-orders.js";
-import { completeReplacement, withReplacement } from "../../src/map/replacement.js";
-import { targetGroups } from "../../src/map/target-groups.js";
-import { defaultCache } from "../../src/config/cache-size.js";
+import { Random } from "../../src/base/random.ts";
+import { shareMachine, workerId, workerNumbers, workerOf } from "../../src/base/workers.ts";
+import { parseConfig } from "../../src/config/index.ts";
+import { workerConfig } from "../../src/config/workers.ts";
+import { type ClusterMap, firstMap } from "../../src/map/index.ts";
+import { withCopies, withPinnedSlots } from "../../src/map/move-orders.ts";
+import { completeReplacement, withReplacement } from "../../src/map/replacement.ts";
+import { targetGroups } from "../../src/map/target-groups.ts";
+import { defaultCache } from "../../src/config/cache-size.ts";
 
 function configWith(flags: Record<string, string> = {}, machines = 3) {
   const nodes = workerNumbers(machines).map((n) => `n${n}: { peer: "host${n}:7101", client: "host${n}:7001" }`);

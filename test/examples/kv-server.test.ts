@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { freePorts } from "../support/processes.mjs";
 import "../support/built.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { PATIENT_MS } from "../support/patience.mjs";
 import { endWithUs } from "../support/reaper.mjs";
 

@@ -7,10 +7,10 @@ import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { root } from "../../scripts/steps.mjs";
 import "../support/built.mjs";
-import { blocksOf } from "../support/manual.js";
+import { blocksOf } from "../support/manual.ts";
 import { freePorts } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { projectPaths } from "../tidy/project.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { projectPaths } from "../tidy/project.ts";
 
 /** Their programs need servers, and run in the tests of these pages. */
 const TESTED_ELSEWHERE = ["docs/use/ioredis.md", "docs/use/node-redis.md", "docs/operate/deploy.md"];

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { root } from "../../scripts/steps.mjs";
 import "../support/built.mjs";
 import { freePorts } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { endWithUs } from "../support/reaper.mjs";
 
 function programOf(file: string, after: string, data: string): string {

@@ -7,7 +7,7 @@ import Database from "libsql";
 import { expect, it } from "vitest";
 import "../support/built.mjs";
 import { freePorts } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const DEMO = fileURLToPath(new URL("../../examples/replicated-sqlite/demo.mjs", import.meta.url));
 

@@ -1,7 +1,7 @@
 // Goal: a call that changes more keys than a node's heap can commit is refused, and has no effect.
 import { expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { type RunParts, runCalls } from "../../src/executor/run.js";
+import { userKey } from "../../src/base/key.ts";
+import { type RunParts, runCalls } from "../../src/executor/run.ts";
 
 it("refuses one changed key more than the limit", () => {
   const input = { states: new Map(), nowMs: 0, maxValueBytes: 9, seed: 1, stopsAtMiss: false, recordsEvents: false };

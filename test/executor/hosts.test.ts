@@ -1,10 +1,10 @@
 // Goal: calls run where their keys are, and the death of a host or an origin costs the others no answer (H1 to H5).
 // Method: increments on simulated nodes, which stop before each step in turn.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { REQUEST_MS } from "../../src/sim/nodes.js";
-import { COUNTER, HostScene, type Step } from "../verification/nodes/transactions/host-scene.js";
-import { pinnedKeys } from "../verification/nodes/transactions/workload.js";
+import { userKey } from "../../src/base/key.ts";
+import { REQUEST_MS } from "../../src/sim/nodes.ts";
+import { COUNTER, HostScene, type Step } from "../verification/nodes/transactions/host-scene.ts";
+import { pinnedKeys } from "../verification/nodes/transactions/workload.ts";
 
 const OTHER = userKey("other");
 

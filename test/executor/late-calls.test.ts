@@ -1,15 +1,15 @@
 /** Goal: a call that runs out of time for lack of space gets a certain outcome, which names that cause (D12). Method: simulated nodes. */
 import { expect, it, onTestFinished, vi } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.js";
-import { Loads } from "../../src/executor/loads.js";
-import { TOO_LATE } from "../../src/executor/transactions/coordinator.js";
-import type { CommitOptions } from "../../src/executor/tuning.js";
-import { NO_MEMORY, SHARE_FOR_MERGE } from "../../src/paxos/space/waits.js";
-import { Replica } from "../../src/replica/replica.js";
-import type { Keyspace } from "../../src/values/keyspace.js";
-import { Scene, text } from "./transactions/scene.js";
-import { INTENTS } from "../verification/nodes/transactions/tuning.js";
+import { userKey } from "../../src/base/key.ts";
+import { type CallHandle, type CallOutcome, GIVEN_UP, LATE_FOR_SPACE } from "../../src/executor/call.ts";
+import { Loads } from "../../src/executor/loads.ts";
+import { TOO_LATE } from "../../src/executor/transactions/coordinator.ts";
+import type { CommitOptions } from "../../src/executor/tuning.ts";
+import { NO_MEMORY, SHARE_FOR_MERGE } from "../../src/paxos/space/waits.ts";
+import { Replica } from "../../src/replica/replica.ts";
+import type { Keyspace } from "../../src/values/keyspace.ts";
+import { Scene, text } from "./transactions/scene.ts";
+import { INTENTS } from "../verification/nodes/transactions/tuning.ts";
 
 const KEYS = ["a", "b"].map(userKey);
 

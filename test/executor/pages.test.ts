@@ -1,18 +1,18 @@
 /** The life of pages on simulated nodes, with the usual sizes and times. */
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { slotOfName } from "../../src/base/hash-slot.js";
-import { type Key, userKey } from "../../src/base/key.js";
-import type { CallOutcome } from "../../src/executor/call.js";
-import { PageStore } from "../../src/executor/pages/page-store.js";
-import type { LoadedPage } from "../../src/executor/pages/pages.js";
-import type { Node } from "../../src/node/node.js";
-import type { Keyspace } from "../../src/values/keyspace.js";
-import type { Operation } from "../../src/values/operation.js";
-import { List } from "../../src/values/structures/list.js";
-import { type NodesOptions, SimulatedNodes } from "../../src/sim/nodes.js";
-import { storedPages } from "../verification/nodes/structures/audit.js";
-import { storedKeys } from "../support/stored-keys.js";
-import { INTENTS } from "../verification/nodes/transactions/tuning.js";
+import { slotOfName } from "../../src/base/hash-slot.ts";
+import { type Key, userKey } from "../../src/base/key.ts";
+import type { CallOutcome } from "../../src/executor/call.ts";
+import { PageStore } from "../../src/executor/pages/page-store.ts";
+import type { LoadedPage } from "../../src/executor/pages/pages.ts";
+import type { Node } from "../../src/node/node.ts";
+import type { Keyspace } from "../../src/values/keyspace.ts";
+import type { Operation } from "../../src/values/operation.ts";
+import { List } from "../../src/values/structures/list.ts";
+import { type NodesOptions, SimulatedNodes } from "../../src/sim/nodes.ts";
+import { storedPages } from "../verification/nodes/structures/audit.ts";
+import { storedKeys } from "../support/stored-keys.ts";
+import { INTENTS } from "../verification/nodes/transactions/tuning.ts";
 
 const KEY = userKey("list");
 const ELEMENT = "e".repeat(1000);

@@ -1,10 +1,10 @@
 /** Writes down what the executor of n1 asks of the layers below it, and lets a test act between two of these steps. */
-import { clientBytes, type Key, userKey, isPageKey } from "../../src/base/key.js";
-import type { Call, CallOutcome } from "../../src/executor/call.js";
-import type { CommitOutcome } from "../../src/executor/transactions/commits.js";
-import type { Keyspace } from "../../src/values/keyspace.js";
-import { Scene } from "./transactions/scene.js";
-import { INTENTS } from "../verification/nodes/transactions/tuning.js";
+import { clientBytes, type Key, userKey, isPageKey } from "../../src/base/key.ts";
+import type { Call, CallOutcome } from "../../src/executor/call.ts";
+import type { CommitOutcome } from "../../src/executor/transactions/commits.ts";
+import type { Keyspace } from "../../src/values/keyspace.ts";
+import { Scene } from "./transactions/scene.ts";
+import { INTENTS } from "../verification/nodes/transactions/tuning.ts";
 
 type Step = "answer of load" | "commit" | "load pages";
 export type Body = (keyspace: Keyspace, ...keys: [Key, Key]) => unknown;

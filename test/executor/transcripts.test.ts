@@ -3,11 +3,11 @@
  * Each comment tells what would go wrong without the rule.
  */
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { REQUEST_MS } from "../../src/sim/nodes.js";
-import type { Keyspace } from "../../src/values/keyspace.js";
-import { List } from "../../src/values/structures/list.js";
-import { type Body, Transcript } from "./transcript.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { REQUEST_MS } from "../../src/sim/nodes.ts";
+import type { Keyspace } from "../../src/values/keyspace.ts";
+import { List } from "../../src/values/structures/list.ts";
+import { type Body, Transcript } from "./transcript.ts";
 
 const numberAt = (keyspace: Keyspace, key: Key): number => Number(Buffer.from(keyspace.string(key) ?? []).toString());
 

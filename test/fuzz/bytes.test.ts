@@ -6,21 +6,21 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { joinPieces } from "../../src/base/cursor.js";
-import { rawKey } from "../../src/base/key.js";
-import { FrameWriter, readFrame } from "../../src/codec/frame.js";
-import { loadPLog } from "../../src/codec/key-records.js";
-import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../src/codec/record.js";
-import { FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
-import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
-import type { RecordWrite } from "../../src/paxos/effects.js";
-import { decodeEntry, type Entry, makeEntry, requestsOf } from "../../src/paxos/entry.js";
-import type { Message } from "../../src/paxos/message.js";
-import { leaderOf } from "../../src/paxos/plog.js";
-import { RespParser } from "../../src/redis/resp/resp-parser.js";
-import { anyMessage, entryAt, REPLICAS } from "../codec/arbitraries.js";
-import { IGNORED } from "../verification/ignored-frames.js";
+import { joinPieces } from "../../src/base/cursor.ts";
+import { rawKey } from "../../src/base/key.ts";
+import { FrameWriter, readFrame } from "../../src/codec/frame.ts";
+import { loadPLog } from "../../src/codec/key-records.ts";
+import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../src/codec/record.ts";
+import { FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
+import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.ts";
+import type { RecordWrite } from "../../src/paxos/effects.ts";
+import { decodeEntry, type Entry, makeEntry, requestsOf } from "../../src/paxos/entry.ts";
+import type { Message } from "../../src/paxos/message.ts";
+import { leaderOf } from "../../src/paxos/plog.ts";
+import { RespParser } from "../../src/redis/resp/resp-parser.ts";
+import { anyMessage, entryAt, REPLICAS } from "../codec/arbitraries.ts";
+import { IGNORED } from "../verification/ignored-frames.ts";
 
 const CONTEXT = { replicas: REPLICAS, loss: 0, lossAll: 0, lossOpen: false };
 

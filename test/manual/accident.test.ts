@@ -5,9 +5,9 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { parse } from "yaml";
-import { hashPassword } from "../../src/config/password.js";
+import { hashPassword } from "../../src/config/password.ts";
 import { Cluster, runCommand } from "../support/cluster.mjs";
-import { blocksOf } from "../support/manual.js";
+import { blocksOf } from "../support/manual.ts";
 import { PATIENT } from "../support/patience.mjs";
 import { until } from "../support/processes.mjs";
 

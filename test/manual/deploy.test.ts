@@ -8,9 +8,9 @@ import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { hasCommand, root } from "../../scripts/steps.mjs";
 import { LONG } from "../support/cluster.mjs";
-import { blocksOf } from "../support/manual.js";
+import { blocksOf } from "../support/manual.ts";
 import { freePorts, until } from "../support/processes.mjs";
-import { directoryOfFile } from "../support/temporary-directory.js";
+import { directoryOfFile } from "../support/temporary-directory.ts";
 import { endWithUs } from "../support/reaper.mjs";
 
 const HOSTS = ["127.0.1.1", "127.0.2.1", "127.0.3.1"] as const;

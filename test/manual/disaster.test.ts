@@ -4,9 +4,9 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { hashPassword } from "../../src/config/password.js";
+import { hashPassword } from "../../src/config/password.ts";
 import { Cluster, type ClusterNode, LONG, runCommand } from "../support/cluster.mjs";
-import { blocksOf } from "../support/manual.js";
+import { blocksOf } from "../support/manual.ts";
 import { until } from "../support/processes.mjs";
 import { openShop } from "./shop.mjs";
 import { PATIENT } from "../support/patience.mjs";

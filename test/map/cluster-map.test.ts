@@ -2,8 +2,8 @@
 // Method: random steps on the maps of clusters of several sizes.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { SLOTS } from "../../src/base/hash-slot.js";
-import { beginCopy, cancelCopy, close, complete, reopen, take, withGroup } from "../../src/map/map-changes.js";
+import { SLOTS } from "../../src/base/hash-slot.ts";
+import { beginCopy, cancelCopy, close, complete, reopen, take, withGroup } from "../../src/map/map-changes.ts";
 import {
   fixedMap,
   groupOf,
@@ -13,10 +13,10 @@ import {
   type SlotInterval,
   type ClusterMap,
   type SlotRange,
-} from "../../src/map/cluster-map.js";
-import { HOLDS, OPEN, SlotStates } from "../../src/replica/gate/slot-states.js";
-import { parseMap, mapText } from "../../src/map/map-text.js";
-import { encodeMap, firstMap, groupBySlot, type Placement, placementOf, withDrained } from "../../src/map/index.js";
+} from "../../src/map/cluster-map.ts";
+import { HOLDS, OPEN, SlotStates } from "../../src/replica/gate/slot-states.ts";
+import { parseMap, mapText } from "../../src/map/map-text.ts";
+import { encodeMap, firstMap, groupBySlot, type Placement, placementOf, withDrained } from "../../src/map/index.ts";
 
 function placed(count: number): Placement {
   const nodes = Array.from({ length: count }, (_, i) => ({ id: `n${i + 1}`, zone: "abc".charAt(i % 3) }));

@@ -2,10 +2,10 @@
 // sizes.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { SLOTS } from "../../src/base/hash-slot.js";
-import { fixedMap, type MoveOrder } from "../../src/map/cluster-map.js";
-import { pinnedByHand, slotsWithEqualBytes } from "../../src/map/equal-bytes.js";
-import { placementOf } from "../../src/map/placement.js";
+import { SLOTS } from "../../src/base/hash-slot.ts";
+import { fixedMap, type MoveOrder } from "../../src/map/cluster-map.ts";
+import { pinnedByHand, slotsWithEqualBytes } from "../../src/map/equal-bytes.ts";
+import { placementOf } from "../../src/map/placement.ts";
 
 function ordered(nodes: number) {
   const placement = placementOf(

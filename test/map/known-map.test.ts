@@ -1,8 +1,8 @@
 // Goal: the cache keeps the newest map, and ignores bytes that are not a map.
 import { describe, expect, it } from "vitest";
-import type { ClusterMap } from "../../src/map/cluster-map.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { encodeMap, firstMap, placementOf } from "../../src/map/index.js";
+import type { ClusterMap } from "../../src/map/cluster-map.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { encodeMap, firstMap, placementOf } from "../../src/map/index.ts";
 
 const NODES = ["n1", "n2", "n3"].map((id) => ({ id, zone: id }));
 

@@ -2,10 +2,10 @@
 // groups, and few slots move. Method: the plan is followed on maps, with random changes of the order in between.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { groupOf, holderOf, homeOf, type MapNode, type ClusterMap } from "../../src/map/cluster-map.js";
-import { beginCopy, close, complete, MAX_GROUPS_OF_NODE, moveHome, take } from "../../src/map/map-changes.js";
-import { parseMap, mapText } from "../../src/map/map-text.js";
-import { firstMap, placementOf } from "../../src/map/index.js";
+import { groupOf, holderOf, homeOf, type MapNode, type ClusterMap } from "../../src/map/cluster-map.ts";
+import { beginCopy, close, complete, MAX_GROUPS_OF_NODE, moveHome, take } from "../../src/map/map-changes.ts";
+import { parseMap, mapText } from "../../src/map/map-text.ts";
+import { firstMap, placementOf } from "../../src/map/index.ts";
 import {
   type FirstOrder,
   rebalanced,
@@ -16,9 +16,9 @@ import {
   withoutNodes,
   withPause,
   withPinnedSlots,
-} from "../../src/map/move-orders.js";
-import { membersKey, nextHomes, orderedNodes, sizeOf } from "../../src/map/move-plan.js";
-import { nextStep } from "../../src/map/move-steps.js";
+} from "../../src/map/move-orders.ts";
+import { membersKey, nextHomes, orderedNodes, sizeOf } from "../../src/map/move-plan.ts";
+import { nextStep } from "../../src/map/move-steps.ts";
 
 function nodeOf(number: number): MapNode {
   const id = `n${String(number).padStart(2, "0")}`;

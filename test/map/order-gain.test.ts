@@ -1,6 +1,6 @@
 // Goal: an operator learns when further machines add only space. Method: direct calls.
 import { expect, it } from "vitest";
-import { warningOfGain } from "../../src/map/order-gain.js";
+import { warningOfGain } from "../../src/map/order-gain.ts";
 
 it.each([
   ["one group", ["a b c"], null],

@@ -1,8 +1,8 @@
 // Goal: groups of three nodes in different zones hold each slot once, and at least four nodes take over the load of a
 // dead one. Method: the function, over many cluster sizes.
 import { describe, expect, it } from "vitest";
-import { SLOTS } from "../../src/base/hash-slot.js";
-import { groupBySlot, type PlacedNode, type Placement, placementOf } from "../../src/map/placement.js";
+import { SLOTS } from "../../src/base/hash-slot.ts";
+import { groupBySlot, type PlacedNode, type Placement, placementOf } from "../../src/map/placement.ts";
 
 /** Nodes n01, n02, ... in the zones a, b and c in turn. */
 function nodesOf(count: number, zoneOf = (i: number): string => "abc"[i % 3] ?? ""): PlacedNode[] {

@@ -13,8 +13,8 @@ import {
   withDrained,
   withOwnAddresses,
   withReplacement,
-} from "../../src/map/index.js";
-import { KnownMap } from "../../src/map/known-map.js";
+} from "../../src/map/index.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
 
 function nodeOf(id: string): MapNode {
   return { id, peer: { host: id, port: 1 }, client: { host: id, port: 2 }, zone: id };

@@ -11,7 +11,7 @@ import {
   type Placement,
   placementOf,
   withDrained,
-} from "../../src/map/index.js";
+} from "../../src/map/index.ts";
 
 function placed(count: number): Placement {
   const placement = placementOf(

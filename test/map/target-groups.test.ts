@@ -2,9 +2,9 @@
 // when a node joins or leaves. Method: random clusters that grow and shrink.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { membersKey } from "../../src/map/move-plan.js";
-import { GROUPINGS, type Grouping, type PlacedNode, placementOf } from "../../src/map/placement.js";
-import { targetGroups } from "../../src/map/target-groups.js";
+import { membersKey } from "../../src/map/move-plan.ts";
+import { GROUPINGS, type Grouping, type PlacedNode, placementOf } from "../../src/map/placement.ts";
+import { targetGroups } from "../../src/map/target-groups.ts";
 
 type Groups = readonly (readonly string[])[];
 

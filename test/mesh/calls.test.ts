@@ -1,8 +1,8 @@
 // Goal: a call takes one answer from each node that it has asked, and no other. Method: calls on virtual time.
 import { expect, it } from "vitest";
-import { Calls } from "../../src/mesh/calls.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { Calls } from "../../src/mesh/calls.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
 
 it("ignores answers of other nodes, for an earlier process, after the first one, and after a silence", () => {
   const time = new VirtualTime();

@@ -1,14 +1,14 @@
 // Goal: an intact cluster gets over a map that only a spare knows, without an alarm. The map of an earlier cluster is never
 // followed, and is reported (M14). Method: whole nodes on virtual time.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { type ClusterMap, withReplacement } from "../../src/map/index.js";
-import { withAddedNodes } from "../../src/map/move-orders.js";
-import { NodeNotes } from "../../src/node/node-notes.js";
-import type { Medium } from "../../src/sim/medium.js";
-import { memoryMedium } from "../../src/sim/memory-medium.js";
-import { NodesScene } from "../verification/nodes/scene.js";
-import { replaced } from "../verification/swarm/mutants/replaced.js";
+import { userKey } from "../../src/base/key.ts";
+import { type ClusterMap, withReplacement } from "../../src/map/index.ts";
+import { withAddedNodes } from "../../src/map/move-orders.ts";
+import { NodeNotes } from "../../src/node/node-notes.ts";
+import type { Medium } from "../../src/sim/medium.ts";
+import { memoryMedium } from "../../src/sim/memory-medium.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
+import { replaced } from "../verification/swarm/mutants/replaced.ts";
 
 const KEY = userKey("k");
 const MEMBERS = ["n1", "n2", "n3"];

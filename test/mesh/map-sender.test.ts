@@ -1,13 +1,13 @@
 // Goal: every node gets the newest cluster map, also one that was busy, and those between which slots move get each version at
 // once. Method: the sender on virtual time, with nodes that are functions.
 import { describe, expect, it } from "vitest";
-import { joinPieces } from "../../src/base/cursor.js";
-import { decodeContact } from "../../src/codec/contact.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { MapSender } from "../../src/mesh/map-sender.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
-import { type ClusterMap, decodeMap, encodeMap, firstMap, placementOf } from "../../src/map/index.js";
+import { joinPieces } from "../../src/base/cursor.ts";
+import { decodeContact } from "../../src/codec/contact.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { MapSender } from "../../src/mesh/map-sender.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
+import { type ClusterMap, decodeMap, encodeMap, firstMap, placementOf } from "../../src/map/index.ts";
 
 const IDS = Array.from({ length: 300 }, (_, i) => `n${i + 100}`);
 

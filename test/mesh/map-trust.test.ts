@@ -1,6 +1,6 @@
 // Goal: a node follows the map of its own cluster, and never deletes data on the word of a node that it does not know (M14).
 import { expect, it } from "vitest";
-import { judgeMap, type MapStanding } from "../../src/mesh/map-trust.js";
+import { judgeMap, type MapStanding } from "../../src/mesh/map-trust.ts";
 
 const MEMBER: MapStanding = {
   lineage: undefined,

@@ -1,10 +1,10 @@
 // Goal: every node learns which others are reachable, however many hops away, and forgets those that die. Method: whole
 // clusters whose heartbeats are calls.
 import { describe, expect, it } from "vitest";
-import { hopsBetween } from "../../src/mesh/hops.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { Reachability } from "../../src/mesh/reachability.js";
-import { placementOf } from "../../src/map/index.js";
+import { hopsBetween } from "../../src/mesh/hops.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { Reachability } from "../../src/mesh/reachability.ts";
+import { placementOf } from "../../src/map/index.ts";
 
 describe("the reachable nodes", () => {
   it.each([6, 12, 30, 51])("are all that run, in a cluster of %d", (count) => {

@@ -1,9 +1,9 @@
 // Goal: a relayed message reaches each of its targets once, also through other nodes, and is never relayed in a loop.
 // Method: the relays of whole clusters, connected by calls instead of sockets.
 import { describe, expect, it } from "vitest";
-import type { RelayMessage } from "../../src/codec/control.js";
-import { Relay } from "../../src/mesh/relay.js";
-import { placementOf } from "../../src/map/index.js";
+import type { RelayMessage } from "../../src/codec/control.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import { placementOf } from "../../src/map/index.ts";
 
 interface Network {
   readonly relays: ReadonlyMap<string, Relay>;

@@ -1,11 +1,11 @@
 // Goal: a worker follows its sibling, but not a leftover that has the sibling's name and another address (M14).
 import { expect, it } from "vitest";
-import { joinPieces } from "../../src/base/cursor.js";
-import { type ContactMessage, encodeContact } from "../../src/codec/contact.js";
-import { fixedMap, type MapNode } from "../../src/map/cluster-map.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { encodeMap } from "../../src/map/stored-map.js";
-import { Contacts, type ContactsParts } from "../../src/mesh/contacts.js";
+import { joinPieces } from "../../src/base/cursor.ts";
+import { type ContactMessage, encodeContact } from "../../src/codec/contact.ts";
+import { fixedMap, type MapNode } from "../../src/map/cluster-map.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { encodeMap } from "../../src/map/stored-map.ts";
+import { Contacts, type ContactsParts } from "../../src/mesh/contacts.ts";
 
 function node(id: string, host: string, port: number): MapNode {
   return { id, zone: "a", peer: { host, port }, client: { host, port: port + 100 } };

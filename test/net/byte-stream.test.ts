@@ -6,9 +6,9 @@ import { closeSync, openSync, readFileSync } from "node:fs";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { ByteStream, sendWith } from "../../src/net/byte-stream.js";
-import { loadAddon } from "../../src/storage/native/addon.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { ByteStream, sendWith } from "../../src/net/byte-stream.ts";
+import { loadAddon } from "../../src/storage/native/addon.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const { send } = loadAddon();
 sendWith(send);

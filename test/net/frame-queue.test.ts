@@ -1,10 +1,10 @@
 // Goal: the frames of a turn leave with one write, and reusing the buffer never changes bytes that still wait. Method: a
 // wire that keeps what it has not taken without a copy, as a socket does.
 import { expect, it, vi } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { FrameQueue } from "../../src/net/frame-queue.js";
-import { FRAME_DATA } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
+import { Random } from "../../src/base/random.ts";
+import { FrameQueue } from "../../src/net/frame-queue.ts";
+import { FRAME_DATA } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
 
 function openQueue() {
   const due: (() => void)[] = [];

@@ -4,8 +4,8 @@
  */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { encodePieces, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
+import { encodePieces, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
 
 const MAX = 1 << 20;
 

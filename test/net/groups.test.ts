@@ -1,10 +1,10 @@
 // Goal: the replicas of several groups on one node share its port, and each receives only its own group's frames.
 // Method: transports on loopback, as in tcp-transport.test.ts.
 import { describe, expect, it, vi } from "vitest";
-import { FRAME_HELLO } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
-import { encodeGreeting } from "../../src/net/handshake.js";
-import { connectRaw, helloOf, start } from "./harness.js";
+import { FRAME_HELLO } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
+import { encodeGreeting } from "../../src/net/handshake.ts";
+import { connectRaw, helloOf, start } from "./harness.ts";
 
 /** Node 0 with the groups 0 and 3, and node 1 in the same two. */
 async function twoNodes(isShared: boolean) {

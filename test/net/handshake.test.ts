@@ -9,9 +9,9 @@ import {
   judgeHello,
   judgeVersion,
   MAX_HANDSHAKE_BYTES,
-} from "../../src/net/handshake.js";
-import type { Hello } from "../../src/net/transport.js";
-import { helloOf } from "./harness.js";
+} from "../../src/net/handshake.ts";
+import type { Hello } from "../../src/net/transport.ts";
+import { helloOf } from "./harness.ts";
 
 const NODES = [0, 1, 2].map((replica) => ({ replica, nodeId: `n${replica}`, host: "127.0.0.1", port: 1 }));
 

@@ -1,14 +1,14 @@
 /** Transports on loopback for the tests of src/net. A test waits for reported events, never for a time. */
 import { connect, type Socket } from "node:net";
 import { onTestFinished } from "vitest";
-import { Random } from "../../src/base/random.js";
-import type { PeerAddress, PeerProof, TcpLimits } from "../../src/net/options.js";
-import { PeerPort } from "../../src/net/peer-port.js";
-import { TcpSockets } from "../../src/net/tcp-sockets.js";
-import { TcpTransport } from "../../src/net/tcp-transport.js";
-import type { Hello, TransportSink } from "../../src/net/transport.js";
-import { PROTOCOL_VERSION } from "../../src/base/levels.js";
-import { SystemClock } from "../../src/node/system-clock.js";
+import { Random } from "../../src/base/random.ts";
+import type { PeerAddress, PeerProof, TcpLimits } from "../../src/net/options.ts";
+import { PeerPort } from "../../src/net/peer-port.ts";
+import { TcpSockets } from "../../src/net/tcp-sockets.ts";
+import { TcpTransport } from "../../src/net/tcp-transport.ts";
+import type { Hello, TransportSink } from "../../src/net/transport.ts";
+import { PROTOCOL_VERSION } from "../../src/base/levels.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
 
 export function helloOf(replica: number, changes: Partial<Hello> = {}): Hello {
   return {

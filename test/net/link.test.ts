@@ -1,14 +1,14 @@
 // Goal: a link tells a large frame that arrives slowly from a frame that never ends. Method: the test supplies the bytes and
 // the keepalive intervals.
 import { expect, it, vi } from "vitest";
-import { FRAME_DATA, FRAME_HELLO, FRAME_KEEPALIVE, FRAME_WELCOME } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
-import { encodeGreeting } from "../../src/net/handshake.js";
-import { Link } from "../../src/net/link.js";
-import { DEFAULT_LIMITS } from "../../src/net/options.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
-import { helloOf } from "./harness.js";
+import { FRAME_DATA, FRAME_HELLO, FRAME_KEEPALIVE, FRAME_WELCOME } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
+import { encodeGreeting } from "../../src/net/handshake.ts";
+import { Link } from "../../src/net/link.ts";
+import { DEFAULT_LIMITS } from "../../src/net/options.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
+import { helloOf } from "./harness.ts";
 
 function openLink() {
   const lengths: number[] = [];

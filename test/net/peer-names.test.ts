@@ -2,8 +2,8 @@
 import { spawnSync } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Clock } from "../../src/base/clock.js";
-import { PeerNames, type Resolver } from "../../src/net/peer-names.js";
+import type { Clock } from "../../src/base/clock.ts";
+import { PeerNames, type Resolver } from "../../src/net/peer-names.ts";
 
 function setUp() {
   vi.useFakeTimers();

@@ -1,10 +1,10 @@
 // Goal: over TLS a node accepts only the nodes of its cluster, each under its own id. Method: transports on loopback,
 // certificates made by openssl.
 import { beforeAll, describe, expect, it } from "vitest";
-import type { PeerTls } from "../../src/net/options.js";
+import type { PeerTls } from "../../src/net/options.ts";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
-import { start } from "./harness.js";
-import { directoryOfFile } from "../support/temporary-directory.js";
+import { start } from "./harness.ts";
+import { directoryOfFile } from "../support/temporary-directory.ts";
 
 const made = new Certificates(directoryOfFile());
 

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import type { AddressInfo } from "node:net";
 import { connect, createServer } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
-import { diallingOptions, keyOfSecret } from "../../src/net/secret-tls.js";
+import { diallingOptions, keyOfSecret } from "../../src/net/secret-tls.ts";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { start } from "./harness.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { start } from "./harness.ts";
 
 const KEYS = {
   old: keyOfSecret("the secret of last year", "test"),

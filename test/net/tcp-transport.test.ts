@@ -4,11 +4,11 @@
  * none for a time.
  */
 import { describe, expect, it } from "vitest";
-import { FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/net/framing.js";
-import { encodeFrame } from "../support/frames.js";
-import { encodeGreeting } from "../../src/net/handshake.js";
-import type { Hello } from "../../src/net/transport.js";
-import { connectRaw, helloOf, type RawPeer, type Running, start } from "./harness.js";
+import { FRAME_DATA, FRAME_HELLO, FRAME_WELCOME } from "../../src/net/framing.ts";
+import { encodeFrame } from "../support/frames.ts";
+import { encodeGreeting } from "../../src/net/handshake.ts";
+import type { Hello } from "../../src/net/transport.ts";
+import { connectRaw, helloOf, type RawPeer, type Running, start } from "./harness.ts";
 
 async function pair(limits = {}): Promise<readonly [Running, Running]> {
   const low = await start(0, {}, { limits });

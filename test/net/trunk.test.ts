@@ -1,13 +1,13 @@
 // Goal: channels behave as separate connections, however the bytes are cut, and bad bytes end only their own trunk.
 // Method: two trunks on wires whose bytes the test carries.
 import { describe, expect, it, vi } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { encodeFrame } from "../support/frames.js";
-import { FRAME_GOODBYE, FRAME_OVERHEAD } from "../../src/net/framing.js";
-import type { Wire, WireSink } from "../../src/net/sockets.js";
-import { Trunk } from "../../src/net/trunk.js";
-import { Trunks } from "../../src/net/trunks.js";
-import { SystemClock } from "../../src/node/system-clock.js";
+import { Random } from "../../src/base/random.ts";
+import { encodeFrame } from "../support/frames.ts";
+import { FRAME_GOODBYE, FRAME_OVERHEAD } from "../../src/net/framing.ts";
+import type { Wire, WireSink } from "../../src/net/sockets.ts";
+import { Trunk } from "../../src/net/trunk.ts";
+import { Trunks } from "../../src/net/trunks.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
 
 class HeldWire implements Wire {
   readonly waitingBytes = 0;

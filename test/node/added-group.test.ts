@@ -1,12 +1,12 @@
 // Goal: a running node opens a replica of a further group, and closes it when the group ends. Another group can then use
 // its namespace. Method: three real nodes with files and sockets in this process; the test gives them the layouts.
 import { expect, it } from "vitest";
-import type { ClusterMap } from "../../src/map/cluster-map.js";
-import { SLOTS } from "../../src/map/index.js";
-import { mapOf } from "../support/map.js";
+import type { ClusterMap } from "../../src/map/cluster-map.ts";
+import { SLOTS } from "../../src/map/index.ts";
+import { mapOf } from "../support/map.ts";
 import { until } from "../support/processes.mjs";
-import { newNodes, type RealNodes } from "./real-nodes.js";
-import { storedKeys } from "../support/stored-keys.js";
+import { newNodes, type RealNodes } from "./real-nodes.ts";
+import { storedKeys } from "../support/stored-keys.ts";
 
 const IDS = ["n1", "n2", "n3"];
 /** Slots 12182 and 5061. */

@@ -1,11 +1,11 @@
 /** Goal: a node reaches the newest level only when all nodes support it at the same time (P35). */
 import { expect, it } from "vitest";
-import { ByteReader } from "../../src/base/cursor.js";
-import { OLDEST_PROTOCOL_VERSION as OLD, PROTOCOL_VERSION as NEW } from "../../src/base/levels.js";
-import { decodeKeyCalls } from "../../src/codec/key-call.js";
-import { ClusterLevel } from "../../src/node/cluster-level.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { ByteReader } from "../../src/base/cursor.ts";
+import { OLDEST_PROTOCOL_VERSION as OLD, PROTOCOL_VERSION as NEW } from "../../src/base/levels.ts";
+import { decodeKeyCalls } from "../../src/codec/key-call.ts";
+import { ClusterLevel } from "../../src/node/cluster-level.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
 
 const SUPPORTS = { type: "supports", number: NEW } as const;
 

@@ -2,18 +2,18 @@
 // arrive late, and nodes restart with an older map (M13). Method: random walks of the services of several nodes, whose group is a
 // store in memory with delays.
 import { expect, it } from "vitest";
-import type { Key } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import { fixedMap, homeOf, type ClusterMap } from "../../src/map/cluster-map.js";
-import { moveHome, withGroup } from "../../src/map/map-changes.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { mapAfter } from "../../src/node/promises.js";
-import type { ReplySink } from "../../src/values/keys.js";
-import type { Operation } from "../../src/values/operation.js";
-import { encodeMap, withDrained } from "../../src/map/index.js";
-import { ClusterMapService, MapError } from "../../src/node/cluster-map-service.js";
-import { serviceParts } from "../server/harness.js";
-import { NaiveService } from "../server/naive-service.js";
+import type { Key } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import { fixedMap, homeOf, type ClusterMap } from "../../src/map/cluster-map.ts";
+import { moveHome, withGroup } from "../../src/map/map-changes.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { mapAfter } from "../../src/node/promises.ts";
+import type { ReplySink } from "../../src/values/keys.ts";
+import type { Operation } from "../../src/values/operation.ts";
+import { encodeMap, withDrained } from "../../src/map/index.ts";
+import { ClusterMapService, MapError } from "../../src/node/cluster-map-service.ts";
+import { serviceParts } from "../server/harness.ts";
+import { NaiveService } from "../server/naive-service.ts";
 
 const SEEDS = 300;
 const CHANGES = 12;

@@ -1,15 +1,15 @@
 // Goal: the cluster map is written once, concurrent changes are all kept, and an unknown outcome is reported as
 // unknown. Method: the services of several nodes over one service in memory.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { clusterKey, type Key } from "../../src/base/key.js";
-import { type MapNode, placementOf, type Placement } from "../../src/map/index.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { mapAfter } from "../../src/node/promises.js";
-import type { ReplySink } from "../../src/values/keys.js";
-import type { Operation } from "../../src/values/operation.js";
-import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import { serviceParts } from "../server/harness.js";
-import { NaiveService } from "../server/naive-service.js";
+import { clusterKey, type Key } from "../../src/base/key.ts";
+import { type MapNode, placementOf, type Placement } from "../../src/map/index.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { mapAfter } from "../../src/node/promises.ts";
+import type { ReplySink } from "../../src/values/keys.ts";
+import type { Operation } from "../../src/values/operation.ts";
+import { ClusterMapService } from "../../src/node/cluster-map-service.ts";
+import { serviceParts } from "../server/harness.ts";
+import { NaiveService } from "../server/naive-service.ts";
 
 const NODES = ["n1", "n2", "n3", "n4", "n5", "n6"];
 

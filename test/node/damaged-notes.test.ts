@@ -1,9 +1,9 @@
 // Goal: a node repairs each of its own records that a start finds damaged. No read and no scrub reports those (D19).
 // Method: simulated nodes. One record after the other is damaged while the node is down.
 import { expect, it } from "vitest";
-import { isReplicated } from "../../src/base/key.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { A, B, C, inScene } from "../verification/nodes/joint/scene.js";
+import { isReplicated } from "../../src/base/key.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { A, B, C, inScene } from "../verification/nodes/joint/scene.ts";
 
 const COMMANDS = [["MSET", "a", "1", "b", "1"], ["FLUSHDB"], ["MSET", "a", "2", "b", "2"], ["SET", "c", "2"]];
 

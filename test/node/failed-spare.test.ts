@@ -1,7 +1,7 @@
 // Goal: a node stops when its disk fails, also before it has a replica. Method: simulated nodes, and a write that fails.
 import { expect, it, onTestFinished } from "vitest";
-import { memoryMedium } from "../../src/sim/memory-medium.js";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { memoryMedium } from "../../src/sim/memory-medium.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 it("a spare that cannot store the cluster map stops, and takes its place after a restart", () => {
   const errors: string[] = [];

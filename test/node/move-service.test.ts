@@ -3,18 +3,18 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { mapAfter } from "../../src/node/promises.js";
-import type { MemberProgress, ProgressQuery } from "../../src/replica/moves/agreement.js";
-import { type MapNode, overlaps, type ClusterMap } from "../../src/map/cluster-map.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { mapHolders, placementOf } from "../../src/map/index.js";
-import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import { rebalanced, withAddedNodes, withPause, withPinnedSlots } from "../../src/map/move-orders.js";
-import { plannedMoves } from "../../src/map/move-plan.js";
-import { MoveService } from "../../src/node/move-service.js";
-import { serviceParts } from "../server/harness.js";
-import { NaiveService } from "../server/naive-service.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { mapAfter } from "../../src/node/promises.ts";
+import type { MemberProgress, ProgressQuery } from "../../src/replica/moves/agreement.ts";
+import { type MapNode, overlaps, type ClusterMap } from "../../src/map/cluster-map.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { mapHolders, placementOf } from "../../src/map/index.ts";
+import { ClusterMapService } from "../../src/node/cluster-map-service.ts";
+import { rebalanced, withAddedNodes, withPause, withPinnedSlots } from "../../src/map/move-orders.ts";
+import { plannedMoves } from "../../src/map/move-plan.ts";
+import { MoveService } from "../../src/node/move-service.ts";
+import { serviceParts } from "../server/harness.ts";
+import { NaiveService } from "../server/naive-service.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
 
 const NODES = [1, 2, 3, 4, 5, 6, 7].map((number): MapNode => {
   const id = `n${String(number)}`;

@@ -1,6 +1,6 @@
 // Goal: a group that was just added changes nothing for clients while one of its members is missing. Method: simulated nodes.
 import { expect, it } from "vitest";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 it("counts only when it holds slots", () => {
   const scene = new NodesScene(3);

@@ -1,10 +1,10 @@
 // Goal: while no node and no link fails, no write ends in doubt, whatever happens to the connections. Method: simulated nodes
 // on a slow network, with clients that always have a write under way.
 import { expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { HARDWARE, type NodesOptions } from "../../src/sim/nodes.js";
-import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { userKey } from "../../src/base/key.ts";
+import { HARDWARE, type NodesOptions } from "../../src/sim/nodes.ts";
+import { IGNORE_REPLIES } from "../../src/values/keys.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 const network = { ...HARDWARE.network, leastDelayUs: 3000, mostDelayUs: 5000 };
 /** Nodes decide every two seconds which connections they need. */

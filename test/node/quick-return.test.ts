@@ -1,11 +1,11 @@
 // Goal: each new process of a node follows the cluster map. Method: simulated nodes, and a machine that loses its power.
 import { expect, it, onTestFinished } from "vitest";
-import { NodesScene } from "../verification/nodes/scene.js";
-import { userKey } from "../../src/base/key.js";
-import { Spaces } from "../../src/node/spaces.js";
-import { Dropper } from "../../src/replica/moves/dropper.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { replaced } from "../verification/swarm/mutants/replaced.js";
+import { NodesScene } from "../verification/nodes/scene.ts";
+import { userKey } from "../../src/base/key.ts";
+import { Spaces } from "../../src/node/spaces.ts";
+import { Dropper } from "../../src/replica/moves/dropper.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { replaced } from "../verification/swarm/mutants/replaced.ts";
 
 it("a node that returns on an empty disk before its connections have timed out finds its groups", () => {
   const scene = new NodesScene(5);

@@ -1,11 +1,11 @@
 // Reads and writes the nodes of a TestCluster by their names, and below their servers.
 import { expect } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { readKey, writeKey } from "../../src/node/promises.js";
-import { type RunningNode } from "../../src/services/replica.js";
+import { userKey } from "../../src/base/key.ts";
+import { readKey, writeKey } from "../../src/node/promises.ts";
+import { type RunningNode } from "../../src/services/replica.ts";
 import { until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
-import { set } from "../replica/harness.js";
+import { TestCluster } from "../support/test-cluster.ts";
+import { set } from "../replica/harness.ts";
 
 const indexOf = (id: string): number => Number(id.slice(1)) - 1;
 

@@ -1,8 +1,8 @@
 // Goal: the limit of repair holds for a node, however many groups it is in (P26). Method: six simulated nodes.
 import { expect, it, onTestFinished } from "vitest";
-import { SimulatedNodes } from "../../src/sim/nodes.js";
-import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { keysOf, set } from "../replica/harness.js";
+import { SimulatedNodes } from "../../src/sim/nodes.ts";
+import { IGNORE_REPLIES } from "../../src/values/keys.ts";
+import { keysOf, set } from "../replica/harness.ts";
 
 it("repairs all groups of a returning node at one pace", () => {
   const keysPerSecond = 50;

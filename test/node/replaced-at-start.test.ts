@@ -1,17 +1,17 @@
 // Goal: a replica whose place another machine has taken reports that, also while it starts. Method: a replica over a store in
 // memory, which gets the newer cluster map before its first record is durable.
 import { expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { PeerPort } from "../../src/net/peer-port.js";
-import { TcpSockets } from "../../src/net/tcp-sockets.js";
-import { TcpTransport } from "../../src/net/tcp-transport.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { SinkRelay, startReplica } from "../../src/replica/open-replica.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { fixedMap } from "../../src/map/cluster-map.js";
-import { encodeMap } from "../../src/map/index.js";
+import { Random } from "../../src/base/random.ts";
+import { PeerPort } from "../../src/net/peer-port.ts";
+import { TcpSockets } from "../../src/net/tcp-sockets.ts";
+import { TcpTransport } from "../../src/net/tcp-transport.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { SinkRelay, startReplica } from "../../src/replica/open-replica.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../src/sim/store/memory-store.ts";
+import { fixedMap } from "../../src/map/cluster-map.ts";
+import { encodeMap } from "../../src/map/index.ts";
 
 const ignore = (): void => undefined;
 const address = { host: "127.0.0.1", port: 1 };

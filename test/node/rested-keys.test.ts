@@ -1,8 +1,8 @@
 // Goal: a key that has rested forgets its old requests, unless a replica may still need them (P14).
 import { expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { decodeEntry, requestsOf } from "../../src/paxos/entry.js";
-import { REQUEST_MS, SimulatedNodes } from "../../src/sim/nodes.js";
+import { userKey } from "../../src/base/key.ts";
+import { decodeEntry, requestsOf } from "../../src/paxos/entry.ts";
+import { REQUEST_MS, SimulatedNodes } from "../../src/sim/nodes.ts";
 
 const KEY = userKey("k");
 

@@ -1,11 +1,11 @@
 // Goal: no work on many keys takes a seek for each (D29 to D32, P36, P37). Method: simulated nodes, whose disks count
 // their seeks. Unless a test says otherwise, the values are ten times the cache.
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { bytes, text } from "../verification/model/value-model.js";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.ts";
+import { bytes, text } from "../verification/model/value-model.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 const KEYS = Array.from({ length: 2400 }, (_, at) => userKey(`k${at}`));
 const SMALL_CACHE = 10_000;

@@ -1,11 +1,11 @@
 // Goal: six nodes in two groups serve every key at every node, also with a dead node. Method: simulated nodes, which begin
 // with such groups or get them by a rebalance.
 import { expect, it, onTestFinished } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { Pipelined } from "../router/pipelined.js";
-import { writes } from "../verification/nodes/joint/scene.js";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { IGNORE_REPLIES } from "../../src/values/keys.ts";
+import { Pipelined } from "../router/pipelined.ts";
+import { writes } from "../verification/nodes/joint/scene.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 const KEYS = Array.from({ length: 20 }, (_, at) => userKey(`key:${at}`));
 

@@ -2,9 +2,9 @@
 // Such a start writes no version, because a spare with a newer map would suspend an older copy of the only disk (M14).
 // Method: simulated nodes. The first one has `join` in its configuration as soon as a second machine exists.
 import { expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { mapText } from "../../src/map/map-text.js";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { userKey } from "../../src/base/key.ts";
+import { mapText } from "../../src/map/map-text.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 const KEY = userKey("a");
 

@@ -1,17 +1,17 @@
 // Goal: a namespace is emptied between two groups, and no crash in between leaves a part of the data that a group takes for
 // all of them. Method: a store in memory whose process dies after each number of steps.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import type { Clock } from "../../src/base/clock.js";
-import type { GroupInUse } from "../../src/map/known-map.js";
-import { NodeNotes } from "../../src/node/node-notes.js";
-import { Spaces } from "../../src/node/spaces.js";
-import { SinkRelay } from "../../src/replica/open-replica.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { type MemoryFaults, type MemoryStore, openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { NO_NAMESPACE } from "../../src/storage/namespace.js";
-import { SharedStore } from "../../src/storage/shared-store.js";
-import { HEADER_BYTES } from "../../src/storage/store.js";
+import { userKey } from "../../src/base/key.ts";
+import type { Clock } from "../../src/base/clock.ts";
+import type { GroupInUse } from "../../src/map/known-map.ts";
+import { NodeNotes } from "../../src/node/node-notes.ts";
+import { Spaces } from "../../src/node/spaces.ts";
+import { SinkRelay } from "../../src/replica/open-replica.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { type MemoryFaults, type MemoryStore, openMemoryStore } from "../../src/sim/store/memory-store.ts";
+import { NO_NAMESPACE } from "../../src/storage/namespace.ts";
+import { SharedStore } from "../../src/storage/shared-store.ts";
+import { HEADER_BYTES } from "../../src/storage/store.ts";
 
 const KEYS = 2500;
 const SPACE = 3;

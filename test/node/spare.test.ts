@@ -1,8 +1,8 @@
 // Goal: a node without a group joins a running cluster, and gets a replica when the cluster map names it in one.
 import { expect, it } from "vitest";
-import { mapAfter } from "../../src/node/promises.js";
+import { mapAfter } from "../../src/node/promises.ts";
 import { until } from "../support/processes.mjs";
-import { newNodes } from "./real-nodes.js";
+import { newNodes } from "./real-nodes.ts";
 
 it("becomes a member of a group while it runs, and stays one after a restart", async () => {
   const nodes = await newNodes();

@@ -1,10 +1,10 @@
 // Goal: a freeze for a flush or a move does not wait for a disk that readers keep busy (E3, M5).
 // Method: simulated servers without a cache, and readers that send their next GET at once.
 import { expect, it, onTestFinished } from "vitest";
-import { Random } from "../../src/base/random.js";
-import type { RespValue } from "../support/reply.js";
-import { attachServers, type Words } from "../verification/nodes/connections/server.js";
-import { NodesScene } from "../verification/nodes/scene.js";
+import { Random } from "../../src/base/random.ts";
+import type { RespValue } from "../support/reply.ts";
+import { attachServers, type Words } from "../verification/nodes/connections/server.ts";
+import { NodesScene } from "../verification/nodes/scene.ts";
 
 const KEYS = 400;
 const READERS = 12;

@@ -1,7 +1,7 @@
 // Goal: nodes with several groups in common have one connection for all of them (P32). Method: simulated nodes.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { PeerPort } from "../../src/net/peer-port.js";
-import { SimulatedNodes } from "../../src/sim/nodes.js";
+import { PeerPort } from "../../src/net/peer-port.ts";
+import { SimulatedNodes } from "../../src/sim/nodes.ts";
 
 it.each([
   [3, 0],

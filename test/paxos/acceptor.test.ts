@@ -1,8 +1,8 @@
 /** The acceptor (P1 to P6, P29). One replica runs alone and receives made-up messages (unit.ts). */
 import { describe, expect, it } from "vitest";
-import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import { entryAt, high, low, Unit } from "./unit.js";
-import { FULL, setSpace } from "../verification/model/space.js";
+import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.ts";
+import { entryAt, high, low, Unit } from "./unit.ts";
+import { FULL, setSpace } from "../verification/model/space.ts";
 
 const fast = fastBallot(0, 1);
 

@@ -11,9 +11,9 @@ import {
   GENESIS,
   makeEntry,
   requestsOf,
-} from "../../src/paxos/entry.js";
-import { carryWindow, entryAbove } from "../../src/paxos/window.js";
-import { entryAt } from "../codec/arbitraries.js";
+} from "../../src/paxos/entry.ts";
+import { carryWindow, entryAbove } from "../../src/paxos/window.ts";
+import { entryAt } from "../codec/arbitraries.ts";
 
 const change = fc.record({ at: fc.nat(200), byte: fc.nat(255) });
 

@@ -3,14 +3,14 @@
  * runs alone and receives made-up messages (unit.ts).
  */
 import { describe, expect, it } from "vitest";
-import { fastBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
-import { makeEntry } from "../../src/paxos/entry.js";
-import type { ForwardMessage, Message, BehindMessage, ForwardReplyMessage } from "../../src/paxos/message.js";
-import type { Operation, WriteOutcome } from "../../src/values/operation.js";
-import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.js";
-import { cutRequests } from "../../src/paxos/pause.js";
-import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
-import { entryAt, Unit } from "./unit.js";
+import { fastBallot, NO_BALLOT } from "../../src/paxos/ballot.ts";
+import { makeEntry } from "../../src/paxos/entry.ts";
+import type { ForwardMessage, Message, BehindMessage, ForwardReplyMessage } from "../../src/paxos/message.ts";
+import type { Operation, WriteOutcome } from "../../src/values/operation.ts";
+import { ORIGIN_BEHIND, refusal } from "../../src/paxos/outcome.ts";
+import { cutRequests } from "../../src/paxos/pause.ts";
+import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.ts";
+import { entryAt, Unit } from "./unit.ts";
 
 /** Replica 1, which knows that position 1 is in use at its leader, replica 0. */
 function behindBusyLeader(): Unit {

@@ -3,11 +3,11 @@
  * (unit.ts).
  */
 import { describe, expect, it } from "vitest";
-import { NO_BALLOT, fastBallot } from "../../src/paxos/ballot.js";
-import type { ForwardMessage, SubmitMessage } from "../../src/paxos/message.js";
-import { addVote } from "../../src/paxos/quorum.js";
-import { RETRY_TIMEOUT, Scenario, set } from "../verification/model/scenario.js";
-import { entryAt, low, Unit } from "./unit.js";
+import { NO_BALLOT, fastBallot } from "../../src/paxos/ballot.ts";
+import type { ForwardMessage, SubmitMessage } from "../../src/paxos/message.ts";
+import { addVote } from "../../src/paxos/quorum.ts";
+import { RETRY_TIMEOUT, Scenario, set } from "../verification/model/scenario.ts";
+import { entryAt, low, Unit } from "./unit.ts";
 
 const fast = fastBallot(0, 1);
 

@@ -1,11 +1,11 @@
 /** Learning chosen entries (P4, P6, P13, P24, P26). One replica runs alone and receives made-up messages (unit.ts). */
 import { describe, expect, it } from "vitest";
-import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario } from "../verification/model/scenario.js";
-import { isIdle } from "../../src/paxos/key-instance.js";
-import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import { makeEntry } from "../../src/paxos/entry.js";
-import { entryAt, high, low, Unit } from "./unit.js";
-import { ENOUGH, FULL, setSpace } from "../verification/model/space.js";
+import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario } from "../verification/model/scenario.ts";
+import { isIdle } from "../../src/paxos/key-instance.ts";
+import { ordinaryBallot, fastBallot } from "../../src/paxos/ballot.ts";
+import { makeEntry } from "../../src/paxos/entry.ts";
+import { entryAt, high, low, Unit } from "./unit.ts";
+import { ENOUGH, FULL, setSpace } from "../verification/model/space.ts";
 
 const fast = fastBallot(0, 1);
 

@@ -1,10 +1,10 @@
 // Goal: a replica without free space refuses values, and still deletes. Method: scripted scenarios on the model network.
 import { describe, expect, it } from "vitest";
-import { RETRY_TIMEOUT, RECOVER_TICKS, set, Scenario, WALL_MS } from "../verification/model/scenario.js";
-import { PURPOSE } from "../../src/values/purpose.js";
-import type { Context } from "../../src/paxos/context.js";
-import type { SpaceLevel } from "../../src/paxos/space/state.js";
-import { ENOUGH, FULL, LOW, setSpace } from "../verification/model/space.js";
+import { RETRY_TIMEOUT, RECOVER_TICKS, set, Scenario, WALL_MS } from "../verification/model/scenario.ts";
+import { PURPOSE } from "../../src/values/purpose.ts";
+import type { Context } from "../../src/paxos/context.ts";
+import type { SpaceLevel } from "../../src/paxos/space/state.ts";
+import { ENOUGH, FULL, LOW, setSpace } from "../verification/model/space.ts";
 
 function needLackingPeer(context: Context, group: SpaceLevel): void {
   setSpace(context, { group, need: "needs-lacking-peer" });

@@ -3,8 +3,8 @@
  * test prints how many seeds or states that took. A scenario or search for a mutant must find nothing in the real code.
  */
 import { afterAll, describe, expect, it } from "vitest";
-import { suite } from "../verification/swarm/mutants/mutant-suite.js";
-import { runMutantScenario, MUTANT_SCENARIOS } from "../verification/model/mutant-scenarios.js";
+import { suite } from "../verification/swarm/mutants/mutant-suite.ts";
+import { runMutantScenario, MUTANT_SCENARIOS } from "../verification/model/mutant-scenarios.ts";
 
 const report: string[] = [];
 

@@ -1,11 +1,11 @@
 /** Two phases, deadlines, and the cost of a write (P10 to P13, P17). */
 import { describe, expect, it } from "vitest";
-import { type Ballot, NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
-import type { Entry } from "../../src/paxos/entry.js";
-import type { Message, PromiseMessage } from "../../src/paxos/message.js";
-import { abandonRound } from "../../src/paxos/round.js";
-import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.js";
-import { entryAt, Unit } from "./unit.js";
+import { type Ballot, NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.ts";
+import type { Entry } from "../../src/paxos/entry.ts";
+import type { Message, PromiseMessage } from "../../src/paxos/message.ts";
+import { abandonRound } from "../../src/paxos/round.ts";
+import { RETRY_TIMEOUT, set, Scenario } from "../verification/model/scenario.ts";
+import { entryAt, Unit } from "./unit.ts";
 
 /** Replica 1 suspects its leader, so it writes in two phases. */
 function alone(): { unit: Unit; ballot: Ballot; messages: Message[] } {

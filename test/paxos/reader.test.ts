@@ -1,9 +1,9 @@
 /** Strong reads (P18 to P22, P25). One replica runs alone and receives made-up states (unit.ts). */
 import { describe, expect, it } from "vitest";
-import { isIdle } from "../../src/paxos/key-instance.js";
-import { NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.js";
-import { RETRY_TIMEOUT, set, Scenario, WALL_MS } from "../verification/model/scenario.js";
-import { entryAt, Unit } from "./unit.js";
+import { isIdle } from "../../src/paxos/key-instance.ts";
+import { NO_BALLOT, ordinaryBallot, fastBallot } from "../../src/paxos/ballot.ts";
+import { RETRY_TIMEOUT, set, Scenario, WALL_MS } from "../verification/model/scenario.ts";
+import { entryAt, Unit } from "./unit.ts";
 
 const fast = fastBallot(0, 1);
 

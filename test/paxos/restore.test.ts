@@ -3,11 +3,11 @@
  * messages (unit.ts).
  */
 import { describe, expect, it } from "vitest";
-import { NO_BALLOT, fastBallot } from "../../src/paxos/ballot.js";
-import { isIdle } from "../../src/paxos/key-instance.js";
-import type { Message } from "../../src/paxos/message.js";
-import type { RestoreInput } from "../../src/paxos/restore.js";
-import { entryAt, high, low, Unit } from "./unit.js";
+import { NO_BALLOT, fastBallot } from "../../src/paxos/ballot.ts";
+import { isIdle } from "../../src/paxos/key-instance.ts";
+import type { Message } from "../../src/paxos/message.ts";
+import type { RestoreInput } from "../../src/paxos/restore.ts";
+import { entryAt, high, low, Unit } from "./unit.ts";
 
 /** A replica that has lost all state once. The loss is still open. */
 function lost(self = 2): Unit {

@@ -1,7 +1,7 @@
 // Goal: each state of space arises from the right figures, and gives the right answers (D12, D37).
 // Method: tables of reports from a store and from peers.
 import { describe, expect, it } from "vitest";
-import { Space } from "../../src/paxos/space/space.js";
+import { Space } from "../../src/paxos/space/space.ts";
 import {
   ENOUGH_SPACE,
   type MemoryFigures,
@@ -12,8 +12,8 @@ import {
   type SpaceState,
   type StoreReport,
   type VotingPeer,
-} from "../../src/paxos/space/state.js";
-import { PURPOSE, UNUSED_RESERVE } from "../../src/values/purpose.js";
+} from "../../src/paxos/space/state.ts";
+import { PURPOSE, UNUSED_RESERVE } from "../../src/values/purpose.ts";
 
 const KEPT = 1024;
 const MERGE_TICKS = 2000;

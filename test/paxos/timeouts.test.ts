@@ -1,8 +1,8 @@
 /** Timeouts: checks of undecided positions, wake-ups, pauses, and the way to idle (P12, P16, P27). */
 import { describe, expect, it } from "vitest";
-import { isIdle } from "../../src/paxos/key-instance.js";
-import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario } from "../verification/model/scenario.js";
-import { ENOUGH, LOW, setSpace } from "../verification/model/space.js";
+import { isIdle } from "../../src/paxos/key-instance.ts";
+import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario } from "../verification/model/scenario.ts";
+import { ENOUGH, LOW, setSpace } from "../verification/model/space.ts";
 
 function undecided(): Scenario {
   const scenario = new Scenario();

@@ -3,7 +3,7 @@
  * round.replica.incarnation, and entries as e<position>(value version leader [requests]).
  */
 import { describe, expect, it } from "vitest";
-import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario, WALL_MS } from "../verification/model/scenario.js";
+import { RETRY_TIMEOUT, set, RECOVER_TICKS, Scenario, WALL_MS } from "../verification/model/scenario.ts";
 
 describe("the flow of", () => {
   it("a write at the leader", () => {

@@ -2,16 +2,16 @@
  * One replica alone, for tests of single rules. The test makes up the messages that it receives, and looks at what it
  * sends before and after its disk has flushed. No oracle watches, because the peers do not exist.
  */
-import { type Ballot, NO_BALLOT, ordinaryBallot, type ReplicaId } from "../../src/paxos/ballot.js";
-import type { Envelope } from "../../src/paxos/effects.js";
-import { type AppliedRequest, type Entry, makeEntry } from "../../src/paxos/entry.js";
-import type { KeyInstance } from "../../src/paxos/key-instance.js";
-import type { AcceptMessage, Message, PrepareMessage, StateReplyMessage } from "../../src/paxos/message.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { keyLedBy } from "../verification/model/keys.js";
-import { RETRY_TIMEOUT, RECOVER_TICKS } from "../verification/model/scenario.js";
-import { bytes } from "../verification/model/value-model.js";
-import { type Replica, ModelCluster } from "../verification/model/model-cluster.js";
+import { type Ballot, NO_BALLOT, ordinaryBallot, type ReplicaId } from "../../src/paxos/ballot.ts";
+import type { Envelope } from "../../src/paxos/effects.ts";
+import { type AppliedRequest, type Entry, makeEntry } from "../../src/paxos/entry.ts";
+import type { KeyInstance } from "../../src/paxos/key-instance.ts";
+import type { AcceptMessage, Message, PrepareMessage, StateReplyMessage } from "../../src/paxos/message.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.ts";
+import { keyLedBy } from "../verification/model/keys.ts";
+import { RETRY_TIMEOUT, RECOVER_TICKS } from "../verification/model/scenario.ts";
+import { bytes } from "../verification/model/value-model.ts";
+import { type Replica, ModelCluster } from "../verification/model/model-cluster.ts";
 
 export function entryAt(position: number, value: string, leader = 0, requests: readonly AppliedRequest[] = []): Entry {
   return makeEntry(

@@ -5,9 +5,9 @@
  * (2,000 take about four seconds on an idle core).
  */
 import { expect, it, describe } from "vitest";
-import { alwaysHandsOver } from "../verification/model/mutant-hooks.js";
-import { FEATURES } from "../verification/model/operations.js";
-import { FRESH_TICKS, REST_TICKS, runWalk } from "../verification/model/walk.js";
+import { alwaysHandsOver } from "../verification/model/mutant-hooks.ts";
+import { FEATURES } from "../verification/model/operations.ts";
+import { FRESH_TICKS, REST_TICKS, runWalk } from "../verification/model/walk.ts";
 
 const only = process.env["PLOGDB_WALK_SEED"];
 const onlyReplicas = Number(process.env["PLOGDB_WALK_REPLICAS"] ?? "3");

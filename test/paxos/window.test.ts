@@ -1,10 +1,10 @@
 /** The list of requests in an entry (P14). */
 import { describe, expect, it } from "vitest";
-import { type AppliedRequest, decodeEntry, type Entry, GENESIS, makeEntry, requestsOf } from "../../src/paxos/entry.js";
-import { buildNoop } from "../../src/paxos/fold.js";
-import { carryWindow, testRequest, WINDOW_BYTES, WINDOW_POSITIONS } from "../../src/paxos/window.js";
-import { set, Scenario } from "../verification/model/scenario.js";
-import { entryAt, Unit } from "./unit.js";
+import { type AppliedRequest, decodeEntry, type Entry, GENESIS, makeEntry, requestsOf } from "../../src/paxos/entry.ts";
+import { buildNoop } from "../../src/paxos/fold.ts";
+import { carryWindow, testRequest, WINDOW_BYTES, WINDOW_POSITIONS } from "../../src/paxos/window.ts";
+import { set, Scenario } from "../verification/model/scenario.ts";
+import { entryAt, Unit } from "./unit.ts";
 
 function request(counter: number, position: number, extra: Partial<AppliedRequest> = {}): AppliedRequest {
   return {

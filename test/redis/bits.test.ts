@@ -1,9 +1,9 @@
 // Goal: the functions that work on stored bytes give the results of those that take everything apart.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.js";
-import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.js";
-import { LocalCommands } from "../support/local-commands.js";
+import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.ts";
+import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.ts";
+import { LocalCommands } from "../support/local-commands.ts";
 
 it("adds to a dense sketch as the unpacked sketch does", () => {
   const sketch = new Sketch();

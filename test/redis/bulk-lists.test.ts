@@ -1,7 +1,7 @@
 // Goal: texts that are written together have the same bytes as texts that are written one by one.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { ReplyWriter } from "../../src/redis/resp/reply-writer.js";
+import { ReplyWriter } from "../../src/redis/resp/reply-writer.ts";
 
 it("writes short and long texts in their order, also beyond a slab", () => {
   const lengths = fc.oneof({ arbitrary: fc.nat(520), weight: 50 }, fc.nat(20_000));

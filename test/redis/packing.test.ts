@@ -1,7 +1,7 @@
 // Goal: packed data arrive as V8 would have copied them. Method: seeded series of random values through one pair.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { Packer, Unpacker } from "../../src/redis/scripts/packing.js";
+import { Packer, Unpacker } from "../../src/redis/scripts/packing.ts";
 
 function expectCopies(messages: readonly unknown[]): void {
   const [packer, unpacker] = [new Packer(), new Unpacker()];

@@ -3,7 +3,7 @@
 // errors.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type ParserLimits, RespParser } from "../../src/redis/resp/resp-parser.js";
+import { type ParserLimits, RespParser } from "../../src/redis/resp/resp-parser.ts";
 import { encodeCommand } from "../support/resp.mjs";
 
 const LIMITS: ParserLimits = { maxArguments: 64, maxArgumentBytes: 4096, maxCommandBytes: 16_384 };

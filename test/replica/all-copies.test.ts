@@ -2,10 +2,10 @@
 // simulated cluster on virtual time. A seed draws stalls, slow disks and distances, so that rounds end by their timeouts.
 // PLOGDB_SEED sets the first seed, and PLOGDB_SEEDS their number.
 import { expect, it } from "vitest";
-import type { Key } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { keysOf, restart, runUntil, set, started, viewsOf, write } from "./harness.js";
+import type { Key } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { keysOf, restart, runUntil, set, started, viewsOf, write } from "./harness.ts";
 
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);
 const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? 20);

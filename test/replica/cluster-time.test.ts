@@ -3,8 +3,8 @@
  * node's view, with clocks that the test sets.
  */
 import { beforeEach, describe, expect, it } from "vitest";
-import type { Clock, TimerHandle } from "../../src/base/clock.js";
-import { ClusterTime } from "../../src/replica/common/cluster-time.js";
+import type { Clock, TimerHandle } from "../../src/base/clock.ts";
+import { ClusterTime } from "../../src/replica/common/cluster-time.ts";
 
 const START_MS = 1_700_000_000_000;
 const HOUR_MS = 3_600_000;

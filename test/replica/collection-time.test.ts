@@ -3,16 +3,16 @@
  * small for as long as it runs (docs/internals/forgetting.md). Method: virtual time, with collections at a high rate.
  */
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { rangeOfBucket } from "../../src/replica/gate/survey.js";
-import { Collection } from "../../src/replica/collection/collection.js";
-import { Expiry } from "../../src/replica/expiry/expiry.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { bucketOf } from "../../src/sim/store/memory-scan.js";
-import { wallMsAt } from "../../src/sim/virtual-time.js";
-import { nameInRange } from "../verification/swarm/names.js";
-import { replaced } from "../verification/swarm/mutants/replaced.js";
-import { runUntil, set, setFor, started, write } from "./harness.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { rangeOfBucket } from "../../src/replica/gate/survey.ts";
+import { Collection } from "../../src/replica/collection/collection.ts";
+import { Expiry } from "../../src/replica/expiry/expiry.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { bucketOf } from "../../src/sim/store/memory-scan.ts";
+import { wallMsAt } from "../../src/sim/virtual-time.ts";
+import { nameInRange } from "../verification/swarm/names.ts";
+import { replaced } from "../verification/swarm/mutants/replaced.ts";
+import { runUntil, set, setFor, started, write } from "./harness.ts";
 
 const REPLICAS = [0, 1, 2];
 

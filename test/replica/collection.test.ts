@@ -4,14 +4,14 @@
  * Method: scripted scenarios on the simulated cluster, with collections at a high rate.
  */
 import { describe, expect, it } from "vitest";
-import { clientBytes, clusterKey, type Key, userKey } from "../../src/base/key.js";
-import { ANY_RANGE_KEY, rangeKey } from "../../src/replica/gate/hash-range.js";
-import { garbageOf } from "../../src/replica/collection/schedule.js";
-import { rangeOfBucket } from "../../src/replica/gate/survey.js";
-import { Expiry } from "../../src/replica/expiry/expiry.js";
-import { bucketOf } from "../../src/sim/store/memory-scan.js";
-import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
+import { clientBytes, clusterKey, type Key, userKey } from "../../src/base/key.ts";
+import { ANY_RANGE_KEY, rangeKey } from "../../src/replica/gate/hash-range.ts";
+import { garbageOf } from "../../src/replica/collection/schedule.ts";
+import { rangeOfBucket } from "../../src/replica/gate/survey.ts";
+import { Expiry } from "../../src/replica/expiry/expiry.ts";
+import { bucketOf } from "../../src/sim/store/memory-scan.ts";
+import { emptyLoadedKey } from "../../src/storage/loaded-key.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
 import {
   collectMissedKey,
   collectUnknownWrite,
@@ -22,11 +22,11 @@ import {
   restartAfterCollection,
   strikeDuringCollection,
   writeDuringCollection,
-} from "../verification/swarm/mutants/collection-scenarios.js";
-import { nameInRange } from "../verification/swarm/names.js";
-import { replaced } from "../verification/swarm/mutants/replaced.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
-import { breakRecords, keysOf, read, runUntil, set, setFor, started, textOf, write } from "./harness.js";
+} from "../verification/swarm/mutants/collection-scenarios.ts";
+import { nameInRange } from "../verification/swarm/names.ts";
+import { replaced } from "../verification/swarm/mutants/replaced.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
+import { breakRecords, keysOf, read, runUntil, set, setFor, started, textOf, write } from "./harness.ts";
 
 const COLLECTING = { collection: { collects: true, passSeconds: 0.5 } };
 

@@ -4,14 +4,14 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { openNode } from "../../src/open.js";
-import { openStore } from "../../src/kv/storage.js";
-import { text } from "../api/outcomes.js";
+import { userKey } from "../../src/base/key.ts";
+import { openNode } from "../../src/open.ts";
+import { openStore } from "../../src/kv/storage.ts";
+import { text } from "../api/outcomes.ts";
 import { freePorts, until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { memoryDisk, read, set, started, statsOf, textOf, write } from "./harness.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { memoryDisk, read, set, started, statsOf, textOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 

@@ -1,9 +1,9 @@
 // Goal: a steady write has the cost that docs/internals/protocol.md states under P17. Method: a quiet simulated cluster
 // with constant network and disk times, so that a write's latency shows what it waited for.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { QUIET, type SimulatedCluster } from "../verification/group/cluster.js";
-import { runUntil, set, started, statsOf, write } from "./harness.js";
+import { userKey } from "../../src/base/key.ts";
+import { QUIET, type SimulatedCluster } from "../verification/group/cluster.ts";
+import { runUntil, set, started, statsOf, write } from "./harness.ts";
 
 const KEY = userKey("steady");
 const WRITES = 100;

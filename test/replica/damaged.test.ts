@@ -3,10 +3,10 @@
  * cluster. Records are damaged on one disk, and a scrub finds them.
  */
 import { describe, expect, it } from "vitest";
-import { type Key, nodeKey, userKey } from "../../src/base/key.js";
-import { IDENTITY_KEYS } from "../../src/replica/peers/identity-record.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { breakRecords, memoryDisk, read, restart, set, started, textOf, viewsOf, write } from "./harness.js";
+import { type Key, nodeKey, userKey } from "../../src/base/key.ts";
+import { IDENTITY_KEYS } from "../../src/replica/peers/identity-record.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { breakRecords, memoryDisk, read, restart, set, started, textOf, viewsOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 

@@ -1,9 +1,9 @@
 // Goal: clients of two replicas see no interruption when the third one fails. Method: a simulated group with the product's
 // default times. test/cluster/dead-node.test.ts counts the rounds of real processes.
 import { expect, it } from "vitest";
-import type { Key } from "../../src/base/key.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { keysOf, set, started, write } from "./harness.js";
+import type { Key } from "../../src/base/key.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { keysOf, set, started, write } from "./harness.ts";
 
 const FAULTS = {
   "is killed": (cluster: SimulatedCluster) => cluster.kill(2),

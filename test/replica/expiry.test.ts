@@ -3,20 +3,20 @@
  * Method: scripted scenarios on the simulated cluster, on both engines.
  */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Account } from "../../src/base/budget.js";
-import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { type Key, nodeKey, userKey } from "../../src/base/key.js";
-import { expiryTimeOf } from "../../src/codec/record.js";
-import { Expiry } from "../../src/replica/expiry/expiry.js";
-import type { LoadedKey } from "../../src/storage/store.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { NativeStore } from "../../src/storage/native/native-store.js";
-import { wallMsAt } from "../../src/sim/virtual-time.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
-import { replaced } from "../verification/swarm/mutants/replaced.js";
-import { keysOf, read, restart, runUntil, set, setFor, started, statsOf, textOf, write } from "./harness.js";
-import { writeFirstFormat } from "./first-format.js";
-import { Requests } from "../../src/replica/loop/requests.js";
+import { Account } from "../../src/base/budget.ts";
+import { IGNORE_REPLIES } from "../../src/values/keys.ts";
+import { type Key, nodeKey, userKey } from "../../src/base/key.ts";
+import { expiryTimeOf } from "../../src/codec/record.ts";
+import { Expiry } from "../../src/replica/expiry/expiry.ts";
+import type { LoadedKey } from "../../src/storage/store.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { NativeStore } from "../../src/storage/native/native-store.ts";
+import { wallMsAt } from "../../src/sim/virtual-time.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
+import { replaced } from "../verification/swarm/mutants/replaced.ts";
+import { keysOf, read, restart, runUntil, set, setFor, started, statsOf, textOf, write } from "./harness.ts";
+import { writeFirstFormat } from "./first-format.ts";
+import { Requests } from "../../src/replica/loop/requests.ts";
 
 const ENGINES = ["memory", "native"] as const;
 

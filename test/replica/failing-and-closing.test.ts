@@ -1,11 +1,11 @@
 // Goal: a node that fails or closes answers every request once, and releases its disk. Only such a node is suspected.
 // Method: scripted scenarios on the simulated cluster.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import type { PLogView } from "../../src/replica/service.js";
-import { memoryMedium } from "../../src/sim/memory-medium.js";
-import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
-import { answered, codesOf, read, restart, set, started, viewsOf, write } from "./harness.js";
+import { userKey } from "../../src/base/key.ts";
+import type { PLogView } from "../../src/replica/service.ts";
+import { memoryMedium } from "../../src/sim/memory-medium.ts";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.ts";
+import { answered, codesOf, read, restart, set, started, viewsOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 

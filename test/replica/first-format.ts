@@ -1,15 +1,15 @@
 // Records as version 0.1.0 stored them: their headers have format 1, which names no expiry time.
 import { onTestFinished } from "vitest";
-import { isUserKey, type Key } from "../../src/base/key.js";
-import { CLASS_LIVE, encodeHeader, headOf, RECORD_HEADER_BYTES } from "../../src/codec/record.js";
-import type { Entry } from "../../src/paxos/entry.js";
-import { ExpiryUpgrade } from "../../src/replica/expiry/upgrade.js";
-import { MemoryStore } from "../../src/sim/store/memory-store.js";
-import { NativeStore } from "../../src/storage/native/native-store.js";
-import type { Store } from "../../src/storage/store.js";
-import { NO_FIELDS } from "../../src/values/transaction-fields.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { replaced } from "../verification/swarm/mutants/replaced.js";
+import { isUserKey, type Key } from "../../src/base/key.ts";
+import { CLASS_LIVE, encodeHeader, headOf, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";
+import type { Entry } from "../../src/paxos/entry.ts";
+import { ExpiryUpgrade } from "../../src/replica/expiry/upgrade.ts";
+import { MemoryStore } from "../../src/sim/store/memory-store.ts";
+import { NativeStore } from "../../src/storage/native/native-store.ts";
+import type { Store } from "../../src/storage/store.ts";
+import { NO_FIELDS } from "../../src/values/transaction-fields.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { replaced } from "../verification/swarm/mutants/replaced.ts";
 
 function inFirstFormat(key: Key, position: number, header: Uint8Array): Uint8Array {
   const head = isUserKey(key) ? headOf(header, 3) : null;

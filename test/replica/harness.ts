@@ -1,12 +1,12 @@
 /** A quiet simulated cluster, and clients that wait for one answer in virtual time. Shared by the tests of src/node. */
 import { expect } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { OLDEST_PROTOCOL_VERSION } from "../../src/base/levels.js";
-import type { NodeStats, PLogView } from "../../src/replica/service.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { type ClusterOptions, QUIET, SimulatedCluster } from "../verification/group/cluster.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { wallMsAt } from "../../src/sim/virtual-time.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { OLDEST_PROTOCOL_VERSION } from "../../src/base/levels.ts";
+import type { NodeStats, PLogView } from "../../src/replica/service.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.ts";
+import { type ClusterOptions, QUIET, SimulatedCluster } from "../verification/group/cluster.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { wallMsAt } from "../../src/sim/virtual-time.ts";
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder();

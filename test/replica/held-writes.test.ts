@@ -1,11 +1,11 @@
 // Goal: writes that a move of slots has held back take effect before later writes of their key (P15, M4). Method: real
 // replicas on virtual time. A range closes and opens again, and a further write arrives in the turn in which it opens.
 import { expect, it, onTestFinished } from "vitest";
-import { SLOTS } from "../../src/base/hash-slot.js";
-import { beginCopy, close, reopen } from "../../src/map/map-changes.js";
-import { MovingGroups } from "../verification/moves/groups.js";
-import { KEY, Pipelined } from "../router/pipelined.js";
-import { read, runUntil, textOf } from "./harness.js";
+import { SLOTS } from "../../src/base/hash-slot.ts";
+import { beginCopy, close, reopen } from "../../src/map/map-changes.ts";
+import { MovingGroups } from "../verification/moves/groups.ts";
+import { KEY, Pipelined } from "../router/pipelined.ts";
+import { read, runUntil, textOf } from "./harness.ts";
 
 const ALL = { first: 0, last: SLOTS - 1 };
 

@@ -2,10 +2,10 @@
 // simulated cluster on virtual time. A seed draws distances, slow disks, a learner or a dead node, and the pace of the
 // writers. PLOGDB_SEED sets the first seed, and PLOGDB_SEEDS their number.
 import { expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
+import { userKey } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
 
 const KEY = userKey("hot");
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);

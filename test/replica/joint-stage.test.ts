@@ -1,6 +1,6 @@
 // Goal: a commit passes its stages in order, and gets one verdict. Method: direct calls.
 import { expect, it } from "vitest";
-import { enterStage, hasEnded, type Staged, takeVerdict } from "../../src/replica/joint/stage.js";
+import { enterStage, hasEnded, type Staged, takeVerdict } from "../../src/replica/joint/stage.ts";
 
 const held = (): Staged => ({ stage: "held", verdict: null });
 

@@ -1,7 +1,7 @@
 // The notes of a member for the lists of calls (L11).
 import { expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import { ListNotes } from "../../src/replica/gate/list-notes.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { ListNotes } from "../../src/replica/gate/list-notes.ts";
 
 it("covers any number of patterns of one call, and leaves room for other lists", () => {
   let onRecord: (key: Key) => void = () => undefined;

@@ -1,11 +1,11 @@
 // Goal: a disk that has lost state, or belongs to another cluster, never votes.
 // Method: scripted scenarios on the simulated cluster.
 import { describe, expect, it } from "vitest";
-import { nodeKey, userKey } from "../../src/base/key.js";
-import { memoryMedium } from "../../src/sim/memory-medium.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
+import { nodeKey, userKey } from "../../src/base/key.ts";
+import { memoryMedium } from "../../src/sim/memory-medium.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
 import {
   answered,
   breakRecords,
@@ -18,7 +18,7 @@ import {
   textOf,
   viewsOf,
   write,
-} from "./harness.js";
+} from "./harness.ts";
 
 const KEY = userKey("k");
 

@@ -3,12 +3,12 @@
 // Method: the simulated cluster, whose virtual time does not depend on the machine. The cuts are those of
 // test/cluster/partitions.test.ts.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import type { WriteOutcome } from "../../src/values/operation.js";
-import type { CutMode } from "../verification/group/network.js";
-import { keyLedBy } from "../verification/model/keys.js";
-import { read, set, started, textOf, write } from "./harness.js";
+import { userKey } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import type { WriteOutcome } from "../../src/values/operation.ts";
+import type { CutMode } from "../verification/group/network.ts";
+import { keyLedBy } from "../verification/model/keys.ts";
+import { read, set, started, textOf, write } from "./harness.ts";
 
 const WITHIN_MS = 100;
 /** Longer than the time after which a silent connection ends. */

@@ -3,15 +3,15 @@
 // native engine. A seed draws the values, the number of writers, whether keys were collected, and the damaged bits.
 // PLOGDB_SEED sets the first seed, and PLOGDB_SEEDS their number.
 import { describe, expect, it } from "vitest";
-import type { Key } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import type { Operation } from "../../src/values/operation.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
+import type { Key } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import type { Operation } from "../../src/values/operation.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
 import { LONG } from "../support/cluster.mjs";
-import { scatteredOffsets } from "../support/scattered.js";
-import { EngineDisk } from "../verification/swarm/engine-disk.js";
-import { engineMedium } from "../verification/swarm/engine-medium.js";
-import { answered, keysOf, runUntil, set, started, statsOf, textOf } from "./harness.js";
+import { scatteredOffsets } from "../support/scattered.ts";
+import { EngineDisk } from "../verification/swarm/engine-disk.ts";
+import { engineMedium } from "../verification/swarm/engine-medium.ts";
+import { answered, keysOf, runUntil, set, started, statsOf, textOf } from "./harness.ts";
 
 const FIRST_SEED = Number(process.env["PLOGDB_SEED"] ?? 1);
 const SHORT_SEEDS = 4;

@@ -3,10 +3,10 @@
  * virtual time (src/sim). test/verification/swarm runs random ones.
  */
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
-import { read, restart, set, started, textOf, write } from "./harness.js";
+import { userKey } from "../../src/base/key.ts";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
+import { read, restart, set, started, textOf, write } from "./harness.ts";
 
 const ENGINES = ["memory", "native"] as const;
 

@@ -1,12 +1,12 @@
 // Goal: how a node handles event-loop stalls, slow disks and lagging peers (P12, P17). Method: scripted scenarios on
 // the simulated cluster, in virtual time.
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import type { Operation } from "../../src/values/operation.js";
-import { QUIET, SimulatedCluster } from "../verification/group/cluster.js";
-import { keyLedBy } from "../verification/model/keys.js";
-import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.js";
-import { answered, keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import type { Operation } from "../../src/values/operation.ts";
+import { QUIET, SimulatedCluster } from "../verification/group/cluster.ts";
+import { keyLedBy } from "../verification/model/keys.ts";
+import { engineMedium, MEDIA } from "../verification/swarm/engine-medium.ts";
+import { answered, keysOf, read, set, started, statsOf, textOf, viewsOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 

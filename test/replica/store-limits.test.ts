@@ -1,9 +1,9 @@
 // Goal: a replica keeps within the free space and the batch size of its store.
 // Method: scripted scenarios on the simulated cluster.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
-import { codesOf, read, set, started, textOf, write } from "./harness.js";
+import { userKey } from "../../src/base/key.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
+import { codesOf, read, set, started, textOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 

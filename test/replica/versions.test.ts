@@ -3,9 +3,9 @@
  * replica claims to be of the previous release.
  */
 import { describe, expect, it } from "vitest";
-import { OLDEST_PROTOCOL_VERSION as OLD, PROTOCOL_VERSION as NEW } from "../../src/base/levels.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { claimVersion, runUntil, started, startedWithOldReplica } from "./harness.js";
+import { OLDEST_PROTOCOL_VERSION as OLD, PROTOCOL_VERSION as NEW } from "../../src/base/levels.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { claimVersion, runUntil, started, startedWithOldReplica } from "./harness.ts";
 
 function levelsOf(cluster: SimulatedCluster): (number | undefined)[] {
   return [0, 1, 2].map((replica) => cluster.opened(replica)?.stats().protocolVersion);

@@ -1,7 +1,7 @@
 /** A client that pipelines writes of one key. Each write appends a digit, so the value shows their order. */
-import { type Key, userKey } from "../../src/base/key.js";
-import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import type { Service } from "../verification/group/cluster-options.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { IGNORE_REPLIES } from "../../src/values/keys.ts";
+import type { Service } from "../verification/group/cluster-options.ts";
 
 export const KEY = userKey("k");
 

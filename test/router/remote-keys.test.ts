@@ -2,17 +2,17 @@
 // operations on the key. Method: the relays of one node outside the group and of two members, on virtual time. Members
 // can be silent, refuse an operation, or lose its outcome.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import type { RelayMessage } from "../../src/codec/control.js";
-import { hopsBetween } from "../../src/mesh/hops.js";
-import { Reachability } from "../../src/mesh/reachability.js";
-import { Relay } from "../../src/mesh/relay.js";
-import { RemoteKeys } from "../../src/router/remote-keys.js";
-import type { ReplySink } from "../../src/values/keys.js";
-import type { Operation, WriteOutcome } from "../../src/values/operation.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
-import { plainRead } from "../support/read-outcome.js";
+import { userKey } from "../../src/base/key.ts";
+import type { RelayMessage } from "../../src/codec/control.ts";
+import { hopsBetween } from "../../src/mesh/hops.ts";
+import { Reachability } from "../../src/mesh/reachability.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import { RemoteKeys } from "../../src/router/remote-keys.ts";
+import type { ReplySink } from "../../src/values/keys.ts";
+import type { Operation, WriteOutcome } from "../../src/values/operation.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
+import { plainRead } from "../support/read-outcome.ts";
 
 const NODES = ["asking", "first", "second"];
 const MEMBERS = ["first", "second"];

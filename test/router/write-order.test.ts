@@ -1,23 +1,23 @@
 // Goal: pipelined writes of one key keep their order when the node changes their route (P15), because it is being replaced
 // or the key moves. Method: three grouped nodes over real replicas on virtual time.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { Health } from "../../src/base/health.js";
-import { Budget } from "../../src/base/budget.js";
-import { slotOfName } from "../../src/base/hash-slot.js";
-import { userKey } from "../../src/base/key.js";
-import { rangeOfSlot, type ClusterMap, type Stage } from "../../src/map/cluster-map.js";
-import { beginCopy } from "../../src/map/map-changes.js";
-import { Node, type GroupedParts } from "../../src/node/node.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { Reachability } from "../../src/mesh/reachability.js";
-import { Relay } from "../../src/mesh/relay.js";
-import type { SimulatedCluster } from "../verification/group/cluster.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock } from "../../src/sim/virtual-time.js";
-import { MovingGroups } from "../verification/moves/groups.js";
-import { read, runUntil, set, textOf, write } from "../replica/harness.js";
-import { KEY, Pipelined } from "./pipelined.js";
-import { SEEK_US } from "../../src/sim/memory-medium.js";
+import { Health } from "../../src/base/health.ts";
+import { Budget } from "../../src/base/budget.ts";
+import { slotOfName } from "../../src/base/hash-slot.ts";
+import { userKey } from "../../src/base/key.ts";
+import { rangeOfSlot, type ClusterMap, type Stage } from "../../src/map/cluster-map.ts";
+import { beginCopy } from "../../src/map/map-changes.ts";
+import { Node, type GroupedParts } from "../../src/node/node.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { Reachability } from "../../src/mesh/reachability.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import type { SimulatedCluster } from "../verification/group/cluster.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock } from "../../src/sim/virtual-time.ts";
+import { MovingGroups } from "../verification/moves/groups.ts";
+import { read, runUntil, set, textOf, write } from "../replica/harness.ts";
+import { KEY, Pipelined } from "./pipelined.ts";
+import { SEEK_US } from "../../src/sim/memory-medium.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const ADDRESS = { host: "", port: 0 };

@@ -7,9 +7,9 @@ import { describe, expect, it } from "vitest";
 import { runLimited } from "../../scripts/nightly/process.mjs";
 import { Results, RESULTS_FILE } from "../../scripts/nightly/results.mjs";
 import { type Entry, isSuccess, Schedule, type Search, type Unit } from "../../scripts/nightly/schedule.mjs";
-import { isAlive } from "../cli/command.js";
+import { isAlive } from "../cli/command.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 function unit(name: string, seconds: number, code = 0, output = ""): Unit {
   return { step: "units", name, argv: [String(seconds), String(code), output] };

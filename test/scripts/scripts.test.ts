@@ -9,7 +9,7 @@ import { patternWithout, updated } from "../../scripts/costly-tests.mjs";
 import { recordSource, requireCurrentDist, sourceHash } from "../../scripts/dist.mjs";
 import { helpOf } from "../../bench/lib/options.mjs";
 import { TINY } from "../../scripts/nightly/benchmarks.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const { scripts } = JSON.parse(readFileSync(`${ROOT}package.json`, "utf8")) as { scripts: Record<string, string> };

@@ -1,7 +1,7 @@
 // Goal: XREAD and XREADGROUP wait across nodes, and waiting consumers write nothing. Method: three nodes in this process.
 import { expect, it } from "vitest";
 import type { RespClient } from "../support/resp-client.mjs";
-import { startNodes } from "./three-nodes.js";
+import { startNodes } from "./three-nodes.ts";
 
 const words = (line: string) => line.split(" ");
 

@@ -2,14 +2,14 @@
 // other calls of their batch (C5 to C10). Method: a server with the real executor and script thread, over a service in
 // memory that answers in random order.
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { userKey } from "../../src/base/key.js";
-import { ScriptThread } from "../../src/redis/scripts/script-thread.js";
-import { ShortRuns } from "../../src/redis/scripts/short-runs.js";
+import { Random } from "../../src/base/random.ts";
+import { userKey } from "../../src/base/key.ts";
+import { ScriptThread } from "../../src/redis/scripts/script-thread.ts";
+import { ShortRuns } from "../../src/redis/scripts/short-runs.ts";
 import { until } from "../support/processes.mjs";
-import { IGNORE_REPLIES } from "../../src/values/keys.js";
-import { startTestServer, testConfig } from "./harness.js";
-import { bulk, error, errorLike, OK } from "./sessions.js";
+import { IGNORE_REPLIES } from "../../src/values/keys.ts";
+import { startTestServer, testConfig } from "./harness.ts";
+import { bulk, error, errorLike, OK } from "./sessions.ts";
 
 const LOST = { status: "failed", reason: "version", version: 0, result: null } as const;
 const FILL = "for i = 1, ARGV[1] do redis.call('rpush', KEYS[1], ('x'):rep(200) .. i) end";

@@ -2,14 +2,14 @@
 // are limited in number. Method: a real node with a memory store, several connections, RESP2 and RESP3, HTTP, and the
 // library.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openNode } from "../../src/index.js";
+import { openNode } from "../../src/index.ts";
 import { freePort, until } from "../support/processes.mjs";
-import type { Reply } from "../support/reply.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { startTestServer } from "./harness.js";
-import { startHttpNode } from "./http/http-harness.js";
-import { errorLike } from "./sessions.js";
-import { plainRead } from "../support/read-outcome.js";
+import type { Reply } from "../support/reply.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { startTestServer } from "./harness.ts";
+import { startHttpNode } from "./http/http-harness.ts";
+import { errorLike } from "./sessions.ts";
+import { plainRead } from "../support/read-outcome.ts";
 
 const VALUE = plainRead({ status: "ok", found: true, value: Buffer.from("v"), expiryMs: 0, position: 1, version: 1 });
 const bulks = (...texts: string[]): Reply[] => texts.map((bulk) => ({ bulk }));

@@ -1,11 +1,11 @@
 // Goal: the databases 0 to 15 are separate sets of keys, and cluster clients find each key once. Method: sessions and
 // connections with a server over a service in memory.
 import { describe, expect, it } from "vitest";
-import { DATABASES } from "../../src/base/key.js";
-import { SLOTS, slotOfKey } from "../../src/base/hash-slot.js";
+import { DATABASES } from "../../src/base/key.ts";
+import { SLOTS, slotOfKey } from "../../src/base/hash-slot.ts";
 import { freePort } from "../support/processes.mjs";
-import { openClient, startTestServer, testConfig } from "./harness.js";
-import { bulk, error, OK, playSessions } from "./sessions.js";
+import { openClient, startTestServer, testConfig } from "./harness.ts";
+import { bulk, error, OK, playSessions } from "./sessions.ts";
 
 const QUEUED = { simple: "QUEUED" };
 

@@ -7,11 +7,11 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments, stringify } from "yaml";
-import { loadConfig } from "../../src/config/index.js";
-import { startHttpNode } from "./http/http-harness.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { parseConfig } from "../../src/config/config.js";
-import { checkHost } from "../../src/server/http/access.js";
+import { loadConfig } from "../../src/config/index.ts";
+import { startHttpNode } from "./http/http-harness.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { parseConfig } from "../../src/config/config.ts";
+import { checkHost } from "../../src/server/http/access.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../deploy/", import.meta.url));
 const hasPromtool = spawnSync("promtool", ["--version"]).status === 0;

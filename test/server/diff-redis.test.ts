@@ -5,10 +5,10 @@ import { episode } from "../../scripts/diff-redis/generator.mjs";
 import { differenceOf } from "../../scripts/diff-redis/listener.mjs";
 import { compareMessages, messageEpisode } from "../../scripts/diff-redis/messages.mjs";
 import { runEpisode, shrink } from "../../scripts/diff-redis/runner.mjs";
-import { OUT_OF_SPACE } from "../../src/paxos/outcome.js";
-import { Connection } from "../../src/server/connection/connection.js";
-import { startTestServer } from "./harness.js";
-import { plainRead } from "../support/read-outcome.js";
+import { OUT_OF_SPACE } from "../../src/paxos/outcome.ts";
+import { Connection } from "../../src/server/connection/connection.ts";
+import { startTestServer } from "./harness.ts";
+import { plainRead } from "../support/read-outcome.ts";
 
 async function twoServers() {
   const [tampered, honest] = [await startTestServer(), await startTestServer()];

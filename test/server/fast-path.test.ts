@@ -1,10 +1,10 @@
 // Goal: the setting `fastPath` decides which path the requests of real nodes take, and replies stay whole on it.
 import { Redis } from "ioredis";
 import { expect, it } from "vitest";
-import { readKey, writeKey } from "../../src/node/promises.js";
-import type { KeyService } from "../../src/replica/service.js";
-import { keysOf, set } from "../replica/harness.js";
-import { startNodes } from "./three-nodes.js";
+import { readKey, writeKey } from "../../src/node/promises.ts";
+import type { KeyService } from "../../src/replica/service.ts";
+import { keysOf, set } from "../replica/harness.ts";
+import { startNodes } from "./three-nodes.ts";
 
 it.each([true, false])("fastPath: %s", async (fastPath) => {
   const services: KeyService[] = [];

@@ -2,8 +2,8 @@
 // The profile "flushes" of the simulator has the races.
 import { expect, it } from "vitest";
 import { until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
-import { bulk, OK } from "./sessions.js";
+import { TestCluster } from "../support/test-cluster.ts";
+import { bulk, OK } from "./sessions.ts";
 
 const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `name:${at}`);
 

@@ -2,17 +2,17 @@
 import type { ConnectionOptions } from "node:tls";
 import { pino } from "pino";
 import { onTestFinished } from "vitest";
-import { Random } from "../../src/base/random.js";
-import type { Role, ServerConfig, UserEntry } from "../../src/config/index.js";
-import { hashPassword, parsePasswordHash } from "../../src/config/password.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { Relay } from "../../src/mesh/relay.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { limitsFrom, type ServerLimits } from "../../src/redis/limits.js";
-import { ClusterMapService } from "../../src/node/cluster-map-service.js";
-import { type OpenNode, type RunningServer, startServer } from "../../src/server/server.js";
-import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.js";
-import { NaiveService } from "./naive-service.js";
+import { Random } from "../../src/base/random.ts";
+import type { Role, ServerConfig, UserEntry } from "../../src/config/index.ts";
+import { hashPassword, parsePasswordHash } from "../../src/config/password.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { limitsFrom, type ServerLimits } from "../../src/redis/limits.ts";
+import { ClusterMapService } from "../../src/node/cluster-map-service.ts";
+import { type OpenNode, type RunningServer, startServer } from "../../src/server/server.ts";
+import { DEFAULT_MERGE, NO_SCRUB } from "../../src/storage/store.ts";
+import { NaiveService } from "./naive-service.ts";
 import { RespClient } from "../support/resp-client.mjs";
 import { PATIENT_MS } from "../support/patience.mjs";
 

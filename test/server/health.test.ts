@@ -2,14 +2,14 @@
 // Method: real nodes over stores in memory.
 import { pino } from "pino";
 import { describe, expect, it } from "vitest";
-import type { ClusterReport } from "../../src/services/monitoring/cluster-report.js";
-import { ProblemLog } from "../../src/services/monitoring/problem-log.js";
-import type { RunningServer } from "../../src/server/server.js";
+import type { ClusterReport } from "../../src/services/monitoring/cluster-report.ts";
+import { ProblemLog } from "../../src/services/monitoring/problem-log.ts";
+import type { RunningServer } from "../../src/server/server.ts";
 import { freePort, until } from "../support/processes.mjs";
-import { ask, startHttpNode } from "./http/http-harness.js";
-import { startNodes } from "./three-nodes.js";
-import { Vitals } from "../../src/services/monitoring/vitals.js";
-import { realPlatform } from "../../src/services/common/platform.js";
+import { ask, startHttpNode } from "./http/http-harness.ts";
+import { startNodes } from "./three-nodes.ts";
+import { Vitals } from "../../src/services/monitoring/vitals.ts";
+import { realPlatform } from "../../src/services/common/platform.ts";
 
 function get(server: RunningServer | undefined, path: string) {
   return ask(`http://127.0.0.1:${server?.http?.port}${path}`);

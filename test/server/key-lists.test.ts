@@ -2,15 +2,15 @@
 // on the engine. The simulator's profile "lists" adds faults.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { globMatches } from "../../src/base/glob.js";
-import { type Key, userKey } from "../../src/base/key.js";
-import { joinPages } from "../../src/services/keys/agreement.js";
-import { NameFilter, partOfPage, patternOfPrefix, rankOfCursor, RANKS } from "../../src/values/key-lists.js";
-import { openServers } from "../api/real-nodes.js";
+import { globMatches } from "../../src/base/glob.ts";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { joinPages } from "../../src/services/keys/agreement.ts";
+import { NameFilter, partOfPage, patternOfPrefix, rankOfCursor, RANKS } from "../../src/values/key-lists.ts";
+import { openServers } from "../api/real-nodes.ts";
 import type { RespClient } from "../support/resp-client.mjs";
-import { startTestServer } from "./harness.js";
-import { errorLike } from "./sessions.js";
-import { TestCluster } from "../support/test-cluster.js";
+import { startTestServer } from "./harness.ts";
+import { errorLike } from "./sessions.ts";
+import { TestCluster } from "../support/test-cluster.ts";
 
 const PATIENT = { timeouts: { requestMs: 20_000 } };
 
@@ -70,7 +70,7 @@ it("joins the pages of members that differ, with each key once, and doubts the k
   const keyOf = (number: number) => userKey(String(number));
   const property = fc.property(fc.array(member, { minLength: 1, maxLength: 3 }), (members) => {
     const listed: string[] = [];
-    for (let from = 0; from < RANKS; ) {
+    for (let from = 0; from < RANKS;) {
       const pages = members.map(({ held, size }) => {
         const left = held.filter((number) => number >> 1 >= from).sort((a, b) => a - b);
         const all = { keys: left.map(keyOf), ranks: left.map((number) => number >> 1), next: RANKS };

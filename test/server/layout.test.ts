@@ -1,15 +1,15 @@
 // Goal: a server follows the layout of its cluster while it runs: which nodes exist, and which of them hold a key. Method:
 // sessions against a server over a service in memory, whose layout the test changes as a newer cluster map does.
 import { expect, it } from "vitest";
-import type { ClusterMap, MapNode } from "../../src/map/cluster-map.js";
-import { clusterNodeId } from "../../src/server/state/cluster-view.js";
-import { SLOTS } from "../../src/map/index.js";
-import { mapOf } from "../support/map.js";
+import type { ClusterMap, MapNode } from "../../src/map/cluster-map.ts";
+import { clusterNodeId } from "../../src/server/state/cluster-view.ts";
+import { SLOTS } from "../../src/map/index.ts";
+import { mapOf } from "../support/map.ts";
 import { until } from "../support/processes.mjs";
 import { RespFailure } from "../support/resp.mjs";
-import { NO_PLACEMENT } from "../../src/map/placement.js";
-import { startTestServer, testConfig, type TestServer } from "./harness.js";
-import { errorLike } from "./sessions.js";
+import { NO_PLACEMENT } from "../../src/map/placement.ts";
+import { startTestServer, testConfig, type TestServer } from "./harness.ts";
+import { errorLike } from "./sessions.ts";
 
 const local = (port: number) => ({ host: "127.0.0.1", port });
 const NODES: readonly MapNode[] = ["n1", "n2", "n3", "n4"].map((id, i) => {

@@ -3,7 +3,7 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster } from "../support/cluster.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { errorLike } from "./sessions.js";
+import { errorLike } from "./sessions.ts";
 
 const [KIB, MIB] = [2 ** 10, 2 ** 20];
 const text = (bytes: number): string => "a".repeat(bytes);

@@ -1,9 +1,9 @@
 // Goal: tasks, long runs and strings in pages work on every path of a real server. Method: clusters in this process, with
 // sizes just above the usual thresholds.
 import { describe, expect, it, vi } from "vitest";
-import { ScriptThread } from "../../src/redis/scripts/script-thread.js";
+import { ScriptThread } from "../../src/redis/scripts/script-thread.ts";
 import { until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
+import { TestCluster } from "../support/test-cluster.ts";
 
 const SIZE = 9000;
 const numbers = (length: number): string[] => Array.from({ length }, (_, at) => String(at));

@@ -2,14 +2,14 @@
 // Method: three or six servers in this process.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Cluster } from "ioredis";
-import { openClient } from "./harness.js";
-import { errorLike } from "./sessions.js";
+import { openClient } from "./harness.ts";
+import { errorLike } from "./sessions.ts";
 import { freePorts, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { TestCluster } from "../support/test-cluster.js";
-import { slotOfKey } from "../../src/base/hash-slot.js";
-import { PastShares } from "../../src/server/state/past-shares.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { TestCluster } from "../support/test-cluster.ts";
+import { slotOfKey } from "../../src/base/hash-slot.ts";
+import { PastShares } from "../../src/server/state/past-shares.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
 
 const KEYS = Array.from({ length: 120 }, (_, at) => `key:${at}`).sort();
 

@@ -1,9 +1,9 @@
 // A real node over a store in memory and real sockets, for tests of its users: it opens quickly and writes no file. A
 // disk outlives its node, so a test can open the node again.
 import { pino } from "pino";
-import { type NodeSettings, openRunningNode, type RunningNode } from "../../src/services/replica.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../src/sim/store/memory-store.js";
+import { type NodeSettings, openRunningNode, type RunningNode } from "../../src/services/replica.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../src/sim/store/memory-store.ts";
 
 /** A mechanical disk has no cache, and counts its seeks. */
 export function memoryOpener(

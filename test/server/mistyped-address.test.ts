@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
 import { freePort, until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
+import { TestCluster } from "../support/test-cluster.ts";
 
 it("names the address at which a new node cannot be reached", async () => {
   const cluster = await TestCluster.plan(3, { spares: ["a"] });

@@ -1,33 +1,33 @@
 // A KeyService in memory for tests of the server. It evaluates writes in the order of arrival, reads at a random moment
 // before their answer, and answers in random order, so the order that a client sees is made by the server. Tests can
 // force outcomes.
-import { NUMBERS } from "../../src/node/index.js";
-import { noFindings, type PassFindings } from "../../src/replica/repair/findings.js";
-import { Random } from "../../src/base/random.js";
-import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
-import { databaseOf, isUserKey, type Key } from "../../src/base/key.js";
-import type { ChangeListener, ReplySink } from "../../src/values/keys.js";
-import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/replica/service.js";
-import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.js";
-import type { Executor } from "../../src/executor/executor.js";
-import type { PageStore } from "../../src/executor/loads.js";
-import { CompletedRead } from "../../src/executor/transactions/reads.js";
-import type { Transactions } from "../../src/executor/transactions/transactions.js";
-import { STRUCTURE } from "../../src/replica/loop/change-details.js";
-import { Draft } from "../../src/values/draft.js";
-import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.js";
-import type { NodeFlushes } from "../../src/executor/flushes/node-flushes.js";
-import { naiveFlushes } from "./naive/flushes.js";
-import { clock, naiveExecutor, type NaiveSettings } from "./naive/executor.js";
-import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.js";
-import { PROTOCOL_VERSION } from "../../src/base/levels.js";
-import { GroupNames } from "../../src/replica/group-names.js";
-import { MemoryNames } from "../../src/sim/store/memory-names.js";
-import { HEADER_BYTES } from "../../src/storage/store.js";
-import { Health } from "../../src/base/health.js";
-import { Budget } from "../../src/base/budget.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { ListNotes } from "../../src/replica/gate/list-notes.js";
+import { NUMBERS } from "../../src/node/index.ts";
+import { noFindings, type PassFindings } from "../../src/replica/repair/findings.ts";
+import { Random } from "../../src/base/random.ts";
+import { SLOTS, slotOfName } from "../../src/base/hash-slot.ts";
+import { databaseOf, isUserKey, type Key } from "../../src/base/key.ts";
+import type { ChangeListener, ReplySink } from "../../src/values/keys.ts";
+import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src/replica/service.ts";
+import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.ts";
+import type { Executor } from "../../src/executor/executor.ts";
+import type { PageStore } from "../../src/executor/loads.ts";
+import { CompletedRead } from "../../src/executor/transactions/reads.ts";
+import type { Transactions } from "../../src/executor/transactions/transactions.ts";
+import { STRUCTURE } from "../../src/replica/loop/change-details.ts";
+import { Draft } from "../../src/values/draft.ts";
+import { NO_FIELDS, type TransactionFields } from "../../src/values/transaction-fields.ts";
+import type { NodeFlushes } from "../../src/executor/flushes/node-flushes.ts";
+import { naiveFlushes } from "./naive/flushes.ts";
+import { clock, naiveExecutor, type NaiveSettings } from "./naive/executor.ts";
+import type { AnyOperation, LiveValue, Operation, ReadOutcome, WriteOutcome } from "../../src/values/operation.ts";
+import { PROTOCOL_VERSION } from "../../src/base/levels.ts";
+import { GroupNames } from "../../src/replica/group-names.ts";
+import { MemoryNames } from "../../src/sim/store/memory-names.ts";
+import { HEADER_BYTES } from "../../src/storage/store.ts";
+import { Health } from "../../src/base/health.ts";
+import { Budget } from "../../src/base/budget.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { ListNotes } from "../../src/replica/gate/list-notes.ts";
 
 const EMPTY = new Uint8Array(0);
 /** Every number of the statistics. */

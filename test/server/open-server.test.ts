@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { DIST } from "../support/built.mjs";
 import { freePort } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 it("openServer serves without a logger, and prints nothing", async () => {
   const directory = temporaryDirectory();

@@ -1,9 +1,9 @@
 // Goal: the commands for operators return complete and bounded information without values: SLOWLOG, LATENCY, MONITOR,
 // CLIENT LIST and KILL, INFO, SHUTDOWN. Method: a server with a simulated service, and several connections.
 import { describe, expect, it } from "vitest";
-import { startTestServer } from "./harness.js";
-import { OK } from "./sessions.js";
-import type { Reply } from "../support/reply.js";
+import { startTestServer } from "./harness.ts";
+import { OK } from "./sessions.ts";
+import type { Reply } from "../support/reply.ts";
 
 /** The text of a bulk reply. */
 function textOf(reply: Reply | undefined): string {

@@ -3,8 +3,8 @@
 import { describe, expect, it, vi } from "vitest";
 import { freePorts, until } from "../support/processes.mjs";
 import type { RespClient } from "../support/resp-client.mjs";
-import { TestCluster } from "../support/test-cluster.js";
-import { openClient, startTestServer } from "./harness.js";
+import { TestCluster } from "../support/test-cluster.ts";
+import { openClient, startTestServer } from "./harness.ts";
 
 const NAME = ["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "test"] as const;
 

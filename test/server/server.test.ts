@@ -3,15 +3,15 @@
 import { spawnSync } from "node:child_process";
 import { createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { placementOf } from "../../src/map/index.js";
-import { NodeError } from "../../src/replica/common/node-error.js";
-import { asOpenError, OpenError } from "../../src/services/common/open-error.js";
-import { type OpenNode, startServer } from "../../src/server/server.js";
+import { placementOf } from "../../src/map/index.ts";
+import { NodeError } from "../../src/replica/common/node-error.ts";
+import { asOpenError, OpenError } from "../../src/services/common/open-error.ts";
+import { type OpenNode, startServer } from "../../src/server/server.ts";
 import { freePort } from "../support/processes.mjs";
 import { RespClient } from "../support/resp-client.mjs";
-import { naiveReplica, openClient, silent, startTestServer, testConfig, userEntry } from "./harness.js";
-import { startHttpNode } from "./http/http-harness.js";
-import { NaiveService } from "./naive-service.js";
+import { naiveReplica, openClient, silent, startTestServer, testConfig, userEntry } from "./harness.ts";
+import { startHttpNode } from "./http/http-harness.ts";
+import { NaiveService } from "./naive-service.ts";
 
 async function page(port: number | undefined, path: string): Promise<{ status: number; text: string }> {
   const response = await fetch(`http://127.0.0.1:${port}${path}`);

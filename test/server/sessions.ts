@@ -3,8 +3,8 @@
  * one pipeline.
  */
 import { describe, expect, it } from "vitest";
-import { startTestServer } from "./harness.js";
-import type { Reply } from "../support/reply.js";
+import { startTestServer } from "./harness.ts";
+import type { Reply } from "../support/reply.ts";
 
 export const OK: Reply = { simple: "OK" };
 export const bulk = (text: string): Reply => ({ bulk: text });

@@ -3,9 +3,9 @@
 import { Cluster } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { until } from "../support/processes.mjs";
-import type { Reply } from "../support/reply.js";
-import { bulk, error, errorLike, OK } from "./sessions.js";
-import { startNodes } from "./three-nodes.js";
+import type { Reply } from "../support/reply.ts";
+import { bulk, error, errorLike, OK } from "./sessions.ts";
+import { startNodes } from "./three-nodes.ts";
 
 describe("FLUSHDB and FLUSHALL", () => {
   it("remove the keys of their databases, whatever node they were written through", { tags: "slow" }, async () => {

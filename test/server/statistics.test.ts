@@ -2,12 +2,12 @@
 // /metrics of a server over a real node, compared with what the first release printed.
 import { readFileSync } from "node:fs";
 import { beforeAll, expect, it } from "vitest";
-import { mergeStatistics } from "../../src/replica/stats/statistics.js";
-import { startServer } from "../../src/server/server.js";
+import { mergeStatistics } from "../../src/replica/stats/statistics.ts";
+import { startServer } from "../../src/server/server.ts";
 import { RespClient } from "../support/resp-client.mjs";
-import { silent, testConfig } from "./harness.js";
-import { freshDisk, memoryOpener } from "./memory-replica.js";
-import { NaiveService } from "./naive-service.js";
+import { silent, testConfig } from "./harness.ts";
+import { freshDisk, memoryOpener } from "./memory-replica.ts";
+import { NaiveService } from "./naive-service.ts";
 
 /** Fields of the section "plogdb"; new ones follow those of the first release. */
 const FIELDS = `

@@ -1,8 +1,8 @@
 // Three nodes with the limits of `testConfig`.
-import type { ServerConfig } from "../../src/config/index.js";
-import type { RunningNode } from "../../src/services/replica.js";
-import { TestCluster } from "../support/test-cluster.js";
-import { testConfig } from "./harness.js";
+import type { ServerConfig } from "../../src/config/index.ts";
+import type { RunningNode } from "../../src/services/replica.ts";
+import { TestCluster } from "../support/test-cluster.ts";
+import { testConfig } from "./harness.ts";
 
 export type Nodes = TestCluster;
 

@@ -1,14 +1,14 @@
 // Goal: a client cannot tell that its call has run at another node (H1). Method: real servers, of which n2 sends every call
 // that can travel to n1.
 import { expect, it, vi } from "vitest";
-import { Routes } from "../../src/executor/hosts/routes.js";
-import { Trips } from "../../src/executor/hosts/trips.js";
-import type { PortableCall } from "../../src/redis/calls/program.js";
-import { ScriptCache } from "../../src/redis/scripts/script-cache.js";
-import { packCall, unpackCall } from "../../src/server/calls/packed-call.js";
+import { Routes } from "../../src/executor/hosts/routes.ts";
+import { Trips } from "../../src/executor/hosts/trips.ts";
+import type { PortableCall } from "../../src/redis/calls/program.ts";
+import { ScriptCache } from "../../src/redis/scripts/script-cache.ts";
+import { packCall, unpackCall } from "../../src/server/calls/packed-call.ts";
 import { until } from "../support/processes.mjs";
-import { TestCluster } from "../support/test-cluster.js";
-import { bulk, errorLike, OK } from "./sessions.js";
+import { TestCluster } from "../support/test-cluster.ts";
+import { bulk, errorLike, OK } from "./sessions.ts";
 
 const BYTES = Buffer.from([0, 34, 92, 13, 10, 128, 255]);
 const CLEAN_UP =

@@ -3,14 +3,14 @@
 import { createServer } from "node:net";
 import { Redis } from "ioredis";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { ServerConfig } from "../../src/config/index.js";
-import type { ClusterMap } from "../../src/map/cluster-map.js";
-import { listenOn } from "../../src/server/connection/listener.js";
-import { SLOTS } from "../../src/map/index.js";
-import { mapOf } from "../support/map.js";
+import type { ServerConfig } from "../../src/config/index.ts";
+import type { ClusterMap } from "../../src/map/cluster-map.ts";
+import { listenOn } from "../../src/server/connection/listener.ts";
+import { SLOTS } from "../../src/map/index.ts";
+import { mapOf } from "../support/map.ts";
 import { freePort } from "../support/processes.mjs";
-import { openClient, startTestServer, testConfig } from "./harness.js";
-import { error, errorLike } from "./sessions.js";
+import { openClient, startTestServer, testConfig } from "./harness.ts";
+import { error, errorLike } from "./sessions.ts";
 
 async function twoPorts(): Promise<Pick<ServerConfig, "nodes"> & { readonly port: number }> {
   const port = await freePort();

@@ -1,10 +1,10 @@
 // Goal: with configured users, no connection can do more than its role allows, whatever it sends in whatever order.
 // Method: a server with a simulated service, and raw RESP.
 import { beforeAll, describe, expect, it } from "vitest";
-import { hashPassword, type UserEntry } from "../../src/config/index.js";
-import { parsePasswordHash, verifyPassword } from "../../src/config/password.js";
-import { startTestServer, testConfig, userEntry } from "./harness.js";
-import { errorLike, OK } from "./sessions.js";
+import { hashPassword, type UserEntry } from "../../src/config/index.ts";
+import { parsePasswordHash, verifyPassword } from "../../src/config/password.ts";
+import { startTestServer, testConfig, userEntry } from "./harness.ts";
+import { errorLike, OK } from "./sessions.ts";
 
 const NO_AUTH = { error: "NOAUTH Authentication required." };
 const WRONG = { error: "WRONGPASS invalid username-password pair or user is disabled." };

@@ -2,12 +2,12 @@
 // input leaves time in the event loop for other work. Method: arrivals and answers on virtual time, and iterations of
 // the real loop.
 import { describe, expect, it } from "vitest";
-import { SystemClock } from "../../src/node/system-clock.js";
-import { Admission, type Waiter } from "../../src/services/common/admission.js";
-import { Backlog } from "../../src/server/connection/backlog.js";
-import { InputShare } from "../../src/server/state/input-share.js";
-import { ProcessSwitch } from "../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import { Admission, type Waiter } from "../../src/services/common/admission.ts";
+import { Backlog } from "../../src/server/connection/backlog.ts";
+import { InputShare } from "../../src/server/state/input-share.ts";
+import { ProcessSwitch } from "../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
 
 const MOST = 16_384;
 const REQUEST_MS = 3000;

@@ -1,10 +1,10 @@
 // Goal: only a node with all its keys counts as a copy, each gap has a way out, and a new store is large enough. Method: the
 // functions, with reports of nodes that do not exist.
 import { expect, it } from "vitest";
-import { firstMap } from "../../src/map/index.js";
-import { type CopyReport, gapOf, gapsAmong, withWayOut } from "../../src/services/monitoring/copies.js";
-import { bytesNeededFor } from "../../src/services/orders/store-needs.js";
-import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.js";
+import { firstMap } from "../../src/map/index.ts";
+import { type CopyReport, gapOf, gapsAmong, withWayOut } from "../../src/services/monitoring/copies.ts";
+import { bytesNeededFor } from "../../src/services/orders/store-needs.ts";
+import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.ts";
 
 it.each<[string, CopyReport | undefined, string]>([
   ["does not answer", undefined, "Start n2"],

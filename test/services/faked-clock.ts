@@ -1,5 +1,5 @@
 // A clock on the global timers, which `vi.useFakeTimers` controls.
-import type { Clock } from "../../src/base/clock.js";
+import type { Clock } from "../../src/base/clock.ts";
 
 export const CLOCK: Clock = {
   tick: () => Date.now(),

@@ -1,6 +1,6 @@
 // Goal: a slow node gets rounds that it can complete in time, and any other one gets full rounds. Method: models of their time.
 import { expect, it } from "vitest";
-import { Flow } from "../../src/services/common/flow.js";
+import { Flow } from "../../src/services/common/flow.ts";
 
 const [FULL, REQUEST_MS] = [256, 3000];
 

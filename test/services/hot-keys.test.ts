@@ -1,10 +1,10 @@
 // Goal: the most used keys are found in bounded memory, their counts are right within the reported error, and old
 // counts decay. Method: streams with known counts, and the command over a service in memory.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { Random } from "../../src/base/random.js";
-import { HotKeys } from "../../src/services/monitoring/hot-keys.js";
-import { startTestServer } from "../server/harness.js";
+import { userKey } from "../../src/base/key.ts";
+import { Random } from "../../src/base/random.ts";
+import { HotKeys } from "../../src/services/monitoring/hot-keys.ts";
+import { startTestServer } from "../server/harness.ts";
 
 describe("hot keys", () => {
   it("are found among a million others, with approximate counts", () => {

@@ -1,12 +1,12 @@
 // Goal: a node takes the messages of another one once and in their order, or learns of a loss, and nobody waits long for it.
 // Method: three nodes on virtual time, whose connections delay, lose and cut messages as a seed decides.
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { Relay } from "../../src/mesh/relay.js";
-import { NodeCalls } from "../../src/services/common/node-calls.js";
-import { decodeBatch, encodeBatch } from "../../src/services/notifications/message-batch.js";
-import { MessageStreams } from "../../src/services/notifications/message-streams.js";
-import { CLOCK } from "./faked-clock.js";
+import { Random } from "../../src/base/random.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import { NodeCalls } from "../../src/services/common/node-calls.ts";
+import { decodeBatch, encodeBatch } from "../../src/services/notifications/message-batch.ts";
+import { MessageStreams } from "../../src/services/notifications/message-streams.ts";
+import { CLOCK } from "./faked-clock.ts";
 
 const IDS = ["n1", "n2", "n3"];
 

@@ -1,12 +1,12 @@
 // Goal: orders to move slots change the map only when the cluster can carry them out, and each refusal says what to do. Method:
 // the function, with reports of nodes that do not exist.
 import { describe, expect, it } from "vitest";
-import type { ServerConfig } from "../../src/config/index.js";
-import type { NodeReport } from "../../src/services/monitoring/cluster-report.js";
-import { type MoveCommand, orderMoves } from "../../src/services/orders/move-slots.js";
-import { type ClusterMap, firstMap, type MapNode, placementOf } from "../../src/map/index.js";
-import { orderedNodes } from "../../src/map/move-plan.js";
-import { COMPLETE, LACKING } from "../support/complete-copy.js";
+import type { ServerConfig } from "../../src/config/index.ts";
+import type { NodeReport } from "../../src/services/monitoring/cluster-report.ts";
+import { type MoveCommand, orderMoves } from "../../src/services/orders/move-slots.ts";
+import { type ClusterMap, firstMap, type MapNode, placementOf } from "../../src/map/index.ts";
+import { orderedNodes } from "../../src/map/move-plan.ts";
+import { COMPLETE, LACKING } from "../support/complete-copy.ts";
 
 type Parts = Parameters<typeof orderMoves>[0];
 

@@ -1,10 +1,10 @@
 // Goal: a request to other servers ends once, with the answers of those that answer in time. Method: two nodes whose
 // relays call each other, and virtual time.
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import type { RelayMessage } from "../../src/codec/control.js";
-import { Relay } from "../../src/mesh/relay.js";
-import { type Answering, type Answers, NodeCalls } from "../../src/services/common/node-calls.js";
-import { CLOCK } from "./faked-clock.js";
+import type { RelayMessage } from "../../src/codec/control.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import { type Answering, type Answers, NodeCalls } from "../../src/services/common/node-calls.ts";
+import { CLOCK } from "./faked-clock.ts";
 
 const IDS = ["n1", "n2"];
 const REQUEST = Buffer.from("question");

@@ -1,7 +1,7 @@
 // Goal: an order is done only when the cluster is as it was ordered to be, and a reversed one is called off. Method: the
 // real functions that write orders into a map.
 import { describe, expect, it } from "vitest";
-import { type ClusterMap, fixedMap, type MapNode } from "../../src/map/cluster-map.js";
+import { type ClusterMap, fixedMap, type MapNode } from "../../src/map/cluster-map.ts";
 import {
   rebalanced,
   withAddedNodes,
@@ -11,12 +11,12 @@ import {
   withoutNodes,
   withPause,
   withPinnedSlots,
-} from "../../src/map/move-orders.js";
-import { completeReplacement, withReplacement } from "../../src/map/replacement.js";
-import type { CopyReport } from "../../src/services/monitoring/copies.js";
-import type { MoveCommand } from "../../src/services/orders/move-slots.js";
-import { type MemberReport, orderState } from "../../src/services/orders/order-state.js";
-import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.js";
+} from "../../src/map/move-orders.ts";
+import { completeReplacement, withReplacement } from "../../src/map/replacement.ts";
+import type { CopyReport } from "../../src/services/monitoring/copies.ts";
+import type { MoveCommand } from "../../src/services/orders/move-slots.ts";
+import { type MemberReport, orderState } from "../../src/services/orders/order-state.ts";
+import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.ts";
 
 const node = (id: string): MapNode => ({ id, zone: id, peer: { host: id, port: 1 }, client: { host: id, port: 2 } });
 const valid = (map: ClusterMap | string): ClusterMap => (typeof map === "string" ? expect.fail(map) : map);

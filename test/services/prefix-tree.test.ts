@@ -1,7 +1,7 @@
 // The tree finds what a plain set of prefixes finds.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { PrefixTree } from "../../src/services/keys/prefix-tree.js";
+import { PrefixTree } from "../../src/services/keys/prefix-tree.ts";
 
 const name = fc.string({ unit: fc.constantFrom("a", "b"), maxLength: 5 });
 

@@ -1,11 +1,11 @@
 // Goal: a machine is replaced only when its data are safe at all other members, and each refusal says what to do. Method: the
 // function, with reports of nodes that do not exist.
 import { describe, expect, it } from "vitest";
-import type { CopyReport } from "../../src/services/monitoring/copies.js";
-import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.js";
-import { replaceMachine, whyNeeded } from "../../src/services/orders/replace-machine.js";
-import type { NodeReport } from "../../src/services/monitoring/cluster-report.js";
-import { type ClusterMap, firstMap, type MapNode, withReplacement } from "../../src/map/index.js";
+import type { CopyReport } from "../../src/services/monitoring/copies.ts";
+import { BEHIND, COMPLETE, LACKING } from "../support/complete-copy.ts";
+import { replaceMachine, whyNeeded } from "../../src/services/orders/replace-machine.ts";
+import type { NodeReport } from "../../src/services/monitoring/cluster-report.ts";
+import { type ClusterMap, firstMap, type MapNode, withReplacement } from "../../src/map/index.ts";
 
 const address = { host: "h", port: 1 };
 const nodeOf = (id: string): MapNode => ({ id, peer: address, client: address, zone: id });

@@ -2,13 +2,13 @@
 // reads the test answers.
 import { expect, it } from "vitest";
 import { z } from "zod";
-import { runTask, type Task } from "../../src/base/task.js";
-import { encodeMessage } from "../../src/services/common/node-message.js";
-import { type SettingHost, SharedSetting } from "../../src/services/common/shared-setting.js";
-import { USERS_SETTING } from "../../src/backup/saved-users.js";
-import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.js";
-import type { ReplySink } from "../../src/values/keys.js";
-import type { ReadOutcome } from "../../src/values/operation.js";
+import { runTask, type Task } from "../../src/base/task.ts";
+import { encodeMessage } from "../../src/services/common/node-message.ts";
+import { type SettingHost, SharedSetting } from "../../src/services/common/shared-setting.ts";
+import { USERS_SETTING } from "../../src/backup/saved-users.ts";
+import { VirtualClock, VirtualTime } from "../../src/sim/virtual-time.ts";
+import type { ReplySink } from "../../src/values/keys.ts";
+import type { ReadOutcome } from "../../src/values/operation.ts";
 
 /** The node starts alone. Then n2 answers without bytes, as a node does while it starts. */
 function besideStartingNode() {

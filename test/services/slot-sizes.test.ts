@@ -1,20 +1,20 @@
 // Goal: a node finds the sizes of all slots, also of those that other nodes hold, or reports none. Method: the real list of
 // keys of one node, and two nodes with lists that are functions.
 import { expect, it, onTestFinished } from "vitest";
-import { slotOfName } from "../../src/base/hash-slot.js";
-import { type Key, userKey } from "../../src/base/key.js";
-import { KnownMap } from "../../src/map/known-map.js";
-import { Relay } from "../../src/mesh/relay.js";
-import { writeKey } from "../../src/node/promises.js";
-import { SystemClock } from "../../src/node/system-clock.js";
-import type { KeyService } from "../../src/replica/service.js";
-import { NO_EXPIRY } from "../../src/values/operation.js";
-import { NodeCalls } from "../../src/services/common/node-calls.js";
-import { SlotSizes } from "../../src/services/orders/slot-sizes.js";
-import { placementOf } from "../../src/map/index.js";
+import { slotOfName } from "../../src/base/hash-slot.ts";
+import { type Key, userKey } from "../../src/base/key.ts";
+import { KnownMap } from "../../src/map/known-map.ts";
+import { Relay } from "../../src/mesh/relay.ts";
+import { writeKey } from "../../src/node/promises.ts";
+import { SystemClock } from "../../src/node/system-clock.ts";
+import type { KeyService } from "../../src/replica/service.ts";
+import { NO_EXPIRY } from "../../src/values/operation.ts";
+import { NodeCalls } from "../../src/services/common/node-calls.ts";
+import { SlotSizes } from "../../src/services/orders/slot-sizes.ts";
+import { placementOf } from "../../src/map/index.ts";
 import { until } from "../support/processes.mjs";
-import { testConfig } from "../server/harness.js";
-import { freshDisk, memoryOpener } from "../server/memory-replica.js";
+import { testConfig } from "../server/harness.ts";
+import { freshDisk, memoryOpener } from "../server/memory-replica.ts";
 
 const clock = new SystemClock();
 

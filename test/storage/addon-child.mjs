@@ -56,7 +56,7 @@ function submit(handle, buffer, token) {
 /** Drains all completions. Returns [kind, status, tag] of each. */
 function drain(handle) {
   const seen = [];
-  for (let slab = new ArrayBuffer(1 << 16); ; ) {
+  for (let slab = new ArrayBuffer(1 << 16); ;) {
     const count = handle.drain(events, slab, 0);
     if (count === 0) return seen;
     if (count < 0) slab = new ArrayBuffer(-count);

@@ -5,12 +5,12 @@
  */
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import type { NativeStoreOptions } from "../../src/storage/native/open-native.js";
-import { storeContract } from "./contract.js";
-import { closed, type Place } from "./contract-tools.js";
-import { LoopDevice, loopDevicesWork } from "./loop-device.js";
-import { breakBytes, openStore } from "./native-place.js";
-import { Recorder } from "./recorder.js";
+import type { NativeStoreOptions } from "../../src/storage/native/open-native.ts";
+import { storeContract } from "./contract.ts";
+import { closed, type Place } from "./contract-tools.ts";
+import { LoopDevice, loopDevicesWork } from "./loop-device.ts";
+import { breakBytes, openStore } from "./native-place.ts";
+import { Recorder } from "./recorder.ts";
 
 const works = loopDevicesWork();
 const note = works ? "" : " (skipped: needs root and loop devices)";

@@ -1,7 +1,7 @@
 // Goal: the note of D32 never covers a record that is undecided, or newer than its survey. Method: seeded properties.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { ChosenRanges, decodeBounds, encodeBounds } from "../../src/storage/chosen-ranges.js";
+import { ChosenRanges, decodeBounds, encodeBounds } from "../../src/storage/chosen-ranges.ts";
 
 const RUNS = { numRuns: 200 };
 

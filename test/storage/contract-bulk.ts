@@ -1,15 +1,15 @@
 /** The store contract on work with many keys (D29 to D32). */
 import { describe, expect, it } from "vitest";
-import { databaseKey, type Key, userKey } from "../../src/base/key.js";
-import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, isUndecided } from "../../src/codec/record.js";
-import { SLOTS, slotOfName } from "../../src/base/hash-slot.js";
-import { type BulkValues, isLoading, nextSelected } from "../../src/storage/bulk.js";
-import { ChosenRanges } from "../../src/storage/chosen-ranges.js";
-import { DiskOrder } from "../../src/storage/disk-order.js";
-import { readRecords } from "../../src/storage/read-records.js";
-import type { Store } from "../../src/storage/store.js";
+import { databaseKey, type Key, userKey } from "../../src/base/key.ts";
+import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, isUndecided } from "../../src/codec/record.ts";
+import { SLOTS, slotOfName } from "../../src/base/hash-slot.ts";
+import { type BulkValues, isLoading, nextSelected } from "../../src/storage/bulk.ts";
+import { ChosenRanges } from "../../src/storage/chosen-ranges.ts";
+import { DiskOrder } from "../../src/storage/disk-order.ts";
+import { readRecords } from "../../src/storage/read-records.ts";
+import type { Store } from "../../src/storage/store.ts";
 import { until } from "../support/processes.mjs";
-import { bytes, closed, header, load, put, type Scene, type Session } from "./contract-tools.js";
+import { bytes, closed, header, load, put, type Scene, type Session } from "./contract-tools.ts";
 
 const VALUE_BYTES = 5000;
 const keyAt = (at: number): Key => userKey(`k${at}`);
@@ -36,7 +36,7 @@ export function bulkContract(scene: () => Scene): void {
     it("visits each key once in the order of the disk, also if keys are written meanwhile", async () => {
       const session = await filled();
       const seen: Key[] = [];
-      for (const order = new DiskOrder(session.store); !order.done; ) {
+      for (const order = new DiskOrder(session.store); !order.done;) {
         order.step(7, (key) => seen.push(key));
         for (const at of [0, 38]) await put(session, keyAt(at), 2 + seen.length, 2 + seen.length, bytes(10, 1));
       }
@@ -75,7 +75,7 @@ export function bulkContract(scene: () => Scene): void {
       };
       const select = (store: Store, valuelessIn: number): Set<Key> => {
         const keys: Key[] = [];
-        for (const cursor = store.beginIteration(); !cursor.done; )
+        for (const cursor = store.beginIteration(); !cursor.done;)
           keys.push(...nextSelected(store, cursor, 7, { valuelessIn }));
         return new Set(keys);
       };
@@ -135,12 +135,12 @@ export function bulkContract(scene: () => Scene): void {
       for (const key of KEYS) if (!undecided.includes(key)) session.store.updateHeader(key, 1, 0, CHOSEN);
       await session.sink.ended(session.store.submit());
       const ranges = new ChosenRanges(session.store.watermark());
-      for (const cursor = session.store.beginIteration(); !cursor.done; )
+      for (const cursor = session.store.beginIteration(); !cursor.done;)
         ranges.exclude(session.store.bulk.listUndecided(cursor, 9));
       session.store.put(keyAt(5), 2, 2, UNDECIDED, bytes(10, 1));
       await session.sink.ended(session.store.submit());
       const { store } = await scene().restart(session);
-      for (const cursor = store.beginIteration(); !cursor.done; ) store.bulk.markChosen(cursor, 9, ranges.bounds);
+      for (const cursor = store.beginIteration(); !cursor.done;) store.bulk.markChosen(cursor, 9, ranges.bounds);
       expect(KEYS.filter((key) => isUndecided(load(store, key).slot[0].header))).toEqual([0, 5, 17, 39].map(keyAt));
     });
   });

@@ -1,6 +1,6 @@
 /** The store contract on single values, deletions, iteration, digests, and the controls of merge and scrub. */
 import { describe, expect, it } from "vitest";
-import { type Key, rawKey, userKey } from "../../src/base/key.js";
+import { type Key, rawKey, userKey } from "../../src/base/key.ts";
 import {
   type Cursor,
   EXPIRY_AT,
@@ -13,8 +13,8 @@ import {
   NO_SCRUB,
   PLACE_UNIT,
   type Store,
-} from "../../src/storage/store.js";
-import { bytes, closed, expectBytes, header, load, put, shape, valueOf, type Scene } from "./contract-tools.js";
+} from "../../src/storage/store.ts";
+import { bytes, closed, expectBytes, header, load, put, shape, valueOf, type Scene } from "./contract-tools.ts";
 
 function drop(session: { readonly store: Store }, key: Key): number {
   session.store.drop(key);
@@ -201,7 +201,7 @@ export function keysContract(scene: () => Scene): void {
       const places = new Map(keys.map((key) => [key, store.placeOfKey(key)]));
       for (const key of keys) store.put(key, 1, 1, header(1), bytes(20, 1));
       await sink.ended(store.submit());
-      for (let from: bigint | null = 0n; from !== null; ) {
+      for (let from: bigint | null = 0n; from !== null;) {
         const [begin, cursor, seen]: [bigint, Cursor, Set<Key>] = [from, store.beginIteration(from), new Set()];
         store.iterate(cursor, 7, (key) => seen.add(key));
         const passed = [...places].filter(([, place]) => place >= begin && (cursor.done || place < cursor.position));

@@ -1,8 +1,8 @@
 /** The store contract for full disks, restarts, identity, damage and closing. */
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../src/base/key.js";
-import type { StoreStatus } from "../../src/storage/store.js";
-import { header, bytes, expectBytes, load, shape, put, valueOf, closed, type Scene } from "./contract-tools.js";
+import { type Key, userKey } from "../../src/base/key.ts";
+import type { StoreStatus } from "../../src/storage/store.ts";
+import { header, bytes, expectBytes, load, shape, put, valueOf, closed, type Scene } from "./contract-tools.ts";
 
 export function lifeContract(scene: () => Scene): void {
   describe("free space", () => {

@@ -1,9 +1,9 @@
 /** The store contract for batches, positions, header updates and values. */
 import { describe, expect, it } from "vitest";
-import { type Key, rawKey, userKey } from "../../src/base/key.js";
-import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
-import { HEADER_BYTES, type LoadedKey } from "../../src/storage/store.js";
-import { header, bytes, expectBytes, load, shape, put, valueOf, type Scene } from "./contract-tools.js";
+import { type Key, rawKey, userKey } from "../../src/base/key.ts";
+import { emptyLoadedKey } from "../../src/storage/loaded-key.ts";
+import { HEADER_BYTES, type LoadedKey } from "../../src/storage/store.ts";
+import { header, bytes, expectBytes, load, shape, put, valueOf, type Scene } from "./contract-tools.ts";
 
 export function recordsContract(scene: () => Scene): void {
   describe("batches", () => {

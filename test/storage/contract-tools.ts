@@ -1,9 +1,9 @@
 /** The common parts of the store contract: places, sessions, and short functions to write, load and compare. */
 import { expect, onTestFinished } from "vitest";
-import type { Key } from "../../src/base/key.js";
-import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
-import { HEADER_BYTES, type LoadedKey, type Store, type StoreStatus } from "../../src/storage/store.js";
-import { Recorder } from "./recorder.js";
+import type { Key } from "../../src/base/key.ts";
+import { emptyLoadedKey } from "../../src/storage/loaded-key.ts";
+import { HEADER_BYTES, type LoadedKey, type Store, type StoreStatus } from "../../src/storage/store.ts";
+import { Recorder } from "./recorder.ts";
 
 export interface PlaceOptions {
   readonly nodeId?: string;

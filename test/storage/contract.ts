@@ -3,11 +3,11 @@
  * them, and use only the Store interface.
  */
 import { beforeEach, describe } from "vitest";
-import { bulkContract } from "./contract-bulk.js";
-import { lifeContract } from "./contract-life.js";
-import { keysContract } from "./contract-keys.js";
-import { recordsContract } from "./contract-records.js";
-import { type Contract, Scene } from "./contract-tools.js";
+import { bulkContract } from "./contract-bulk.ts";
+import { lifeContract } from "./contract-life.ts";
+import { keysContract } from "./contract-keys.ts";
+import { recordsContract } from "./contract-records.ts";
+import { type Contract, Scene } from "./contract-tools.ts";
 
 const PLACE_BYTES = 64 << 20;
 

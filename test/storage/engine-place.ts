@@ -1,10 +1,10 @@
 /** Native stores on simulated disks. The event loop drives them, or the test does, step by step. */
-import { VirtualTime } from "../../src/sim/virtual-time.js";
-import { EngineDisk, type EngineDiskOptions } from "../verification/swarm/engine-disk.js";
-import { type EngineStore, type EngineStoreOptions, openEngineStore } from "../verification/swarm/engine-store.js";
-import { StoreOpenError } from "../../src/storage/errors.js";
-import type { Place } from "./contract-tools.js";
-import { Recorder } from "./recorder.js";
+import { VirtualTime } from "../../src/sim/virtual-time.ts";
+import { EngineDisk, type EngineDiskOptions } from "../verification/swarm/engine-disk.ts";
+import { type EngineStore, type EngineStoreOptions, openEngineStore } from "../verification/swarm/engine-store.ts";
+import { StoreOpenError } from "../../src/storage/errors.ts";
+import type { Place } from "./contract-tools.ts";
+import { Recorder } from "./recorder.ts";
 
 const STEP_US = 100;
 

@@ -3,14 +3,14 @@
  * waits until the fault has struck, then checks the reaction that D8, D16 or D17 require. Time is virtual.
  */
 import { describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { userKey } from "../../src/base/key.js";
-import { DISK_FAULTS } from "../verification/swarm/engine-disk.js";
-import type { EngineStore } from "../verification/swarm/engine-store.js";
-import { HEADER_BYTES } from "../../src/storage/store.js";
-import { storeContract } from "./contract.js";
-import { load } from "./contract-tools.js";
-import { enginePlace, Machine } from "./engine-place.js";
+import { Random } from "../../src/base/random.ts";
+import { userKey } from "../../src/base/key.ts";
+import { DISK_FAULTS } from "../verification/swarm/engine-disk.ts";
+import type { EngineStore } from "../verification/swarm/engine-store.ts";
+import { HEADER_BYTES } from "../../src/storage/store.ts";
+import { storeContract } from "./contract.ts";
+import { load } from "./contract-tools.ts";
+import { enginePlace, Machine } from "./engine-place.ts";
 
 storeContract({ name: "EngineStore", makePlace: enginePlace });
 

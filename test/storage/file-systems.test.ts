@@ -5,10 +5,10 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { mkdirSync, rmSync, statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { type KvStore, openStore, type StoreOptions } from "../../src/api/storage.js";
-import { loopDevicesWork } from "./loop-device.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { openNode } from "../../src/index.js";
+import { type KvStore, openStore, type StoreOptions } from "../../src/api/storage.ts";
+import { loopDevicesWork } from "./loop-device.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { openNode } from "../../src/index.ts";
 import { freePort } from "../support/processes.mjs";
 
 const canMake = (type: string): boolean => spawnSync(`mkfs.${type}`, ["-V"]).status === 0;

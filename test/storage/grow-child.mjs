@@ -1,6 +1,6 @@
 // Opens a store and overwrites keys until the process is killed: `node grow-child.mjs PATH BYTES KEYS VALUE_BYTES CALLERS
 // FIRST`. Write n gives key n % KEYS a value that begins with n. Prints the number of every acknowledged write.
-import { openStore } from "../../dist/api/storage.js";
+import { openStore } from "../../src/api/storage.ts";
 
 const [path = "", ...numbers] = process.argv.slice(2);
 const [size = 0, keys = 0, valueBytes = 0, callers = 0, first = 0] = numbers.map(Number);

@@ -8,8 +8,8 @@ import { once } from "node:events";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { openStore } from "../../src/api/storage.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { openStore } from "../../src/api/storage.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 import { endWithUs } from "../support/reaper.mjs";
 
 const CHILD = fileURLToPath(new URL("grow-child.mjs", import.meta.url));

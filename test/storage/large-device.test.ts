@@ -5,9 +5,9 @@
  */
 import { statSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../src/api/storage.js";
-import { unusedSpaceOf } from "../../src/services/common/unused-space.js";
-import { LoopDevice, loopDevicesWork } from "./loop-device.js";
+import { openStore } from "../../src/api/storage.ts";
+import { unusedSpaceOf } from "../../src/services/common/unused-space.ts";
+import { LoopDevice, loopDevicesWork } from "./loop-device.ts";
 
 const BYTES = 24e12;
 

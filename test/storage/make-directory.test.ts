@@ -2,8 +2,8 @@
 import { statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { makeDirectory } from "../../src/storage/make-directory.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { makeDirectory } from "../../src/storage/make-directory.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 it("creates a directory and those above it for the owner only, and leaves an existing one", () => {
   const path = join(temporaryDirectory(), "a", "b");

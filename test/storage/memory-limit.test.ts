@@ -1,8 +1,8 @@
 // Goal: a node divides its memory so that the cache yields first, and keys are refused before the limit (D37).
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { memorySizes, parseMemory, presentMemoryLimit, SHARED_GROUP } from "../../src/config/cache-size.js";
-import { controlGroupLimits, groupFreeMemory } from "../../src/config/machine-limits.js";
-import { judgeMemory, type MemoryState, UNLIMITED_MEMORY } from "../../src/storage/memory-limit.js";
+import { memorySizes, parseMemory, presentMemoryLimit, SHARED_GROUP } from "../../src/config/cache-size.ts";
+import { controlGroupLimits, groupFreeMemory } from "../../src/config/machine-limits.ts";
+import { judgeMemory, type MemoryState, UNLIMITED_MEMORY } from "../../src/storage/memory-limit.ts";
 
 const MIB = 2 ** 20;
 const START = { ...UNLIMITED_MEMORY, limitBytes: 2000 * MIB };

@@ -2,13 +2,13 @@
  * The simulator's memory store: the contract, and its special functions (crashes, injected faults, controlled order).
  */
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { type MemoryFaults, openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { DEFAULT_MERGE, HEADER_BYTES, type LoadedKey, type Store } from "../../src/storage/store.js";
-import { storeContract } from "./contract.js";
-import { Recorder } from "./recorder.js";
+import { userKey } from "../../src/base/key.ts";
+import { emptyLoadedKey } from "../../src/storage/loaded-key.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { type MemoryFaults, openMemoryStore } from "../../src/sim/store/memory-store.ts";
+import { DEFAULT_MERGE, HEADER_BYTES, type LoadedKey, type Store } from "../../src/storage/store.ts";
+import { storeContract } from "./contract.ts";
+import { Recorder } from "./recorder.ts";
 
 const ID = "0123456789abcdef0123456789abcdef";
 const HEADER = new Uint8Array(HEADER_BYTES).fill(1);

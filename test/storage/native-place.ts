@@ -1,11 +1,11 @@
 /** Native stores for tests, opened with a promise, each on a volume in its own directory. */
 import { closeSync, fsyncSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import type { NativeStore } from "../../src/storage/native/native-store.js";
-import { type NativeStoreOptions, openNativeStore } from "../../src/storage/native/open-native.js";
-import type { StoreSink } from "../../src/storage/store.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import type { Place } from "./contract-tools.js";
+import type { NativeStore } from "../../src/storage/native/native-store.ts";
+import { type NativeStoreOptions, openNativeStore } from "../../src/storage/native/open-native.ts";
+import type { StoreSink } from "../../src/storage/store.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import type { Place } from "./contract-tools.ts";
 
 export function openStore(options: NativeStoreOptions, sink: StoreSink): Promise<NativeStore> {
   return new Promise((resolve, reject) => {

@@ -2,14 +2,14 @@
 import { closeSync, existsSync, openSync, statSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { LAYOUT, layoutDifference } from "../../src/storage/native/layout.js";
-import { HEADER_BYTES, type LoadedKey } from "../../src/storage/store.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { storeContract } from "./contract.js";
-import { bytes, closed, header, put, shape } from "./contract-tools.js";
-import { nativePlace, openStore } from "./native-place.js";
-import { Recorder } from "./recorder.js";
+import { userKey } from "../../src/base/key.ts";
+import { LAYOUT, layoutDifference } from "../../src/storage/native/layout.ts";
+import { HEADER_BYTES, type LoadedKey } from "../../src/storage/store.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { storeContract } from "./contract.ts";
+import { bytes, closed, header, put, shape } from "./contract-tools.ts";
+import { nativePlace, openStore } from "./native-place.ts";
+import { Recorder } from "./recorder.ts";
 
 storeContract({ name: "NativeStore", makePlace: nativePlace });
 

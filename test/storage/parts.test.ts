@@ -1,24 +1,24 @@
 // Goal: the sum of a part depends on exactly the keys that an iteration over its span visits (D34), and a start indexes
 // all names (D33). Method: single writes to the native store and the store in memory, with and without a namespace.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { databaseNamespace, type Key, nodeKey, userKey } from "../../src/base/key.js";
-import { encodeHeader, RECORD_HASH_OFFSET, RECORD_HEADER_BYTES } from "../../src/codec/record.js";
-import { NO_BALLOT } from "../../src/paxos/ballot.js";
-import { makeEntry } from "../../src/paxos/entry.js";
-import type { VotingRights } from "../../src/paxos/plog.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { isLoading } from "../../src/storage/bulk.js";
-import { loadKey } from "../../src/storage/loaded-key.js";
-import { NO_NAMESPACE } from "../../src/storage/namespace.js";
-import { lacksVote, spanOfPart, SUM_BYTES } from "../../src/storage/parts.js";
-import { SharedStore } from "../../src/storage/shared-store.js";
-import type { Store, StoreSink } from "../../src/storage/store.js";
+import { databaseNamespace, type Key, nodeKey, userKey } from "../../src/base/key.ts";
+import { encodeHeader, RECORD_HASH_OFFSET, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";
+import { NO_BALLOT } from "../../src/paxos/ballot.ts";
+import { makeEntry } from "../../src/paxos/entry.ts";
+import type { VotingRights } from "../../src/paxos/plog.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../src/sim/store/memory-store.ts";
+import { isLoading } from "../../src/storage/bulk.ts";
+import { loadKey } from "../../src/storage/loaded-key.ts";
+import { NO_NAMESPACE } from "../../src/storage/namespace.ts";
+import { lacksVote, spanOfPart, SUM_BYTES } from "../../src/storage/parts.ts";
+import { SharedStore } from "../../src/storage/shared-store.ts";
+import type { Store, StoreSink } from "../../src/storage/store.ts";
 import { until } from "../support/processes.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { closed } from "./contract-tools.js";
-import { openStore } from "./native-place.js";
-import { Recorder } from "./recorder.js";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { closed } from "./contract-tools.ts";
+import { openStore } from "./native-place.ts";
+import { Recorder } from "./recorder.ts";
 
 const BITS = 5;
 const LOSS = 2;

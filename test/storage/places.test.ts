@@ -15,12 +15,12 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { openStore, type StoreOptions } from "../../src/api/storage.js";
-import { mountOf, pointsInFstab } from "../../src/storage/places/mounts.js";
-import { doubtOf, mistakeOf } from "../../src/storage/places/place.js";
-import { slipIn } from "../../src/storage/places/slips.js";
-import { deviceDetails, kindOf } from "../../src/tools/disk/measure/facts.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
+import { openStore, type StoreOptions } from "../../src/api/storage.ts";
+import { mountOf, pointsInFstab } from "../../src/storage/places/mounts.ts";
+import { doubtOf, mistakeOf } from "../../src/storage/places/place.ts";
+import { slipIn } from "../../src/storage/places/slips.ts";
+import { deviceDetails, kindOf } from "../../src/tools/disk/measure/facts.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
 
 const MIB = 2 ** 20;
 

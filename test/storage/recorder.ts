@@ -1,6 +1,6 @@
 /** A StoreSink that records all results. Tests can wait for them without sleeping. */
-import type { Key } from "../../src/base/key.js";
-import type { StoreSink, StoreStatus } from "../../src/storage/store.js";
+import type { Key } from "../../src/base/key.ts";
+import type { StoreSink, StoreStatus } from "../../src/storage/store.ts";
 
 export interface ReadAnswer {
   readonly status: StoreStatus;

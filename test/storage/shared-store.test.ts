@@ -3,18 +3,18 @@
  * caller's `submit` affects the guarantees of another.
  */
 import { describe, expect, it } from "vitest";
-import { Random } from "../../src/base/random.js";
-import { type Key, rawKey, userKey } from "../../src/base/key.js";
-import { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { type MemoryFaults, openMemoryStore } from "../../src/sim/store/memory-store.js";
-import { SharedStore } from "../../src/storage/shared-store.js";
-import { keyInNamespace, namespaceOf, namespacePrefix, NO_NAMESPACE } from "../../src/storage/namespace.js";
-import { DIGEST_BUCKETS, type Store } from "../../src/storage/store.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { storeContract } from "./contract.js";
-import { bytes, closed, expectBytes, header, load, type Place, shape } from "./contract-tools.js";
-import { nativePlace, openStore } from "./native-place.js";
-import { Recorder } from "./recorder.js";
+import { Random } from "../../src/base/random.ts";
+import { type Key, rawKey, userKey } from "../../src/base/key.ts";
+import { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { type MemoryFaults, openMemoryStore } from "../../src/sim/store/memory-store.ts";
+import { SharedStore } from "../../src/storage/shared-store.ts";
+import { keyInNamespace, namespaceOf, namespacePrefix, NO_NAMESPACE } from "../../src/storage/namespace.ts";
+import { DIGEST_BUCKETS, type Store } from "../../src/storage/store.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { storeContract } from "./contract.ts";
+import { bytes, closed, expectBytes, header, load, type Place, shape } from "./contract-tools.ts";
+import { nativePlace, openStore } from "./native-place.ts";
+import { Recorder } from "./recorder.ts";
 
 const later = (run: () => void): void => void setImmediate(run);
 

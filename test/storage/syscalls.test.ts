@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
 import "../support/built.mjs";
-import { directoryOfFile } from "../support/temporary-directory.js";
+import { directoryOfFile } from "../support/temporary-directory.ts";
 
 const CHILD = fileURLToPath(new URL("addon-child.mjs", import.meta.url));
 const PUTS = 400;

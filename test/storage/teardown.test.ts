@@ -6,13 +6,13 @@ import { fork, spawn } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { beforeEach, describe, expect, it } from "vitest";
-import { rawKey } from "../../src/base/key.js";
-import { emptyLoadedKey } from "../../src/storage/loaded-key.js";
-import type { NativeStore } from "../../src/storage/native/native-store.js";
-import { temporaryDirectory } from "../support/temporary-directory.js";
-import { closed } from "./contract-tools.js";
-import { openStore } from "./native-place.js";
-import { Recorder } from "./recorder.js";
+import { rawKey } from "../../src/base/key.ts";
+import { emptyLoadedKey } from "../../src/storage/loaded-key.ts";
+import type { NativeStore } from "../../src/storage/native/native-store.ts";
+import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { closed } from "./contract-tools.ts";
+import { openStore } from "./native-place.ts";
+import { Recorder } from "./recorder.ts";
 
 const CHILD = fileURLToPath(new URL("addon-child.mjs", import.meta.url));
 

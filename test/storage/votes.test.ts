@@ -2,15 +2,15 @@
 // pairs of records of one key, in both formats of the header, against the simulator's own rule.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { encodeHeader, headOf, RECORD_HEADER_BYTES } from "../../src/codec/record.js";
-import { type Ballot, compareBallots, isBallot, NO_BALLOT } from "../../src/paxos/ballot.js";
-import { GENESIS } from "../../src/paxos/entry.js";
-import type { Medium } from "../../src/sim/medium.js";
-import { VirtualTime } from "../../src/sim/virtual-time.js";
-import { loadKey, newestRecord } from "../../src/storage/loaded-key.js";
-import { MEDIA } from "../verification/swarm/engine-medium.js";
-import { isAtLeast, type Standing, standingOf } from "../verification/swarm/standing.js";
+import { userKey } from "../../src/base/key.ts";
+import { encodeHeader, headOf, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";
+import { type Ballot, compareBallots, isBallot, NO_BALLOT } from "../../src/paxos/ballot.ts";
+import { GENESIS } from "../../src/paxos/entry.ts";
+import type { Medium } from "../../src/sim/medium.ts";
+import { VirtualTime } from "../../src/sim/virtual-time.ts";
+import { loadKey, newestRecord } from "../../src/storage/loaded-key.ts";
+import { MEDIA } from "../verification/swarm/engine-medium.ts";
+import { isAtLeast, type Standing, standingOf } from "../verification/swarm/standing.ts";
 
 interface Stored {
   readonly position: number;

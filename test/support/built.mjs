@@ -8,5 +8,5 @@ requireCurrentDist();
 
 /** Folder of the compiled modules. */
 export const DIST = join(root, "dist");
-/** The compiled command, or its bundle from scripts/bundles/command.mjs, for `node COMMAND ...`. */
-export const COMMAND = process.env["PLOGDB_TEST_COMMAND"] ?? join(DIST, "cli/main.js");
+/** The bundled command, for `node COMMAND ...`. */
+export const COMMAND = join(DIST, "cli/main.js");

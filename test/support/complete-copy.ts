@@ -1,5 +1,5 @@
 /** The report of a node with a complete copy, as far as the judgement of copies reads it. */
-import type { CopyReport } from "../../src/services/monitoring/copies.js";
+import type { CopyReport } from "../../src/services/monitoring/copies.ts";
 
 export const COMPLETE: CopyReport = {
   state: "serving",

@@ -1,17 +1,17 @@
 // Runs data commands on keys in memory, with the executor's runs but without a node. Each command begins with no page at
 // hand, so it is repeated after its misses as on a node with a cold cache.
-import type { Key } from "../../src/base/key.js";
-import { runCalls } from "../../src/executor/run.js";
-import type { KeyEvent } from "../../src/executor/workspace.js";
-import { CommandRunner } from "../../src/redis/calls/command-runner.js";
-import { wrongArity } from "../../src/redis/plans/arguments.js";
-import { CommandTable } from "../../src/redis/plans/command-table.js";
-import { DATA_COMMANDS } from "../../src/redis/commands/data-commands.js";
-import { limitsFrom } from "../../src/redis/limits.js";
-import { TextArguments } from "../../src/redis/resp/stored-arguments.js";
-import type { KeyState } from "../../src/values/content.js";
-import { LimitError } from "../../src/values/errors.js";
-import type { Keyspace } from "../../src/values/keyspace.js";
+import type { Key } from "../../src/base/key.ts";
+import { runCalls } from "../../src/executor/run.ts";
+import type { KeyEvent } from "../../src/executor/workspace.ts";
+import { CommandRunner } from "../../src/redis/calls/command-runner.ts";
+import { wrongArity } from "../../src/redis/plans/arguments.ts";
+import { CommandTable } from "../../src/redis/plans/command-table.ts";
+import { DATA_COMMANDS } from "../../src/redis/commands/data-commands.ts";
+import { limitsFrom } from "../../src/redis/limits.ts";
+import { TextArguments } from "../../src/redis/resp/stored-arguments.ts";
+import type { KeyState } from "../../src/values/content.ts";
+import { LimitError } from "../../src/values/errors.ts";
+import type { Keyspace } from "../../src/values/keyspace.ts";
 import {
   decodePage,
   type Garbage,
@@ -22,15 +22,15 @@ import {
   PageNames,
   treeLimits,
   type TreeLimits,
-} from "../../src/values/structures/tree.js";
-import { testConfig } from "../server/harness.js";
-import type { RespValue } from "./reply.js";
+} from "../../src/values/structures/tree.ts";
+import { testConfig } from "../server/harness.ts";
+import type { RespValue } from "./reply.ts";
 import { decodeReply, plainValue } from "./resp.mjs";
-import { type TaskOutcome, TaskRunner } from "../../src/executor/tasks/task-runner.js";
-import type { DoneTask, TaskOrder } from "../../src/values/tasks/task.js";
-import { garbageBelow } from "../../src/values/structures/page.js";
-import type { PageStore } from "../../src/executor/loads.js";
-import type { DataPlan } from "../../src/redis/plans/data-plan.js";
+import { type TaskOutcome, TaskRunner } from "../../src/executor/tasks/task-runner.ts";
+import type { DoneTask, TaskOrder } from "../../src/values/tasks/task.ts";
+import { garbageBelow } from "../../src/values/structures/page.ts";
+import type { PageStore } from "../../src/executor/loads.ts";
+import type { DataPlan } from "../../src/redis/plans/data-plan.ts";
 
 const TABLE = new CommandTable(DATA_COMMANDS);
 

@@ -1,5 +1,5 @@
 // Cluster maps for tests that need certain groups and slots.
-import { type ClusterMap, heldRange, type MapGroup, type MapNode, type SlotRange } from "../../src/map/cluster-map.js";
+import { type ClusterMap, heldRange, type MapGroup, type MapNode, type SlotRange } from "../../src/map/cluster-map.ts";
 
 /** All groups but group 0 count as added. A group's namespace is its number, unless it is given. */
 export function mapOf(

@@ -107,7 +107,9 @@ export class ServerProcess {
    * @param {string} cwd
    */
   constructor(command, args, cwd) {
-    const env = Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(PLOGDB_|npm_)/.test(name)));
+    const env = Object.fromEntries(
+      Object.entries(process.env).filter(([name]) => !/^(PLOGDB_(?!TEST_LAZY)|npm_)/.test(name)),
+    );
     this.child = endWithUs(spawn(command, args, { cwd, env, stdio: ["ignore", "pipe", "pipe"] }));
     running.add(this);
     this.child.stdout.on("data", (chunk) => {

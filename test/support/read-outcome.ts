@@ -1,6 +1,6 @@
 /** Builds the outcome of a read that finds a plain string, or nothing. */
-import type { ReadOutcome } from "../../src/values/operation.js";
-import { NO_FIELDS } from "../../src/values/transaction-fields.js";
+import type { ReadOutcome } from "../../src/values/operation.ts";
+import { NO_FIELDS } from "../../src/values/transaction-fields.ts";
 
 type Found = Extract<ReadOutcome, { status: "ok" }>;
 

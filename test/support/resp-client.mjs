@@ -9,7 +9,7 @@ import { PATIENT_MS } from "./patience.mjs";
 
 /** @import { Socket } from "node:net" */
 /** @import { ConnectionOptions } from "node:tls" */
-/** @import { Answer, Reply } from "./reply.js" */
+/** @import { Answer, Reply } from "./reply.ts" */
 
 /**
  * @typedef {object} SocketOptions

@@ -6,7 +6,7 @@ const CR = 13;
 const MINUS = 45;
 const ZERO = 48;
 
-/** @import { Reply, RespValue } from "./reply.js" */
+/** @import { Reply, RespValue } from "./reply.ts" */
 
 /** An error reply, by its text without the "-". */
 export class RespFailure {

@@ -1,5 +1,5 @@
 // The places of scattered damage on a disk.
-import type { Random } from "../../src/base/random.js";
+import type { Random } from "../../src/base/random.ts";
 
 const STRETCH_BYTES = 64 << 10;
 

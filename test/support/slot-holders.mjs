@@ -1,7 +1,7 @@
 // @ts-check
 // The nodes that hold each slot. CLUSTER SLOTS names no master as a replica, so the others come from the configuration.
 // That is right only until slots move.
-import { loadConfig } from "../../dist/config/index.js";
+import { loadConfig } from "../../src/config/index.ts";
 
 /**
  * Indexes of nodes: the master that the node `through` names, the other masters of the slot's first group, then its replicas.

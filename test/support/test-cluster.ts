@@ -3,17 +3,17 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { onTestFinished } from "vitest";
-import { userKey } from "../../src/base/key.js";
-import { loadConfig, type ServerConfig } from "../../src/config/index.js";
-import { limitsFrom, type ServerLimits } from "../../src/redis/limits.js";
-import { openRunningNode, type RunningNode } from "../../src/services/replica.js";
-import { type RunningServer, startServer } from "../../src/server/server.js";
-import type { MemoryDisk } from "../../src/sim/store/memory-disk.js";
-import { openClient, silent } from "../server/harness.js";
-import { freshDisk, memoryOpener } from "../server/memory-replica.js";
+import { userKey } from "../../src/base/key.ts";
+import { loadConfig, type ServerConfig } from "../../src/config/index.ts";
+import { limitsFrom, type ServerLimits } from "../../src/redis/limits.ts";
+import { openRunningNode, type RunningNode } from "../../src/services/replica.ts";
+import { type RunningServer, startServer } from "../../src/server/server.ts";
+import type { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
+import { openClient, silent } from "../server/harness.ts";
+import { freshDisk, memoryOpener } from "../server/memory-replica.ts";
 import { freePorts, until } from "./processes.mjs";
 import { RespClient } from "./resp-client.mjs";
-import { temporaryDirectory } from "./temporary-directory.js";
+import { temporaryDirectory } from "./temporary-directory.ts";
 import { PATIENT_MS } from "./patience.mjs";
 
 export interface TestClusterOptions {

@@ -6,7 +6,6 @@ const SPARING = [
   "--single-threaded-gc",
   "--no-allocation-site-pretenuring",
   "--max-inlined-bytecode-size-cumulative=200",
-  ...(process.versions.node.startsWith("20.") ? ["--interrupt-budget=1000000"] : []), // later versions lack it
 ];
 
 export const V8_FLAGS = process.env["VITEST"] !== undefined && process.env["PLOGDB_LONG"] !== "1" ? SPARING : [];

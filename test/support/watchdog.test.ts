@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
 import { ServerProcess, until } from "./processes.mjs";
-import { TestCluster } from "./test-cluster.js";
+import { TestCluster } from "./test-cluster.ts";
 
 function runs(pid: string): boolean {
   try {

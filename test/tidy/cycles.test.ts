@@ -1,7 +1,7 @@
 // Goal: src has no import cycles, not even of types, so it can be read from the lowest module upwards. Method:
 // depth-first search over the imports.
 import { describe, expect, it } from "vitest";
-import { importsOf, projectFiles } from "./project.js";
+import { importsOf, projectFiles } from "./project.ts";
 
 type Graph = ReadonlyMap<string, readonly string[]>;
 

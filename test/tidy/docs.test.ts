@@ -2,7 +2,7 @@
 // other pages, and names of files in comments with the files of the project. A name may be the end of a path.
 import { posix } from "node:path";
 import { describe, expect, it } from "vitest";
-import { lineOf, type ProjectFile, projectFiles } from "./project.js";
+import { lineOf, type ProjectFile, projectFiles } from "./project.ts";
 
 const SOURCE = /`((?:[\w.-]+\/)+[\w.-]+\.(?:ts|mjs|cc|h|pml))`/g;
 const LINK = /\]\((?!\w+:)([^)#\s]+\.md)?(?:#([^)\s]+))?\)/g;

@@ -1,8 +1,8 @@
 // Goal: imports run one way among the folders of src, as ARCHITECTURE.md draws them. Method: read the imports.
 import { dirname } from "node:path";
 import { describe, expect, it } from "vitest";
-import { COMMANDS } from "../../src/server/commands/commands.js";
-import { importsOf, lineOf, projectFiles, projectPaths } from "./project.js";
+import { COMMANDS } from "../../src/server/commands/commands.ts";
+import { importsOf, lineOf, projectFiles, projectPaths } from "./project.ts";
 
 /**
  * The parts of a folder, from the bottom. A part imports only parts of earlier rows. "*" stands for the files that lie

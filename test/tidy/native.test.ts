@@ -1,7 +1,7 @@
 // Goal: includes follow the order of the C++ folders, and the engine does not use Node. Method: read the includes. An
 // error names the place and the fix.
 import { describe, expect, it } from "vitest";
-import { lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.js";
+import { lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.ts";
 
 const files = projectFiles().filter((file) => /^native\/.*\.(cc|h)$/.test(file.path));
 

@@ -1,6 +1,6 @@
 // Goal: the checks of test/tidy can fail. Method: their functions, with small texts that contain each kind of error.
 import { describe, expect, it } from "vitest";
-import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.js";
+import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.ts";
 
 function fileOf(path: string, text: string): ProjectFile {
   return { path, text, lines: text.split("\n").length };
@@ -10,20 +10,20 @@ describe("imports of a file", () => {
   const known = [fileOf("src/paxos/entry.ts", ""), fileOf("src/base/key.ts", "")];
 
   it.each([
-    'import { Entry } from "../paxos/entry.js";',
-    'import type { Entry } from "../paxos/entry.js";',
-    'import "../paxos/entry.js";',
-    'export { Entry } from "../paxos/entry.js";',
-    'export * from "../paxos/entry.js";',
-    'import {\n  type A,\n  B,\n} from "../paxos/entry.js";',
-    ["const entry = await import", '("../paxos/entry.js");'].join(""), // in two parts, so that it is not an import of this file
+    'import { Entry } from "../paxos/entry.ts";',
+    'import type { Entry } from "../paxos/entry.ts";',
+    'import "../paxos/entry.ts";',
+    'export { Entry } from "../paxos/entry.ts";',
+    'export * from "../paxos/entry.ts";',
+    'import {\n  type A,\n  B,\n} from "../paxos/entry.ts";',
+    ["const entry = await import", '("../paxos/entry.ts");'].join(""), // in two parts, so that it is not an import of this file
   ])("are found in: %s", (text) => {
     expect(importsOf(fileOf("src/base/bad.ts", text), known).map((one) => one.path)).toEqual(["src/paxos/entry.ts"]);
   });
 
   it("are found in one text, with their lines", () => {
     const text =
-      'import { a } from "./key.js";\nimport { b } from "node:fs";\nimport { c } from "../paxos/entry.js";\n';
+      'import { a } from "./key.ts";\nimport { b } from "node:fs";\nimport { c } from "../paxos/entry.ts";\n';
     const found = importsOf(fileOf("src/base/bad.ts", text), known);
     expect(found.map((one) => [one.path, one.line])).toEqual([
       ["src/base/key.ts", 1],
@@ -32,7 +32,7 @@ describe("imports of a file", () => {
   });
 
   it("of missing files have no path", () => {
-    expect(importsOf(fileOf("src/base/bad.ts", 'import { x } from "./gone.js";'), known)).toMatchObject([{ path: "" }]);
+    expect(importsOf(fileOf("src/base/bad.ts", 'import { x } from "./gone.ts";'), known)).toMatchObject([{ path: "" }]);
   });
 });
 

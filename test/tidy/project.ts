@@ -69,8 +69,7 @@ export function importsOf(file: ProjectFile, files: readonly ProjectFile[]): rea
   )) {
     const text = match[1] ?? match[2] ?? "";
     const target = posix.join(posix.dirname(file.path), text);
-    const source = target.replace(/\.js$/, ".ts");
-    const path = known.has(source) ? source : existsSync(join(ROOT, dirname(file.path), text)) ? target : "";
+    const path = known.has(target) || existsSync(join(ROOT, dirname(file.path), text)) ? target : "";
     found.push({ path, line: lineOf(file, match.index + match[0].indexOf(text)), text });
   }
   return found;

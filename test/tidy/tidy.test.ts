@@ -2,7 +2,7 @@
 // project's files. Every error names the place and the fix.
 import { describe, expect, it } from "vitest";
 import { ENTRIES } from "../../scripts/bundles/entries.mjs";
-import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.js";
+import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.ts";
 
 const files = projectFiles();
 const sources = files.filter((file) => file.path.startsWith("src/") && file.path.endsWith(".ts"));
@@ -70,14 +70,11 @@ function moduleOf(path: string): string {
 }
 
 describe("imports", () => {
-  it("lead to a file that exists, and end in .js", () => {
+  it("lead to a file that exists", () => {
     const findings = files.flatMap((file) =>
       importsOf(file, files)
         .filter((target) => target.path === "")
-        .map(
-          (target) =>
-            `${file.path}:${target.line}: ${target.text} names no file; write the path of the .ts file with .js`,
-        ),
+        .map((target) => `${file.path}:${target.line}: ${target.text} names no file`),
     );
     expect(findings).toEqual([]);
   });
@@ -131,7 +128,7 @@ it("the library takes its timers from real-timers.ts, because its users fake the
   const findings = sources
     .filter(({ path }) => library.has(moduleOf(path)) && path !== "src/storage/real-timers.ts")
     .flatMap(({ path, text }) => {
-      const imported = /import \{[^}]*\} from ".*real-timers\.js"/.exec(text)?.[0] ?? "";
+      const imported = /import \{[^}]*\} from ".*real-timers\.ts"/.exec(text)?.[0] ?? "";
       const timers = /(?<![.\w])((set|clear)(Timeout|Interval|Immediate)|queueMicrotask|process\.nextTick)[(,]/g;
       const used = [...(withoutCommentsAndStrings(text).match(timers) ?? [])];
       return used.filter((name) => !imported.includes(name.slice(0, -1))).map((name) => `${path}: ${name}`);

@@ -1,7 +1,7 @@
 // Goal: the objects of a request die young. V8 makes a function literal that is assigned to a property in its old
 // generation. From there, the dead function keeps all that it can reach alive until the next full collection.
 import { expect, it } from "vitest";
-import { lineOf, projectFiles, withoutCommentsAndStrings } from "./project.js";
+import { lineOf, projectFiles, withoutCommentsAndStrings } from "./project.ts";
 
 const OF_REQUESTS =
   /^src\/(api\/(node(?!\/simulated)|calls)|executor(?!\/flushes)|replica|router|server\/calls|services\/keys)\/.*\.ts$/;

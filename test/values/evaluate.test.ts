@@ -1,14 +1,14 @@
 /** The results of operations, and that a fold equals evaluating them one by one (P15, P23, P25). */
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { exactText, parseLongDouble } from "../../src/values/long-double.js";
-import { xxh3 } from "../../src/values/xxh3.js";
-import { evaluate } from "../../src/values/evaluate.js";
-import { isExpired } from "../../src/paxos/entry.js";
-import { type Condition, EXPIRY_RULES, type LiveValue, type Operation, type Step } from "../../src/values/operation.js";
-import { set, Scenario } from "../verification/model/scenario.js";
-import { entryAt } from "../paxos/unit.js";
-import { bytes, modelEvaluate, resultText, text } from "../verification/model/value-model.js";
+import { exactText, parseLongDouble } from "../../src/values/long-double.ts";
+import { xxh3 } from "../../src/values/xxh3.ts";
+import { evaluate } from "../../src/values/evaluate.ts";
+import { isExpired } from "../../src/paxos/entry.ts";
+import { type Condition, EXPIRY_RULES, type LiveValue, type Operation, type Step } from "../../src/values/operation.ts";
+import { set, Scenario } from "../verification/model/scenario.ts";
+import { entryAt } from "../paxos/unit.ts";
+import { bytes, modelEvaluate, resultText, text } from "../verification/model/value-model.ts";
 
 const WALL = 1000;
 const absent: LiveValue = { exists: false, kind: "string", value: new Uint8Array(0), version: 3, expiryMs: 0 };

@@ -1,7 +1,7 @@
 // Goal: sums of integers as text are exact, also where doubles are not. Method: bigints as the model.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { addInt64, fitsInt64 } from "../../src/values/int64.js";
+import { addInt64, fitsInt64 } from "../../src/values/int64.ts";
 
 const anyLength = fc.nat(63).chain((bits) => fc.bigInt(-(1n << BigInt(bits)), (1n << BigInt(bits)) - 1n));
 

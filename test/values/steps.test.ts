@@ -4,11 +4,11 @@
  * every chosen entry. PLOGDB_WALKS sets the number of walks.
  */
 import { describe, expect, it } from "vitest";
-import type { Random } from "../../src/base/random.js";
-import { xxh3 } from "../../src/values/xxh3.js";
-import { type Condition, EXPIRY_RULES, type Operation, type Step } from "../../src/values/operation.js";
-import { bytes } from "../verification/model/value-model.js";
-import { runWalk } from "../verification/model/walk.js";
+import type { Random } from "../../src/base/random.ts";
+import { xxh3 } from "../../src/values/xxh3.ts";
+import { type Condition, EXPIRY_RULES, type Operation, type Step } from "../../src/values/operation.ts";
+import { bytes } from "../verification/model/value-model.ts";
+import { runWalk } from "../verification/model/walk.ts";
 
 const WALKS = Math.ceil(
   Number(process.env["PLOGDB_WALKS"] ?? (process.env["PLOGDB_LONG"] === "1" ? "2000" : "500")) * 0.2,

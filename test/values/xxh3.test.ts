@@ -1,6 +1,6 @@
 /** The digest of values is XXH3 as the reference program computes it, for every branch by length. */
 import { describe, expect, it } from "vitest";
-import { xxh3 } from "../../src/values/xxh3.js";
+import { xxh3 } from "../../src/values/xxh3.ts";
 
 /** Results for the same bytes come from the reference program (`xxhsum -H3`). */
 function sample(length: number): Uint8Array {

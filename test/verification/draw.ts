@@ -1,6 +1,6 @@
 /** Random choices from lists. */
-import { assert } from "../../src/base/assert.js";
-import type { Random } from "../../src/base/random.js";
+import { assert } from "../../src/base/assert.ts";
+import type { Random } from "../../src/base/random.ts";
 
 export function oneOf<T>(random: Random, list: readonly T[]): T {
   assert(list.length > 0, "there is something to choose");

@@ -1,5 +1,5 @@
 /** A visitor of frames that ignores everything. Code that changes frames replaces some of its functions. */
-import type { FrameVisitor } from "../../src/codec/frame.js";
+import type { FrameVisitor } from "../../src/codec/frame.ts";
 
 export const IGNORED: FrameVisitor = {
   onWatermark: () => undefined,

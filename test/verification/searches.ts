@@ -1,13 +1,13 @@
 /** All profiles of `npm run sim` in one form: those of whole nodes (nodes/), and those of one group (swarm/). */
-import { FEATURES } from "./model/operations.js";
-import { NODE_FAULTS } from "./nodes/faults.js";
-import { NODE_PROFILES } from "./nodes/profiles.js";
-import { runNodes } from "./nodes/run.js";
-import { drawPlan, type PlanOptions, PROFILES } from "./swarm/plan.js";
-import { runPlan, type SeedResult } from "./swarm/run.js";
-import { kindsOf } from "./swarm/shrink.js";
+import { FEATURES } from "./model/operations.ts";
+import { NODE_FAULTS } from "./nodes/faults.ts";
+import { NODE_PROFILES } from "./nodes/profiles.ts";
+import { runNodes } from "./nodes/run.ts";
+import { drawPlan, type PlanOptions, PROFILES } from "./swarm/plan.ts";
+import { runPlan, type SeedResult } from "./swarm/run.ts";
+import { kindsOf } from "./swarm/shrink.ts";
 
-export { UNDECIDED } from "./swarm/linearizability.js";
+export { UNDECIDED } from "./swarm/linearizability.ts";
 
 export interface Search {
   readonly name: string;

@@ -6,8 +6,8 @@ import { once } from "node:events";
 import { fdatasyncSync, openSync, writeSync } from "node:fs";
 import { createServer } from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
-import { ByteStream, sendWith } from "../../../dist/net/byte-stream.js";
-import { loadAddon } from "../../../dist/storage/native/addon.js";
+import { ByteStream, sendWith } from "../../../src/net/byte-stream.ts";
+import { loadAddon } from "../../../src/storage/native/addon.ts";
 import { ReplySplitter } from "../../../test/support/resp.mjs";
 import { KEY_BYTES } from "../resp-connection.mjs";
 

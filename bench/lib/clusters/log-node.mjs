@@ -1,5 +1,5 @@
 // A node of `openNode` with its callers, in one process. It answers each message of library-system.mjs with a measurement.
-import { openNode } from "../../../dist/index.js";
+import { openNode } from "../../../src/index.ts";
 import { until } from "../../../test/support/processes.mjs";
 import { liveKey } from "../live-key.mjs";
 import { medianOf } from "../table.mjs";
@@ -36,7 +36,7 @@ const TASKS = {
   async page({ keys, limit, seconds }) {
     const anyKey = () => liveKey(Math.floor(Math.random() * (keys - limit)));
     const [gets, pages] = [[], []];
-    for (const endMs = performance.now() + 1000 * seconds; performance.now() < endMs; ) {
+    for (const endMs = performance.now() + 1000 * seconds; performance.now() < endMs;) {
       const beganMs = performance.now();
       const value = await node.get(anyKey());
       const gotMs = performance.now();

@@ -1,7 +1,7 @@
 // plogdb as programs use it: `openStore`, with promises. It can be the build of another checkout.
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import "../../../dist/api/storage.js"; // so that the time to open does not include loading the code
+import "../../../src/api/storage.ts"; // so that the time to open does not include loading the code
 
 export const settings = "openStore, durability flush";
 export const version = () => "plogdb/storage";

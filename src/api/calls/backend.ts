@@ -5,23 +5,23 @@
  * whoever has sent it. Whatever lasts stays with the caller: ranges, watches, locks, followers of logs, and the function of a
  * transaction. So these outlive the node that a client uses.
  */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { PlogError } from "../../base/plog-error.js";
-import type { Checkpointed, LogPage, Snapshot } from "../../executor/logs/log-calls.js";
-import type { Loaded } from "../../executor/transactions/commits.js";
-import type { Bytes } from "../../kv/bytes.js";
-import type { PageQuery, RangePage } from "../../services/keys/ranges.js";
-import type { UsageRow } from "../../services/keys/usage.js";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import type { ShownKind } from "../../values/content.js";
-import type { KeyPage } from "../../values/key-lists.js";
-import type { Append, Appended } from "../../values/structures/log.js";
-import type { Attempt, AttemptResult, Withdrawal } from "../locks/steps.js";
-import type { ExpiresAt, NodeExpiry, SetOptions } from "../node/arguments.js";
-import type { NodeBatchOperation, WrittenBatch } from "../node/batch.js";
-import type { NodeStatus } from "../node/status.js";
-import type { Versioned } from "../node/versioned.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { PlogError } from "../../base/plog-error.ts";
+import type { Checkpointed, LogPage, Snapshot } from "../../executor/logs/log-calls.ts";
+import type { Loaded } from "../../executor/transactions/commits.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import type { PageQuery, RangePage } from "../../services/keys/ranges.ts";
+import type { UsageRow } from "../../services/keys/usage.ts";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
+import type { ShownKind } from "../../values/content.ts";
+import type { KeyPage } from "../../values/key-lists.ts";
+import type { Append, Appended } from "../../values/structures/log.ts";
+import type { Attempt, AttemptResult, Withdrawal } from "../locks/steps.ts";
+import type { ExpiresAt, NodeExpiry, SetOptions } from "../node/arguments.ts";
+import type { NodeBatchOperation, WrittenBatch } from "../node/batch.ts";
+import type { NodeStatus } from "../node/status.ts";
+import type { Versioned } from "../node/versioned.ts";
 
 export type StructureName = "hash" | "list" | "memberSet" | "sortedSet" | "stream";
 

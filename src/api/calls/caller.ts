@@ -1,12 +1,12 @@
 /** What every public call passes: the check of surplus arguments, the naming of its error, and tracing. */
 import { tracingChannel } from "node:diagnostics_channel";
 import { types } from "node:util";
-import type { Key } from "../../base/key.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../../kv/no-options.js";
-import { namedError } from "../errors.js";
-import { MAX_KEY_BYTES } from "../node/arguments.js";
-import type { Ask, KeyRequests } from "./backend.js";
+import type { Key } from "../../base/key.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../../kv/no-options.ts";
+import { namedError } from "../errors.ts";
+import { MAX_KEY_BYTES } from "../node/arguments.ts";
+import type { Ask, KeyRequests } from "./backend.ts";
 
 /** What the subscribers of `tracingChannel("plogdb")` get for each call. */
 export interface CallTrace {

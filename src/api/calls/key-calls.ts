@@ -1,16 +1,16 @@
 /** The calls on keys, which a node, a client and a transaction have alike. Each one makes a request of its caller. */
-import type { Bytes } from "../../kv/bytes.js";
-import type { ShownKind as Kind } from "../../values/content.js";
-import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "../node/arguments.js";
-import { type VersionsOptions, wantsVersions } from "../node/batch.js";
-import type { NodeHash } from "../node/structures/hash.js";
-import type { NodeList } from "../node/structures/list.js";
-import type { NodeSet } from "../node/structures/set.js";
-import type { NodeSortedSet } from "../node/structures/sorted-set.js";
-import type { NodeStream } from "../node/structures/stream.js";
-import type { Versioned } from "../node/versioned.js";
-import { asCalls, type Caller } from "./caller.js";
-import { structureOf } from "./structures.js";
+import type { Bytes } from "../../kv/bytes.ts";
+import type { ShownKind as Kind } from "../../values/content.ts";
+import { checkArray, type ExpiresAt, keyOf, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
+import { type VersionsOptions, wantsVersions } from "../node/batch.ts";
+import type { NodeHash } from "../node/structures/hash.ts";
+import type { NodeList } from "../node/structures/list.ts";
+import type { NodeSet } from "../node/structures/set.ts";
+import type { NodeSortedSet } from "../node/structures/sorted-set.ts";
+import type { NodeStream } from "../node/structures/stream.ts";
+import type { Versioned } from "../node/versioned.ts";
+import { asCalls, type Caller } from "./caller.ts";
+import { structureOf } from "./structures.ts";
 
 /**
  * The calls on keys of a node, a client or a transaction. `Written` is the result of a `set`: the new version or null, and in a

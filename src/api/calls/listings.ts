@@ -1,22 +1,22 @@
 /** The caller's side of listings, ranges and watches: it asks for their pages, and tells its watches what they have shown. */
-import type { RefuseCode } from "../../values/operation.js";
+import type { RefuseCode } from "../../values/operation.ts";
 import { getHeapStatistics } from "node:v8";
-import type { TimerHandle } from "../../base/clock.js";
-import { type Key, rawKey, userKey } from "../../base/key.js";
-import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { Loaded } from "../../executor/transactions/commits.js";
-import type { NameSpan } from "../../replica/group-names.js";
-import type { PrefixWatchHost } from "../../services/keys/prefix-watch.js";
-import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.js";
-import { shownName } from "../errors.js";
-import type { Pages } from "../node/keys.js";
-import { PrefixWatches } from "./prefix-watches.js";
-import type { RangeSource } from "../node/range.js";
-import { type Versioned, versionedOf } from "../node/versioned.js";
-import type { WatchHost } from "./watch.js";
-import type { Backend } from "./backend.js";
-import { tracedCall } from "./caller.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import { type Key, rawKey, userKey } from "../../base/key.ts";
+import { PlogError, PROBLEM_CODES } from "../../base/plog-error.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { Loaded } from "../../executor/transactions/commits.ts";
+import type { NameSpan } from "../../replica/group-names.ts";
+import type { PrefixWatchHost } from "../../services/keys/prefix-watch.ts";
+import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.ts";
+import { shownName } from "../errors.ts";
+import type { Pages } from "../node/keys.ts";
+import { PrefixWatches } from "./prefix-watches.ts";
+import type { RangeSource } from "../node/range.ts";
+import { type Versioned, versionedOf } from "../node/versioned.ts";
+import type { WatchHost } from "./watch.ts";
+import type { Backend } from "./backend.ts";
+import { tracedCall } from "./caller.ts";
 
 /** For how long a new watch can hold listings back. */
 const WATCH_WAIT_MS = 1000;

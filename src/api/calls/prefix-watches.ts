@@ -1,10 +1,10 @@
 /** All watches of prefixes of one node or client. A key costs only those that it concerns, and an idle one has no timer or listener. */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { PlogError } from "../../base/plog-error.js";
-import { PrefixTree } from "../../services/keys/prefix-tree.js";
-import type { PrefixWatch } from "../../services/keys/prefix-watch.js";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { PlogError } from "../../base/plog-error.ts";
+import { PrefixTree } from "../../services/keys/prefix-tree.ts";
+import type { PrefixWatch } from "../../services/keys/prefix-watch.ts";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
 
 const CHECK_MS = 500;
 

@@ -3,19 +3,19 @@
  * of those arguments that its answer does not check itself.
  */
 import { z } from "zod";
-import { type Key, rawKey, USER_NAMESPACE } from "../../base/key.js";
-import { isOptions } from "../../config/known-options.js";
-import type { NameSpan } from "../../replica/group-names.js";
-import { MOST_NAMES } from "../../services/keys/questions.js";
-import { spanOfPrefix } from "../../services/keys/ranges.js";
-import { RANKS } from "../../values/key-lists.js";
-import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.js";
-import { MAX_NUMBER, MAX_PAGE_ENTRIES, MAX_REQUEST_ID_BYTES } from "../logs/arguments.js";
-import { TTL_MS } from "../locks/steps.js";
-import { keyOf, MAX_KEY_BYTES } from "../node/arguments.js";
-import { commandOfOperation, type NodeBatchOperation } from "../node/batch.js";
-import type { Requests } from "./backend.js";
-import { structureCall } from "./structures.js";
+import { type Key, rawKey, USER_NAMESPACE } from "../../base/key.ts";
+import { isOptions } from "../../config/known-options.ts";
+import type { NameSpan } from "../../replica/group-names.ts";
+import { MOST_NAMES } from "../../services/keys/questions.ts";
+import { spanOfPrefix } from "../../services/keys/ranges.ts";
+import { RANKS } from "../../values/key-lists.ts";
+import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
+import { MAX_NUMBER, MAX_PAGE_ENTRIES, MAX_REQUEST_ID_BYTES } from "../logs/arguments.ts";
+import { TTL_MS } from "../locks/steps.ts";
+import { keyOf, MAX_KEY_BYTES } from "../node/arguments.ts";
+import { commandOfOperation, type NodeBatchOperation } from "../node/batch.ts";
+import type { Requests } from "./backend.ts";
+import { structureCall } from "./structures.ts";
 
 export type RequestName = keyof Requests;
 

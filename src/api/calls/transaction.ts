@@ -1,6 +1,6 @@
 /** What the function of a transaction can do. transactions.ts runs it, and node/transact.ts commits it. */
-import type { Caller } from "./caller.js";
-import { KeyCalls } from "./key-calls.js";
+import type { Caller } from "./caller.ts";
+import { KeyCalls } from "./key-calls.ts";
 
 export interface NodeTransactionOptions {
   /** After this time no further run begins, and the transaction rejects with BUSY. Default: 10,000. */

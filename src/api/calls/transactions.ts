@@ -3,16 +3,16 @@
  * calls has failed unnoticed. It also ends a transaction whose function conflicts with itself.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { nextTurn } from "../../services/common/timers.js";
-import { describeCall, namedError, ownError, shownName } from "../errors.js";
-import { invalid } from "../node/arguments.js";
-import { NodeTransaction } from "./transaction.js";
-import type { Ask, Backend, Committed, KeyRequests } from "./backend.js";
-import type { Caller } from "./caller.js";
-import { keysOf, type RequestName, ruleOf } from "./rules.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { nextTurn } from "../../services/common/timers.ts";
+import { describeCall, namedError, ownError, shownName } from "../errors.ts";
+import { invalid } from "../node/arguments.ts";
+import { NodeTransaction } from "./transaction.ts";
+import type { Ask, Backend, Committed, KeyRequests } from "./backend.ts";
+import type { Caller } from "./caller.ts";
+import { keysOf, type RequestName, ruleOf } from "./rules.ts";
 
 export type Body<Result> = (transaction: NodeTransaction) => Promise<Result> | Result;
 

@@ -1,18 +1,18 @@
 /** The calls on keys under one prefix, with values of one type. A view has them on its node or client, and in a transaction. */
-import { PlogError } from "../../base/plog-error.js";
-import type { Bytes } from "../../kv/bytes.js";
-import type { ShownKind as Kind } from "../../values/content.js";
-import { checkArray, type ExpiresAt, type NodeExpiry, type SetOptions } from "../node/arguments.js";
-import { type VersionsOptions, wantsVersions } from "../node/batch.js";
-import { type Encoding, TEXT } from "./encodings.js";
-import type { NodeHash } from "../node/structures/hash.js";
-import type { NodeList } from "../node/structures/list.js";
-import type { NodeSet } from "../node/structures/set.js";
-import type { NodeSortedSet } from "../node/structures/sorted-set.js";
-import type { NodeStream } from "../node/structures/stream.js";
-import type { Versioned } from "../node/versioned.js";
-import { asCalls, type Caller } from "./caller.js";
-import { KEY_CALLS, KeyCalls } from "./key-calls.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import type { ShownKind as Kind } from "../../values/content.ts";
+import { checkArray, type ExpiresAt, type NodeExpiry, type SetOptions } from "../node/arguments.ts";
+import { type VersionsOptions, wantsVersions } from "../node/batch.ts";
+import { type Encoding, TEXT } from "./encodings.ts";
+import type { NodeHash } from "../node/structures/hash.ts";
+import type { NodeList } from "../node/structures/list.ts";
+import type { NodeSet } from "../node/structures/set.ts";
+import type { NodeSortedSet } from "../node/structures/sorted-set.ts";
+import type { NodeStream } from "../node/structures/stream.ts";
+import type { Versioned } from "../node/versioned.ts";
+import { asCalls, type Caller } from "./caller.ts";
+import { KEY_CALLS, KeyCalls } from "./key-calls.ts";
 
 /** Converts between the keys and values of a view and those of the cluster. @internal */
 export class ViewNames<Value> {

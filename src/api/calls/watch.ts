@@ -1,13 +1,13 @@
 /** Watches of one key or of a prefix. Each delivers results of strong reads, and reads only when its caller asks. */
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { nameOf } from "../node/keys.js";
-import type { PrefixWatches } from "./prefix-watches.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.js";
-import type { KeyVersion } from "../../services/keys/ranges.js";
-import { problemError } from "../errors.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { nameOf } from "../node/keys.ts";
+import type { PrefixWatches } from "./prefix-watches.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import { PrefixWatch, type PrefixWatchHost } from "../../services/keys/prefix-watch.ts";
+import type { KeyVersion } from "../../services/keys/ranges.ts";
+import { problemError } from "../errors.ts";
 
 export interface WatchOptions {
   /** Only keys that begin with these bytes. Default: all keys. */

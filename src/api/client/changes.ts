@@ -1,12 +1,12 @@
 /** The reports of changes that a client gets. One node sends them. When another takes over, the receivers get a gap (R4). */
-import type { TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import type { Connection } from "./connection.js";
-import type { Dispatcher } from "./dispatcher.js";
-import type { Nodes } from "./nodes.js";
-import type { Notice } from "./protocol.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
+import type { Connection } from "./connection.ts";
+import type { Dispatcher } from "./dispatcher.ts";
+import type { Nodes } from "./nodes.ts";
+import type { Notice } from "./protocol.ts";
 
 /** Calls wait so long for a new prefix to be followed, so that a watch reports what its own client writes next. */
 const HOLD_MS = 250;

@@ -1,16 +1,16 @@
 /** Connections to nodes as the backend of a client. It stores no data and commits nothing, so its death blocks no key. */
 import { setMaxListeners } from "node:events";
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { sleep, waitUntil } from "../../services/common/timers.js";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import type { Ask, Backend, Committed, Requests, RunBody } from "../calls/backend.js";
-import { ruleOf } from "../calls/rules.js";
-import { Changes } from "./changes.js";
-import { Dispatcher } from "./dispatcher.js";
-import { type ClientMachine, type ClientSettings, Nodes } from "./nodes.js";
-import { Transactions } from "./transactions.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { sleep, waitUntil } from "../../services/common/timers.ts";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
+import type { Ask, Backend, Committed, Requests, RunBody } from "../calls/backend.ts";
+import { ruleOf } from "../calls/rules.ts";
+import { Changes } from "./changes.ts";
+import { Dispatcher } from "./dispatcher.ts";
+import { type ClientMachine, type ClientSettings, Nodes } from "./nodes.ts";
+import { Transactions } from "./transactions.ts";
 
 const POLL_MS = 10;
 const WHILE_CLOSING: ReadonlySet<string> = new Set(["lock.renew", "lock.release", "lock.withdraw"]);
@@ -104,7 +104,7 @@ export class ClientBackend implements Backend {
   }
 
   async ready(): Promise<void> {
-    for (const nodes = this.#nodes; ; ) {
+    for (const nodes = this.#nodes; ;) {
       this.closed.throwIfAborted();
       if (nodes.denial !== null) throw nodes.denial;
       if (nodes.hasHealthy) return;

@@ -2,21 +2,21 @@
 import { readFileSync } from "node:fs";
 import { connect as connectTls, createSecureContext } from "node:tls";
 import { z } from "zod";
-import { PlogError } from "../../base/plog-error.js";
-import { isOptions, type OptionNames, refuseUnknownOptions } from "../../config/known-options.js";
-import { parseSecrets } from "../../config/secret.js";
-import { dialled, filePath, name, read } from "../../config/value-shapes.js";
-import { refuseSurplus } from "../../kv/no-options.js";
-import { ByteStream } from "../../net/byte-stream.js";
-import { dialPeer } from "../../net/peer-tls.js";
-import { keyOfSecret, type SecretKey } from "../../net/secret-tls.js";
-import type { DialledAddress } from "../../net/sockets.js";
-import { TcpWire } from "../../net/tcp-sockets.js";
-import { SystemClock } from "../../node/system-clock.js";
-import { PlogDatabase } from "../database.js";
-import { ClientBackend } from "./client-backend.js";
-import type { ClientMachine } from "./nodes.js";
-import { CLIENT_PROTOCOL } from "./protocol.js";
+import { PlogError } from "../../base/plog-error.ts";
+import { isOptions, type OptionNames, refuseUnknownOptions } from "../../config/known-options.ts";
+import { parseSecrets } from "../../config/secret.ts";
+import { dialled, filePath, name, read } from "../../config/value-shapes.ts";
+import { refuseSurplus } from "../../kv/no-options.ts";
+import { ByteStream } from "../../net/byte-stream.ts";
+import { dialPeer } from "../../net/peer-tls.ts";
+import { keyOfSecret, type SecretKey } from "../../net/secret-tls.ts";
+import type { DialledAddress } from "../../net/sockets.ts";
+import { TcpWire } from "../../net/tcp-sockets.ts";
+import { SystemClock } from "../../node/system-clock.ts";
+import { PlogDatabase } from "../database.ts";
+import { ClientBackend } from "./client-backend.ts";
+import type { ClientMachine } from "./nodes.ts";
+import { CLIENT_PROTOCOL } from "./protocol.ts";
 
 export interface ClientOptions {
   /** Name of the cluster. Nodes of other clusters refuse the client. */

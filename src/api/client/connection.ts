@@ -1,10 +1,10 @@
 /** One connection of a client to a node: its handshake, its windows, and whether the node still answers. It repeats nothing. */
-import { type Clock, every, type TimerHandle } from "../../base/clock.js";
-import { PlogError } from "../../base/plog-error.js";
-import { FrameQueue } from "../../net/frame-queue.js";
-import { FRAME_CLIENT, FRAME_DATA, FRAME_GOODBYE, FrameParser, type FrameReceiver } from "../../net/framing.js";
-import { decodeReason, MAX_HANDSHAKE_BYTES } from "../../net/handshake.js";
-import type { Wire, WireSink } from "../../net/sockets.js";
+import { type Clock, every, type TimerHandle } from "../../base/clock.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { FrameQueue } from "../../net/frame-queue.ts";
+import { FRAME_CLIENT, FRAME_DATA, FRAME_GOODBYE, FrameParser, type FrameReceiver } from "../../net/framing.ts";
+import { decodeReason, MAX_HANDSHAKE_BYTES } from "../../net/handshake.ts";
+import type { Wire, WireSink } from "../../net/sockets.ts";
 import {
   type AnyRequest,
   Fifo,
@@ -18,8 +18,8 @@ import {
   type Reply,
   REPLY_HEAD,
   REQUEST_HEAD,
-} from "./protocol.js";
-import { Decoder, Encoder } from "./values.js";
+} from "./protocol.ts";
+import { Decoder, Encoder } from "./values.ts";
 
 export const BEAT_MS = 250;
 /** An idle connection asks for the state of its node after so many beats. */

@@ -3,14 +3,14 @@
  * one key share a *lane*, which uses one connection at a time, and so keeps their order (R2).
  */
 import { getHeapStatistics } from "node:v8";
-import type { TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { type RequestName, ruleOf } from "../calls/rules.js";
-import { type Connection, type Exchange, lostError } from "./connection.js";
-import type { Nodes } from "./nodes.js";
-import { type Flow, flowOf, REQUEST_HEAD } from "./protocol.js";
-import { Encoder } from "./values.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { type RequestName, ruleOf } from "../calls/rules.ts";
+import { type Connection, type Exchange, lostError } from "./connection.ts";
+import type { Nodes } from "./nodes.ts";
+import { type Flow, flowOf, REQUEST_HEAD } from "./protocol.ts";
+import { Encoder } from "./values.ts";
 
 /** What an unanswered request takes besides its bytes. */
 const CALL_BYTES = 2048;

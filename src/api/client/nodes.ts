@@ -1,12 +1,12 @@
 /** The nodes that a client knows: it connects to them when it needs them, learns the routes from them, and chooses one for a key. */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { slotOfName } from "../../base/hash-slot.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { formatAddress } from "../../config/index.js";
-import type { DialledAddress, Wire } from "../../net/sockets.js";
-import { Connection, type ConnectionOwner } from "./connection.js";
-import type { Hello, NodeState, Notice, Routes } from "./protocol.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { slotOfName } from "../../base/hash-slot.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { formatAddress } from "../../config/index.ts";
+import type { DialledAddress, Wire } from "../../net/sockets.ts";
+import { Connection, type ConnectionOwner } from "./connection.ts";
+import type { Hello, NodeState, Notice, Routes } from "./protocol.ts";
 
 export interface ClientMachine {
   readonly clock: Clock;

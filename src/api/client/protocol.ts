@@ -1,9 +1,9 @@
 /** What a client and a node say to each other. docs/internals/client.md describes it. */
-import type { Key } from "../../base/key.js";
-import { PlogError, type PlogErrorCode, type WriteDoubt } from "../../base/plog-error.js";
-import type { DialledAddress } from "../../net/sockets.js";
-import type { RequestName } from "../calls/rules.js";
-import { Encoder } from "./values.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError, type PlogErrorCode, type WriteDoubt } from "../../base/plog-error.ts";
+import type { DialledAddress } from "../../net/sockets.ts";
+import type { RequestName } from "../calls/rules.ts";
+import { Encoder } from "./values.ts";
 
 /** It is independent of the protocol of peers. A node answers an unknown request with an error, so new ones need no new version. */
 export const CLIENT_PROTOCOL = 1;

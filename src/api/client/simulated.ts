@@ -1,12 +1,12 @@
 /** The process of a client in a simulation. It runs the real client, on simulated sockets and virtual time. */
-import { ProcessSwitch } from "../../sim/process-switch.js";
-import { type HostSockets, wakingWire } from "../../sim/sockets.js";
-import { VirtualClock } from "../../sim/virtual-time.js";
-import type { SimulatedSurroundings } from "../node/simulated.js";
-import { PlogClient } from "./client.js";
-import { ClientBackend } from "./client-backend.js";
-import type { ClientMachine } from "./nodes.js";
-import { CLIENT_PROTOCOL } from "./protocol.js";
+import { ProcessSwitch } from "../../sim/process-switch.ts";
+import { type HostSockets, wakingWire } from "../../sim/sockets.ts";
+import { VirtualClock } from "../../sim/virtual-time.ts";
+import type { SimulatedSurroundings } from "../node/simulated.ts";
+import { PlogClient } from "./client.ts";
+import { ClientBackend } from "./client-backend.ts";
+import type { ClientMachine } from "./nodes.ts";
+import { CLIENT_PROTOCOL } from "./protocol.ts";
 
 export class SimulatedClient {
   readonly host: string;

@@ -1,14 +1,14 @@
 /** Runs the function of a client's transaction against one node, which keeps its drafts and commits them (R3). */
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { sleep } from "../../services/common/timers.js";
-import type { Ask, Committed, KeyRequests, RunBody } from "../calls/backend.js";
-import { ruleOf } from "../calls/rules.js";
-import type { Connection } from "./connection.js";
-import { reasonToRepeat } from "./dispatcher.js";
-import type { Nodes } from "./nodes.js";
-import { Fifo, type RunEnd } from "./protocol.js";
-import { Decoder, Encoder } from "./values.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { sleep } from "../../services/common/timers.ts";
+import type { Ask, Committed, KeyRequests, RunBody } from "../calls/backend.ts";
+import { ruleOf } from "../calls/rules.ts";
+import type { Connection } from "./connection.ts";
+import { reasonToRepeat } from "./dispatcher.ts";
+import type { Nodes } from "./nodes.ts";
+import { Fifo, type RunEnd } from "./protocol.ts";
+import { Decoder, Encoder } from "./values.ts";
 
 /** Further transactions of the client wait before their function begins. */
 const MOST_RUNNING = 2000;
@@ -38,7 +38,7 @@ export class Transactions {
   async run<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>> {
     if (++this.count > MOST_RUNNING) await new Promise<void>((resume) => this.#waiting.push(resume));
     try {
-      for (const tried: Connection[] = []; ; ) {
+      for (const tried: Connection[] = []; ;) {
         const session = new Session(this.#nodes, ++this.#lastId, { timeoutMs, tried });
         const ending = await this.#runAt(session, body);
         if ("result" in ending) return ending;

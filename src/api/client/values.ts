@@ -2,9 +2,9 @@
  * The arguments and results of requests as bytes: a tag, and then the content. An argument keeps as much of its type as the
  * checks of a node look at, so a client gets the same errors as a node's own program. The tags are part of the wire format.
  */
-import { shortText } from "../../base/cursor.js";
-import { PlogError } from "../../base/plog-error.js";
-import { isOptions } from "../../config/known-options.js";
+import { shortText } from "../../base/cursor.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { isOptions } from "../../config/known-options.ts";
 
 const [UNDEFINED, NULL, FALSE, TRUE, SMALL, NUMBER, BIGINT, LATIN1, UTF16, BYTES, BUFFER] = [
   0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10,

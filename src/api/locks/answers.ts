@@ -1,14 +1,14 @@
 /** How a node answers the requests of locks. */
-import type { Key } from "../../base/key.js";
-import { writeKey } from "../../node/promises.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import type { Operation, WriteOutcome } from "../../values/operation.js";
-import type { Answers, Requests } from "../calls/backend.js";
-import { callError, closedError, writeError } from "../errors.js";
-import type { ExecutorCalls } from "../node/calls.js";
-import type { Lifetime } from "../node/lifetime.js";
-import type { ServingNode } from "../node/serving.js";
-import { type AttemptResult, queueOf, take, withdraw } from "./steps.js";
+import type { Key } from "../../base/key.ts";
+import { writeKey } from "../../node/promises.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import type { Operation, WriteOutcome } from "../../values/operation.ts";
+import type { Answers, Requests } from "../calls/backend.ts";
+import { callError, closedError, writeError } from "../errors.ts";
+import type { ExecutorCalls } from "../node/calls.ts";
+import type { Lifetime } from "../node/lifetime.ts";
+import type { ServingNode } from "../node/serving.ts";
+import { type AttemptResult, queueOf, take, withdraw } from "./steps.ts";
 
 /** For the answer of a renewal, and the bytes that it compares. */
 const RENEWAL_BYTES = 4096;

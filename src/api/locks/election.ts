@@ -1,15 +1,15 @@
 /** An election is a lock whose holder publishes a text. */
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { refuseSurplusArguments } from "../../kv/no-options.js";
-import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.js";
-import { tracedCall } from "../calls/caller.js";
-import { shownName } from "../errors.js";
-import { checkOptions, signalOf } from "../node/arguments.js";
-import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../calls/watch.js";
-import type { NodeLock } from "./lock.js";
-import type { Locks, LockWaitOptions } from "./locks.js";
-import { lockIn } from "./steps.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { refuseSurplusArguments } from "../../kv/no-options.ts";
+import { MAX_LOCK_VALUE_BYTES } from "../../values/lock-value.ts";
+import { tracedCall } from "../calls/caller.ts";
+import { shownName } from "../errors.ts";
+import { checkOptions, signalOf } from "../node/arguments.ts";
+import { mapWatch, type Watch, type WatchHost, watchKey, type WatchOptions } from "../calls/watch.ts";
+import type { NodeLock } from "./lock.ts";
+import type { Locks, LockWaitOptions } from "./locks.ts";
+import { lockIn } from "./steps.ts";
 
 export interface Leader {
   /** What the leader has given to `campaign`. */

@@ -2,14 +2,14 @@
  * A lock while it is held. Its key has a time to live, which the holder extends on condition that the key still has its
  * value. Time decides only who may take the lock next: safety comes from the token (K1 to K3).
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { refuseSurplusArguments } from "../../kv/no-options.js";
-import type { Ask } from "../calls/backend.js";
-import { tracedCall } from "../calls/caller.js";
-import { shownName } from "../errors.js";
-import type { Fence } from "../node/batch.js";
-import { nameOf } from "../node/keys.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { refuseSurplusArguments } from "../../kv/no-options.ts";
+import type { Ask } from "../calls/backend.ts";
+import { tracedCall } from "../calls/caller.ts";
+import { shownName } from "../errors.ts";
+import type { Fence } from "../node/batch.ts";
+import { nameOf } from "../node/keys.ts";
 
 /** Parts of the time to live: a renewal begins after the first, and the holder relies on the lock until the second. */
 const RENEW_SHARE = 1 / 4;

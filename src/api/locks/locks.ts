@@ -1,14 +1,14 @@
 /** Takes the locks of one node or client, and releases them when it closes. docs/internals/locks.md has the rules. */
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { decodeLock, encodeLock, type LockValue } from "../../values/lock-value.js";
-import type { Backend } from "../calls/backend.js";
-import { checkOptions, invalid, signalOf } from "../node/arguments.js";
-import { abortedBy } from "../calls/watch.js";
-import { Line, type Waiter } from "./line.js";
-import { type LockHost, NodeLock } from "./lock.js";
-import { type Attempt, type AttemptResult, PLACE_RENEW_SHARE, placeLifeMs, TTL_MS } from "./steps.js";
-import { isPassing, type Leftover, pause, Withdrawals } from "./withdrawals.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { decodeLock, encodeLock, type LockValue } from "../../values/lock-value.ts";
+import type { Backend } from "../calls/backend.ts";
+import { checkOptions, invalid, signalOf } from "../node/arguments.ts";
+import { abortedBy } from "../calls/watch.ts";
+import { Line, type Waiter } from "./line.ts";
+import { type LockHost, NodeLock } from "./lock.ts";
+import { type Attempt, type AttemptResult, PLACE_RENEW_SHARE, placeLifeMs, TTL_MS } from "./steps.ts";
+import { isPassing, type Leftover, pause, Withdrawals } from "./withdrawals.ts";
 
 export interface LockOptions {
   /** For how long a dead holder blocks the others: 100 ms to a day. Default: 10,000. */
@@ -204,7 +204,7 @@ export class Locks {
     const over = abortedBy(ended);
     const timer = this.#backend.clock.after(mostMs, () => over.abort());
     try {
-      for (let seen = version; ; ) {
+      for (let seen = version; ;) {
         const found = await this.#backend.ask("waitForChange", key, seen, over.signal);
         if (found === null || decodeLock(found.value) === null) return;
         seen = found.version;

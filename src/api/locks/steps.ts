@@ -1,11 +1,11 @@
 /** What a node does for a lock: each step is one call of the executor, on the key of the lock and on its queue (K1, K6, K7). */
 import { createHash } from "node:crypto";
-import { clientBytes, type Key, settingKey } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { decodeLock, encodeLock, type LockValue } from "../../values/lock-value.js";
-import { PURPOSE } from "../../values/purpose.js";
-import { toBytes, toByteString } from "../../values/structures/byte-string.js";
+import { clientBytes, type Key, settingKey } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { decodeLock, encodeLock, type LockValue } from "../../values/lock-value.ts";
+import { PURPOSE } from "../../values/purpose.ts";
+import { toBytes, toByteString } from "../../values/structures/byte-string.ts";
 
 export const TTL_MS = { least: 100, usual: 10_000, most: 86_400_000 } as const;
 /** A waiter that has died keeps its place for at most this time. */

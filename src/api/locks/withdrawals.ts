@@ -1,9 +1,9 @@
 /** Removes what calls have left behind that do not want their lock any more: the lock itself, and a place in its queue (K7). */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Backend } from "../calls/backend.js";
-import type { Withdrawal } from "./steps.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Backend } from "../calls/backend.ts";
+import type { Withdrawal } from "./steps.ts";
 
 export interface Leftover extends Withdrawal {
   /** An attempt of the owner can still begin until this time of the cluster. */
@@ -84,7 +84,7 @@ export class Withdrawals {
 
   async #remove(key: Key, { owner, line, ttlMs }: Leftover): Promise<void> {
     const { clock, closed, ask } = this.#backend;
-    for (const endTick = clock.tick() + ttlMs; ; ) {
+    for (const endTick = clock.tick() + ttlMs; ;) {
       const isLast = closed.aborted || clock.tick() > endTick;
       const isOver = await ask("lock.withdraw", key, { owner, line }).then(
         () => true,

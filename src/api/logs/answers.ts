@@ -1,12 +1,12 @@
 /** The requests on logs: how a node answers them, and how a follower makes them. */
-import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
-import type { CallFailure } from "../../executor/call.js";
-import type { DeliveryParts } from "../../executor/logs/delivery.js";
-import { type Done, type LogCalls, ok } from "../../executor/logs/log-calls.js";
-import { WrongKind } from "../../values/errors.js";
-import type { Answers, Ask, Requests } from "../calls/backend.js";
-import { checkLength, MAX_SNAPSHOT_BYTES } from "./arguments.js";
-import { resultOf } from "./host.js";
+import { PlogError, PROBLEM_CODES } from "../../base/plog-error.ts";
+import type { CallFailure } from "../../executor/call.ts";
+import type { DeliveryParts } from "../../executor/logs/delivery.ts";
+import { type Done, type LogCalls, ok } from "../../executor/logs/log-calls.ts";
+import { WrongKind } from "../../values/errors.ts";
+import type { Answers, Ask, Requests } from "../calls/backend.ts";
+import { checkLength, MAX_SNAPSHOT_BYTES } from "./arguments.ts";
+import { resultOf } from "./host.ts";
 
 type LogRequests = Pick<Requests, "logs.append" | "logs.read" | "logs.checkpoint" | "logs.snapshot">;
 

@@ -1,8 +1,8 @@
 /** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
-import { clientBytes, type Key, userKey } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { type Bytes, bytesOf } from "../../kv/bytes.js";
-import { MAX_KEY_BYTES } from "../node/arguments.js";
+import { clientBytes, type Key, userKey } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { type Bytes, bytesOf } from "../../kv/bytes.ts";
+import { MAX_KEY_BYTES } from "../node/arguments.ts";
 
 /** Indexes and ids have 48 bits. */
 export const MAX_NUMBER = 2 ** 48 - 1;

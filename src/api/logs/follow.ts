@@ -1,10 +1,10 @@
 /** `logs.follow`: a state machine whose `apply` waits until a loop has taken the entry. */
-import type { LogPosition } from "../../executor/logs/log-calls.js";
-import { abortedBy } from "../calls/watch.js";
-import { wholeOf } from "./arguments.js";
-import type { LogHost } from "./host.js";
-import { startMachine } from "./state-machine.js";
-import type { FollowOptions, LogEvent, StateMachineOptions } from "./types.js";
+import type { LogPosition } from "../../executor/logs/log-calls.ts";
+import { abortedBy } from "../calls/watch.ts";
+import { wholeOf } from "./arguments.ts";
+import type { LogHost } from "./host.ts";
+import { startMachine } from "./state-machine.ts";
+import type { FollowOptions, LogEvent, StateMachineOptions } from "./types.ts";
 
 /** A single log is cheap to check, so a lost hint delays it less. */
 const RECHECK_MS = 1000;

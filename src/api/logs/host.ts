@@ -1,10 +1,10 @@
 /** What the logs need of their node or client. */
-import type { Clock } from "../../base/clock.js";
-import type { Done } from "../../executor/logs/log-calls.js";
-import type { Key } from "../../base/key.js";
-import type { Ask } from "../calls/backend.js";
-import { callError } from "../errors.js";
-import type { Pages } from "../node/keys.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Done } from "../../executor/logs/log-calls.ts";
+import type { Key } from "../../base/key.ts";
+import type { Ask } from "../calls/backend.ts";
+import { callError } from "../errors.ts";
+import type { Pages } from "../node/keys.ts";
 
 export interface LogHost {
   readonly ask: Ask;

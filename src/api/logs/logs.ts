@@ -1,9 +1,9 @@
 /** `node.logs`: a replicated log for each entity, with promises. docs/use/log.md is the manual. */
-import { PlogError } from "../../base/plog-error.js";
-import type { LogPage } from "../../executor/logs/log-calls.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { asCalls, tracedCall } from "../calls/caller.js";
-import { checkOptions, invalid, signalOf } from "../node/arguments.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { LogPage } from "../../executor/logs/log-calls.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { asCalls, tracedCall } from "../calls/caller.ts";
+import { checkOptions, invalid, signalOf } from "../node/arguments.ts";
 import {
   bufferOf,
   byteStringOf,
@@ -12,10 +12,10 @@ import {
   MAX_REQUEST_ID_BYTES,
   snapshotOf,
   wholeOf,
-} from "./arguments.js";
-import { follow } from "./follow.js";
-import type { LogHost } from "./host.js";
-import { startMachine } from "./state-machine.js";
+} from "./arguments.ts";
+import { follow } from "./follow.ts";
+import type { LogHost } from "./host.ts";
+import { startMachine } from "./state-machine.ts";
 import type {
   AppendOptions,
   CheckpointOptions,
@@ -26,8 +26,8 @@ import type {
   ReadLogOptions,
   StateMachine,
   StateMachineOptions,
-} from "./types.js";
-import { callersContext } from "../../kv/callers.js";
+} from "./types.ts";
+import { callersContext } from "../../kv/callers.ts";
 
 /** The logs of a cluster. The name of an entity is the key of its log, so `node.delete` removes a log. */
 export class Logs {
@@ -83,7 +83,7 @@ export class Logs {
     let index = wholeOf("from", options.from ?? 1, 1);
     const end = index + wholeOf("limit", options.limit ?? 1000, 0);
     const all: LogEntry[] = [];
-    for (let wantedId: number | undefined; ; ) {
+    for (let wantedId: number | undefined; ;) {
       const { entries, logId, first, last } = await this.#page(entity, index, Math.min(end - index, MAX_PAGE_ENTRIES));
       wantedId ??= logId;
       if (logId !== wantedId) throw new PlogError("FOREIGN", "the log was deleted while it was read");

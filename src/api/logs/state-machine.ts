@@ -1,23 +1,23 @@
 /** Connects an application, whose functions return promises, and a node with a Follower, which uses callbacks. */
-import { followerCalls } from "./answers.js";
+import { followerCalls } from "./answers.ts";
 import { isUtf8 } from "node:buffer";
-import { clientBytes, type Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { OptionNames } from "../../config/known-options.js";
-import type { CallFailure } from "../../executor/call.js";
-import type { Database } from "../../executor/logs/delivery.js";
-import { Follower, type FollowerParts } from "../../executor/logs/follower.js";
-import { type Done, type LogPosition, ok } from "../../executor/logs/log-calls.js";
-import { WrongKind } from "../../values/errors.js";
-import { callError } from "../errors.js";
-import { checkOptions } from "../node/arguments.js";
-import { abortedBy } from "../calls/watch.js";
-import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.js";
-import { type LogHost, resultOf } from "./host.js";
-import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.js";
-import { RANKS } from "../../values/key-lists.js";
-import { queueMicrotask } from "../../storage/real-timers.js";
-import { callersContext, copied } from "../../kv/callers.js";
+import { clientBytes, type Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { OptionNames } from "../../config/known-options.ts";
+import type { CallFailure } from "../../executor/call.ts";
+import type { Database } from "../../executor/logs/delivery.ts";
+import { Follower, type FollowerParts } from "../../executor/logs/follower.ts";
+import { type Done, type LogPosition, ok } from "../../executor/logs/log-calls.ts";
+import { WrongKind } from "../../values/errors.ts";
+import { callError } from "../errors.ts";
+import { checkOptions } from "../node/arguments.ts";
+import { abortedBy } from "../calls/watch.ts";
+import { bufferOf, entityOf, keyOf, snapshotOf, wholeOf } from "./arguments.ts";
+import { type LogHost, resultOf } from "./host.ts";
+import type { AppliedIndex, StateMachine, StateMachineOptions } from "./types.ts";
+import { RANKS } from "../../values/key-lists.ts";
+import { queueMicrotask } from "../../storage/real-timers.ts";
+import { callersContext, copied } from "../../kv/callers.ts";
 
 const NAMES: OptionNames<StateMachineOptions> = {
   prefix: true,

@@ -1,12 +1,12 @@
 /** Checks arguments of a node's calls. Callers in JavaScript pass anything. */
-import { whyTooEarly } from "../../base/expiry-time.js";
-import { type Key, userKey } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { type OptionNames, refuseUnknownOptions } from "../../config/known-options.js";
-import { parseName } from "../../config/units.js";
-import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.js";
-import { type Bytes, bytesOf } from "../../kv/bytes.js";
-import { EXPIRY_NAMES } from "../../kv/expiry.js";
+import { whyTooEarly } from "../../base/expiry-time.ts";
+import { type Key, userKey } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { type OptionNames, refuseUnknownOptions } from "../../config/known-options.ts";
+import { parseName } from "../../config/units.ts";
+import { type Condition, KEEP_EXPIRY, NO_EXPIRY } from "../../values/operation.ts";
+import { type Bytes, bytesOf } from "../../kv/bytes.ts";
+import { EXPIRY_NAMES } from "../../kv/expiry.ts";
 
 export const MAX_KEY_BYTES = 16 * 1024;
 

@@ -3,10 +3,10 @@
  * in their order, and their time limits count from then. They are never shed: they wait for as long as the node completes others.
  */
 import { getHeapStatistics } from "node:v8";
-import { PlogError } from "../../base/plog-error.js";
-import type { Waiter } from "../../services/common/admission.js";
-import type { OnEnded } from "../../services/common/run-admitted.js";
-import type { EnteringCall, Entrance } from "../../services/monitoring/entrance.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Waiter } from "../../services/common/admission.ts";
+import type { OnEnded } from "../../services/common/run-admitted.ts";
+import type { EnteringCall, Entrance } from "../../services/monitoring/entrance.ts";
 
 /** What a waiting call takes besides its key and values: promises, closures and suspended functions. */
 const CALL_BYTES = 2048;

@@ -1,13 +1,13 @@
 /** Checks the operations of `node.batch`, and makes one call of the executor from them, which can travel. */
-import { PlogError } from "../../base/plog-error.js";
-import { describeCall, namedError, shownName } from "../errors.js";
-import type { Key } from "../../base/key.js";
-import { isOptions, refuseUnknownOptions } from "../../config/known-options.js";
-import type { Call, Overwrites } from "../../executor/call.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { isOverwrite } from "../../paxos/outline.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { NO_EXPIRY, type SetOperation } from "../../values/operation.js";
+import { PlogError } from "../../base/plog-error.ts";
+import { describeCall, namedError, shownName } from "../errors.ts";
+import type { Key } from "../../base/key.ts";
+import { isOptions, refuseUnknownOptions } from "../../config/known-options.ts";
+import type { Call, Overwrites } from "../../executor/call.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { isOverwrite } from "../../paxos/outline.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { NO_EXPIRY, type SetOperation } from "../../values/operation.ts";
 import {
   type BatchVersions,
   putOf,
@@ -15,7 +15,7 @@ import {
   type WriteBatch,
   writeOfPut,
   type WriteType,
-} from "../../values/write-batch.js";
+} from "../../values/write-batch.ts";
 import {
   deltaOf,
   type Expiry,
@@ -27,10 +27,10 @@ import {
   type NodeExpiry,
   valueOf,
   versionOf,
-} from "./arguments.js";
-import type { ExecutorCalls } from "./calls.js";
-import { type Fields, pairsOf, spanOf, textOf } from "./structures/common.js";
-import { checkScore } from "./structures/sorted-set.js";
+} from "./arguments.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import { type Fields, pairsOf, spanOf, textOf } from "./structures/common.ts";
+import { checkScore } from "./structures/sorted-set.ts";
 
 /** An operation on a whole key. A `check` holds if the key has this version before the batch; 0 = the key is absent. */
 export type KeyOperation<Name = Bytes, Value = Bytes> = { readonly key: Name } & (

@@ -1,16 +1,16 @@
 /** The way of a node's calls to its executor, in a real node and in a simulated one. */
-import type { Clock } from "../../base/clock.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Call, CallHandle, CallOutcome } from "../../executor/call.js";
-import type { Reach, ReachedParts } from "../../executor/reach.js";
-import type { Found } from "../../executor/transactions/commits.js";
-import type { UsedKeys } from "../../services/backup/restore-hold.js";
-import type { EnteringCall } from "../../services/monitoring/entrance.js";
-import { callError } from "../errors.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import type { KeyTurns } from "./key-turns.js";
-import type { RunOnKey, Waiting } from "./structures/common.js";
-import { abortedBy } from "../calls/watch.js";
+import type { Clock } from "../../base/clock.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Call, CallHandle, CallOutcome } from "../../executor/call.ts";
+import type { Reach, ReachedParts } from "../../executor/reach.ts";
+import type { Found } from "../../executor/transactions/commits.ts";
+import type { UsedKeys } from "../../services/backup/restore-hold.ts";
+import type { EnteringCall } from "../../services/monitoring/entrance.ts";
+import { callError } from "../errors.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import type { KeyTurns } from "./key-turns.ts";
+import type { RunOnKey, Waiting } from "./structures/common.ts";
+import { abortedBy } from "../calls/watch.ts";
 
 const DOWN = { status: "not-applied", code: "LOADING", message: "the node does not serve" } as const;
 const DIED = { status: "unknown", message: "the node died before it answered" } as const;

@@ -1,8 +1,8 @@
 /** The cursor of a range: its direction, the bound at which it continues, and a checksum, as base64url. */
-import { hashKey } from "../../base/hash.js";
-import { rawKey } from "../../base/key.js";
-import { type NameSpan, restOf } from "../../replica/group-names.js";
-import { invalid } from "./arguments.js";
+import { hashKey } from "../../base/hash.ts";
+import { rawKey } from "../../base/key.ts";
+import { type NameSpan, restOf } from "../../replica/group-names.ts";
+import { invalid } from "./arguments.ts";
 
 const HEAD_BYTES = 5;
 /** Above that of the longest bound. */

@@ -1,7 +1,7 @@
 /** Finds out whether the groups of other nodes have begun to serve. The node's own readiness covers only its own groups. */
-import { type Key, userKey } from "../../base/key.js";
-import { readKey } from "../../node/promises.js";
-import type { ServedNode } from "../../services/services.js";
+import { type Key, userKey } from "../../base/key.ts";
+import { readKey } from "../../node/promises.ts";
+import type { ServedNode } from "../../services/services.ts";
 
 /** The decimal numbers below this one reach every slot. */
 const MOST_NAMES = 110_000;

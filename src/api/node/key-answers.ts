@@ -1,17 +1,17 @@
 /** Answers to the requests on keys, as steps on one key. A transaction uses all of them, and a node those that have no faster way. */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { refuseUnknownOptions } from "../../config/known-options.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { EXPIRY_NAMES } from "../../kv/expiry.js";
-import type { ShownKind } from "../../values/content.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { tokenAt } from "../../values/lock-value.js";
-import { type Condition, NO_EXPIRY, type Step } from "../../values/operation.js";
-import type { StepAnswer } from "../../values/steps.js";
-import type { Answers, KeyRequests } from "../calls/backend.js";
-import { answerOnStructure } from "../calls/structures.js";
-import { failureError } from "../errors.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { refuseUnknownOptions } from "../../config/known-options.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { EXPIRY_NAMES } from "../../kv/expiry.ts";
+import type { ShownKind } from "../../values/content.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { tokenAt } from "../../values/lock-value.ts";
+import { type Condition, NO_EXPIRY, type Step } from "../../values/operation.ts";
+import type { StepAnswer } from "../../values/steps.ts";
+import type { Answers, KeyRequests } from "../calls/backend.ts";
+import { answerOnStructure } from "../calls/structures.ts";
+import { failureError } from "../errors.ts";
 import {
   deltaOf,
   type ExpiresAt,
@@ -23,9 +23,9 @@ import {
   setOptionsOf,
   valueOf,
   versionOf,
-} from "./arguments.js";
-import type { RunOnKey } from "./structures/common.js";
-import type { Versioned } from "./versioned.js";
+} from "./arguments.ts";
+import type { RunOnKey } from "./structures/common.ts";
+import type { Versioned } from "./versioned.ts";
 
 type SharedRequests = Pick<KeyRequests, "type" | "token" | "expiresAt" | "structure">;
 

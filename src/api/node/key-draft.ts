@@ -2,20 +2,20 @@
  * One key during one run of a transaction's function: its state at the first use, and the changes on top of it. Nothing
  * leaves the node before the commit, which repeats the changes if the key still has that state.
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { MAX_CALL_BYTES, tooManyBytes } from "../../executor/limits.js";
-import type { LoadedPage } from "../../executor/pages/pages.js";
-import type { Loaded } from "../../executor/transactions/commits.js";
-import { Workspace } from "../../executor/workspace.js";
-import { type KeyState, shownKind } from "../../values/content.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.js";
-import { PLAIN_BYTES } from "../../values/structures/tree-split.js";
-import { thrownError } from "../errors.js";
-import type { ExecutorCalls } from "./calls.js";
-import type { Step } from "./structures/common.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { MAX_CALL_BYTES, tooManyBytes } from "../../executor/limits.ts";
+import type { LoadedPage } from "../../executor/pages/pages.ts";
+import type { Loaded } from "../../executor/transactions/commits.ts";
+import { Workspace } from "../../executor/workspace.ts";
+import { type KeyState, shownKind } from "../../values/content.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { decodePage, type Page, PAGE_MISS } from "../../values/structures/tree.ts";
+import { PLAIN_BYTES } from "../../values/structures/tree-split.ts";
+import { thrownError } from "../errors.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import type { Step } from "./structures/common.ts";
 
 type KeyStep<Result = unknown> = (keyspace: Keyspace) => Result;
 

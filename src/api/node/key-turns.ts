@@ -2,8 +2,8 @@
  * Lets the transactions of one node take turns on contested keys. A claim (C4) keeps only other nodes away. A transaction
  * queues for all its keys at once, so no two wait for each other. Safety does not depend on turns.
  */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
 
 /** A turn ends after this time, because its transaction may itself wait for a call that is queued behind it. */
 const TURN_MS = 1000;

@@ -1,9 +1,9 @@
 /** Lists keys by prefix, from a majority of each group. Between two pages, a listing holds nothing in any node. */
-import { clientBytes, type Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { type KeyPage, RANKS } from "../../values/key-lists.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { listingOf } from "../../kv/listing.js";
+import { clientBytes, type Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { type KeyPage, RANKS } from "../../values/key-lists.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { listingOf } from "../../kv/listing.ts";
 
 export interface KeysOptions {
   /** Only keys that begin with these bytes. Default: all keys. */
@@ -44,7 +44,7 @@ export function keyList(pages: Pages, limit: number, checkOpen: () => void): Key
 }
 
 async function* keysOf(pages: Pages, limit: number, checkOpen: () => void): AsyncGenerator<Uint8Array> {
-  for (let [cursor, left] = [0, limit]; left > 0; ) {
+  for (let [cursor, left] = [0, limit]; left > 0;) {
     const { keys, next } = await pages(cursor);
     for (const key of keys.slice(0, left)) {
       checkOpen();
@@ -61,7 +61,7 @@ export async function deleteAll(pages: Pages, remove: (key: Uint8Array) => Promi
   let count = 0;
   let isInDoubt = false;
   try {
-    for (let cursor = 0; cursor !== RANKS; ) {
+    for (let cursor = 0; cursor !== RANKS;) {
       const { keys, next } = await pages(cursor);
       const results = await Promise.allSettled(keys.map((key) => remove(nameOf(key))));
       const errors = results.flatMap((result): unknown => (result.status === "rejected" ? result.reason : []));

@@ -1,17 +1,17 @@
 /** Which calls a node takes from one caller, between their start and their end. It counts them, so that `close` can wait for their answers. */
 import { setMaxListeners } from "node:events";
-import { PlogError } from "../../base/plog-error.js";
-import type { UsedKeys } from "../../services/backup/restore-hold.js";
-import { sleep, waitUntil } from "../../services/common/timers.js";
-import type { EnteringCall } from "../../services/monitoring/entrance.js";
-import type { Services } from "../../services/services.js";
-import { closedError } from "../errors.js";
-import { Backlog } from "./backlog.js";
-import type { CallsHost } from "./calls.js";
-import type { ServingNode } from "./serving.js";
-import type { OpenNode } from "./open-node.js";
-import type { StartGate } from "./start-gate.js";
-import { abortedBy } from "../calls/watch.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { UsedKeys } from "../../services/backup/restore-hold.ts";
+import { sleep, waitUntil } from "../../services/common/timers.ts";
+import type { EnteringCall } from "../../services/monitoring/entrance.ts";
+import type { Services } from "../../services/services.ts";
+import { closedError } from "../errors.ts";
+import { Backlog } from "./backlog.ts";
+import type { CallsHost } from "./calls.ts";
+import type { ServingNode } from "./serving.ts";
+import type { OpenNode } from "./open-node.ts";
+import type { StartGate } from "./start-gate.ts";
+import { abortedBy } from "../calls/watch.ts";
 
 /** What the error of a refused call says about its outcome. A read has none. */
 type Doubt = "not-applied" | undefined;

@@ -1,20 +1,20 @@
 /** The way of `getMany`, listings, ranges and watches of prefixes to the services of their node, real or simulated. */
-import { clientBytes, type Key, rawKey } from "../../base/key.js";
-import { runTask, type Task } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { Found, Loaded } from "../../executor/transactions/commits.js";
-import { ALL_SLOTS } from "../../replica/group-names.js";
-import { sleep } from "../../services/common/timers.js";
-import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.js";
-import type { Services } from "../../services/services.js";
-import { type KeyPage, patternOfPrefix } from "../../values/key-lists.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { problemError } from "../errors.js";
-import type { ExecutorCalls } from "./calls.js";
-import { RESTORING } from "./lifetime.js";
-import type { ServingNode } from "./serving.js";
-import { READY_POLL_MS, type StartGate } from "./start-gate.js";
-import { type Versioned, versionedIn, versionedOf } from "./versioned.js";
+import { clientBytes, type Key, rawKey } from "../../base/key.ts";
+import { runTask, type Task } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { Found, Loaded } from "../../executor/transactions/commits.ts";
+import { ALL_SLOTS } from "../../replica/group-names.ts";
+import { sleep } from "../../services/common/timers.ts";
+import { type PageQuery, type RangePage, readExpiring, readRange, spanOfPrefix } from "../../services/keys/ranges.ts";
+import type { Services } from "../../services/services.ts";
+import { type KeyPage, patternOfPrefix } from "../../values/key-lists.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { problemError } from "../errors.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import { RESTORING } from "./lifetime.ts";
+import type { ServingNode } from "./serving.ts";
+import { READY_POLL_MS, type StartGate } from "./start-gate.ts";
+import { type Versioned, versionedIn, versionedOf } from "./versioned.ts";
 
 const KEYS_PER_PAGE = 1000;
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;

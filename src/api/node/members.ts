@@ -1,9 +1,9 @@
 /** Changes the members of a cluster, as `plogdb cluster add`, `remove` and `replace` do. */
-import { PlogError } from "../../base/plog-error.js";
-import type { MoveCommand } from "../../services/orders/move-slots.js";
-import { orderState } from "../../services/orders/order-state.js";
-import type { Services } from "../../services/services.js";
-import { sleep } from "../../storage/real-timers.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { MoveCommand } from "../../services/orders/move-slots.ts";
+import { orderState } from "../../services/orders/order-state.ts";
+import type { Services } from "../../services/services.ts";
+import { sleep } from "../../storage/real-timers.ts";
 
 export interface MoveOptions {
   /** Resolves when all keys have moved, however long that takes. Default: when the cluster has stored the order. */
@@ -31,7 +31,7 @@ export async function awaitOrder(
 ): Promise<void> {
   const pause = (): Promise<void> => sleep(POLL_MS, signal);
   while (node.map.map.version < version) await pause();
-  for (const order = { command, map: node.map.map }; ; ) {
+  for (const order = { command, map: node.map.map }; ;) {
     const reports = await node.queries.reports();
     const state = orderState(order, node.map.map, reports);
     if (state.kind === "called-off") throw new PlogError("REFUSED", state.text);

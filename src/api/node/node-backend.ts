@@ -2,28 +2,28 @@
  * A node as the backend of one caller: its own program, or one client. It answers each request, and checks the arguments that
  * a user has given. Each caller has its own queue, so callers take turns (C52).
  */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { LogCalls } from "../../executor/logs/log-calls.js";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.js";
-import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.js";
-import { operationOf, type RequestName, ruleOf } from "../calls/rules.js";
-import { lockAnswers } from "../locks/answers.js";
-import { logAnswers } from "../logs/answers.js";
-import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "./arguments.js";
-import { writeBatch } from "./batch.js";
-import { ExecutorCalls } from "./calls.js";
-import { comparedExpiry, sharedAnswers } from "./key-answers.js";
-import { Lifetime } from "./lifetime.js";
-import { ManyKeys } from "./many-keys.js";
-import type { OpenNode } from "./open-node.js";
-import type { ServingNode } from "./serving.js";
-import { SingleKeys } from "./single-keys.js";
-import { READY_POLL_MS } from "./start-gate.js";
-import { statusOfCluster } from "./status.js";
-import { transact, type TransactionCalls } from "./transact.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { LogCalls } from "../../executor/logs/log-calls.ts";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
+import { NO_EXPIRY, type Operation, type Step } from "../../values/operation.ts";
+import { type Answers, type Ask, askOf, type Backend, type Committed, type RunBody } from "../calls/backend.ts";
+import { operationOf, type RequestName, ruleOf } from "../calls/rules.ts";
+import { lockAnswers } from "../locks/answers.ts";
+import { logAnswers } from "../logs/answers.ts";
+import { deltaOf, newExpiryOf, setOptionsOf, signalOf, valueOf, versionOf } from "./arguments.ts";
+import { writeBatch } from "./batch.ts";
+import { ExecutorCalls } from "./calls.ts";
+import { comparedExpiry, sharedAnswers } from "./key-answers.ts";
+import { Lifetime } from "./lifetime.ts";
+import { ManyKeys } from "./many-keys.ts";
+import type { OpenNode } from "./open-node.ts";
+import type { ServingNode } from "./serving.ts";
+import { SingleKeys } from "./single-keys.ts";
+import { READY_POLL_MS } from "./start-gate.ts";
+import { statusOfCluster } from "./status.ts";
+import { transact, type TransactionCalls } from "./transact.ts";
 
 /** Under load every batch is slow, so the slow log looks only at its first keys. */
 const NOTED_KEYS = 32;

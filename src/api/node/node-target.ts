@@ -1,7 +1,7 @@
 /** A cluster as the target of a restore, reached through the services of one of its nodes. Each request may be repeated. */
-import { answerShape, type BackupAnswer, type BackupRequest, decodeCall } from "../../backup/cluster/calls.js";
-import type { RestoreAnswer, RestoreRequest } from "../../backup/cluster/restore-calls.js";
-import { shareWork } from "../../backup/cluster/share-work.js";
+import { answerShape, type BackupAnswer, type BackupRequest, decodeCall } from "../../backup/cluster/calls.ts";
+import type { RestoreAnswer, RestoreRequest } from "../../backup/cluster/restore-calls.ts";
+import { shareWork } from "../../backup/cluster/share-work.ts";
 import {
   FewTasks,
   type KeyAccess,
@@ -9,19 +9,19 @@ import {
   type Place,
   type Policy,
   type StringItem,
-} from "../../backup/restore/key-writer.js";
-import type { RestoreTarget } from "../../backup/restore/restore.js";
-import { SmallStructures } from "../../backup/restore/small-structures.js";
-import { databaseKey, DATABASES } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { runTask } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import { readKey, writeKey } from "../../node/promises.js";
-import { raiseVersions } from "../../services/backup/raise-versions.js";
-import type { KeyHold } from "../../services/backup/restore-hold.js";
-import { sleep } from "../../services/common/timers.js";
-import type { Services } from "../../services/services.js";
-import { problemError, writeError } from "../errors.js";
+} from "../../backup/restore/key-writer.ts";
+import type { RestoreTarget } from "../../backup/restore/restore.ts";
+import { SmallStructures } from "../../backup/restore/small-structures.ts";
+import { databaseKey, DATABASES } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { runTask } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import { readKey, writeKey } from "../../node/promises.ts";
+import { raiseVersions } from "../../services/backup/raise-versions.ts";
+import type { KeyHold } from "../../services/backup/restore-hold.ts";
+import { sleep } from "../../services/common/timers.ts";
+import type { Services } from "../../services/services.ts";
+import { problemError, writeError } from "../errors.ts";
 
 const KEYS_AT_ONCE = 256;
 const MOST_ATTEMPTS = 8;

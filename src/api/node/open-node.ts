@@ -1,8 +1,8 @@
 /** What all callers at one node share: its start, the turns on contested keys, and the reasons for which it serves no more. */
-import { PlogError } from "../../base/plog-error.js";
-import { KeyTurns } from "./key-turns.js";
-import type { ServingNode } from "./serving.js";
-import { StartGate } from "./start-gate.js";
+import { PlogError } from "../../base/plog-error.ts";
+import { KeyTurns } from "./key-turns.ts";
+import type { ServingNode } from "./serving.ts";
+import { StartGate } from "./start-gate.ts";
 
 const REMOVED = "this node was removed from its cluster, or replaced: close it, and use another node or `connect`";
 

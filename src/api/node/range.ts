@@ -1,12 +1,12 @@
 /** `node.range`: reads a span page by page, and knows where its caller is. */
-import { type Key, userKey } from "../../base/key.js";
-import { queryOf, RANGE_NAMES, type RangeOptions } from "../../kv/range.js";
-import { type NameSpan, restOf } from "../../replica/group-names.js";
-import { MOST_NAMES } from "../../services/keys/questions.js";
-import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.js";
-import { cursorOf, spanFrom } from "./cursor.js";
-import { nameOf } from "./keys.js";
-import type { Versioned } from "./versioned.js";
+import { type Key, userKey } from "../../base/key.ts";
+import { queryOf, RANGE_NAMES, type RangeOptions } from "../../kv/range.ts";
+import { type NameSpan, restOf } from "../../replica/group-names.ts";
+import { MOST_NAMES } from "../../services/keys/questions.ts";
+import { type KeyVersion, type PageQuery, type RangePage, spanOfPrefix } from "../../services/keys/ranges.ts";
+import { cursorOf, spanFrom } from "./cursor.ts";
+import { nameOf } from "./keys.ts";
+import type { Versioned } from "./versioned.ts";
 
 export interface NodeRangeOptions extends RangeOptions {
   /** Continues an earlier range with the same bounds and direction. Null is the same as none. */

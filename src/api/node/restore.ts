@@ -1,22 +1,22 @@
 /** `node.restore`: the restore of `plogdb restore`, with options and errors in the form of the library. */
 import { resolve } from "node:path";
-import { Outpaced } from "../../backup/cluster/retry-limit.js";
-import { NO_REQUEST } from "../../backup/restore/access.js";
+import { Outpaced } from "../../backup/cluster/retry-limit.ts";
+import { NO_REQUEST } from "../../backup/restore/access.ts";
 import {
   Restore,
   type RestoreObserver,
   type RestoreOptions,
   type RestoreOutcome,
-} from "../../backup/restore/restore.js";
-import { textOf } from "../../backup/restore/selection.js";
-import { timeOf } from "../../backup/rotation.js";
-import { DATABASES } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { OptionNames } from "../../config/known-options.js";
-import { backupError } from "../errors.js";
-import { flagOf, invalid, pathOf } from "./arguments.js";
-import { rateOf } from "./backup.js";
-import { NodeTarget, type TargetNode } from "./node-target.js";
+} from "../../backup/restore/restore.ts";
+import { textOf } from "../../backup/restore/selection.ts";
+import { timeOf } from "../../backup/rotation.ts";
+import { DATABASES } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { OptionNames } from "../../config/known-options.ts";
+import { backupError } from "../errors.ts";
+import { flagOf, invalid, pathOf } from "./arguments.ts";
+import { rateOf } from "./backup.ts";
+import { NodeTarget, type TargetNode } from "./node-target.ts";
 
 export interface NodeRestoreOptions {
   /** The directory is a folder that `keep` has filled. Takes its last backup that was finished by this time. */

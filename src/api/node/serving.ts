@@ -1,26 +1,26 @@
 /** What a PlogNode runs on, and the real form of it. simulated.ts has the other one. */
 import type { Logger } from "pino";
-import type { Clock } from "../../base/clock.js";
-import type { Reach } from "../../executor/reach.js";
-import type { ReplicaService } from "../../replica/service.js";
-import type { KeyHold } from "../../services/backup/restore-hold.js";
-import { Admission } from "../../services/common/admission.js";
-import type { OpenError } from "../../services/common/open-error.js";
-import type { ChangeFeed } from "../../services/notifications/change-feed.js";
-import type { NodeSettings } from "../../services/replica.js";
-import type { Services } from "../../services/services.js";
-import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
-import { otherGroupsAnswer } from "./first-contact.js";
-import { emitWarnings } from "../../storage/places/place.js";
-import { nextTick } from "../../storage/real-timers.js";
-import { EmbeddedClock } from "../../node/embedded-clock.js";
-import { SystemClock } from "../../node/system-clock.js";
-import type { Address } from "../../config/index.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Wire } from "../../net/sockets.js";
-import type { KnownMap } from "../../node/index.js";
-import type { ClientPort, HostedNode, LogIn } from "../../services/hosted-node.js";
-import type { Entrance } from "../../services/monitoring/entrance.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Reach } from "../../executor/reach.ts";
+import type { ReplicaService } from "../../replica/service.ts";
+import type { KeyHold } from "../../services/backup/restore-hold.ts";
+import { Admission } from "../../services/common/admission.ts";
+import type { OpenError } from "../../services/common/open-error.ts";
+import type { ChangeFeed } from "../../services/notifications/change-feed.ts";
+import type { NodeSettings } from "../../services/replica.ts";
+import type { Services } from "../../services/services.ts";
+import { isReady, settledCheck } from "../../services/monitoring/readiness.ts";
+import { otherGroupsAnswer } from "./first-contact.ts";
+import { emitWarnings } from "../../storage/places/place.ts";
+import { nextTick } from "../../storage/real-timers.ts";
+import { EmbeddedClock } from "../../node/embedded-clock.ts";
+import { SystemClock } from "../../node/system-clock.ts";
+import type { Address } from "../../config/index.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Wire } from "../../net/sockets.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { ClientPort, HostedNode, LogIn } from "../../services/hosted-node.ts";
+import type { Entrance } from "../../services/monitoring/entrance.ts";
 
 /** Most bytes of values in unfinished writes. Further writes wait. */
 const MAX_WRITING_BYTES = 256 << 20;

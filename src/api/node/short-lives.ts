@@ -1,11 +1,11 @@
 /** Writes a short duration to a key of another group, as a call. Later calls on its key wait for it (C30). */
-import type { Key } from "../../base/key.js";
-import { callOfWrite, isShortLife } from "../../executor/short-lives.js";
-import { readKey } from "../../node/promises.js";
-import type { Operation, Step, WriteOutcome } from "../../values/operation.js";
-import { callError } from "../errors.js";
-import type { ExecutorCalls } from "./calls.js";
-import type { ServingNode } from "./serving.js";
+import type { Key } from "../../base/key.ts";
+import { callOfWrite, isShortLife } from "../../executor/short-lives.ts";
+import { readKey } from "../../node/promises.ts";
+import type { Operation, Step, WriteOutcome } from "../../values/operation.ts";
+import { callError } from "../errors.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import type { ServingNode } from "./serving.ts";
 
 export class ShortLives {
   readonly #node: ServingNode;

@@ -1,23 +1,23 @@
 /** What a PlogNode runs on in a simulation. It outlives the processes of its machine, each of which has its own services. */
 import { pino } from "pino";
-import { assert } from "../../base/assert.js";
-import type { Clock } from "../../base/clock.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { Random } from "../../base/random.js";
-import type { Reach } from "../../executor/reach.js";
-import { Entrance } from "../../services/monitoring/entrance.js";
-import { simulatedPlatform } from "../../services/common/platform.js";
-import { Vitals } from "../../services/monitoring/vitals.js";
-import { openServices, type Services } from "../../services/services.js";
-import { LastingService } from "../../sim/lasting-service.js";
-import type { Host, SimulatedNodes } from "../../sim/nodes.js";
-import { KeyHold } from "../../services/backup/restore-hold.js";
-import { ChangeFeed } from "../../services/notifications/change-feed.js";
-import { sleep } from "../../services/common/timers.js";
-import { VirtualClock } from "../../sim/virtual-time.js";
-import { wakingWire } from "../../sim/sockets.js";
-import { admissionOf, type ClientHost, NO_USERS, type ServingNode } from "./serving.js";
-import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
+import { assert } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Random } from "../../base/random.ts";
+import type { Reach } from "../../executor/reach.ts";
+import { Entrance } from "../../services/monitoring/entrance.ts";
+import { simulatedPlatform } from "../../services/common/platform.ts";
+import { Vitals } from "../../services/monitoring/vitals.ts";
+import { openServices, type Services } from "../../services/services.ts";
+import { LastingService } from "../../sim/lasting-service.ts";
+import type { Host, SimulatedNodes } from "../../sim/nodes.ts";
+import { KeyHold } from "../../services/backup/restore-hold.ts";
+import { ChangeFeed } from "../../services/notifications/change-feed.ts";
+import { sleep } from "../../services/common/timers.ts";
+import { VirtualClock } from "../../sim/virtual-time.ts";
+import { wakingWire } from "../../sim/sockets.ts";
+import { admissionOf, type ClientHost, NO_USERS, type ServingNode } from "./serving.ts";
+import { isReady, settledCheck } from "../../services/monitoring/readiness.ts";
 
 export interface SimulatedSurroundings {
   readonly cluster: SimulatedNodes;

@@ -1,11 +1,11 @@
 /** Reads, writes and waits of one string. They go to the replicas of its key, and to the executor only for pages. */
-import { abortedBy } from "../calls/watch.js";
-import { endLoan } from "../../base/byte-pool.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { needsPages } from "../../executor/paged-calls.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { writeKey } from "../../node/promises.js";
+import { abortedBy } from "../calls/watch.ts";
+import { endLoan } from "../../base/byte-pool.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { needsPages } from "../../executor/paged-calls.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { writeKey } from "../../node/promises.ts";
 import {
   type Condition,
   type Operation,
@@ -13,15 +13,15 @@ import {
   type Step,
   valueBytes,
   type WriteOutcome,
-} from "../../values/operation.js";
-import { writeOutcomeOf } from "../../values/steps.js";
-import { closedError, failureError, readError, writeError } from "../errors.js";
-import { type Expiry, valueOf } from "./arguments.js";
-import type { ExecutorCalls } from "./calls.js";
-import type { Lifetime } from "./lifetime.js";
-import type { ServingNode } from "./serving.js";
-import { ShortLives } from "./short-lives.js";
-import { readPaged, type Versioned, versionedOf } from "./versioned.js";
+} from "../../values/operation.ts";
+import { writeOutcomeOf } from "../../values/steps.ts";
+import { closedError, failureError, readError, writeError } from "../errors.ts";
+import { type Expiry, valueOf } from "./arguments.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import type { Lifetime } from "./lifetime.ts";
+import type { ServingNode } from "./serving.ts";
+import { ShortLives } from "./short-lives.ts";
+import { readPaged, type Versioned, versionedOf } from "./versioned.ts";
 
 type WriteAnswer = Extract<WriteOutcome, { status: "ok" | "failed" }>;
 type ReadAnswer = Extract<ReadOutcome, { readonly status: "ok" }>;

@@ -2,8 +2,8 @@
  * Holds the calls of a node that has just opened, until it has met the others. The calls keep their order. One that has
  * waited for its time limit goes on, and gets the node's own refusal.
  */
-import type { TimerHandle } from "../../base/clock.js";
-import type { ServingNode } from "./serving.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import type { ServingNode } from "./serving.ts";
 
 export const READY_POLL_MS = 10;
 

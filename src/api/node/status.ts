@@ -1,10 +1,10 @@
 /** The state of a node and its cluster, from the reports that `plogdb cluster status` and the console show. */
-import type { Problem } from "../../services/monitoring/cluster-report.js";
-import { problemsOfCluster } from "../../services/monitoring/problems.js";
-import { isReady, settledCheck } from "../../services/monitoring/readiness.js";
-import { replicaStatus } from "../../services/monitoring/replica-status.js";
-import { moveProgress } from "../../map/move-progress.js";
-import type { Services } from "../../services/services.js";
+import type { Problem } from "../../services/monitoring/cluster-report.ts";
+import { problemsOfCluster } from "../../services/monitoring/problems.ts";
+import { isReady, settledCheck } from "../../services/monitoring/readiness.ts";
+import { replicaStatus } from "../../services/monitoring/replica-status.ts";
+import { moveProgress } from "../../map/move-progress.ts";
+import type { Services } from "../../services/services.ts";
 
 export type { Problem };
 

@@ -2,17 +2,17 @@
  * Runs the function of a transaction until a run is confirmed: all keys that it used still have their stamps (C9). After
  * a loss, the transaction reserves the contested keys at this node and claims them at the others (C11).
  */
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { thrownError } from "../errors.js";
-import type { ExecutorCalls } from "./calls.js";
-import { KeyDraft, type RunState } from "./key-draft.js";
-import type { RunOnKey, Step } from "./structures/common.js";
-import { DraftAnswers, type Drafts } from "./key-answers.js";
-import { askOf, type Committed, type KeyRequests, type RunBody as Body } from "../calls/backend.js";
-import { invalid } from "./arguments.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { MAX_CALL_KEYS, tooManyKeys } from "../../executor/limits.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { thrownError } from "../errors.ts";
+import type { ExecutorCalls } from "./calls.ts";
+import { KeyDraft, type RunState } from "./key-draft.ts";
+import type { RunOnKey, Step } from "./structures/common.ts";
+import { DraftAnswers, type Drafts } from "./key-answers.ts";
+import { askOf, type Committed, type KeyRequests, type RunBody as Body } from "../calls/backend.ts";
+import { invalid } from "./arguments.ts";
 
 const DEFAULT_TIMEOUT_MS = 10_000;
 const LEAST_CLAIM_MS = 20;

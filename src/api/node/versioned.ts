@@ -1,10 +1,10 @@
 /** A string that was read, as callers get it. */
-import type { Key } from "../../base/key.js";
-import type { Content } from "../../values/content.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { wrongTypeError } from "../errors.js";
-import type { RunOnKey } from "./structures/common.js";
+import type { Key } from "../../base/key.ts";
+import type { Content } from "../../values/content.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import { wrongTypeError } from "../errors.ts";
+import type { RunOnKey } from "./structures/common.ts";
 
 export interface Versioned<Value = Uint8Array> {
   readonly value: Value;

@@ -1,15 +1,15 @@
 /** `node.view`: the calls of a node or client, for the keys under one prefix and values of one type. */
-import { PlogError } from "../../base/plog-error.js";
-import type { OnlyKnown } from "../../config/known-options.js";
-import type { Bytes } from "../../kv/bytes.js";
-import { callersContext, copied } from "../../kv/callers.js";
-import { refuseSurplusArguments } from "../../kv/no-options.js";
-import type { KeyCalls } from "../calls/key-calls.js";
-import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.js";
-import type { NodeElection } from "../locks/election.js";
-import type { NodeLock } from "../locks/lock.js";
-import type { LockOptions, LockWaitOptions } from "../locks/locks.js";
-import { checkArray, checkOptions, keyOf } from "./arguments.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { OnlyKnown } from "../../config/known-options.ts";
+import type { Bytes } from "../../kv/bytes.ts";
+import { callersContext, copied } from "../../kv/callers.ts";
+import { refuseSurplusArguments } from "../../kv/no-options.ts";
+import type { KeyCalls } from "../calls/key-calls.ts";
+import { ViewCalls, ViewNames, type ViewTransaction } from "../calls/view-calls.ts";
+import type { NodeElection } from "../locks/election.ts";
+import type { NodeLock } from "../locks/lock.ts";
+import type { LockOptions, LockWaitOptions } from "../locks/locks.ts";
+import { checkArray, checkOptions, keyOf } from "./arguments.ts";
 import {
   commandOfOperation,
   type Fence,
@@ -18,14 +18,14 @@ import {
   type PartOperation,
   type VersionsOptions,
   wantsVersions,
-} from "./batch.js";
-import { type Encoding, encodingOf } from "../calls/encodings.js";
-import type { KeyList, KeysOptions } from "./keys.js";
-import { type Listing, listingOf } from "../../kv/listing.js";
-import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.js";
-import type { NodeTransaction, NodeTransactionOptions } from "../calls/transaction.js";
-import type { Versioned } from "./versioned.js";
-import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "../calls/watch.js";
+} from "./batch.ts";
+import { type Encoding, encodingOf } from "../calls/encodings.ts";
+import type { KeyList, KeysOptions } from "./keys.ts";
+import { type Listing, listingOf } from "../../kv/listing.ts";
+import { type NodeEntry, type NodeRange, type NodeRangeOptions, rangeOf, type RangeSource } from "./range.ts";
+import type { NodeTransaction, NodeTransactionOptions } from "../calls/transaction.ts";
+import type { Versioned } from "./versioned.ts";
+import { type KeyState, type KeysWatch, mapWatch, type Watch, WATCH_NAMES, type WatchOptions } from "../calls/watch.ts";
 
 export interface ViewOptions<Form> {
   /** Stands before each key of the view. Default: none. */

@@ -1,15 +1,15 @@
 /** What a node does for one client that has logged in: it checks the form and the rights of each request, and answers it. */
 import { z } from "zod";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { ClientRights } from "../../services/hosted-node.js";
-import { spanOfPrefix } from "../../services/keys/ranges.js";
-import type { KeyRequests } from "../calls/backend.js";
-import { keyShape, type RequestName, RULES, ruleOf } from "../calls/rules.js";
-import { MOST_OPEN } from "../client/protocol.js";
-import type { NodeBackend } from "../node/node-backend.js";
-import { Drafts } from "./drafts.js";
-import { SessionTransaction } from "./transaction.js";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { ClientRights } from "../../services/hosted-node.ts";
+import { spanOfPrefix } from "../../services/keys/ranges.ts";
+import type { KeyRequests } from "../calls/backend.ts";
+import { keyShape, type RequestName, RULES, ruleOf } from "../calls/rules.ts";
+import { MOST_OPEN } from "../client/protocol.ts";
+import type { NodeBackend } from "../node/node-backend.ts";
+import { Drafts } from "./drafts.ts";
+import { SessionTransaction } from "./transaction.ts";
 
 const IN_TRANSACTIONS = [
   "get",

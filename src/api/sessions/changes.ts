@@ -1,7 +1,7 @@
 /** The changes that a node reports to one client. While that reads too slowly, they are dropped, and a gap follows (R4). */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { Notice } from "../client/protocol.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { Notice } from "../client/protocol.ts";
 
 const MOST_BYTES = 1 << 20;
 

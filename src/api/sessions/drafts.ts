@@ -1,6 +1,6 @@
 /** Counts what the open transactions of one client make its node hold, and refuses further calls beyond a limit (R5). */
-import { PlogError } from "../../base/plog-error.js";
-import { MAX_CALL_BYTES } from "../../executor/limits.js";
+import { PlogError } from "../../base/plog-error.ts";
+import { MAX_CALL_BYTES } from "../../executor/limits.ts";
 
 /** One transaction may read the half of it, and write the other. */
 export const MOST_DRAFT_BYTES = 2 * MAX_CALL_BYTES;

@@ -1,8 +1,8 @@
 /** What a client needs of the cluster map. */
-import { hasClientPort } from "../../config/index.js";
-import type { KnownMap } from "../../node/index.js";
-import type { ClientPort } from "../../services/hosted-node.js";
-import type { Routes } from "../client/protocol.js";
+import { hasClientPort } from "../../config/index.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { ClientPort } from "../../services/hosted-node.ts";
+import type { Routes } from "../client/protocol.ts";
 
 export function routesOf(layout: KnownMap, port: ClientPort): Routes {
   const members = new Set(layout.memberIds);

@@ -3,15 +3,15 @@
  * replies that it does not read (R5). A client that breaks the protocol loses its connection, and nothing else happens.
  */
 import { z } from "zod";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import { isOptions } from "../../config/known-options.js";
-import { FrameQueue } from "../../net/frame-queue.js";
-import { FRAME_CLIENT, FRAME_DATA, FrameParser, type FrameReceiver } from "../../net/framing.js";
-import type { Wire, WireSink } from "../../net/sockets.js";
-import type { ClientPort } from "../../services/hosted-node.js";
-import { ruleOf } from "../calls/rules.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import { isOptions } from "../../config/known-options.ts";
+import { FrameQueue } from "../../net/frame-queue.ts";
+import { FRAME_CLIENT, FRAME_DATA, FrameParser, type FrameReceiver } from "../../net/framing.ts";
+import type { Wire, WireSink } from "../../net/sockets.ts";
+import type { ClientPort } from "../../services/hosted-node.ts";
+import { ruleOf } from "../calls/rules.ts";
 import {
   CLIENT_PROTOCOL,
   encodeReply,
@@ -27,13 +27,13 @@ import {
   REQUEST_HEAD,
   sentError,
   WINDOW,
-} from "../client/protocol.js";
-import { Decoder, MOST_REQUEST_BYTES } from "../client/values.js";
-import { NodeBackend } from "../node/node-backend.js";
-import type { OpenNode } from "../node/open-node.js";
-import { checked, ClientAnswers, isRequest } from "./answers.js";
-import { SessionChanges } from "./changes.js";
-import { routesOf } from "./routes.js";
+} from "../client/protocol.ts";
+import { Decoder, MOST_REQUEST_BYTES } from "../client/values.ts";
+import { NodeBackend } from "../node/node-backend.ts";
+import type { OpenNode } from "../node/open-node.ts";
+import { checked, ClientAnswers, isRequest } from "./answers.ts";
+import { SessionChanges } from "./changes.ts";
+import { routesOf } from "./routes.ts";
 
 const MOST_HELLO_BYTES = 4096;
 /** In beats of a second. A client asks for the state of its node at least that often. */

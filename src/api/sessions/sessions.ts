@@ -1,13 +1,13 @@
 /** The clients of one node. It accepts their connections, reports changes to those that follow them, and sends them away at the end. */
-import { type Clock, every, type TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { Wire } from "../../net/sockets.js";
-import type { ClientPort, HostedNode } from "../../services/hosted-node.js";
-import { PrefixTree } from "../../services/keys/prefix-tree.js";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.js";
-import { OpenNode } from "../node/open-node.js";
-import { serveHosted } from "../node/serving.js";
-import { Session, type SessionOwner } from "./session.js";
+import { type Clock, every, type TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { Wire } from "../../net/sockets.ts";
+import type { ClientPort, HostedNode } from "../../services/hosted-node.ts";
+import { PrefixTree } from "../../services/keys/prefix-tree.ts";
+import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
+import { OpenNode } from "../node/open-node.ts";
+import { serveHosted } from "../node/serving.ts";
+import { Session, type SessionOwner } from "./session.ts";
 
 const MOST_CLIENTS = 10_000;
 /** Further connections are closed at once, until some have logged in. Their clients try again. */

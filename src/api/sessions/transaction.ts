@@ -1,9 +1,9 @@
 /** The transaction of a client at its node. It is an ordinary one, whose function waits for the requests of the client (R3). */
-import { PlogError } from "../../base/plog-error.js";
-import type { Ask, Backend, KeyRequests } from "../calls/backend.js";
-import type { Need } from "../calls/rules.js";
-import type { RunEnd } from "../client/protocol.js";
-import type { Drafts, DraftShare } from "./drafts.js";
+import { PlogError } from "../../base/plog-error.ts";
+import type { Ask, Backend, KeyRequests } from "../calls/backend.ts";
+import type { Need } from "../calls/rules.ts";
+import type { RunEnd } from "../client/protocol.ts";
+import type { Drafts, DraftShare } from "./drafts.ts";
 
 /** The error of the client's function stays with the client. */
 const FAILED = new Error("the function of the client has failed");

@@ -2,7 +2,7 @@
  * Divides the hash buckets of a cluster into ranges, for workers that read at the same time. A worker reads its range
  * in steps: a step is a run of buckets that is repeated as a whole if reading fails.
  */
-import { DIGEST_BUCKETS } from "../../storage/store.js";
+import { DIGEST_BUCKETS } from "../../storage/store.ts";
 
 /**
  * A request to a busy node spends most of its time in a queue there, so several workers read from each node. Its budget limits

@@ -3,10 +3,10 @@
  * command line sends requests with REPLICA BACKUP, and a node sends them to its peers.
  */
 import { z } from "zod";
-import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.js";
-import { DIGEST_BUCKETS } from "../../storage/store.js";
-import { KINDS } from "../../values/content.js";
-import { savedUsersShape } from "../saved-users.js";
+import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.ts";
+import { DIGEST_BUCKETS } from "../../storage/store.ts";
+import { KINDS } from "../../values/content.ts";
+import { savedUsersShape } from "../saved-users.ts";
 
 /** Most keys or pages of one request. */
 export const MOST_NAMES = 256;

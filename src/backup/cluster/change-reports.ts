@@ -7,11 +7,11 @@
  * majority may change, so nodes can restart one after the other.
  */
 import { randomUUID } from "node:crypto";
-import { SpooledMap } from "../spooled-map.js";
-import type { BackupAnswer, BackupRequest } from "./calls.js";
-import { type MemberGroup, type Members, NotNow } from "./members.js";
-import { RetryLimit } from "./retry-limit.js";
-import { sleep } from "../../storage/real-timers.js";
+import { SpooledMap } from "../spooled-map.ts";
+import type { BackupAnswer, BackupRequest } from "./calls.ts";
+import { type MemberGroup, type Members, NotNow } from "./members.ts";
+import { RetryLimit } from "./retry-limit.ts";
+import { sleep } from "../../storage/real-timers.ts";
 
 const RETRY_MS = 200;
 const PURPOSE = "changes";
@@ -170,7 +170,7 @@ export class ChangeReports {
   async #poll(member: Member, session: Session): Promise<void> {
     const asked = (session.asked ??= ++this.#clock);
     const request = { call: "intents", group: this.#group, session: session.id, round: session.round + 1 } as const;
-    for (let [from, count] = [0, 1]; from < count; ) {
+    for (let [from, count] = [0, 1]; from < count;) {
       const answer = await this.#ask(member.id, { ...request, from });
       if (answer.status === "lost") {
         member.session = null;

@@ -4,26 +4,26 @@
  * stop and return.
  */
 import { randomBytes } from "node:crypto";
-import { ByteWriter } from "../../base/cursor.js";
-import { databaseKey } from "../../base/key.js";
-import { isStringItem, isStructure, type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.js";
-import type { Manifest } from "../manifest.js";
-import { Spool } from "../spool.js";
-import { isLastPart, partsOf } from "../structure-parts.js";
-import { BackupWriter, type ItemFile } from "../writer.js";
-import { type BucketRange, StepSize } from "./bucket-ranges.js";
-import type { AskGroup } from "./calls.js";
-import { Corrections, TooManyFlushed } from "./corrections.js";
-import { GroupReader, type GroupRead, type ItemSink } from "./group-reader.js";
-import { ReportsLost } from "./change-reports.js";
-import { KeyCopies } from "./key-copies.js";
-import { askerOf, type MemberGroup, type Members, NotNow, unexpected } from "./members.js";
-import { Rate } from "./rate.js";
-import { planReading } from "./read-plan.js";
-import { NotServed, Outpaced } from "./retry-limit.js";
-import { shareWork } from "./share-work.js";
-import { type SharedParts, sharedPartsOf } from "./shared-parts.js";
-import { sleep } from "../../storage/real-timers.js";
+import { ByteWriter } from "../../base/cursor.ts";
+import { databaseKey } from "../../base/key.ts";
+import { isStringItem, isStructure, type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.ts";
+import type { Manifest } from "../manifest.ts";
+import { Spool } from "../spool.ts";
+import { isLastPart, partsOf } from "../structure-parts.ts";
+import { BackupWriter, type ItemFile } from "../writer.ts";
+import { type BucketRange, StepSize } from "./bucket-ranges.ts";
+import type { AskGroup } from "./calls.ts";
+import { Corrections, TooManyFlushed } from "./corrections.ts";
+import { GroupReader, type GroupRead, type ItemSink } from "./group-reader.ts";
+import { ReportsLost } from "./change-reports.ts";
+import { KeyCopies } from "./key-copies.ts";
+import { askerOf, type MemberGroup, type Members, NotNow, unexpected } from "./members.ts";
+import { Rate } from "./rate.ts";
+import { planReading } from "./read-plan.ts";
+import { NotServed, Outpaced } from "./retry-limit.ts";
+import { shareWork } from "./share-work.ts";
+import { type SharedParts, sharedPartsOf } from "./shared-parts.ts";
+import { sleep } from "../../storage/real-timers.ts";
 
 const STEP_BYTES = 8 << 20;
 const RETRY_MS = 500;
@@ -161,7 +161,7 @@ export class ClusterBackup {
     let turn = worker;
     let damagedTurns = 0;
     const step = new StepSize(STEP_BYTES);
-    for (let from = first; from < end && !hasFailed(); ) {
+    for (let from = first; from < end && !hasFailed();) {
       const until = followsDisk ? end : Math.min(end, from + step.buckets);
       let read: GroupRead;
       try {

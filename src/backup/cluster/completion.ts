@@ -1,7 +1,7 @@
 /** Tells the nodes that a backup is complete, for their log and their metric of its age. */
-import { clearTimeout, setTimeout } from "../../storage/real-timers.js";
-import type { Manifest } from "../manifest.js";
-import type { BackupSource } from "./cluster-backup.js";
+import { clearTimeout, setTimeout } from "../../storage/real-timers.ts";
+import type { Manifest } from "../manifest.ts";
+import type { BackupSource } from "./cluster-backup.ts";
 
 /** Once a node has answered, one that hangs delays the end by this time. */
 const OTHERS_MS = 1000;

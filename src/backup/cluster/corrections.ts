@@ -7,21 +7,21 @@
  * Each round first reads the register of flushes. In the last round, that read is the *moment* of the backup (E7): all saved
  * values are older, and no key has changed since it was read. So flushes cannot keep the rounds from ending.
  */
-import { assert } from "../../base/assert.js";
-import { ByteWriter } from "../../base/cursor.js";
-import { databaseKey, type Key } from "../../base/key.js";
-import { type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.js";
-import { clearTimeout, elapsedMs, setTimeout } from "../../storage/real-timers.js";
-import { Spool } from "../spool.js";
-import { SpooledMap } from "../spooled-map.js";
-import type { BackupWriter } from "../writer.js";
-import { type AskGroup, MOST_NAMES, PAUSE_MS } from "./calls.js";
-import { ChangeReports } from "./change-reports.js";
-import { KeyCopies, readKeys } from "./key-copies.js";
-import { askerOf, type MemberGroup, type Members } from "./members.js";
-import { Outpaced } from "./retry-limit.js";
-import { inLots, shareWork } from "./share-work.js";
-import { flushesOf } from "./shared-parts.js";
+import { assert } from "../../base/assert.ts";
+import { ByteWriter } from "../../base/cursor.ts";
+import { databaseKey, type Key } from "../../base/key.ts";
+import { type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.ts";
+import { clearTimeout, elapsedMs, setTimeout } from "../../storage/real-timers.ts";
+import { Spool } from "../spool.ts";
+import { SpooledMap } from "../spooled-map.ts";
+import type { BackupWriter } from "../writer.ts";
+import { type AskGroup, MOST_NAMES, PAUSE_MS } from "./calls.ts";
+import { ChangeReports } from "./change-reports.ts";
+import { KeyCopies, readKeys } from "./key-copies.ts";
+import { askerOf, type MemberGroup, type Members } from "./members.ts";
+import { Outpaced } from "./retry-limit.ts";
+import { inLots, shareWork } from "./share-work.ts";
+import { flushesOf } from "./shared-parts.ts";
 
 const POLL_MS = 500;
 const MOST_PAUSES = 30;
@@ -116,7 +116,7 @@ export class Corrections {
   /** Call it after the last key was read. Throws ReportsLost, Outpaced or NotServed. */
   async settle(): Promise<void> {
     try {
-      for (let [before, pauses, wasLastPatient] = [Number.POSITIVE_INFINITY, 0, false]; ; ) {
+      for (let [before, pauses, wasLastPatient] = [Number.POSITIVE_INFINITY, 0, false]; ;) {
         const { changed, wasPatient } = await this.#round(before);
         if (changed === 0) return;
         const isStuck = !wasLastPatient && !wasPatient && changed > before * SHRINKING;

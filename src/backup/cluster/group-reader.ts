@@ -6,10 +6,10 @@
  * each node of a majority lists its keys and reads them linearizably, which finds the newest value wherever it is.
  */
 import { randomUUID } from "node:crypto";
-import type { BucketsRead } from "../writer.js";
-import { itemBytes, readKeyValue } from "../../codec/key-value.js";
-import { type Agreement, agreementOf, extend, type Report } from "./agreement.js";
-import type { PageRequest } from "./calls.js";
+import type { BucketsRead } from "../writer.ts";
+import { itemBytes, readKeyValue } from "../../codec/key-value.ts";
+import { type Agreement, agreementOf, extend, type Report } from "./agreement.ts";
+import type { PageRequest } from "./calls.ts";
 import {
   type Buckets,
   type MemberGroup,
@@ -19,9 +19,9 @@ import {
   type Page,
   Refused,
   unexpected,
-} from "./members.js";
-import { RetryLimit } from "./retry-limit.js";
-import { sleep } from "../../storage/real-timers.js";
+} from "./members.ts";
+import { RetryLimit } from "./retry-limit.ts";
+import { sleep } from "../../storage/real-timers.ts";
 
 /**
  * If fewer than this many unchanged buckets lie between two changed ones, they are read too. That is quicker than

@@ -2,16 +2,16 @@
  * Copies of single keys of a running cluster, with all their pages. One root is a snapshot of its structure (C17). If
  * writers have freed one of its pages, the copy continues with the newer root, and reads only the pages that it lacks.
  */
-import { ByteReader } from "../../base/cursor.js";
-import { databaseKey, type Key } from "../../base/key.js";
-import { isStructure, type KeyValue, readKeyValues } from "../../codec/key-value.js";
-import { garbageBelow, isUnfinished } from "../../values/structures/page.js";
-import { decodePage, garbageOf, Tree } from "../../values/structures/tree.js";
-import { spooledPages } from "../saved-tree.js";
-import type { Spool, Spooled } from "../spool.js";
-import { type AskGroup, MOST_NAMES } from "./calls.js";
-import { unexpected } from "./members.js";
-import { Outpaced } from "./retry-limit.js";
+import { ByteReader } from "../../base/cursor.ts";
+import { databaseKey, type Key } from "../../base/key.ts";
+import { isStructure, type KeyValue, readKeyValues } from "../../codec/key-value.ts";
+import { garbageBelow, isUnfinished } from "../../values/structures/page.ts";
+import { decodePage, garbageOf, Tree } from "../../values/structures/tree.ts";
+import { spooledPages } from "../saved-tree.ts";
+import type { Spool, Spooled } from "../spool.ts";
+import { type AskGroup, MOST_NAMES } from "./calls.ts";
+import { unexpected } from "./members.ts";
+import { Outpaced } from "./retry-limit.ts";
 
 const MOST_ROOTS = 50;
 /** Of the first request. Pages are large, and most keys are small. */
@@ -40,7 +40,7 @@ async function* inBatches<T>(
   all: readonly Key[],
   parse: (bytes: Uint8Array) => readonly T[] | null,
 ): AsyncGenerator<readonly (readonly [Key, T])[]> {
-  for (let at = 0, count: number = FIRST_NAMES[call]; at < all.length; ) {
+  for (let at = 0, count: number = FIRST_NAMES[call]; at < all.length;) {
     const found = parse((await ask({ call, keys: all.slice(at, at + count) })).bytes);
     if (found === null || found.length === 0) throw unexpected();
     yield found.map((one) => {
@@ -100,7 +100,7 @@ export class KeyCopies {
   async #fetch(root: Uint8Array): Promise<boolean> {
     const visited: HeldPage[][] = [];
     let isWhole = true;
-    for (let level = garbageOf(root).map(({ name }) => name); level.length > 0; ) {
+    for (let level = garbageOf(root).map(({ name }) => name); level.length > 0;) {
       const lacking = level.filter((name) => !this.#pages.has(name));
       for await (const found of inBatches(this.#ask, "pages", lacking, blobsOf)) {
         for (const [name, bytes] of found) {

@@ -2,10 +2,10 @@
  * What a reader of all keys needs from the nodes. The command line reaches them at their Redis ports. A node inside a
  * program reaches them over its connections to its peers.
  */
-import { FORMAT } from "../manifest.js";
-import type { AskGroup, BackupAnswer, BackupRequest, PageRequest } from "./calls.js";
-import { RetryLimit } from "./retry-limit.js";
-import { sleep } from "../../storage/real-timers.js";
+import { FORMAT } from "../manifest.ts";
+import type { AskGroup, BackupAnswer, BackupRequest, PageRequest } from "./calls.ts";
+import { RetryLimit } from "./retry-limit.ts";
+import { sleep } from "../../storage/real-timers.ts";
 
 const RETRY_MS = 100;
 

@@ -3,8 +3,8 @@
  * cluster map before and after. It lies in the memory of the nodes and runs out, so moves resume if the backup dies.
  */
 import { randomUUID } from "node:crypto";
-import { clearTimeout, setTimeout, sleep } from "../../storage/real-timers.js";
-import { type BackupAnswer, HOLD_MS, type RequestOf } from "./calls.js";
+import { clearTimeout, setTimeout, sleep } from "../../storage/real-timers.ts";
+import { type BackupAnswer, HOLD_MS, type RequestOf } from "./calls.ts";
 
 const RENEW_MS = HOLD_MS / 10;
 /** A range that is being taken over comes to rest within seconds, if its new group has a majority. */

@@ -1,5 +1,5 @@
 /** Limits a transfer to a number of bytes per second. Several readers share one limit. */
-import { elapsedMs, sleep } from "../../storage/real-timers.js";
+import { elapsedMs, sleep } from "../../storage/real-timers.ts";
 
 /** Time without transfers counts as credit for later transfers, up to this much. */
 const SAVED_MS = 200;

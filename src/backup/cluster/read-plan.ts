@@ -2,10 +2,10 @@
  * Decides how all keys of a cluster are read. If the nodes have their values in memory or on fast disks, many workers
  * take small steps. Otherwise each step costs a pass over a disk, so there is about one step for each node (D30).
  */
-import { type BucketRange, bucketRanges } from "./bucket-ranges.js";
-import { GroupReader } from "./group-reader.js";
-import { type MemberGroup, type Members, NotNow } from "./members.js";
-import { sleep } from "../../storage/real-timers.js";
+import { type BucketRange, bucketRanges } from "./bucket-ranges.ts";
+import { GroupReader } from "./group-reader.ts";
+import { type MemberGroup, type Members, NotNow } from "./members.ts";
+import { sleep } from "../../storage/real-timers.ts";
 
 const RETRY_MS = 500;
 

@@ -1,8 +1,8 @@
 /** What a restore asks of a node with REPLICA RESTORE, apart from keys: users, and whether clients are kept out. */
 import { z } from "zod";
-import { selectionShape } from "../restore/selection.js";
-import { savedUsersShape } from "../saved-users.js";
-import { savedVersionsShape } from "../saved-versions.js";
+import { selectionShape } from "../restore/selection.ts";
+import { savedUsersShape } from "../saved-users.ts";
+import { savedVersionsShape } from "../saved-versions.ts";
 
 /** Connections of this name are served while clients are kept out. */
 export const RESTORE_CLIENT = "plogdb-restore";

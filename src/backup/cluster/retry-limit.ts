@@ -1,5 +1,5 @@
 /** Decides how long a command repeats requests that a group of nodes does not serve. */
-import { elapsedMs } from "../../storage/real-timers.js";
+import { elapsedMs } from "../../storage/real-timers.ts";
 
 /** Before the first success, no work is lost by giving up. */
 const AT_START_MS = 4000;

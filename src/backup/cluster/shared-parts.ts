@@ -1,8 +1,8 @@
 /** Reads what a cluster holds beside its keys: the code of all libraries of functions, the users, and its flushes. */
-import { BackupError } from "../backup-error.js";
-import { FORMAT, type Manifest } from "../manifest.js";
-import type { AskGroup } from "./calls.js";
-import { askerOf, type MemberGroup, type Members } from "./members.js";
+import { BackupError } from "../backup-error.ts";
+import { FORMAT, type Manifest } from "../manifest.ts";
+import type { AskGroup } from "./calls.ts";
+import { askerOf, type MemberGroup, type Members } from "./members.ts";
 
 export type SharedParts = Pick<Manifest, "libraries" | "users" | "lacksUsers" | "needsLogin" | "lineage">;
 

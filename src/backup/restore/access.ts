@@ -2,12 +2,12 @@
  * Who may use a cluster during and after a restore. It keeps clients away from the keys that are being written, never
  * leaves a closed cluster open, and lets no old version match again.
  */
-import { BackupError } from "../backup-error.js";
-import type { RestoreAnswer, RestoreRequest } from "../cluster/restore-calls.js";
-import type { Manifest } from "../manifest.js";
-import type { SavedVersions } from "../saved-versions.js";
-import type { Policy } from "./key-writer.js";
-import type { Selection } from "./selection.js";
+import { BackupError } from "../backup-error.ts";
+import type { RestoreAnswer, RestoreRequest } from "../cluster/restore-calls.ts";
+import type { Manifest } from "../manifest.ts";
+import type { SavedVersions } from "../saved-versions.ts";
+import type { Policy } from "./key-writer.ts";
+import type { Selection } from "./selection.ts";
 
 const LOGGED_CHARACTERS = 500;
 export const NO_REQUEST: RestoreRequest = { step: "check", users: [], policy: "missing", releases: false };

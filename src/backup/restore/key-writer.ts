@@ -4,18 +4,18 @@
  */
 import { randomUUID } from "node:crypto";
 import { tmpdir } from "node:os";
-import { sleep } from "../../storage/real-timers.js";
-import { BackupError } from "../backup-error.js";
-import type { BackupAnswer, BackupRequest } from "../cluster/calls.js";
-import { KeyCopies, readKey } from "../cluster/key-copies.js";
-import { Spool } from "../spool.js";
-import { isLastPart, type Parts } from "../structure-parts.js";
-import { databaseKey } from "../../base/key.js";
-import { isStructure, type KeyValue } from "../../codec/key-value.js";
-import type { StructureKind } from "../../values/content.js";
-import { garbageOf, type Tree } from "../../values/structures/tree.js";
-import { partsOfString, stringOfTree } from "./long-strings.js";
-import { SMALL_PART_BYTES, type SmallStructures } from "./small-structures.js";
+import { sleep } from "../../storage/real-timers.ts";
+import { BackupError } from "../backup-error.ts";
+import type { BackupAnswer, BackupRequest } from "../cluster/calls.ts";
+import { KeyCopies, readKey } from "../cluster/key-copies.ts";
+import { Spool } from "../spool.ts";
+import { isLastPart, type Parts } from "../structure-parts.ts";
+import { databaseKey } from "../../base/key.ts";
+import { isStructure, type KeyValue } from "../../codec/key-value.ts";
+import type { StructureKind } from "../../values/content.ts";
+import { garbageOf, type Tree } from "../../values/structures/tree.ts";
+import { partsOfString, stringOfTree } from "./long-strings.ts";
+import { SMALL_PART_BYTES, type SmallStructures } from "./small-structures.ts";
 
 /**
  * What happens to a key that the cluster already has with another value or expiry time. With `missing` (write only

@@ -1,7 +1,7 @@
 /** Converts between the bytes of a long string and the tree in which a cluster stores it (C40). */
-import { partsOf } from "../structure-parts.js";
-import { PagedString } from "../../values/structures/paged-string.js";
-import { Tree } from "../../values/structures/tree.js";
+import { partsOf } from "../structure-parts.ts";
+import { PagedString } from "../../values/structures/paged-string.ts";
+import { Tree } from "../../values/structures/tree.ts";
 
 /** A multiple of the size of a chunk. */
 const PIECE_BYTES = 1 << 20;

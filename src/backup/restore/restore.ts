@@ -3,19 +3,19 @@
  * checked completely before anything changes, and compared with the cluster at the end. A repetition continues an
  * interrupted restore: keys that are there are only compared.
  */
-import { BackupError } from "../backup-error.js";
-import { Rate } from "../cluster/rate.js";
-import type { RestoreAnswer } from "../cluster/restore-calls.js";
-import { openBackup, type OpenedBackup, verifyBackup } from "../directory.js";
-import { chooseBackup } from "../rotation.js";
-import { isLock } from "../saved-keys.js";
-import type { SavedVersions } from "../saved-versions.js";
-import { type AccessOptions, type AccessTarget, OldVersions, RestoreAccess } from "./access.js";
-import { compareKey, type Item, type KeyAccess, KeyRefused, type Place, writeStructure } from "./key-writer.js";
-import { Selection, type SelectionOptions } from "./selection.js";
-import { SlotSums, summedOf } from "./slot-sums.js";
-import { itemOf, SavedState } from "./source.js";
-import { Witnesses } from "./witnesses.js";
+import { BackupError } from "../backup-error.ts";
+import { Rate } from "../cluster/rate.ts";
+import type { RestoreAnswer } from "../cluster/restore-calls.ts";
+import { openBackup, type OpenedBackup, verifyBackup } from "../directory.ts";
+import { chooseBackup } from "../rotation.ts";
+import { isLock } from "../saved-keys.ts";
+import type { SavedVersions } from "../saved-versions.ts";
+import { type AccessOptions, type AccessTarget, OldVersions, RestoreAccess } from "./access.ts";
+import { compareKey, type Item, type KeyAccess, KeyRefused, type Place, writeStructure } from "./key-writer.ts";
+import { Selection, type SelectionOptions } from "./selection.ts";
+import { SlotSums, summedOf } from "./slot-sums.ts";
+import { itemOf, SavedState } from "./source.ts";
+import { Witnesses } from "./witnesses.ts";
 
 export interface RestoreOptions extends AccessOptions, SelectionOptions {
   /** A backup, or with `before` a folder of backups. */

@@ -1,6 +1,6 @@
 /** Which keys of a backup a restore takes. */
 import { z } from "zod";
-import { DATABASES } from "../../base/key.js";
+import { DATABASES } from "../../base/key.ts";
 
 export const selectionShape = z.object({
   /** Only keys that begin with this text; "" = all. */

@@ -2,15 +2,15 @@
  * Sums of the hashes of keys with their values and expiry times, one for each hash slot. Two sets of keys with equal
  * sums are equal, so only the keys of slots with different sums need to be compared one by one.
  */
-import { hashBytes } from "../../base/hash.js";
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { databaseKey } from "../../base/key.js";
-import { ByteWriter } from "../../base/cursor.js";
-import { type KeyValue } from "../../codec/key-value.js";
-import { unlessDamaged } from "../../values/structures/byte-string.js";
-import { garbageOf, Tree } from "../../values/structures/tree.js";
-import { type Parts, partsOf } from "../structure-parts.js";
-import { type Item, smallPartOf } from "./key-writer.js";
+import { hashBytes } from "../../base/hash.ts";
+import { SLOTS, slotOfName } from "../../base/hash-slot.ts";
+import { databaseKey } from "../../base/key.ts";
+import { ByteWriter } from "../../base/cursor.ts";
+import { type KeyValue } from "../../codec/key-value.ts";
+import { unlessDamaged } from "../../values/structures/byte-string.ts";
+import { garbageOf, Tree } from "../../values/structures/tree.ts";
+import { type Parts, partsOf } from "../structure-parts.ts";
+import { type Item, smallPartOf } from "./key-writer.ts";
 
 /** Hashes and sums are below this number. */
 const MODULUS = 2 ** 53;

@@ -1,8 +1,8 @@
 /** Gathers the small structures that a restore or import writes at the same time, and sends many with one request. */
-import { nextTurn } from "../../storage/real-timers.js";
-import { WRITTEN } from "../cluster/calls.js";
-import { ByteWriter } from "../../base/cursor.js";
-import { type KeyValue, writeKeyValue } from "../../codec/key-value.js";
+import { nextTurn } from "../../storage/real-timers.ts";
+import { WRITTEN } from "../cluster/calls.ts";
+import { ByteWriter } from "../../base/cursor.ts";
+import { type KeyValue, writeKeyValue } from "../../codec/key-value.ts";
 
 /** A structure is small if it has one part of at most this size. */
 export const SMALL_PART_BYTES = 4 << 10;

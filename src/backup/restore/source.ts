@@ -1,18 +1,18 @@
 /** The backup of a cluster as the source of a restore or an export: which of its keys count, and in what form. */
 import { randomInt } from "node:crypto";
 import { tmpdir } from "node:os";
-import { ByteReader } from "../../base/cursor.js";
-import { databaseKey } from "../../base/key.js";
-import { isStructure } from "../../codec/key-value.js";
-import { uint48 } from "../../values/structures/big-endian.js";
-import { LOG_ID_BYTES } from "../../values/structures/log.js";
-import { shareWork } from "../cluster/share-work.js";
-import type { OpenedBackup } from "../directory.js";
-import type { BackupFile } from "../manifest.js";
-import { type SavedKey, savedKeys } from "../saved-keys.js";
-import { SpooledMap } from "../spooled-map.js";
-import { digestOfParts, type Parts, partsOf } from "../structure-parts.js";
-import type { Item, StructureItem } from "./key-writer.js";
+import { ByteReader } from "../../base/cursor.ts";
+import { databaseKey } from "../../base/key.ts";
+import { isStructure } from "../../codec/key-value.ts";
+import { uint48 } from "../../values/structures/big-endian.ts";
+import { LOG_ID_BYTES } from "../../values/structures/log.ts";
+import { shareWork } from "../cluster/share-work.ts";
+import type { OpenedBackup } from "../directory.ts";
+import type { BackupFile } from "../manifest.ts";
+import { type SavedKey, savedKeys } from "../saved-keys.ts";
+import { SpooledMap } from "../spooled-map.ts";
+import { digestOfParts, type Parts, partsOf } from "../structure-parts.ts";
+import type { Item, StructureItem } from "./key-writer.ts";
 
 const WORKERS = 4;
 /** Keys in progress in each worker. */

@@ -2,10 +2,10 @@
  * A backup from before 0.10.0 does not name its cluster uniquely. But stamps only rise, also those of deleted keys (F17). So the
  * saved cluster still has at least the saved version of each key, and another one hardly has that for the highest ones.
  */
-import { databaseKey } from "../../base/key.js";
-import type { KeyValue } from "../../codec/key-value.js";
-import { readKey } from "../cluster/key-copies.js";
-import type { KeyAccess } from "./key-writer.js";
+import { databaseKey } from "../../base/key.ts";
+import type { KeyValue } from "../../codec/key-value.ts";
+import { readKey } from "../cluster/key-copies.ts";
+import type { KeyAccess } from "./key-writer.ts";
 
 const WITNESSES = 256;
 

@@ -8,11 +8,11 @@ import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { isIP } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { loadConfig, type NodeEntry } from "../../config/index.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import type { Output } from "../../tools/common/output.js";
-import { machineOf } from "../../base/workers.js";
+import { loadConfig, type NodeEntry } from "../../config/index.ts";
+import { makeDirectory } from "../../storage/make-directory.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import type { Output } from "../../tools/common/output.ts";
+import { machineOf } from "../../base/workers.ts";
 
 const AUTHORITY = "ca";
 const CLIENT = "client";

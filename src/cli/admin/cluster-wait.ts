@@ -1,11 +1,11 @@
 /** `plogdb cluster wait`: ends when the cluster can spare the next node, for example during a rolling restart. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { apartFromLackingKeys, reasonToWait } from "../../services/monitoring/readiness.js";
-import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { clusterNodes } from "../../tools/common/cluster-nodes.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import type { Output } from "../../tools/common/output.js";
-import { statusOfMember } from "../../tools/common/node-status.js";
+import { apartFromLackingKeys, reasonToWait } from "../../services/monitoring/readiness.ts";
+import { accessOf, type AdminOptions } from "../../tools/common/access.ts";
+import { clusterNodes } from "../../tools/common/cluster-nodes.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import type { Output } from "../../tools/common/output.ts";
+import { statusOfMember } from "../../tools/common/node-status.ts";
 
 const POLL_MS = 250;
 const REPORT_MS = 5000;
@@ -32,7 +32,7 @@ export async function untilAllReady(
   if (!/^\d+$/.test(timeout)) throw new CommandError(EXIT.usage, `--timeout ${timeout}: use a whole number of seconds`);
   const endMs = performance.now() + 1000 * Number(timeout);
   const access = accessOf(options);
-  for (let reportMs = 0; ; ) {
+  for (let reportMs = 0; ;) {
     const nodes = await clusterNodes(options, access);
     const all = await Promise.all(nodes.map((node) => statusOfMember(node, nodes, access)));
     const reasons = all.flatMap((one) => {

@@ -1,7 +1,7 @@
 /** `plogdb hash-password`: reads a password from stdin and prints its hash for a configuration file. */
-import { hashPassword } from "../../config/index.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { passwordIn } from "../../tools/common/secrets.js";
+import { hashPassword } from "../../config/index.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import { passwordIn } from "../../tools/common/secrets.ts";
 
 /** The longest argument that a node, like Redis, accepts before the login. */
 const MAX_BYTES = 16 * 1024;

@@ -2,14 +2,14 @@
  * `plogdb cluster add`, `remove`, `replicas`, `move`, `rebalance` and `moves`: change which nodes hold which slots. The nodes
  * move the slots by themselves. These commands only send the order, and with --wait they show the progress until the end.
  */
-import { listed } from "../../base/listed.js";
-import type { GivenOrder } from "../../services/orders/order-state.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import type { Output } from "../../tools/common/output.js";
-import type { AdminOptions } from "../../tools/common/access.js";
-import { moveProgress } from "../../map/move-progress.js";
-import { warningOfGain } from "../../map/order-gain.js";
-import { awaitOrder, giveOrder } from "./orders.js";
+import { listed } from "../../base/listed.ts";
+import type { GivenOrder } from "../../services/orders/order-state.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import type { Output } from "../../tools/common/output.ts";
+import type { AdminOptions } from "../../tools/common/access.ts";
+import { moveProgress } from "../../map/move-progress.ts";
+import { warningOfGain } from "../../map/order-gain.ts";
+import { awaitOrder, giveOrder } from "./orders.ts";
 
 const SLOT_RANGE = /^(\d{1,5})(?:-(\d{1,5}))?$/;
 

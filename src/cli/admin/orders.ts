@@ -1,14 +1,14 @@
 /** Sends an operator's order to the cluster, and waits for its end. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { formatAddress, type NodeEntry } from "../../config/index.js";
-import type { MoveCommand } from "../../services/orders/move-slots.js";
-import { type GivenOrder, type OrderState, orderState } from "../../services/orders/order-state.js";
-import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.js";
-import { CommandError, EXIT } from "../../tools/common/exit.js";
-import { type Access, askNode, canAsk } from "../../tools/common/node-client.js";
-import type { Output } from "../../tools/common/output.js";
-import { statusOfMember } from "../../tools/common/node-status.js";
+import { formatAddress, type NodeEntry } from "../../config/index.ts";
+import type { MoveCommand } from "../../services/orders/move-slots.ts";
+import { type GivenOrder, type OrderState, orderState } from "../../services/orders/order-state.ts";
+import { accessOf, type AdminOptions } from "../../tools/common/access.ts";
+import { clusterNodes, newestMap, runningCluster } from "../../tools/common/cluster-nodes.ts";
+import { CommandError, EXIT } from "../../tools/common/exit.ts";
+import { type Access, askNode, canAsk } from "../../tools/common/node-client.ts";
+import type { Output } from "../../tools/common/output.ts";
+import { statusOfMember } from "../../tools/common/node-status.ts";
 
 /** Time limit for the reply to an order. The nodes compare their states before the reply is sent. */
 const ORDER_MS = 15_000;
@@ -51,7 +51,7 @@ function wordsOf(command: MoveCommand): string[] {
 /** Prints what the order waits for, and returns when it is done. Rejects if it is called off. */
 export async function awaitOrder(options: AdminOptions, order: GivenOrder, output: Output): Promise<void> {
   const access = accessOf(options);
-  for (let [shown, shownMs] = ["", -Infinity]; ; ) {
+  for (let [shown, shownMs] = ["", -Infinity]; ;) {
     const state = await stateOf(options, order, access);
     if (state.kind === "done") return;
     if (state.kind === "called-off") throw new CommandError(EXIT.failed, state.text);

@@ -1,8 +1,8 @@
 /** The lines of `plogdb cluster status` about repairs and moves that are under way. */
-import type { ClusterMap } from "../../map/index.js";
-import { moveProgress } from "../../map/move-progress.js";
-import type { NodeCondition } from "../../services/monitoring/cluster-report.js";
-import type { Output } from "../../tools/common/output.js";
+import type { ClusterMap } from "../../map/index.ts";
+import { moveProgress } from "../../map/move-progress.ts";
+import type { NodeCondition } from "../../services/monitoring/cluster-report.ts";
+import type { Output } from "../../tools/common/output.ts";
 
 type Status = Pick<NodeCondition, "node" | "repair" | "movesWaitFor" | "movesPace">;
 

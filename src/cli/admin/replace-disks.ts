@@ -2,19 +2,19 @@
  * `plogdb cluster replace NODE`: starts the node on empty disks, in this process. All other nodes must vote: the new store
  * gets all its data from them, and a key that one of them has also lost would be lost permanently (P33).
  */
-import { loadConfig } from "../../config/index.js";
-import { workerConfigs } from "../../config/workers.js";
-import { checkConfig } from "../../server/index.js";
-import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { runningCluster } from "../../tools/common/cluster-nodes.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { askNode } from "../../tools/common/node-client.js";
-import type { Output } from "../../tools/common/output.js";
-import { runServer } from "../server-command.js";
-import { nodeIn } from "./cluster-admin.js";
-import { ReplaceEvidence } from "../../tools/replace/evidence.js";
-import { deleteVolumes, newStoresOf, setAside, volumesInTheWay } from "../../tools/replace/old-data.js";
-import { type Ask, stopNode } from "../../tools/replace/stop-node.js";
+import { loadConfig } from "../../config/index.ts";
+import { workerConfigs } from "../../config/workers.ts";
+import { checkConfig } from "../../server/index.ts";
+import { accessOf, type AdminOptions } from "../../tools/common/access.ts";
+import { runningCluster } from "../../tools/common/cluster-nodes.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import { askNode } from "../../tools/common/node-client.ts";
+import type { Output } from "../../tools/common/output.ts";
+import { runServer } from "../server-command.ts";
+import { nodeIn } from "./cluster-admin.ts";
+import { ReplaceEvidence } from "../../tools/replace/evidence.ts";
+import { deleteVolumes, newStoresOf, setAside, volumesInTheWay } from "../../tools/replace/old-data.ts";
+import { type Ask, stopNode } from "../../tools/replace/stop-node.ts";
 
 const ASK_MS = 5000;
 

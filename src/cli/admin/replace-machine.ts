@@ -2,12 +2,12 @@
  * `plogdb cluster replace OLD NEW`: another machine takes the place of a node while clients continue. The nodes do all steps by
  * themselves (P33). This command only sends the order, and with --wait it shows the progress until the end.
  */
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import type { Output } from "../../tools/common/output.js";
-import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { clusterNodes, newestMap } from "../../tools/common/cluster-nodes.js";
-import { machineOf, workerId, workerOf } from "../../base/workers.js";
-import { awaitOrder, giveOrder } from "./orders.js";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import type { Output } from "../../tools/common/output.ts";
+import { accessOf, type AdminOptions } from "../../tools/common/access.ts";
+import { clusterNodes, newestMap } from "../../tools/common/cluster-nodes.ts";
+import { machineOf, workerId, workerOf } from "../../base/workers.ts";
+import { awaitOrder, giveOrder } from "./orders.ts";
 
 export interface ReplaceOptions extends AdminOptions {
   readonly wait?: boolean;

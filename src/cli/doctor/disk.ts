@@ -4,13 +4,13 @@
  */
 import { accessSync, constants, existsSync, mkdtempSync, rmSync, statfsSync, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { type KvStore, openStore } from "../../kv/storage.js";
-import { type Durability, formatSize, type ServerConfig } from "../../config/index.js";
-import { countInDirectory } from "../../config/workers.js";
-import { namesIn } from "../workers/directories.js";
-import { type Finding, note, ok, problem, unknown } from "./finding.js";
-import { QUIET } from "../../storage/native/disk-tools.js";
-import { VOLUME_FILE } from "../../storage/native/open-native.js";
+import { type KvStore, openStore } from "../../kv/storage.ts";
+import { type Durability, formatSize, type ServerConfig } from "../../config/index.ts";
+import { countInDirectory } from "../../config/workers.ts";
+import { namesIn } from "../workers/directories.ts";
+import { type Finding, note, ok, problem, unknown } from "./finding.ts";
+import { QUIET } from "../../storage/native/disk-tools.ts";
+import { VOLUME_FILE } from "../../storage/native/open-native.ts";
 import {
   deviceFactsOf,
   type Flaw,
@@ -18,9 +18,9 @@ import {
   flawsOfCache,
   flawsOfName,
   writeCacheOf,
-} from "../../storage/places/devices.js";
-import { deviceBytesOf, diskAt } from "../../storage/places/disks.js";
-import { existingAbove, isInMemory, mountOf, realPlaceOf } from "../../storage/places/mounts.js";
+} from "../../storage/places/devices.ts";
+import { deviceBytesOf, diskAt } from "../../storage/places/disks.ts";
+import { existingAbove, isInMemory, mountOf, realPlaceOf } from "../../storage/places/mounts.ts";
 import {
   contentOf,
   COPIES_ON_WRITE,
@@ -29,7 +29,7 @@ import {
   isTemporary,
   mistakeAt,
   refusalAt,
-} from "../../storage/places/place.js";
+} from "../../storage/places/place.ts";
 
 const MIB = 2 ** 20;
 const TEST_BYTES = 16 * MIB;

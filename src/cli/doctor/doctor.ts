@@ -2,19 +2,19 @@
  * `plogdb doctor`: which properties of this machine will cause trouble, and what to change. Without a configuration it
  * judges the machine and a directory with the defaults.
  */
-import { ConfigError, loadConfig, type ServerConfig } from "../../config/index.js";
-import { checkConfig } from "../../server/index.js";
-import { OpenError } from "../../services/common/open-error.js";
-import { accessOf, type AdminOptions } from "../../tools/common/access.js";
-import { EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { type Output, table } from "../../tools/common/output.js";
-import { checkDisk } from "./disk.js";
-import { type Finding, note, ok, problem } from "./finding.js";
-import { checkCertificates, checkRunningNode } from "./health.js";
-import { checkMachine } from "./machine.js";
-import { workerConfigs } from "../../config/workers.js";
-import { defaultCache } from "../../config/cache-size.js";
-import { judgeSizes, type Sizes } from "./sizes.js";
+import { ConfigError, loadConfig, type ServerConfig } from "../../config/index.ts";
+import { checkConfig } from "../../server/index.ts";
+import { OpenError } from "../../services/common/open-error.ts";
+import { accessOf, type AdminOptions } from "../../tools/common/access.ts";
+import { EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import { type Output, table } from "../../tools/common/output.ts";
+import { checkDisk } from "./disk.ts";
+import { type Finding, note, ok, problem } from "./finding.ts";
+import { checkCertificates, checkRunningNode } from "./health.ts";
+import { checkMachine } from "./machine.ts";
+import { workerConfigs } from "../../config/workers.ts";
+import { defaultCache } from "../../config/cache-size.ts";
+import { judgeSizes, type Sizes } from "./sizes.ts";
 
 export interface DoctorOptions extends Omit<AdminOptions, "config"> {
   readonly config?: string;

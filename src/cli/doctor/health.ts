@@ -1,10 +1,10 @@
 /** Checks of a configured node: its certificates, its groups, and the problems that it reports if it runs. */
-import type { ServerConfig } from "../../config/index.js";
-import { certificatesOf } from "../../services/monitoring/certificates.js";
-import { expiresSoon, problemsOf, RENEW } from "../../services/monitoring/problems.js";
-import { statusOf } from "../../tools/common/node-status.js";
-import type { Access } from "../../tools/common/node-client.js";
-import { type Finding, note, ok, problem, unknown } from "./finding.js";
+import type { ServerConfig } from "../../config/index.ts";
+import { certificatesOf } from "../../services/monitoring/certificates.ts";
+import { expiresSoon, problemsOf, RENEW } from "../../services/monitoring/problems.ts";
+import { statusOf } from "../../tools/common/node-status.ts";
+import type { Access } from "../../tools/common/node-client.ts";
+import { type Finding, note, ok, problem, unknown } from "./finding.ts";
 
 /** For a configuration whose files are valid now. */
 export function checkCertificates(config: ServerConfig): Finding[] {

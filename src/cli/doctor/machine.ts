@@ -3,9 +3,9 @@
  * tests can call them without a real machine.
  */
 import { spawnSync } from "node:child_process";
-import { machineLimits } from "../../config/machine-limits.js";
-import { type Finding, note, ok, problem, unknown } from "./finding.js";
-import { readText } from "../../storage/places/read-text.js";
+import { machineLimits } from "../../config/machine-limits.ts";
+import { type Finding, note, ok, problem, unknown } from "./finding.ts";
+import { readText } from "../../storage/places/read-text.ts";
 
 /** Open files that a node needs besides its clients: sockets to other nodes, volumes, log and libraries. */
 const OTHER_FILES = 128;

@@ -1,11 +1,11 @@
 /** Judges the sizes of memory and store that a configuration asks for, for `doctor` and `server --check`. */
 import { statfsSync, statSync } from "node:fs";
-import type { MemorySizes } from "../../config/cache-size.js";
-import { formatSize, type ServerConfig } from "../../config/index.js";
-import { machineLimits } from "../../config/machine-limits.js";
-import { keysThatFit, usualKeyLimitBytes } from "../../storage/memory-limit.js";
-import { type Finding, note, ok, problem } from "./finding.js";
-import { existingAbove } from "../../storage/places/mounts.js";
+import type { MemorySizes } from "../../config/cache-size.ts";
+import { formatSize, type ServerConfig } from "../../config/index.ts";
+import { machineLimits } from "../../config/machine-limits.ts";
+import { keysThatFit, usualKeyLimitBytes } from "../../storage/memory-limit.ts";
+import { type Finding, note, ok, problem } from "./finding.ts";
+import { existingAbove } from "../../storage/places/mounts.ts";
 
 const MIB = 2 ** 20;
 /** Half of a small limit is set aside for the process, which takes about 160 MiB without any key. */

@@ -5,17 +5,17 @@
  * `plogdb cluster restart` has ended starts again. The command stops all nodes that it has started.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { loadConfig } from "../../config/index.js";
-import { type Answer, askNode, clientTlsOf } from "../../tools/common/node-client.js";
-import { lockDirectory } from "./directory-lock.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { type LocalNode, planCluster, writeConfigs } from "./layout.js";
-import { describeExit, exitCodeAfter, NodeProcess, type ReadyLine } from "./node-process.js";
-import type { Output } from "../../tools/common/output.js";
-import { checkPorts } from "./ports.js";
-import { printCluster } from "./report.js";
-import { exitNow, type StopSignal, stopWithParent, watchStopSignals } from "../../tools/common/stop-signal.js";
-import { workerConfigs } from "../../config/workers.js";
+import { loadConfig } from "../../config/index.ts";
+import { type Answer, askNode, clientTlsOf } from "../../tools/common/node-client.ts";
+import { lockDirectory } from "./directory-lock.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import { type LocalNode, planCluster, writeConfigs } from "./layout.ts";
+import { describeExit, exitCodeAfter, NodeProcess, type ReadyLine } from "./node-process.ts";
+import type { Output } from "../../tools/common/output.ts";
+import { checkPorts } from "./ports.ts";
+import { printCluster } from "./report.ts";
+import { exitNow, type StopSignal, stopWithParent, watchStopSignals } from "../../tools/common/stop-signal.ts";
+import { workerConfigs } from "../../config/workers.ts";
 
 export interface ClusterUpOptions {
   readonly nodes: number;

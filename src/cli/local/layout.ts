@@ -5,10 +5,10 @@
 import { existsSync, readdirSync, readFileSync, statfsSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import { parseDocument } from "yaml";
-import { ConfigError, formatSize, loadConfig, parseConfig, parseSize } from "../../config/index.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { placementOfMachines } from "../../map/index.js";
-import { CommandError, EXIT } from "../../tools/common/exit.js";
+import { ConfigError, formatSize, loadConfig, parseConfig, parseSize } from "../../config/index.ts";
+import { makeDirectory } from "../../storage/make-directory.ts";
+import { placementOfMachines } from "../../map/index.ts";
+import { CommandError, EXIT } from "../../tools/common/exit.ts";
 
 const HOST = "127.0.0.1";
 const MAX_NODES = 48;

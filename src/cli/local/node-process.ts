@@ -4,13 +4,13 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import type { Socket } from "node:net";
-import { fileURLToPath } from "node:url";
-import { EXIT, type ExitCode } from "../../tools/common/exit.js";
-import type { LocalNode } from "./layout.js";
-import { NodeLog } from "./node-log.js";
-import { SHARED_GROUP } from "../../config/cache-size.js";
+import { EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import type { LocalNode } from "./layout.ts";
+import { NodeLog } from "./node-log.ts";
+import { SHARED_GROUP } from "../../config/cache-size.ts";
+import { ownProgram } from "../../storage/package-root.ts";
 
-const COMMAND_FILE = fileURLToPath(new URL("../main.js", import.meta.url));
+const COMMAND_FILE = ownProgram("cli/main");
 const MAX_READY_BYTES = 64 * 1024;
 const STOP_TIMEOUT_MS = 15_000;
 const LOG_TAIL_LINES = 5;

@@ -3,8 +3,8 @@
  * node.
  */
 import { createServer } from "node:net";
-import { CommandError, EXIT } from "../../tools/common/exit.js";
-import { type ClusterPlan, portsPerNode } from "./layout.js";
+import { CommandError, EXIT } from "../../tools/common/exit.ts";
+import { type ClusterPlan, portsPerNode } from "./layout.ts";
 
 /** Throws a CommandError that names each port in use. */
 export async function checkPorts(plan: ClusterPlan): Promise<void> {

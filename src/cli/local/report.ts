@@ -4,12 +4,12 @@
  */
 import { accessSync, constants } from "node:fs";
 import { delimiter, join } from "node:path";
-import type { ClusterPlan, LocalNode } from "./layout.js";
-import type { ReadyLine } from "./node-process.js";
-import { type Output, table } from "../../tools/common/output.js";
-import { PLOGDB_VERSION } from "../../services/common/version.js";
-import { realPlaceOf } from "../../storage/places/mounts.js";
-import { doubtOf } from "../../storage/places/place.js";
+import type { ClusterPlan, LocalNode } from "./layout.ts";
+import type { ReadyLine } from "./node-process.ts";
+import { type Output, table } from "../../tools/common/output.ts";
+import { PLOGDB_VERSION } from "../../services/common/version.ts";
+import { realPlaceOf } from "../../storage/places/mounts.ts";
+import { doubtOf } from "../../storage/places/place.ts";
 
 export interface ClusterReport {
   readonly plan: ClusterPlan;

@@ -1,12 +1,12 @@
 /** Checks that the data directories fit the number of workers. Otherwise a machine would start empty, beside its data. */
 import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { workerNumbers } from "../../base/workers.js";
-import type { ServerConfig } from "../../config/index.js";
-import { countInDirectory, workerDirectory } from "../../config/workers.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { VOLUME_FILE } from "../../storage/native/open-native.js";
-import { CommandError, EXIT } from "../../tools/common/exit.js";
+import { workerNumbers } from "../../base/workers.ts";
+import type { ServerConfig } from "../../config/index.ts";
+import { countInDirectory, workerDirectory } from "../../config/workers.ts";
+import { makeDirectory } from "../../storage/make-directory.ts";
+import { VOLUME_FILE } from "../../storage/native/open-native.ts";
+import { CommandError, EXIT } from "../../tools/common/exit.ts";
 
 /** This folder exists until all workers have created their volumes. So an interrupted first start can be repeated. */
 const FIRST_START = "first-start";

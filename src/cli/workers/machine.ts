@@ -5,15 +5,15 @@
 import { get } from "node:http";
 import { createServer, type Server } from "node:net";
 import type { Logger } from "pino";
-import { formatAddress, type ServerConfig } from "../../config/index.js";
-import { workerConfigs } from "../../config/workers.js";
-import { type Probe, ProbeListener } from "../../server/http/probe-port.js";
-import { listenOn, SOCKET_OPTIONS } from "../../server/connection/listener.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.js";
-import { describeExit, exitCodeAfter, isCleanExit, ServerProcess } from "../local/node-process.js";
-import { exitNow, stopWithStdin, watchStopSignals } from "../../tools/common/stop-signal.js";
-import { beginStart, completeStart } from "./directories.js";
+import { formatAddress, type ServerConfig } from "../../config/index.ts";
+import { workerConfigs } from "../../config/workers.ts";
+import { type Probe, ProbeListener } from "../../server/http/probe-port.ts";
+import { listenOn, SOCKET_OPTIONS } from "../../server/connection/listener.ts";
+import { makeDirectory } from "../../storage/make-directory.ts";
+import { CommandError, EXIT, type ExitCode } from "../../tools/common/exit.ts";
+import { describeExit, exitCodeAfter, isCleanExit, ServerProcess } from "../local/node-process.ts";
+import { exitNow, stopWithStdin, watchStopSignals } from "../../tools/common/stop-signal.ts";
+import { beginStart, completeStart } from "./directories.ts";
 
 const PROBE_MS = { live: 4000, ready: 1000 };
 

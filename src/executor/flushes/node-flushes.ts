@@ -1,12 +1,12 @@
 /** What a node does for the coordinator of a flush, with its transactions and all its replicas (E2 to E5). */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { runTask, type Task, waitFor } from "../../base/task.js";
-import { type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.js";
-import type { Transactions } from "../transactions/transactions.js";
-import type { FlushParticipant, FreezeOrder, FreezeResult } from "../../replica/flush/participant.js";
-import { ANY_ATTEMPT } from "../../replica/gate/databases.js";
-import type { Keys } from "../../values/keys.js";
-import { FlushRegister, type RegisterState } from "./register.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { runTask, type Task, waitFor } from "../../base/task.ts";
+import { type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.ts";
+import type { Transactions } from "../transactions/transactions.ts";
+import type { FlushParticipant, FreezeOrder, FreezeResult } from "../../replica/flush/participant.ts";
+import { ANY_ATTEMPT } from "../../replica/gate/databases.ts";
+import type { Keys } from "../../values/keys.ts";
+import { FlushRegister, type RegisterState } from "./register.ts";
 
 const MOST_PAUSE_MS = 20;
 /** After this time, a node ends the transactions that their coordinators have not ended. */

@@ -1,10 +1,10 @@
 /** The key whose conditional writes decide each attempt to flush (E4). */
-import { settingKey } from "../../base/key.js";
-import { type Task, waitFor } from "../../base/task.js";
-import { decodeFlushes, encodeFlushes, type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.js";
-import { IGNORE_REPLIES, type Keys } from "../../values/keys.js";
-import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
-import { PURPOSE } from "../../values/purpose.js";
+import { settingKey } from "../../base/key.ts";
+import { type Task, waitFor } from "../../base/task.ts";
+import { decodeFlushes, encodeFlushes, type FlushState, joinFlushes, NO_FLUSHES } from "../../codec/flush.ts";
+import { IGNORE_REPLIES, type Keys } from "../../values/keys.ts";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.ts";
+import { PURPOSE } from "../../values/purpose.ts";
 
 const KEY = settingKey("flushes");
 

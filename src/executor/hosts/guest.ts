@@ -1,10 +1,10 @@
 /** A call of another node at its host, and what a commit owes to the origins of its calls (H3, H5). */
-import type { CallMessage, SeenKey } from "../../codec/call-message.js";
-import type { Receipt } from "../../values/transaction-fields.js";
-import { Latch } from "../latch.js";
-import type { CallResult } from "../run.js";
-import type { ReceiptHolders } from "../transactions/commits.js";
-import { MAX_TRAVEL_BYTES, MAX_TRAVEL_KEYS, type MessageOf, toText } from "./parts.js";
+import type { CallMessage, SeenKey } from "../../codec/call-message.ts";
+import type { Receipt } from "../../values/transaction-fields.ts";
+import { Latch } from "../latch.ts";
+import type { CallResult } from "../run.ts";
+import type { ReceiptHolders } from "../transactions/commits.ts";
+import { MAX_TRAVEL_BYTES, MAX_TRAVEL_KEYS, type MessageOf, toText } from "./parts.ts";
 
 export interface GuestOwner {
   tick(): number;

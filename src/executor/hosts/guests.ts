@@ -1,14 +1,14 @@
 /** Takes the calls of other nodes into the executor, and reports how each has ended. All state here may be lost at any time. */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { TransientMap } from "../../base/transient-map.js";
-import type { CallMessage, ReturnReason } from "../../codec/call-message.js";
-import { type Call, type CallFailure, type CallOutcome, UNDECIDED } from "../call.js";
-import type { Job } from "../job.js";
-import { Guest, type GuestOwner } from "./guest.js";
-import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf } from "./parts.js";
-import type { Routes } from "./routes.js";
-import { isWriteBatch, runWriteBatch } from "../../values/write-batch.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import type { CallMessage, ReturnReason } from "../../codec/call-message.ts";
+import { type Call, type CallFailure, type CallOutcome, UNDECIDED } from "../call.ts";
+import type { Job } from "../job.ts";
+import { Guest, type GuestOwner } from "./guest.ts";
+import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf } from "./parts.ts";
+import type { Routes } from "./routes.ts";
+import { isWriteBatch, runWriteBatch } from "../../values/write-batch.ts";
 
 /** Further calls return to their origins. */
 const MAX_GUESTS = 16_384;

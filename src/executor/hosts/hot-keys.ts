@@ -1,6 +1,6 @@
 /** The keys that the calls of several nodes use at the same time (H1). */
-import { Generations } from "../../base/generations.js";
-import type { Key } from "../../base/key.js";
+import { Generations } from "../../base/generations.ts";
+import type { Key } from "../../base/key.ts";
 
 /** A key is hot for this time after the last sign of that. Two conflicts within it are such a sign. */
 const HOT_TICKS = 2000;

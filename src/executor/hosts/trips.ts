@@ -3,14 +3,14 @@
  * confirmed last. So this node finds its outcome without the host, and can then run it itself (H3, H4). A *direct*
  * call has no offers, so only its host knows the outcome (H6).
  */
-import type { Clock } from "../../base/clock.js";
-import { TransientMap } from "../../base/transient-map.js";
-import type { SeenKey } from "../../codec/call-message.js";
-import { type CallFailure, STALLED, UNDECIDED } from "../call.js";
-import type { Errand, Job } from "../job.js";
-import type { Commits } from "../transactions/commits.js";
-import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf, toText } from "./parts.js";
-import type { Route, Routes } from "./routes.js";
+import type { Clock } from "../../base/clock.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import type { SeenKey } from "../../codec/call-message.ts";
+import { type CallFailure, STALLED, UNDECIDED } from "../call.ts";
+import type { Errand, Job } from "../job.ts";
+import type { Commits } from "../transactions/commits.ts";
+import { CHECK_TICKS, fromText, type MessageOf, type Neighbours, silenceTicksOf, toText } from "./parts.ts";
+import type { Route, Routes } from "./routes.ts";
 
 /** An overdue call waits for this part of the request timeout for the primary key's answer. */
 const INQUIRY_SHARE = 1 / 10;

@@ -1,9 +1,9 @@
 /** Makes sure that the lists of an attempt are true at the moment at which it takes effect: those of flushes (E9), and all others (L11). */
-import type { Key } from "../../base/key.js";
-import type { Task } from "../../base/task.js";
-import type { RunResult } from "../run.js";
-import type { CommitOutcome } from "../transactions/commits.js";
-import type { Lister, ListProblem, ListsWatch, MissedList, WriteHold } from "./list-loads.js";
+import type { Key } from "../../base/key.ts";
+import type { Task } from "../../base/task.ts";
+import type { RunResult } from "../run.ts";
+import type { CommitOutcome } from "../transactions/commits.ts";
+import type { Lister, ListProblem, ListsWatch, MissedList, WriteHold } from "./list-loads.ts";
 
 /** A slow replica may still store the intents of the attempt during a look. */
 const MOST_LOOKS = 4;

@@ -1,9 +1,9 @@
 /** The lists of keys that one attempt has loaded. A run misses a list as it misses a page (L6). */
-import type { Key } from "../../base/key.js";
-import type { Task } from "../../base/task.js";
-import { LimitError } from "../../values/errors.js";
-import type { KeyFilter, RankedPage } from "../../values/key-lists.js";
-import type { RefuseCode } from "../../values/operation.js";
+import type { Key } from "../../base/key.ts";
+import type { Task } from "../../base/task.ts";
+import { LimitError } from "../../values/errors.ts";
+import type { KeyFilter, RankedPage } from "../../values/key-lists.ts";
+import type { RefuseCode } from "../../values/operation.ts";
 
 /** Of all names that an attempt lists. */
 const MAX_LIST_BYTES = 64 << 20;

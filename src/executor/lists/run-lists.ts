@@ -2,8 +2,8 @@
  * The lists of keys in one run: what the attempt has loaded, corrected by the keys that the run knows. A key that corrects
  * a list counts as used, so the commit checks it. A list that was not loaded is empty, and the run is void (L6).
  */
-import type { Key } from "../../base/key.js";
-import type { KeyState, Kind } from "../../values/content.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyState, Kind } from "../../values/content.ts";
 import {
   hasType,
   type KeyFilter,
@@ -12,9 +12,9 @@ import {
   NameFilter,
   partOfPage,
   RANKS,
-} from "../../values/key-lists.js";
-import type { Draft } from "../draft.js";
-import type { LoadedLists, MissedList, Segment } from "./list-loads.js";
+} from "../../values/key-lists.ts";
+import type { Draft } from "../draft.ts";
+import type { LoadedLists, MissedList, Segment } from "./list-loads.ts";
 
 /** Further lists that a run misses are left to the next run. */
 const MAX_MISSED = 256;

@@ -3,10 +3,10 @@
  * Only the database knows its position, and each step asks it anew. So no crash and no failed step repeats or skips an
  * entry. The caller runs one step of a log at a time.
  */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { PlogError } from "../../base/plog-error.js";
-import type { CallFailure } from "../call.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { PlogError } from "../../base/plog-error.ts";
+import type { CallFailure } from "../call.ts";
 import {
   type Done,
   isIn,
@@ -16,7 +16,7 @@ import {
   ok,
   type Snapshot,
   unlessFailed,
-} from "./log-calls.js";
+} from "./log-calls.ts";
 
 /** The application. It stores its position atomically with each change. */
 export interface Database {

@@ -5,11 +5,11 @@
  * - the scan, which lists all logs again and again, at a limited rate;
  * - a strong read, which no limit delays.
  */
-import type { TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { CallFailure, CallOutcome } from "../call.js";
-import { Delivery, type DeliveryParts, type Progress } from "./delivery.js";
-import { type Done, ok } from "./log-calls.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { CallFailure, CallOutcome } from "../call.ts";
+import { Delivery, type DeliveryParts, type Progress } from "./delivery.ts";
+import { type Done, ok } from "./log-calls.ts";
 
 export interface ListedLogs {
   readonly keys: readonly Key[];

@@ -1,9 +1,9 @@
 /** The operations on one log, as calls of the executor. A snapshot is stored and loaded in parts, one call for each. */
-import type { Key } from "../../base/key.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { type Append, type Appended, Log, type LogHead } from "../../values/structures/log.js";
-import type { Call, CallFailure, CallOutcome } from "../call.js";
-import { PURPOSE } from "../../values/purpose.js";
+import type { Key } from "../../base/key.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { type Append, type Appended, Log, type LogHead } from "../../values/structures/log.ts";
+import type { Call, CallFailure, CallOutcome } from "../call.ts";
+import { PURPOSE } from "../../values/purpose.ts";
 
 export type Done<Result> = (outcome: CallOutcome<Result>) => void;
 export type Submit = <Result>(call: Call<Result>, done: Done<Result>) => void;

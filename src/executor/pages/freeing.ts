@@ -5,13 +5,13 @@
  * It deletes as many pages as this node writes, so writers pay for the pages that they replace. The rest, such as the
  * pages of a huge structure, is background work.
  */
-import type { TimerHandle } from "../../base/clock.js";
-import type { Account } from "../../base/budget.js";
-import { copyOfName } from "../../values/structures/page-names.js";
-import { type Garbage, garbageBelow } from "../../values/structures/page.js";
-import type { PageStore } from "./page-store.js";
-import { lacksSpace, type PagesParts } from "./parts.js";
-import { CLASS_PAGE } from "../../codec/record.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import type { Account } from "../../base/budget.ts";
+import { copyOfName } from "../../values/structures/page-names.ts";
+import { type Garbage, garbageBelow } from "../../values/structures/page.ts";
+import type { PageStore } from "./page-store.ts";
+import { lacksSpace, type PagesParts } from "./parts.ts";
+import { CLASS_PAGE } from "../../codec/record.ts";
 
 /** The deletions of a beat share a flush. */
 const BEAT_TICKS = 20;

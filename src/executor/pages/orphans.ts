@@ -1,12 +1,12 @@
 /** The test that proves a page to be garbage (C18), and the fence that ends an abandoned attempt (C20). */
-import type { Key } from "../../base/key.js";
-import type { KeyState } from "../../values/content.js";
-import { unlessDamaged } from "../../values/structures/byte-string.js";
-import { childAt, childIndexOf, decodeRoot, type Page, type TreeNode } from "../../values/structures/page.js";
-import type { PageStore } from "./page-store.js";
-import { lacksSpace, type PagesParts } from "./parts.js";
-import { PURPOSE } from "../../values/purpose.js";
-import { type CommitOutcome, NO_TERMS } from "../transactions/commits.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyState } from "../../values/content.ts";
+import { unlessDamaged } from "../../values/structures/byte-string.ts";
+import { childAt, childIndexOf, decodeRoot, type Page, type TreeNode } from "../../values/structures/page.ts";
+import type { PageStore } from "./page-store.ts";
+import { lacksSpace, type PagesParts } from "./parts.ts";
+import { PURPOSE } from "../../values/purpose.ts";
+import { type CommitOutcome, NO_TERMS } from "../transactions/commits.ts";
 
 /** Further attempts are noted in a later pass. */
 const MAX_OPEN_ATTEMPTS = 10_000;

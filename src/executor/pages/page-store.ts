@@ -1,19 +1,19 @@
 /** Reads, writes and deletes pages as the hidden keys that they are (C15). No callback runs during its call. */
-import type { Key } from "../../base/key.js";
+import type { Key } from "../../base/key.ts";
 import {
   NO_EXPIRY,
   type Operation,
   type Purposed,
   type RefuseCode,
   type WriteOutcome,
-} from "../../values/operation.js";
-import { unlessDamaged } from "../../values/structures/byte-string.js";
-import { decodePage, type NewPage, type Page, PageCache } from "../../values/structures/tree.js";
-import type { Loaded } from "../transactions/commits.js";
-import { PageCounters } from "../../replica/common/page-figures.js";
-import { lacksSpace, type PagesParts } from "./parts.js";
-import { NO_MEMORY } from "../../paxos/space/waits.js";
-import type { Purpose } from "../../values/purpose.js";
+} from "../../values/operation.ts";
+import { unlessDamaged } from "../../values/structures/byte-string.ts";
+import { decodePage, type NewPage, type Page, PageCache } from "../../values/structures/tree.ts";
+import type { Loaded } from "../transactions/commits.ts";
+import { PageCounters } from "../../replica/common/page-figures.ts";
+import { lacksSpace, type PagesParts } from "./parts.ts";
+import { NO_MEMORY } from "../../paxos/space/waits.ts";
+import type { Purpose } from "../../values/purpose.ts";
 
 export interface PageRefusal {
   readonly code: RefuseCode;

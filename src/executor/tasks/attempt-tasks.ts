@@ -1,14 +1,14 @@
 /** The tasks of one attempt: it keeps their keys claimed, and owns their pages until the commit (C41, C42). */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { DoneTask } from "../../values/tasks/task.js";
-import { MAX_CLAIM_MS } from "../../values/transaction-fields.js";
-import type { CallFailure } from "../call.js";
-import type { Loads, PageStore } from "../loads.js";
-import type { Commits } from "../transactions/commits.js";
-import type { TaskReport } from "./run-tasks.js";
-import { type TaskOutcome, TaskRunner } from "./task-runner.js";
-import type { TaskSlots } from "./task-slots.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { DoneTask } from "../../values/tasks/task.ts";
+import { MAX_CLAIM_MS } from "../../values/transaction-fields.ts";
+import type { CallFailure } from "../call.ts";
+import type { Loads, PageStore } from "../loads.ts";
+import type { Commits } from "../transactions/commits.ts";
+import type { TaskReport } from "./run-tasks.ts";
+import { type TaskOutcome, TaskRunner } from "./task-runner.ts";
+import type { TaskSlots } from "./task-slots.ts";
 
 /** Further keys are not claimed, because each renewal writes all of them. */
 const MAX_CLAIMED = 128;

@@ -1,8 +1,8 @@
 /** The long jobs of one run: which tasks it has used, which one it lacks, and how much it has computed (C41, C43). */
 import { isDeepStrictEqual } from "node:util";
-import type { Key } from "../../base/key.js";
-import type { DoneTask, TaskOrder } from "../../values/tasks/task.js";
-import type { Purpose } from "../../values/purpose.js";
+import type { Key } from "../../base/key.ts";
+import type { DoneTask, TaskOrder } from "../../values/tasks/task.ts";
+import type { Purpose } from "../../values/purpose.ts";
 
 /** Each task repeats the run. Further jobs run in place, within the limits of a call. */
 const MAX_TASKS = 256;

@@ -1,7 +1,7 @@
 /** Runs one task in steps, between which the node does other work. It loads and stores the task's pages (C41). */
-import type { Clock } from "../../base/clock.js";
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
+import type { Clock } from "../../base/clock.ts";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
 import {
   decodePage,
   garbageOf,
@@ -11,12 +11,12 @@ import {
   type Sealed,
   type Tree,
   type TreeLimits,
-} from "../../values/structures/tree.js";
-import { type DoneTask, stepsOfTask, type TaskOrder } from "../../values/tasks/task.js";
-import type { Steps, WorkHost } from "../../values/tasks/work.js";
-import type { CallFailure } from "../call.js";
-import type { PageStore } from "../loads.js";
-import type { Purpose } from "../../values/purpose.js";
+} from "../../values/structures/tree.ts";
+import { type DoneTask, stepsOfTask, type TaskOrder } from "../../values/tasks/task.ts";
+import type { Steps, WorkHost } from "../../values/tasks/work.ts";
+import type { CallFailure } from "../call.ts";
+import type { PageStore } from "../loads.ts";
+import type { Purpose } from "../../values/purpose.ts";
 
 /** A task reads most pages once, so they stay out of the node's cache. */
 const CACHE_BYTES = 8 << 20;

@@ -2,13 +2,13 @@
  * All waiting between writers happens here (C4, T13). A writer that has lost on a key claims it, which keeps younger
  * writers away, and then waits until the key's intents have ended. It has no intent of its own meanwhile.
  */
-import type { Key } from "../../base/key.js";
-import type { TransactionFigures } from "../../replica/common/transaction-figures.js";
-import { isOutOfSpace, type ReadOutcome } from "../../values/operation.js";
-import { mustYield, PLAIN_WRITES, type Writer } from "../../values/transaction-fields.js";
-import { mapWindowed, type TransactionHost } from "./host.js";
-import type { LargeAttempts } from "./large-attempts.js";
-import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.js";
+import type { Key } from "../../base/key.ts";
+import type { TransactionFigures } from "../../replica/common/transaction-figures.ts";
+import { isOutOfSpace, type ReadOutcome } from "../../values/operation.ts";
+import { mustYield, PLAIN_WRITES, type Writer } from "../../values/transaction-fields.ts";
+import { mapWindowed, type TransactionHost } from "./host.ts";
+import type { LargeAttempts } from "./large-attempts.ts";
+import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.ts";
 
 /** A claim lasts this much longer than its writer has asked, because the writer first waits for intents. */
 const EXTRA_RETRY_TIMEOUTS = 4;

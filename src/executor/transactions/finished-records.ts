@@ -2,10 +2,10 @@
  * The records whose transactions have no intent left (T5). Each waits for the next change of its key, which drops it without
  * a write of its own. If a write fails, the sweep drops them.
  */
-import { Generations } from "../../base/generations.js";
-import type { Key } from "../../base/key.js";
-import { RECORD_WAIT_TICKS } from "../tuning.js";
-import type { TransactionHost } from "./host.js";
+import { Generations } from "../../base/generations.ts";
+import type { Key } from "../../base/key.ts";
+import { RECORD_WAIT_TICKS } from "../tuning.ts";
+import type { TransactionHost } from "./host.ts";
 
 const NONE: readonly string[] = [];
 

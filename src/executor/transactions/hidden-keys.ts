@@ -2,12 +2,12 @@
  * The keys that a record names besides those of clients: lists of further names (T20), and the witness (H5). They lie in the
  * slot of the primary key, among the pages. None of them ever has a value, so each is forgotten in the end.
  */
-import { slotOfName } from "../../base/hash-slot.js";
-import { isPageKey, type Key, pageKey } from "../../base/key.js";
-import type { Content } from "../../values/content.js";
-import { type AnyOperation, NO_EXPIRY } from "../../values/operation.js";
-import { packKeys, type Transaction } from "../../values/transaction-fields.js";
-import { PURPOSE } from "../../values/purpose.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { isPageKey, type Key, pageKey } from "../../base/key.ts";
+import type { Content } from "../../values/content.ts";
+import { type AnyOperation, NO_EXPIRY } from "../../values/operation.ts";
+import { packKeys, type Transaction } from "../../values/transaction-fields.ts";
+import { PURPOSE } from "../../values/purpose.ts";
 
 /** They stand where the name of a page has 12 random bytes. */
 const [LIST, WITNESS] = ["list of keys", "witness of: "];

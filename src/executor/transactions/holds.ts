@@ -1,6 +1,6 @@
 /** While a flush holds a database, new commits on its keys wait here. Those under way can end meanwhile (E2). */
-import { databaseOf } from "../../base/key.js";
-import type { Branch } from "./commits.js";
+import { databaseOf } from "../../base/key.ts";
+import type { Branch } from "./commits.ts";
 
 function maskOf(databases: Iterable<number>): number {
   let mask = 0;

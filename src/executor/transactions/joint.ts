@@ -1,22 +1,22 @@
 /** Passes a commit whose keys all lie in one group to this node's replica, which needs one round for it (J1 to J9). */
-import type { Key } from "../../base/key.js";
-import type { KeyState } from "../../values/content.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyState } from "../../values/content.ts";
 import {
   JOINT_DECLINED,
   type JointBranch,
   type JointOutcome,
   type JointRecord,
   type JointRequest,
-} from "../../values/joint-request.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import type { NewPage } from "../../values/structures/tree.js";
-import { packKeys } from "../../values/transaction-fields.js";
-import { type Branch, DECLINED, WITHDRAWN } from "./commits.js";
-import { issueReceipt, type Request } from "./coordinator.js";
-import type { FinishedRecords } from "./finished-records.js";
-import { witnessOf } from "./hidden-keys.js";
-import type { TransactionHost } from "./host.js";
-import type { Resolutions } from "./resolutions.js";
+} from "../../values/joint-request.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import type { NewPage } from "../../values/structures/tree.ts";
+import { packKeys } from "../../values/transaction-fields.ts";
+import { type Branch, DECLINED, WITHDRAWN } from "./commits.ts";
+import { issueReceipt, type Request } from "./coordinator.ts";
+import type { FinishedRecords } from "./finished-records.ts";
+import { witnessOf } from "./hidden-keys.ts";
+import type { TransactionHost } from "./host.ts";
+import type { Resolutions } from "./resolutions.ts";
 
 export class JointRequests {
   readonly #host: TransactionHost;

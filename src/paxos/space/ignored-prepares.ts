@@ -2,8 +2,8 @@
  * The Prepares that a replica has left unanswered to save its reserve (D12). A proposer repeats a Prepare only if the other
  * replicas have not decided, so a repetition shows that this one is needed. This is advice: no error here is unsafe.
  */
-import { hashKey } from "../../base/hash.js";
-import type { PrepareMessage } from "../message.js";
+import { hashKey } from "../../base/hash.ts";
+import type { PrepareMessage } from "../message.ts";
 
 /** At this bound all are forgotten, so the next repetition of each counts as the first. */
 const MAX_NOTED = 65_536;

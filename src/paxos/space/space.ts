@@ -3,10 +3,10 @@
  * that state.ts computes from reports, and counts what the replica has spent or refused since. waits.ts
  * applies the answers to the writes of a key.
  */
-import type { Purpose, UsedReserve } from "../../values/purpose.js";
-import { IgnoredPrepares } from "./ignored-prepares.js";
-import { majorityOf } from "../quorum.js";
-import { ENOUGH_SPACE, lacksDisk, nextSpace, type SpaceLevel, type SpaceReport, type SpaceState } from "./state.js";
+import type { Purpose, UsedReserve } from "../../values/purpose.ts";
+import { IgnoredPrepares } from "./ignored-prepares.ts";
+import { majorityOf } from "../quorum.ts";
+import { ENOUGH_SPACE, lacksDisk, nextSpace, type SpaceLevel, type SpaceReport, type SpaceState } from "./state.ts";
 
 /** Why writes that add data are refused at once. */
 export type Shortage = "own-disk" | "peers-disk" | "own-memory" | "peers-memory";

@@ -3,8 +3,8 @@
  * and from the reports of the peers (D12 and D37 in engine.md). A lack of memory is a lack of space too.
  * space.ts holds the current state, and answers questions about it.
  */
-import { PURPOSE, UNUSED_RESERVE, type UsedReserve } from "../../values/purpose.js";
-import { majorityOf } from "../quorum.js";
+import { PURPOSE, UNUSED_RESERVE, type UsedReserve } from "../../values/purpose.ts";
+import { majorityOf } from "../quorum.ts";
 
 /**
  * - "enough": new writes fit.

@@ -4,16 +4,16 @@
  * keeps the values under way within that margin. A lack of memory is a lack of space too (D37).
  * Writes with a purpose continue while the reserves of a majority have space for it.
  */
-import { addsData, mayEnlarge, purposeOf, valueBytes, type WriteOutcome } from "../../values/operation.js";
-import type { Context } from "../context.js";
-import type { Effects } from "../effects.js";
-import type { Entry } from "../entry.js";
-import type { KeyInstance, PendingOperation } from "../key-instance.js";
-import { isSmallOfCluster, MAX_SMALL_BYTES } from "../learner.js";
-import { finish, isOnlyHere, OUT_OF_SPACE, refusal } from "../outcome.js";
-import { isOutline, sizeOf } from "../outline.js";
-import { PURPOSE } from "../../values/purpose.js";
-import type { Lack, Shortage } from "./space.js";
+import { addsData, mayEnlarge, purposeOf, valueBytes, type WriteOutcome } from "../../values/operation.ts";
+import type { Context } from "../context.ts";
+import type { Effects } from "../effects.ts";
+import type { Entry } from "../entry.ts";
+import type { KeyInstance, PendingOperation } from "../key-instance.ts";
+import { isSmallOfCluster, MAX_SMALL_BYTES } from "../learner.ts";
+import { finish, isOnlyHere, OUT_OF_SPACE, refusal } from "../outcome.ts";
+import { isOutline, sizeOf } from "../outline.ts";
+import { PURPOSE } from "../../values/purpose.ts";
+import type { Lack, Shortage } from "./space.ts";
 
 /**
  * The share of its remaining time for which a write waits until merge has freed space. It must exceed one half:

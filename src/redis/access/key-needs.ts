@@ -1,6 +1,6 @@
 /** Which permission a command needs for a key. A few commands need more or less, depending on their options. */
-import type { KeyPlaces } from "../plans/key-places.js";
-import type { Arguments } from "../resp/stored-arguments.js";
+import type { KeyPlaces } from "../plans/key-places.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
 
 /** Bits. A command that only tells whether a key exists, or its size, needs none of them, but a pattern that matches. */
 export const [READ, WRITE, READ_WRITE] = [1, 2, 3] as const;

@@ -1,12 +1,12 @@
 /** Decides what a user may do. Connections, scripts and HTTP all ask this class. Rights never change; a user gets new ones. */
-import { globMatches } from "../../base/glob.js";
-import { clientBytes, DATABASES, databaseOf, type Key } from "../../base/key.js";
-import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.js";
-import type { CommandRule } from "../plans/command-rule.js";
-import { firstKey, indexesOf, type KeyPlaces, lastKey } from "../plans/key-places.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { type Need, needOf, READ, READ_WRITE, sortPatternAt, WRITE } from "./key-needs.js";
-import { EVERY_DATABASE, type Selector } from "./rules.js";
+import { globMatches } from "../../base/glob.ts";
+import { clientBytes, DATABASES, databaseOf, type Key } from "../../base/key.ts";
+import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.ts";
+import type { CommandRule } from "../plans/command-rule.ts";
+import { firstKey, indexesOf, type KeyPlaces, lastKey } from "../plans/key-places.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
+import { type Need, needOf, READ, READ_WRITE, sortPatternAt, WRITE } from "./key-needs.ts";
+import { EVERY_DATABASE, type Selector } from "./rules.ts";
 
 export interface Denial {
   readonly reason: "command" | "database" | "key" | "channel";

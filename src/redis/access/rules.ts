@@ -1,10 +1,10 @@
 /** The language of ACL SETUSER: words change the rules of a user, and rules become words again. Rules are plain data. */
 import { createHash } from "node:crypto";
-import { DATABASES } from "../../base/key.js";
-import { CATEGORIES } from "../plans/command-rule.js";
-import type { CommandTable } from "../plans/command-table.js";
-import { isOtherCommandOfRedis } from "../commands/missing-commands.js";
-import { READ, READ_WRITE, WRITE } from "./key-needs.js";
+import { DATABASES } from "../../base/key.ts";
+import { CATEGORIES } from "../plans/command-rule.ts";
+import type { CommandTable } from "../plans/command-table.ts";
+import { isOtherCommandOfRedis } from "../commands/missing-commands.ts";
+import { READ, READ_WRITE, WRITE } from "./key-needs.ts";
 
 /** A command is allowed if one selector allows all that it needs. */
 export interface Selector {

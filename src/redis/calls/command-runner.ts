@@ -1,16 +1,16 @@
 /** Runs the plans of data commands on a `Keyspace`, so that a command means the same wherever it runs. */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import type { Now } from "../../replica/service.js";
-import { NO_BYTES } from "../../executor/draft.js";
-import type { Content } from "../../values/content.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { WrongKind } from "../../values/errors.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import type { StepAnswer } from "../../values/steps.js";
-import { DATA_COMMANDS } from "../commands/data-commands.js";
-import { wrongArity } from "../plans/arguments.js";
-import { type Command, CommandTable } from "../plans/command-table.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { Now } from "../../replica/service.ts";
+import { NO_BYTES } from "../../executor/draft.ts";
+import type { Content } from "../../values/content.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import { WrongKind } from "../../values/errors.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import type { StepAnswer } from "../../values/steps.ts";
+import { DATA_COMMANDS } from "../commands/data-commands.ts";
+import { wrongArity } from "../plans/arguments.ts";
+import { type Command, CommandTable } from "../plans/command-table.ts";
 import type {
   DatabaseOwner,
   DataHandler,
@@ -19,18 +19,18 @@ import type {
   StepPlan,
   WriteManyPlan,
   WritePlan,
-} from "../plans/data-plan.js";
-import { renderSteps, stepsOf } from "../plans/plan-steps.js";
-import type { ServerLimits } from "../limits.js";
-import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.js";
-import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
-import { type Blocked, CallStopped, type CommandReply } from "./program.js";
-import { stringTooLarge } from "../plans/replies.js";
-import { LIST_CALLS } from "../commands/key-lists.js";
-import { applyStep } from "../../executor/paged-calls.js";
-import { readEach } from "../../values/structures/elements.js";
-import { PURPOSE, type Purpose } from "../../values/purpose.js";
-import { purposeOfCommand } from "./purposes.js";
+} from "../plans/data-plan.ts";
+import { renderSteps, stepsOf } from "../plans/plan-steps.ts";
+import type { ServerLimits } from "../limits.ts";
+import { ReplyWriter, replyTooLarge } from "../resp/reply-writer.ts";
+import { type Arguments, TextArguments } from "../resp/stored-arguments.ts";
+import { type Blocked, CallStopped, type CommandReply } from "./program.ts";
+import { stringTooLarge } from "../plans/replies.ts";
+import { LIST_CALLS } from "../commands/key-lists.ts";
+import { applyStep } from "../../executor/paged-calls.ts";
+import { readEach } from "../../values/structures/elements.ts";
+import { PURPOSE, type Purpose } from "../../values/purpose.ts";
+import { purposeOfCommand } from "./purposes.ts";
 
 export interface RunOptions {
   readonly resp3: boolean;

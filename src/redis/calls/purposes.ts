@@ -1,6 +1,6 @@
 /** Which commands and scripts a full node runs. The rules are those of Redis for `maxmemory` (D12). */
-import { PURPOSE, type Purpose } from "../../values/purpose.js";
-import type { Command } from "../plans/command-table.js";
+import { PURPOSE, type Purpose } from "../../values/purpose.ts";
+import type { Command } from "../plans/command-table.ts";
 
 /** The writes without the flag denyoom that can leave more data than they found. */
 const GROWING: ReadonlyMap<string, Purpose> = new Map([

@@ -1,6 +1,6 @@
 /** A script as a part of a program: its arguments, and what it reports besides its reply. */
-import type { Denial } from "../access/rights.js";
-import type { Key } from "../../base/key.js";
+import type { Denial } from "../access/rights.ts";
+import type { Key } from "../../base/key.ts";
 
 export const NO_FUNCTION = "ERR Function not found";
 export const NO_TEXT = new Uint8Array(0);

@@ -1,6 +1,6 @@
 /** The limit on the processor time of a transaction without scripts. */
-import { LimitError } from "../../values/errors.js";
-import { SLOW_MS } from "./program.js";
+import { LimitError } from "../../values/errors.ts";
+import { SLOW_MS } from "./program.ts";
 
 /** The limits of its single commands do not bound their sum. */
 const MAX_TRANSACTION_MS = 3000;

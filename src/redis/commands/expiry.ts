@@ -2,13 +2,13 @@
  * The commands that set and read expiry times. Whether a new expiry time
  * applies (NX, XX, GT, LT) is decided by the replica that proposes the key's next entry.
  */
-import type { ExpiryRule } from "../../values/operation.js";
-import { type ErrorPlan, error, read, write, type DataHandler } from "../plans/data-plan.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { cString, expiryTimeOf, digitsAt, keyAt, NOT_INTEGER, type TimeForm, ttlOf } from "../plans/arguments.js";
-import { entries, flags, oneKey, VARYING } from "../plans/command-entry.js";
-import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "../plans/replies.js";
-import { TIME_FORMS } from "./set-options.js";
+import type { ExpiryRule } from "../../values/operation.ts";
+import { type ErrorPlan, error, read, write, type DataHandler } from "../plans/data-plan.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
+import { cString, expiryTimeOf, digitsAt, keyAt, NOT_INTEGER, type TimeForm, ttlOf } from "../plans/arguments.ts";
+import { entries, flags, oneKey, VARYING } from "../plans/command-entry.ts";
+import { renderApplied, renderExpireTime, renderPExpireTime, renderPttl, renderTtl } from "../plans/replies.ts";
+import { TIME_FORMS } from "./set-options.ts";
 
 function expireCommand(command: string, form: TimeForm): DataHandler {
   return (args, client, facts) => {

@@ -1,8 +1,8 @@
 /** Commands that give the value of one key to another one. A structure is copied element by element. */
-import { databaseKey } from "../../base/key.js";
-import { allKeys, entries, flags, oneKey } from "../plans/command-entry.js";
-import { call, error, type DataHandler } from "../plans/data-plan.js";
-import { command } from "../plans/words.js";
+import { databaseKey } from "../../base/key.ts";
+import { allKeys, entries, flags, oneKey } from "../plans/command-entry.ts";
+import { call, error, type DataHandler } from "../plans/data-plan.ts";
+import { command } from "../plans/words.ts";
 
 const SAME_KEY = error("ERR source and destination objects are the same");
 

@@ -2,7 +2,7 @@
  * KEYS, SCAN, DBSIZE, RANDOMKEY, FLUSHDB and FLUSHALL: their arguments, and what they do in a transaction or script. Alone,
  * the server runs them in steps, without the limits of a call.
  */
-import { clientBytes, DATABASES, type Key } from "../../base/key.js";
+import { clientBytes, DATABASES, type Key } from "../../base/key.ts";
 import {
   cursorOfRank,
   type KeyFilter,
@@ -10,14 +10,14 @@ import {
   MAX_PATTERN_BYTES,
   rankOfCursor,
   RANKS,
-} from "../../values/key-lists.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../plans/arguments.js";
-import { DANGEROUS, entries, flags, ORDERED, tips } from "../plans/command-entry.js";
-import type { CommandSpec } from "../plans/command-table.js";
-import { type CallPlan, type DatabaseOwner, type DataHandler, type ErrorPlan, failure } from "../plans/data-plan.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
+} from "../../values/key-lists.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { cursorAt, digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../plans/arguments.ts";
+import { DANGEROUS, entries, flags, ORDERED, tips } from "../plans/command-entry.ts";
+import type { CommandSpec } from "../plans/command-table.ts";
+import { type CallPlan, type DatabaseOwner, type DataHandler, type ErrorPlan, failure } from "../plans/data-plan.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
 
 const USUAL_COUNT = 10;
 /** A larger COUNT is reduced to this. */

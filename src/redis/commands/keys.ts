@@ -1,10 +1,10 @@
 /** Commands on whole keys: deletion, existence and type. */
-import type { Operation } from "../../values/operation.js";
-import { read, write, type DataHandler } from "../plans/data-plan.js";
-import { keyAt, keysFrom, SYNTAX_ERROR } from "../plans/arguments.js";
-import { AGGREGATED, entries, flags, keysAt, oneKey } from "../plans/command-entry.js";
-import { renderApplied, renderManyFound, renderManySum, renderOldValue, renderType } from "../plans/replies.js";
-import { readCondition, UNCONDITIONAL } from "./set-options.js";
+import type { Operation } from "../../values/operation.ts";
+import { read, write, type DataHandler } from "../plans/data-plan.ts";
+import { keyAt, keysFrom, SYNTAX_ERROR } from "../plans/arguments.ts";
+import { AGGREGATED, entries, flags, keysAt, oneKey } from "../plans/command-entry.ts";
+import { renderApplied, renderManyFound, renderManySum, renderOldValue, renderType } from "../plans/replies.ts";
+import { readCondition, UNCONDITIONAL } from "./set-options.ts";
 
 const DELETE: Operation = { kind: "delete" };
 const TAKE: Operation = { kind: "remove", condition: UNCONDITIONAL, returnOld: true };

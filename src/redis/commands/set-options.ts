@@ -2,9 +2,9 @@
  * Reads the options of SET and GETEX as Redis does. The same options may be combined or repeated as in Redis, and a
  * time is checked only after all options are parsed.
  */
-import type { Condition, Expiring } from "../../values/operation.js";
-import { type ErrorPlan, error, type DataFacts } from "../plans/data-plan.js";
-import type { Arguments } from "../resp/stored-arguments.js";
+import type { Condition, Expiring } from "../../values/operation.ts";
+import { type ErrorPlan, error, type DataFacts } from "../plans/data-plan.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
 import {
   expiryTimeOf,
   digitsAt,
@@ -13,7 +13,7 @@ import {
   SYNTAX_ERROR,
   type TimeForm,
   ttlOf,
-} from "../plans/arguments.js";
+} from "../plans/arguments.ts";
 
 export const UNCONDITIONAL: Condition = { kind: "none" };
 export const IF_ABSENT: Condition = { kind: "absent" };

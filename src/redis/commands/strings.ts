@@ -2,9 +2,9 @@
  * Commands on string values. Each becomes one operation, or one per key. The replica that proposes the key's next entry
  * evaluates the operation on the latest value.
  */
-import { exactText, parseLongDouble } from "../../values/long-double.js";
-import { xxh3 } from "../../values/xxh3.js";
-import { type Condition, type Expiring, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.js";
+import { exactText, parseLongDouble } from "../../values/long-double.ts";
+import { xxh3 } from "../../values/xxh3.ts";
+import { type Condition, type Expiring, KEEP_EXPIRY, NO_EXPIRY, type Operation } from "../../values/operation.ts";
 import {
   call,
   type ErrorPlan,
@@ -15,8 +15,8 @@ import {
   type DataFacts,
   type DatabaseOwner,
   type DataHandler,
-} from "../plans/data-plan.js";
-import type { Arguments } from "../resp/stored-arguments.js";
+} from "../plans/data-plan.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
 import {
   digitsAt,
   keyAt,
@@ -26,8 +26,8 @@ import {
   type TimeForm,
   versionAt,
   wrongArity,
-} from "../plans/arguments.js";
-import { entries, flags, keysAt, oneKey, tips } from "../plans/command-entry.js";
+} from "../plans/arguments.ts";
+import { entries, flags, keysAt, oneKey, tips } from "../plans/command-entry.ts";
 import {
   NOT_FLOAT,
   renderApplied,
@@ -43,10 +43,10 @@ import {
   renderValue,
   renderVersion,
   renderVersioned,
-} from "../plans/replies.js";
-import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.js";
-import { MAX_STRING_BYTES, STRING_TOO_LONG } from "../../values/structures/paged-string.js";
-import type { Span } from "../plans/words.js";
+} from "../plans/replies.ts";
+import { IF_ABSENT, type Options, positiveExpiry, readOptions, TIME_FORMS, UNCONDITIONAL } from "./set-options.ts";
+import { MAX_STRING_BYTES, STRING_TOO_LONG } from "../../values/structures/paged-string.ts";
+import type { Span } from "../plans/words.ts";
 
 const get: DataHandler = (args, client) => read(keyAt(args, 1, client), renderValue, "all");
 const strlen: DataHandler = (args, client) => read(keyAt(args, 1, client), renderLength);

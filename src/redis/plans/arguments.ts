@@ -2,11 +2,11 @@
  * Reads arguments as Redis does: integers are strict and have 64 bits, and relative expiry times become absolute. An
  * invalid argument yields an ErrorPlan, which the handler returns.
  */
-import { DATABASES, databaseKey, databaseNamespace, type Key, rawKey } from "../../base/key.js";
-import type { Now } from "../../replica/service.js";
-import { isInt64 } from "../../values/int64.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import { type ErrorPlan, error, failure, type DatabaseOwner, type DataFacts } from "./data-plan.js";
+import { DATABASES, databaseKey, databaseNamespace, type Key, rawKey } from "../../base/key.ts";
+import type { Now } from "../../replica/service.ts";
+import { isInt64 } from "../../values/int64.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
+import { type ErrorPlan, error, failure, type DatabaseOwner, type DataFacts } from "./data-plan.ts";
 
 export const NOT_INTEGER = error("ERR value is not an integer or out of range");
 const BEYOND_INT = error("ERR value is out of range, value must between -2147483648 and 2147483647");

@@ -2,8 +2,8 @@
  * Helpers with which each file of commands declares its commands. Group and flags are written once for all commands
  * that share them.
  */
-import type { CommandFlag, CommandSpec } from "./command-table.js";
-import type { DataHandler, HelpPlan } from "./data-plan.js";
+import type { CommandFlag, CommandSpec } from "./command-table.ts";
+import type { DataHandler, HelpPlan } from "./data-plan.ts";
 
 export type Flags = readonly CommandFlag[];
 type Traits<Run> = Partial<

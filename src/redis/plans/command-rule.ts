@@ -1,5 +1,5 @@
 /** What access rules need to know of a command. It follows from the command's row. */
-import type { KeyPlaces } from "./key-places.js";
+import type { KeyPlaces } from "./key-places.ts";
 
 /**
  * What a command touches besides the keys in its arguments. A row without keys must state it.
@@ -11,15 +11,7 @@ import type { KeyPlaces } from "./key-places.js";
  * - "database", "databases": all keys of the selected database, or of all. It writes them if it has the flag "write".
  */
 export type Reach =
-  | "nothing"
-  | "filtered"
-  | "listed"
-  | "channel"
-  | "channels"
-  | "patterns"
-  | "selected"
-  | "database"
-  | "databases";
+  "nothing" | "filtered" | "listed" | "channel" | "channels" | "patterns" | "selected" | "database" | "databases";
 
 export interface CommandRule {
   readonly name: string;

@@ -2,13 +2,13 @@
  * The commands of a server: their specifications, lookup by name, and counters. Each server makes a table of its own, so
  * two servers in one process count separately. `Run` is the type of the handlers, which the table does not call.
  */
-import { assert } from "../../base/assert.js";
-import type { Role } from "../../config/index.js";
-import type { ServerParameters } from "../../config/parameters.js";
-import { type Arguments, hashName } from "../resp/stored-arguments.js";
-import { Durations } from "./durations.js";
-import { indexesOf, type KeyPlaces } from "./key-places.js";
-import { type CommandRule, type Reach, ruleOf } from "./command-rule.js";
+import { assert } from "../../base/assert.ts";
+import type { Role } from "../../config/index.ts";
+import type { ServerParameters } from "../../config/parameters.ts";
+import { type Arguments, hashName } from "../resp/stored-arguments.ts";
+import { Durations } from "./durations.ts";
+import { indexesOf, type KeyPlaces } from "./key-places.ts";
+import { type CommandRule, type Reach, ruleOf } from "./command-rule.ts";
 
 export type CommandFlag =
   | "write"

@@ -2,16 +2,16 @@
  * What a command on data does, as data. Such a command runs alike in a connection, a transaction, a script and the import of
  * an append-only file. So its handler sees only the database, the limits and the time, and changes nothing.
  */
-import type { Key } from "../../base/key.js";
-import type { Now } from "../../replica/service.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import type { ReadOutcome, Operation, WriteOutcome } from "../../values/operation.js";
-import type { ServerLimits } from "../limits.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { CommandTable } from "./command-table.js";
-import type { ManyKeys } from "./many-keys.js";
-import type { WantedBytes } from "../../executor/paged-calls.js";
+import type { Key } from "../../base/key.ts";
+import type { Now } from "../../replica/service.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import type { ReadOutcome, Operation, WriteOutcome } from "../../values/operation.ts";
+import type { ServerLimits } from "../limits.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
+import type { CommandTable } from "./command-table.ts";
+import type { ManyKeys } from "./many-keys.ts";
+import type { WantedBytes } from "../../executor/paged-calls.ts";
 
 /** The client or script whose database contains the keys. */
 export interface DatabaseOwner {

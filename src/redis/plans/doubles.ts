@@ -1,6 +1,6 @@
 /** Reads doubles in the notations of C's strtod, which Redis uses: decimal, hexadecimal and infinite. NaN is refused. */
-import { parseLongDouble } from "../../values/long-double.js";
-import { cString } from "./arguments.js";
+import { parseLongDouble } from "../../values/long-double.ts";
+import { cString } from "./arguments.ts";
 
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 /** The texts that mean zero or infinity, and do not merely round to it. */

@@ -1,5 +1,5 @@
 /** Where the keys of a command are among its arguments. Routing, the check of key lengths and COMMAND use this. */
-import type { Arguments } from "../resp/stored-arguments.js";
+import type { Arguments } from "../resp/stored-arguments.ts";
 
 /** One sequence of keys. A command has several if it uses its keys in different ways. */
 export interface KeyPlaces {

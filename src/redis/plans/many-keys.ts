@@ -2,10 +2,10 @@
  * The outcomes of a command that can have several keys. In a call, they are those of its steps. WATCH, and such a command
  * on a single key, send an operation for each key instead, of which a bounded number run at once.
  */
-import type { Key } from "../../base/key.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import { lengthOfRoot } from "../../values/structures/paged-string.js";
-import { unlessDamaged } from "../../values/structures/byte-string.js";
+import type { Key } from "../../base/key.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../values/operation.ts";
+import { lengthOfRoot } from "../../values/structures/paged-string.ts";
+import { unlessDamaged } from "../../values/structures/byte-string.ts";
 
 /** Concurrent operations of one command. */
 const WINDOW = 256;

@@ -1,5 +1,5 @@
 /** Commands as MONITOR shows them. */
-import type { Arguments } from "../resp/stored-arguments.js";
+import type { Arguments } from "../resp/stored-arguments.ts";
 
 /** A monitor sees so many arguments of each command, and so many bytes of each argument. */
 const SHOWN_ARGUMENTS = 16;

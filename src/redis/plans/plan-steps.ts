@@ -2,12 +2,12 @@
  * Converts the plan of a command in a transaction or script to steps on its key. Also writes the command's reply from
  * the answers to these steps. So a command means the same alone, in a transaction and in a script.
  */
-import { assert } from "../../base/assert.js";
-import type { Step } from "../../values/operation.js";
-import { readOutcomeOf, type StepAnswer, writeOutcomeOf } from "../../values/steps.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import type { ReadManyPlan, WriteManyPlan, DataFacts, StepPlan } from "./data-plan.js";
-import { ManyKeys } from "./many-keys.js";
+import { assert } from "../../base/assert.ts";
+import type { Step } from "../../values/operation.ts";
+import { readOutcomeOf, type StepAnswer, writeOutcomeOf } from "../../values/steps.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import type { ReadManyPlan, WriteManyPlan, DataFacts, StepPlan } from "./data-plan.ts";
+import { ManyKeys } from "./many-keys.ts";
 
 export function stepsOf(plan: StepPlan): readonly Step[] {
   switch (plan.kind) {

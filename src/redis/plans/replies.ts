@@ -2,16 +2,16 @@
  * Renderers of outcomes, one per form of reply. The three outcomes of a write stay distinct: OK; certainly not applied,
  * with the reason's code as prefix; unknown (-UNKNOWN).
  */
-import { unreachable } from "../../base/assert.js";
-import type { FailReason, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
-import { NO_EXPIRY, resultBytes } from "../../values/operation.js";
-import { WrongKind } from "../../values/errors.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { NOT_INTEGER } from "./arguments.js";
-import { error, type DataRenderer, type DataFacts } from "./data-plan.js";
-import type { ManyKeys } from "./many-keys.js";
-import { shownKind } from "../../values/content.js";
-import { lengthOfRoot } from "../../values/structures/paged-string.js";
+import { unreachable } from "../../base/assert.ts";
+import type { FailReason, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.ts";
+import { NO_EXPIRY, resultBytes } from "../../values/operation.ts";
+import { WrongKind } from "../../values/errors.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { NOT_INTEGER } from "./arguments.ts";
+import { error, type DataRenderer, type DataFacts } from "./data-plan.ts";
+import type { ManyKeys } from "./many-keys.ts";
+import { shownKind } from "../../values/content.ts";
+import { lengthOfRoot } from "../../values/structures/paged-string.ts";
 
 type ReadOk = Extract<ReadOutcome, { status: "ok" }>;
 

@@ -1,5 +1,5 @@
 /** Writes replies that are given as data. Replies to reads and writes call the writer directly, which costs less. */
-import type { ReplyWriter } from "../resp/reply-writer.js";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
 
 /** Bytes and text become bulk strings, and objects become maps. A function writes any other reply. */
 export type ReplyData =

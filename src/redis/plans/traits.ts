@@ -1,5 +1,5 @@
 /** Flags and uses of keys that many commands on structures share, as COMMAND INFO shows them. */
-import { allKeys, flags, keysAt, oneKey, tips, VARYING } from "./command-entry.js";
+import { allKeys, flags, keysAt, oneKey, tips, VARYING } from "./command-entry.ts";
 
 export const READS = flags("readonly");
 export const READS_FAST = flags("readonly", "fast");

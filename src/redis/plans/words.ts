@@ -3,12 +3,12 @@
  * a refusal, which becomes the reply. Redis checks some arguments only after it has looked at the key; such a command
  * reads them within its run. Only the commands that become operations read their bytes in place, for speed (arguments.ts).
  */
-import { databaseKey, type Key } from "../../base/key.js";
-import { isInt64 } from "../../values/int64.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { type Arguments, TextArguments } from "../resp/stored-arguments.js";
-import { NOT_INTEGER, SYNTAX_ERROR, databaseAt, cursorAt } from "./arguments.js";
+import { databaseKey, type Key } from "../../base/key.ts";
+import { isInt64 } from "../../values/int64.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { type Arguments, TextArguments } from "../resp/stored-arguments.ts";
+import { NOT_INTEGER, SYNTAX_ERROR, databaseAt, cursorAt } from "./arguments.ts";
 import {
   call,
   type CallPlan,
@@ -18,8 +18,8 @@ import {
   type DataPlan,
   type DatabaseOwner,
   type ErrorPlan,
-} from "./data-plan.js";
-import { parseDouble } from "./doubles.js";
+} from "./data-plan.ts";
+import { parseDouble } from "./doubles.ts";
 
 export const SYNTAX = SYNTAX_ERROR.text;
 export const NOT_POSITIVE = "ERR value is out of range, must be positive";
@@ -168,7 +168,7 @@ export type Options = Readonly<Record<string, (...values: string[]) => unknown>>
 
 /** Reads options from `from` on. Returns the position of the first word that begins no complete option. */
 export function readOptions(words: readonly string[], from: number, options: Options): number {
-  for (let at = from; ; ) {
+  for (let at = from; ;) {
     const name = words[at]?.toLowerCase() ?? "";
     const option = Object.hasOwn(options, name) ? options[name] : undefined;
     if (option === undefined || at + option.length >= words.length) return at;

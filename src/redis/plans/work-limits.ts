@@ -2,7 +2,7 @@
  * Limits on the work of one command. A run has its whole job in memory, so a command checks the size before it
  * begins. Tasks have no such limits. `instead` completes the advice "use ...".
  */
-import { LimitError } from "../../values/errors.js";
+import { LimitError } from "../../values/errors.ts";
 
 /** Elements that a command returns, sorts or combines. */
 const MAX_ELEMENTS = 2 ** 20;

@@ -2,7 +2,7 @@
  * Reads the basic elements of an RDB file: lengths, strings with their encodings, and the checksum at the end. It reads
  * the file in pieces, so memory is bounded by the longest string that is not skipped.
  */
-import { Checksum, CHECKSUM_BYTES } from "./checksum.js";
+import { Checksum, CHECKSUM_BYTES } from "./checksum.ts";
 
 /** The bytes are not in Redis's format. A tool that meets this error ends with the code for bad data. */
 export class DamagedRdb extends Error {
@@ -64,7 +64,7 @@ export class RdbBytes {
   }
 
   skip(count: number): void {
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const part = Math.min(left, CHUNK_BYTES);
       this.#pass(part);
       left -= part;

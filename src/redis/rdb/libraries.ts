@@ -1,8 +1,8 @@
 /** Libraries of functions as Redis writes them: their first line, their entry in an RDB file, and FUNCTION DUMP. */
-import { splitInline } from "../resp/inline.js";
-import { DamagedRdb } from "./bytes.js";
-import { openPayload, payloadOf, rdbString } from "./payload.js";
-import { VERSIONS } from "./writer.js";
+import { splitInline } from "../resp/inline.ts";
+import { DamagedRdb } from "./bytes.ts";
+import { openPayload, payloadOf, rdbString } from "./payload.ts";
+import { VERSIONS } from "./writer.ts";
 
 export const LIBRARY_OPCODE = 245;
 export const BAD_NAME =

@@ -2,7 +2,7 @@
  * The compact encodings in which Redis keeps small collections: listpack, intset, and the older ziplist and zipmap. Each
  * function returns the elements as byte strings, with integers in decimal, or null if the bytes are damaged.
  */
-import { ByteReader } from "../../base/cursor.js";
+import { ByteReader } from "../../base/cursor.ts";
 
 const END = 0xff;
 /** The count of a listpack or ziplist that has too many elements to count them in 16 bits. */

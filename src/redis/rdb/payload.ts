@@ -1,6 +1,6 @@
 /** The payload of DUMP: entries as in an RDB file, the version of the format, and a checksum. Texts are byte strings. */
-import { RdbBytes, sourceOfBytes } from "./bytes.js";
-import { Checksum, CHECKSUM_BYTES } from "./checksum.js";
+import { RdbBytes, sourceOfBytes } from "./bytes.ts";
+import { Checksum, CHECKSUM_BYTES } from "./checksum.ts";
 
 /** That of Redis 7.2. Older servers refuse it. */
 export const RDB_VERSION = 11;

@@ -1,7 +1,7 @@
 /** Walks through whole structures, with few of their elements in memory. */
-import { type Field, type Hash, ORDERED_FIELDS } from "../../values/structures/hash.js";
-import type { ConsumerGroup, PendingEntry } from "../../values/structures/stream-group.js";
-import { MAX_ID } from "../../values/structures/stream-id.js";
+import { type Field, type Hash, ORDERED_FIELDS } from "../../values/structures/hash.ts";
+import type { ConsumerGroup, PendingEntry } from "../../values/structures/stream-group.ts";
+import { MAX_ID } from "../../values/structures/stream-id.ts";
 
 const ELEMENTS_AT_ONCE = 128;
 
@@ -18,7 +18,7 @@ export function fieldsOf(hash: Hash): Iterable<Field> {
 }
 
 export function* pendingOf(group: ConsumerGroup, consumer?: string): Generator<PendingEntry> {
-  for (let first = 0n; first <= MAX_ID; ) {
+  for (let first = 0n; first <= MAX_ID;) {
     const some = group.pending(first, MAX_ID, ELEMENTS_AT_ONCE, consumer);
     yield* some;
     first = (some.at(-1)?.id ?? MAX_ID) + 1n;

@@ -1,7 +1,7 @@
 /** A structure of Redis while it is read. It is built in memory, as the tree that a cluster will store. */
 import { getHeapStatistics } from "node:v8";
-import type { StructureKind } from "../../values/content.js";
-import { Tree } from "../../values/structures/tree.js";
+import type { StructureKind } from "../../values/content.ts";
+import { Tree } from "../../values/structures/tree.ts";
 
 export type RedisKind = Exclude<StructureKind, "log" | "paged">;
 

@@ -1,10 +1,10 @@
 /** Reads a stream from an RDB file. Each of the five formats has more fields than the one before it. */
-import type { ConsumerGroup, PendingEntry } from "../../values/structures/stream-group.js";
-import { ID_BYTES, idAt, MAX_ID_PART, msOf, type StreamId, streamId } from "../../values/structures/stream-id.js";
-import { Stream, type StreamEntry } from "../../values/structures/stream.js";
-import type { SourceStructure } from "./source-structure.js";
-import type { RdbBytes } from "./bytes.js";
-import { readListpack } from "./packed.js";
+import type { ConsumerGroup, PendingEntry } from "../../values/structures/stream-group.ts";
+import { ID_BYTES, idAt, MAX_ID_PART, msOf, type StreamId, streamId } from "../../values/structures/stream-id.ts";
+import { Stream, type StreamEntry } from "../../values/structures/stream.ts";
+import type { SourceStructure } from "./source-structure.ts";
+import type { RdbBytes } from "./bytes.ts";
+import { readListpack } from "./packed.ts";
 
 const DELETED = 1n;
 const SAME_FIELDS = 2n;

@@ -1,12 +1,12 @@
 /** The types of values in RDB files other than strings: how to read them, or at least to find their end. */
-import { Hash } from "../../values/structures/hash.js";
-import { List } from "../../values/structures/list.js";
-import { MemberSet } from "../../values/structures/set.js";
-import { SortedSet } from "../../values/structures/sorted-set.js";
-import { type RedisKind, SourceStructure } from "./source-structure.js";
-import type { RdbBytes } from "./bytes.js";
-import { readIntset, readListpack, readZiplist, readZipmap } from "./packed.js";
-import { readStream } from "./stream.js";
+import { Hash } from "../../values/structures/hash.ts";
+import { List } from "../../values/structures/list.ts";
+import { MemberSet } from "../../values/structures/set.ts";
+import { SortedSet } from "../../values/structures/sorted-set.ts";
+import { type RedisKind, SourceStructure } from "./source-structure.ts";
+import type { RdbBytes } from "./bytes.ts";
+import { readIntset, readListpack, readZiplist, readZipmap } from "./packed.ts";
+import { readStream } from "./stream.ts";
 
 /** Redis and Valkey give the numbers from 22 on different meanings. */
 export type Dialect = "redis" | "valkey";

@@ -2,16 +2,16 @@
  * Writes structures in Redis's format, as pieces of a byte string. It uses the plain encodings, which every Redis since 5.0
  * reads and converts. Only streams have none.
  */
-import { type Field, fieldOf, Hash } from "../../values/structures/hash.js";
-import { scoredOf } from "../../values/structures/sorted-set.js";
-import type { ConsumerGroup } from "../../values/structures/stream-group.js";
-import { idBytes, MAX_ID_PART, msOf, type StreamId } from "../../values/structures/stream-id.js";
-import { Stream, type StreamEntry } from "../../values/structures/stream.js";
-import type { Tree } from "../../values/structures/tree.js";
-import { rdbLength, rdbString } from "./payload.js";
-import { fieldsOf, inSlices, pendingOf } from "./slices.js";
-import type { RedisKind } from "./source-structure.js";
-import type { Element } from "../../values/structures/tree-range.js";
+import { type Field, fieldOf, Hash } from "../../values/structures/hash.ts";
+import { scoredOf } from "../../values/structures/sorted-set.ts";
+import type { ConsumerGroup } from "../../values/structures/stream-group.ts";
+import { idBytes, MAX_ID_PART, msOf, type StreamId } from "../../values/structures/stream-id.ts";
+import { Stream, type StreamEntry } from "../../values/structures/stream.ts";
+import type { Tree } from "../../values/structures/tree.ts";
+import { rdbLength, rdbString } from "./payload.ts";
+import { fieldsOf, inSlices, pendingOf } from "./slices.ts";
+import type { RedisKind } from "./source-structure.ts";
+import type { Element } from "../../values/structures/tree-range.ts";
 
 /** The versions of the format in Redis 5.0, 7.0 and 7.2. Only the last one says when a consumer was last active. */
 export const VERSIONS = { plain: 9, functions: 10, activeTimes: 11 } as const;

@@ -4,12 +4,12 @@
  * As long as the kernel accepts everything at once, the slab is reused. Bytes that wait for a slow client keep their
  * part of the slab until they are sent.
  */
-import { assert } from "../../base/assert.js";
-import { type Borrower, endLoan } from "../../base/byte-pool.js";
-import { SHORT_TEXT, shortText } from "../../base/cursor.js";
-import type { ByteStream } from "../../net/byte-stream.js";
-import { LimitError } from "../../values/errors.js";
-import { doubleText } from "./double-text.js";
+import { assert } from "../../base/assert.ts";
+import { type Borrower, endLoan } from "../../base/byte-pool.ts";
+import { SHORT_TEXT, shortText } from "../../base/cursor.ts";
+import type { ByteStream } from "../../net/byte-stream.ts";
+import { LimitError } from "../../values/errors.ts";
+import { doubleText } from "./double-text.ts";
 
 /** The part of a socket that the writer needs. */
 export type ByteSink = Pick<ByteStream, "write" | "writeAll" | "waitingBytes">;

@@ -3,10 +3,10 @@
  * bytes, then `next` until it returns "more". The arguments of a command are views of the received chunks, valid until
  * the following `next`. Numbers are strict, and every length has a bound.
  */
-import { prefixedText, shortText } from "../../base/cursor.js";
-import { ChunkQueue } from "./chunk-queue.js";
-import { splitInline } from "./inline.js";
-import type { Arguments } from "./stored-arguments.js";
+import { prefixedText, shortText } from "../../base/cursor.ts";
+import { ChunkQueue } from "./chunk-queue.ts";
+import { splitInline } from "./inline.ts";
+import type { Arguments } from "./stored-arguments.ts";
 
 export interface ParserLimits {
   /** Arguments of one command, its name included. */

@@ -1,5 +1,5 @@
 /** The arguments of a command, and a copy that outlives the received bytes, for commands that wait for EXEC. */
-import { SHORT_TEXT } from "../../base/cursor.js";
+import { SHORT_TEXT } from "../../base/cursor.ts";
 
 export interface Arguments {
   /** Number of arguments, the name of the command included. */

@@ -1,6 +1,6 @@
 /** The subcommands of FUNCTION, on the keys of a run. They run in the thread for scripts, because some compile code. */
-import { MAX_MATCH_STEPS, matchesWithin } from "../../values/key-lists.js";
-import type { Keyspace } from "../../values/keyspace.js";
+import { MAX_MATCH_STEPS, matchesWithin } from "../../values/key-lists.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
 import {
   codeIn,
   type FunctionFacts,
@@ -8,12 +8,12 @@ import {
   librariesIn,
   type LibraryFacts,
   storeLibraries,
-} from "../../values/libraries.js";
-import { type ReplyData, writeData } from "../plans/reply-data.js";
-import { dumpOfLibraries, librariesOfDump, libraryNameOf, type Refused } from "../rdb/libraries.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { shaOf } from "./script-cache.js";
-import { PURPOSE } from "../../values/purpose.js";
+} from "../../values/libraries.ts";
+import { type ReplyData, writeData } from "../plans/reply-data.ts";
+import { dumpOfLibraries, librariesOfDump, libraryNameOf, type Refused } from "../rdb/libraries.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { shaOf } from "./script-cache.ts";
+import { PURPOSE } from "../../values/purpose.ts";
 
 const OK = (out: ReplyWriter): void => out.simple("OK");
 

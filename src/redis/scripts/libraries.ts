@@ -1,11 +1,11 @@
 /** Makes the functions of a library in the sandbox. */
-import type { Keyspace } from "../../values/keyspace.js";
-import { codeKey, type FunctionFacts, librariesByFunction, librariesIn } from "../../values/libraries.js";
-import { NO_FUNCTION, type ScriptCall } from "../calls/script-call.js";
-import type { Refused } from "../rdb/libraries.js";
-import type { Sandbox } from "./lua/sandbox.js";
-import type { LuaStack } from "./lua/stack.js";
-import { takeText } from "./lua-values.js";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { codeKey, type FunctionFacts, librariesByFunction, librariesIn } from "../../values/libraries.ts";
+import { NO_FUNCTION, type ScriptCall } from "../calls/script-call.ts";
+import type { Refused } from "../rdb/libraries.ts";
+import type { Sandbox } from "./lua/sandbox.ts";
+import type { LuaStack } from "./lua/stack.ts";
+import { takeText } from "./lua-values.ts";
 
 const NEWLINE = 0x0a;
 

@@ -1,9 +1,9 @@
 /** Converts between replies and values of Lua, as Redis does. */
-import { CallStopped } from "../calls/program.js";
-import { doubleText } from "../resp/double-text.js";
-import type { ReplyWriter } from "../resp/reply-writer.js";
-import { toLong, wholeText } from "./lua/c-numbers.js";
-import type { LuaStack } from "./lua/stack.js";
+import { CallStopped } from "../calls/program.ts";
+import { doubleText } from "../resp/double-text.ts";
+import type { ReplyWriter } from "../resp/reply-writer.ts";
+import { toLong, wholeText } from "./lua/c-numbers.ts";
+import type { LuaStack } from "./lua/stack.ts";
 
 /** Most nested tables in a reply. */
 const MAX_DEPTH = 100;

@@ -1,8 +1,8 @@
 /** Messages between the server and its thread for scripts. */
-import type { CommandRule } from "../plans/command-rule.js";
-import type { ThreadRun } from "../../executor/call.js";
-import type { ServerLimits } from "../limits.js";
-import type { CountChanges } from "../../base/receiver-counts.js";
+import type { CommandRule } from "../plans/command-rule.ts";
+import type { ThreadRun } from "../../executor/call.ts";
+import type { ServerLimits } from "../limits.ts";
+import type { CountChanges } from "../../base/receiver-counts.ts";
 
 /** Settings of the thread, which do not change. */
 export interface WorkerSettings {

@@ -1,12 +1,12 @@
 /** The table `redis` of scripts. */
-import { assert } from "../../base/assert.js";
-import type { ScriptCall } from "../calls/script-call.js";
-import { doubleText } from "../resp/double-text.js";
-import type { Library, LuaStack } from "./lua/stack.js";
-import { pushNamed, pushReply } from "./lua-values.js";
-import type { WorkerSettings } from "./protocol.js";
-import { shaOf } from "./script-cache.js";
-import type { ScriptCommands } from "./script-commands.js";
+import { assert } from "../../base/assert.ts";
+import type { ScriptCall } from "../calls/script-call.ts";
+import { doubleText } from "../resp/double-text.ts";
+import type { Library, LuaStack } from "./lua/stack.ts";
+import { pushNamed, pushReply } from "./lua-values.ts";
+import type { WorkerSettings } from "./protocol.ts";
+import { shaOf } from "./script-cache.ts";
+import type { ScriptCommands } from "./script-commands.ts";
 
 /** Limits of redis.log in one script. Further lines and characters are dropped. */
 const MAX_LINES = 16;

@@ -1,18 +1,18 @@
 /** Runs one script or function on the keys of a run, and turns its result into a reply. */
-import type { Keyspace } from "../../values/keyspace.js";
-import { CallStopped, type CommandReply } from "../calls/program.js";
-import { NO_TEXT, type ScriptCall, type ScriptTrace } from "../calls/script-call.js";
-import { ReplyWriter } from "../resp/reply-writer.js";
-import { LuaBroken } from "./lua/runtime.js";
-import { Sandbox } from "./lua/sandbox.js";
-import type { LuaStack } from "./lua/stack.js";
-import { isErrorOfCommand, takeText, ValueWriter } from "./lua-values.js";
-import type { WorkerSettings } from "./protocol.js";
-import { RedisLibrary } from "./redis-library.js";
-import { ScriptCommands, type ScriptEnvironment } from "./script-commands.js";
-import { NOT_READ_ONLY, READ_ONLY, readShebang } from "./shebang.js";
-import { FunctionCommands } from "./function-commands.js";
-import { checkLibrary, pushFunction } from "./libraries.js";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { CallStopped, type CommandReply } from "../calls/program.ts";
+import { NO_TEXT, type ScriptCall, type ScriptTrace } from "../calls/script-call.ts";
+import { ReplyWriter } from "../resp/reply-writer.ts";
+import { LuaBroken } from "./lua/runtime.ts";
+import { Sandbox } from "./lua/sandbox.ts";
+import type { LuaStack } from "./lua/stack.ts";
+import { isErrorOfCommand, takeText, ValueWriter } from "./lua-values.ts";
+import type { WorkerSettings } from "./protocol.ts";
+import { RedisLibrary } from "./redis-library.ts";
+import { ScriptCommands, type ScriptEnvironment } from "./script-commands.ts";
+import { NOT_READ_ONLY, READ_ONLY, readShebang } from "./shebang.ts";
+import { FunctionCommands } from "./function-commands.ts";
+import { checkLibrary, pushFunction } from "./libraries.ts";
 
 const CHANGED_LIBRARY =
   "ERR the function changes a variable or table of its library, which later calls would not see; nothing was changed. " +

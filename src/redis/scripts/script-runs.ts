@@ -1,12 +1,12 @@
 /** Runs batches of programs with scripts: in their thread, which has a cache of pages of its own, or on the event loop. */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { Guesses } from "../../executor/guesses.js";
-import { type RunResult, runCalls } from "../../executor/run.js";
-import { LimitError } from "../../values/errors.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.js";
-import { type PortableCall, type ProgramResult, runPrograms, thrownText } from "../calls/program.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { Guesses } from "../../executor/guesses.ts";
+import { type RunResult, runCalls } from "../../executor/run.ts";
+import { LimitError } from "../../values/errors.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { decodePage, type Page, PageCache, PageNames } from "../../values/structures/tree.ts";
+import { type PortableCall, type ProgramResult, runPrograms, thrownText } from "../calls/program.ts";
 import {
   HAS_MISSED,
   type Run,
@@ -15,15 +15,15 @@ import {
   type RunsMessage,
   type Thrown,
   type WorkerSettings,
-} from "./protocol.js";
-import { ScriptEnvironment } from "./script-commands.js";
-import { ScriptMachine } from "./script-machine.js";
-import type { Budget } from "./lua/budget.js";
-import type { ReceiverCounts } from "../../base/receiver-counts.js";
-import { TextArguments } from "../resp/stored-arguments.js";
-import type { Clock } from "../../base/clock.js";
-import { type Packed, Packer, Unpacker } from "./packing.js";
-import { timeLimit } from "../calls/time-limit.js";
+} from "./protocol.ts";
+import { ScriptEnvironment } from "./script-commands.ts";
+import { ScriptMachine } from "./script-machine.ts";
+import type { Budget } from "./lua/budget.ts";
+import type { ReceiverCounts } from "../../base/receiver-counts.ts";
+import { TextArguments } from "../resp/stored-arguments.ts";
+import type { Clock } from "../../base/clock.ts";
+import { type Packed, Packer, Unpacker } from "./packing.ts";
+import { timeLimit } from "../calls/time-limit.ts";
 
 const CACHE_BYTES = 32 * 1024 * 1024;
 /** After this time no further run of a message begins. So each run has nearly the whole time limit. */

@@ -4,15 +4,15 @@
  */
 import { randomBytes } from "node:crypto";
 import { type ResourceLimits, Worker } from "node:worker_threads";
-import type { RunThread, ThreadAnswer, ThreadRun } from "../../executor/call.js";
-import type { ServerConfig } from "../../config/index.js";
-import { type CallLimits, callLimitsOf } from "../../executor/limits.js";
-import type { RunResult } from "../../executor/run.js";
-import type { Now } from "../../replica/service.js";
-import { LimitError } from "../../values/errors.js";
-import { PAGE_SEED_BYTES } from "../../values/structures/page-names.js";
-import { CallStopped } from "../calls/program.js";
-import type { ScriptLine } from "../calls/script-call.js";
+import type { RunThread, ThreadAnswer, ThreadRun } from "../../executor/call.ts";
+import type { ServerConfig } from "../../config/index.ts";
+import { type CallLimits, callLimitsOf } from "../../executor/limits.ts";
+import type { RunResult } from "../../executor/run.ts";
+import type { Now } from "../../replica/service.ts";
+import { LimitError } from "../../values/errors.ts";
+import { PAGE_SEED_BYTES } from "../../values/structures/page-names.ts";
+import { CallStopped } from "../calls/program.ts";
+import type { ScriptLine } from "../calls/script-call.ts";
 import {
   HAS_MISSED,
   type Run,
@@ -21,14 +21,14 @@ import {
   type RunsMessage,
   type Thrown,
   type WorkerSettings,
-} from "./protocol.js";
-import { ScriptCache } from "./script-cache.js";
-import type { ProgramRun } from "./script-runs.js";
-import { SHORT_LIMITS, ShortRuns } from "./short-runs.js";
-import type { ReceiverCounts } from "../../base/receiver-counts.js";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { type Packed, Packer, Unpacker } from "./packing.js";
-import { workerFile } from "./worker-file.js";
+} from "./protocol.ts";
+import { ScriptCache } from "./script-cache.ts";
+import type { ProgramRun } from "./script-runs.ts";
+import { SHORT_LIMITS, ShortRuns } from "./short-runs.ts";
+import type { ReceiverCounts } from "../../base/receiver-counts.ts";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { type Packed, Packer, Unpacker } from "./packing.ts";
+import { workerFile } from "./worker-file.ts";
 
 /** The default limit of the processor time of a run. It gets that time again for each KEYS_PER_LIMIT keys that it uses. */
 const SCRIPT_MS = 1000;
@@ -213,7 +213,7 @@ export class ScriptThread implements RunThread {
     worker.on("exit", () => {
       if (worker === this.#worker) this.#fail(broken("the thread for scripts has ended"));
     });
-    worker.on("error", (error) => {
+    worker.on("error", (error: Error) => {
       if (worker === this.#worker) this.#fail(broken(error.message));
     });
     return worker;

@@ -2,12 +2,12 @@
  * Records what a script does for INFO, MONITOR, the log and subscribers. The trace travels with the reply, so a script that
  * runs several times has these effects once.
  */
-import type { CommandCounts, ScriptCall, ScriptLine, ScriptMessage, ScriptTrace } from "../calls/script-call.js";
-import { monitorText } from "../plans/monitor-line.js";
-import { errorCode } from "../resp/reply-writer.js";
-import type { Arguments } from "../resp/stored-arguments.js";
-import type { Denial } from "../access/rights.js";
-import type { Key } from "../../base/key.js";
+import type { CommandCounts, ScriptCall, ScriptLine, ScriptMessage, ScriptTrace } from "../calls/script-call.ts";
+import { monitorText } from "../plans/monitor-line.ts";
+import { errorCode } from "../resp/reply-writer.ts";
+import type { Arguments } from "../resp/stored-arguments.ts";
+import type { Denial } from "../access/rights.ts";
+import type { Key } from "../../base/key.ts";
 
 /** MONITOR misses further commands of the script. */
 const MAX_SHOWN = 1000;

@@ -2,14 +2,14 @@
  * Runs short scripts on the event loop, which costs less than the messages to their thread and back (C44). A run has no
  * effect, so one that exceeds its budget or meets a limit is dropped, and begins again in the thread.
  */
-import type { Clock } from "../../base/clock.js";
-import { Generations } from "../../base/generations.js";
-import type { ReceiverCounts } from "../../base/receiver-counts.js";
-import { hasPages } from "../../executor/guesses.js";
-import type { RunResult } from "../../executor/run.js";
-import { Budget } from "./lua/budget.js";
-import type { WorkerSettings } from "./protocol.js";
-import { type ProgramRun, ScriptRuns } from "./script-runs.js";
+import type { Clock } from "../../base/clock.ts";
+import { Generations } from "../../base/generations.ts";
+import type { ReceiverCounts } from "../../base/receiver-counts.ts";
+import { hasPages } from "../../executor/guesses.ts";
+import type { RunResult } from "../../executor/run.ts";
+import { Budget } from "./lua/budget.ts";
+import type { WorkerSettings } from "./protocol.ts";
+import { type ProgramRun, ScriptRuns } from "./script-runs.ts";
 
 export interface ShortLimits {
   /** Instructions of one script. */

@@ -1,4 +1,5 @@
 /** Where the program of the thread is. This module stays out of the package's bundles, so that it knows its folder. */
 export function workerFile(): URL {
-  return new URL("./worker.js", import.meta.url);
+  const compiled = new URL("./worker.js", import.meta.url); // tracers copy the file only if they see this form
+  return import.meta.url.endsWith(".ts") ? new URL(compiled.href.replace(/js$/, "ts")) : compiled;
 }

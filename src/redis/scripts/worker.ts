@@ -3,10 +3,10 @@
  * when a script takes too long.
  */
 import { parentPort, workerData } from "node:worker_threads";
-import { assert } from "../../base/assert.js";
-import type { WorkerSettings } from "./protocol.js";
-import { ScriptRuns } from "./script-runs.js";
-import type { Packed } from "./packing.js";
+import { assert } from "../../base/assert.ts";
+import type { WorkerSettings } from "./protocol.ts";
+import { ScriptRuns } from "./script-runs.ts";
+import type { Packed } from "./packing.ts";
 
 const port = parentPort;
 assert(port !== null, "this module runs in a thread of its own");

@@ -2,12 +2,12 @@
  * Runs attempts to collect hash ranges: hold, freeze, compare the surveys of all replicas, and decide in the register
  * (F3 to F6). An attempt that fails at any step is decided as failed, so that the frozen replicas take part again.
  */
-import { assert } from "../../base/assert.js";
-import type { CollectionMessage, CollectionRefusal, RegisterValue, SurveyMessage } from "../../codec/collection.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { CollectionHost } from "./host.js";
-import { HOLD_TICKS } from "./participant.js";
-import type { RegisterState, Registers } from "./registers.js";
+import { assert } from "../../base/assert.ts";
+import type { CollectionMessage, CollectionRefusal, RegisterValue, SurveyMessage } from "../../codec/collection.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { CollectionHost } from "./host.ts";
+import { HOLD_TICKS } from "./participant.ts";
+import type { RegisterState, Registers } from "./registers.ts";
 
 /** Limit for horizons. With a higher horizon, versions would need more than 53 bits (F17). */
 const MAX_HORIZON = 2 ** 46;

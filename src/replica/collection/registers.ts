@@ -2,12 +2,12 @@
  * The register of a hash range: a key of the cluster that decides each attempt once (F5, F6). It is an ordinary key,
  * which this file reads and writes as any client does.
  */
-import { clusterKey, type Key } from "../../base/key.js";
-import { decodeRegister, encodeRegister, HASH_RANGES, type RegisterValue } from "../../codec/collection.js";
-import type { Store } from "../../storage/store.js";
-import { IGNORE_REPLIES } from "../../values/keys.js";
-import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
-import type { CollectionHost } from "./host.js";
+import { clusterKey, type Key } from "../../base/key.ts";
+import { decodeRegister, encodeRegister, HASH_RANGES, type RegisterValue } from "../../codec/collection.ts";
+import type { Store } from "../../storage/store.ts";
+import { IGNORE_REPLIES } from "../../values/keys.ts";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.ts";
+import type { CollectionHost } from "./host.ts";
 
 /** A register as it was read. `version` is 0 if it was never written. */
 export interface RegisterState extends RegisterValue {

@@ -3,15 +3,15 @@
  * replicas divide the hash ranges among themselves, and swap their shares after each pass. So no hash range depends on a
  * single replica to begin its collection. When so many keys are dead that it pays, an urgent pass takes its place.
  */
-import { HASH_RANGES } from "../../codec/collection.js";
-import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, CLASS_PAGE } from "../../codec/record.js";
-import type { Store, StoreStats } from "../../storage/store.js";
-import type { CollectionOptions } from "../common/options.js";
-import type { OpenSlots } from "../gate/open-slots.js";
-import { deadRanges } from "../gate/survey.js";
-import type { Account } from "../../base/budget.js";
-import { CLOCK_MARGIN_MS, cutoffAt } from "./collector.js";
-import { isShortOfMemory, UNLIMITED_MEMORY } from "../../storage/memory-limit.js";
+import { HASH_RANGES } from "../../codec/collection.ts";
+import { CLASS_DELETED, CLASS_LIVE, CLASS_NOTHING, CLASS_PAGE } from "../../codec/record.ts";
+import type { Store, StoreStats } from "../../storage/store.ts";
+import type { CollectionOptions } from "../common/options.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
+import { deadRanges } from "../gate/survey.ts";
+import type { Account } from "../../base/budget.ts";
+import { CLOCK_MARGIN_MS, cutoffAt } from "./collector.ts";
+import { isShortOfMemory, UNLIMITED_MEMORY } from "../../storage/memory-limit.ts";
 
 /**
  * An attempt costs as much as many writes, however few keys it forgets. So dead keys gather until they take a noticeable

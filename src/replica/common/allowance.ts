@@ -3,12 +3,12 @@
  * limits of the configuration (P26). The size of an entry is known only when it has arrived, so bytes are subtracted
  * afterwards.
  */
-import { type Account, Budget } from "../../base/budget.js";
-import type { Clock } from "../../base/clock.js";
-import { Health } from "../../base/health.js";
-import type { Sizes } from "../../base/sizes.js";
-import { DEFAULT_REPAIR } from "./options.js";
-import { PAGE } from "./page-reader.js";
+import { type Account, Budget } from "../../base/budget.ts";
+import type { Clock } from "../../base/clock.ts";
+import { Health } from "../../base/health.ts";
+import type { Sizes } from "../../base/sizes.ts";
+import { DEFAULT_REPAIR } from "./options.ts";
+import { PAGE } from "./page-reader.ts";
 
 /** Estimates for a key that gets an instance, one that is stored in bulk, and one that is only listed (B5). */
 const COST_US = { single: 30, bulk: 4, listed: 2 } as const;

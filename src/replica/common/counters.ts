@@ -1,6 +1,6 @@
 /** Counters of a replica since the start of the process. statistics.ts reports them. */
-import type { Entry } from "../../paxos/entry.js";
-import type { Message } from "../../paxos/message.js";
+import type { Entry } from "../../paxos/entry.ts";
+import type { Message } from "../../paxos/message.ts";
 
 export class Counters {
   writes = 0;

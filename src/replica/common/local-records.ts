@@ -2,9 +2,9 @@
  * Records that a replica keeps for itself. Each change writes the record again, one position higher, and counts when its
  * batch is durable. The owner of a record decides what its damage means.
  */
-import type { Key } from "../../base/key.js";
-import { newestRecord, resultAt } from "../../storage/loaded-key.js";
-import { HEADER_BYTES, type LoadedKey, type Store, type StoreStatus } from "../../storage/store.js";
+import type { Key } from "../../base/key.ts";
+import { newestRecord, resultAt } from "../../storage/loaded-key.ts";
+import { HEADER_BYTES, type LoadedKey, type Store, type StoreStatus } from "../../storage/store.ts";
 
 const KEYS_PER_LOAD = 256;
 const NO_BYTES = new Uint8Array(0);

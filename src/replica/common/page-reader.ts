@@ -2,12 +2,12 @@
  * Reads a page of entries for another replica, without key instances (P37, M3). An entry gets into the page only if it has
  * the hash that its key's header names. So damage never travels, and never gets a new checksum.
  */
-import type { Key } from "../../base/key.js";
-import type { KeyEntry } from "../../codec/entry-page.js";
-import { decodeExpected, type Entry } from "../../paxos/entry.js";
-import type { BulkAccess } from "../../storage/bulk.js";
-import { recordAt } from "../../storage/read-records.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyEntry } from "../../codec/entry-page.ts";
+import { decodeExpected, type Entry } from "../../paxos/entry.ts";
+import type { BulkAccess } from "../../storage/bulk.ts";
+import { recordAt } from "../../storage/read-records.ts";
+import type { LoadedKey, Store } from "../../storage/store.ts";
 
 /** A page has at most this many keys. Only a single entry can exceed the bytes. */
 export const PAGE = { keys: 1024, bytes: 512 << 10 } as const;

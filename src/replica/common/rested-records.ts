@@ -2,9 +2,9 @@
  * Finds the records that are much older than any request can be. The entry above such a record lists only its own
  * requests, so a key that is rarely written stays as small as a new one. A shorter list is always safe (P14).
  */
-import { isChosen } from "../../codec/record.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import type { LoadedKey } from "../../storage/store.js";
+import { isChosen } from "../../codec/record.ts";
+import { newestRecord } from "../../storage/loaded-key.ts";
+import type { LoadedKey } from "../../storage/store.ts";
 
 /** A record has rested after so many time limits of a request, and at the latest after twice as many. */
 const REQUEST_TIMES = 2;

@@ -2,8 +2,8 @@
  * Estimates the number of expired values from a sample. A walk over all keys can take minutes, because it waits for its
  * tombstones and for the budget. Operators, the budget (B4) and collections (F16) need the number at once.
  */
-import type { Key } from "../../base/key.js";
-import { DIGEST_BUCKETS, type Store } from "../../storage/store.js";
+import type { Key } from "../../base/key.ts";
+import { DIGEST_BUCKETS, type Store } from "../../storage/store.ts";
 
 /** Removal empties one part of the store after the other, so the sample comes from many parts. */
 const PARTS = 64;

@@ -6,16 +6,16 @@
  * If many values expire at once, collections forget them, without a round of Paxos for each (F12). This file then only
  * counts them, and removes those that may have pages.
  */
-import type { Key } from "../../base/key.js";
-import { CLASS_PAGE, expiryTimeOf, headOf, isPinned, kindOf } from "../../codec/record.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { isAside, isSuspected } from "../../paxos/context.js";
-import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.js";
-import type { ReplySink } from "../../values/keys.js";
-import type { ExpiryHost } from "./host.js";
-import { ExpiryUpgrade } from "./upgrade.js";
-import type { DebtReport } from "../../base/debt.js";
-import { estimateExpired } from "./census.js";
+import type { Key } from "../../base/key.ts";
+import { CLASS_PAGE, expiryTimeOf, headOf, isPinned, kindOf } from "../../codec/record.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { isAside, isSuspected } from "../../paxos/context.ts";
+import { type Cursor, DIGEST_BUCKETS, MAX_DUE_SECOND, type Store } from "../../storage/store.ts";
+import type { ReplySink } from "../../values/keys.ts";
+import type { ExpiryHost } from "./host.ts";
+import { ExpiryUpgrade } from "./upgrade.ts";
+import type { DebtReport } from "../../base/debt.ts";
+import { estimateExpired } from "./census.ts";
 
 /** Number of headers that the store examines in one call of `beat`. That takes about a tenth of a millisecond. */
 const HEADERS_PER_BEAT = 2048;

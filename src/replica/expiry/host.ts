@@ -1,11 +1,11 @@
 /** What the removal of expired values needs of its node. */
-import type { Context } from "../../paxos/context.js";
-import type { Store } from "../../storage/store.js";
-import type { Counters } from "../common/counters.js";
-import type { ClientTable } from "../loop/client-table.js";
-import type { Requests } from "../loop/requests.js";
-import type { TurnLoop } from "../loop/turn.js";
-import type { Account } from "../../base/budget.js";
+import type { Context } from "../../paxos/context.ts";
+import type { Store } from "../../storage/store.ts";
+import type { Counters } from "../common/counters.ts";
+import type { ClientTable } from "../loop/client-table.ts";
+import type { Requests } from "../loop/requests.ts";
+import type { TurnLoop } from "../loop/turn.ts";
+import type { Account } from "../../base/budget.ts";
 
 export interface ExpiryHost {
   readonly context: Context;

@@ -2,12 +2,12 @@
  * The time that a replica has promised never to go back behind, also after a restart. Lists leave out the values that
  * have expired by then, without tombstones (L10).
  */
-import { nodeKey } from "../../base/key.js";
-import type { Context } from "../../paxos/context.js";
-import type { Store } from "../../storage/store.js";
-import type { ClusterTime } from "../common/cluster-time.js";
-import { LocalRecords } from "../common/local-records.js";
-import type { TurnLoop } from "../loop/turn.js";
+import { nodeKey } from "../../base/key.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { Store } from "../../storage/store.ts";
+import type { ClusterTime } from "../common/cluster-time.ts";
+import { LocalRecords } from "../common/local-records.ts";
+import type { TurnLoop } from "../loop/turn.ts";
 
 const KEY = nodeKey("passed-time");
 

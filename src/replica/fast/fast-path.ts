@@ -3,27 +3,27 @@
  * conflict or timeout: then the key's flight becomes an instance, and the input goes on to `step`. So do all later
  * inputs of that key, which keeps their order (P15). docs/internals/fast-path.md describes it.
  */
-import type { ByteReader } from "../../base/cursor.js";
-import { isServedKey, type Key } from "../../base/key.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import type { KeyInstance } from "../../paxos/key-instance.js";
-import { leaderOf } from "../../paxos/plog.js";
-import type { Input } from "../../paxos/step.js";
-import { resultAt } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
-import type { Counters } from "../common/counters.js";
-import type { OpenSlots } from "../gate/open-slots.js";
-import type { HashRanges } from "../gate/ranges.js";
-import { OPEN } from "../gate/slot-states.js";
-import { rangeOfBucket } from "../gate/survey.js";
-import { FlightTable } from "./flight-table.js";
-import type { Flight } from "./flight.js";
-import { loadFlight, loadPromised, MAX_FLIGHT_BYTES } from "./headers.js";
-import { type FastOutput, type FlightRecord, writeVote } from "./output.js";
-import { ACCEPT, ACCEPTED, CHOSEN, FETCH, INPUT, LEARN, PROMISE, Row, STATE_QUERY, STATE_REPLY } from "./row.js";
-import { FastSteps } from "./steps.js";
-import { restedPositionOf } from "../common/rested-records.js";
+import type { ByteReader } from "../../base/cursor.ts";
+import { isServedKey, type Key } from "../../base/key.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { KeyInstance } from "../../paxos/key-instance.ts";
+import { leaderOf } from "../../paxos/plog.ts";
+import type { Input } from "../../paxos/step.ts";
+import { resultAt } from "../../storage/loaded-key.ts";
+import type { LoadedKey, Store } from "../../storage/store.ts";
+import type { Counters } from "../common/counters.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
+import type { HashRanges } from "../gate/ranges.ts";
+import { OPEN } from "../gate/slot-states.ts";
+import { rangeOfBucket } from "../gate/survey.ts";
+import { FlightTable } from "./flight-table.ts";
+import type { Flight } from "./flight.ts";
+import { loadFlight, loadPromised, MAX_FLIGHT_BYTES } from "./headers.ts";
+import { type FastOutput, type FlightRecord, writeVote } from "./output.ts";
+import { ACCEPT, ACCEPTED, CHOSEN, FETCH, INPUT, LEARN, PROMISE, Row, STATE_QUERY, STATE_REPLY } from "./row.ts";
+import { FastSteps } from "./steps.ts";
+import { restedPositionOf } from "../common/rested-records.ts";
 
 export interface FastHost extends FastOutput {
   readonly context: Context;

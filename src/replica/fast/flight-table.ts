@@ -2,9 +2,9 @@
  * The flights by key. A Map would be simpler, but it hashes each new string in V8's runtime, and rebuilds itself after
  * deletions. Chains are bounded, so keys that collide on purpose only lose the fast path.
  */
-import { hashKey } from "../../base/hash.js";
-import type { Key } from "../../base/key.js";
-import { Flight } from "./flight.js";
+import { hashKey } from "../../base/hash.ts";
+import type { Key } from "../../base/key.ts";
+import { Flight } from "./flight.ts";
 
 const BUCKETS = 1024;
 const MAX_CHAIN = 16;

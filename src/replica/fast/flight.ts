@@ -2,16 +2,16 @@
  * A flight is the state of a key with uncontended work: one chosen entry, at most one ballot above it, and at most one
  * request of a client. It stands for a key instance, and becomes that instance when anything else happens.
  */
-import type { Key } from "../../base/key.js";
-import { isBallot, isFastBallot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import { type Entry, GENESIS } from "../../paxos/entry.js";
-import { type KeyInstance, newKeyInstance, newPending, type ReadRound, type Round } from "../../paxos/key-instance.js";
-import { noteLargeResult } from "../../paxos/large-results.js";
-import { addOperation } from "../../paxos/outcome.js";
-import { emptyPLog } from "../../paxos/plog.js";
-import type { Input } from "../../paxos/step.js";
-import { valueBytes, type WriteOutcome } from "../../values/operation.js";
+import type { Key } from "../../base/key.ts";
+import { isBallot, isFastBallot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import { type Entry, GENESIS } from "../../paxos/entry.ts";
+import { type KeyInstance, newKeyInstance, newPending, type ReadRound, type Round } from "../../paxos/key-instance.ts";
+import { noteLargeResult } from "../../paxos/large-results.ts";
+import { addOperation } from "../../paxos/outcome.ts";
+import { emptyPLog } from "../../paxos/plog.ts";
+import type { Input } from "../../paxos/step.ts";
+import { valueBytes, type WriteOutcome } from "../../values/operation.ts";
 
 export type WriteInput = Extract<Input, { readonly type: "write" }>;
 export type ReadInput = Extract<Input, { readonly type: "read" }>;

@@ -9,16 +9,16 @@ import {
   PINNED_SECOND,
   RECORD_HEADER_BYTES,
   traitsOf,
-} from "../../codec/record.js";
-import { type Ballot, isBallot } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import { decodeEntry, type Entry, isAbsent, isLikelyLive } from "../../paxos/entry.js";
-import { ABSENT_HASH, leaderOf } from "../../paxos/plog.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import type { LoadedKey } from "../../storage/store.js";
-import { isPinning } from "../../values/transaction-fields.js";
-import type { Flight } from "./flight.js";
-import { loadPLog } from "../../codec/key-records.js";
+} from "../../codec/record.ts";
+import { type Ballot, isBallot } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import { decodeEntry, type Entry, isAbsent, isLikelyLive } from "../../paxos/entry.ts";
+import { ABSENT_HASH, leaderOf } from "../../paxos/plog.ts";
+import { newestRecord } from "../../storage/loaded-key.ts";
+import type { LoadedKey } from "../../storage/store.ts";
+import { isPinning } from "../../values/transaction-fields.ts";
+import type { Flight } from "./flight.ts";
+import { loadPLog } from "../../codec/key-records.ts";
 
 // Offsets and flags, as in the table of codec/record.ts.
 const [AT_LEADER, AT_EXPIRY, AT_PROMISED, AT_ACCEPTED, AT_HASH, AT_BASE_HASH, AT_VOTES_FROM] = [

@@ -1,13 +1,13 @@
 /** Where the results of fast steps go, and the bytes of their messages, in the format of codec/message.ts. */
-import type { ByteWriter } from "../../base/cursor.js";
-import type { Key } from "../../base/key.js";
-import { writeBallot } from "../../codec/fields.js";
-import { type Ballot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import type { Entry } from "../../paxos/entry.js";
-import type { Notice } from "../../paxos/message.js";
-import type { Flight, Proposal } from "./flight.js";
-import { ACCEPT, ACCEPTED, LEARN, PREPARE, PROMISE, STATE_QUERY, STATE_REPLY, SUBMIT } from "./row.js";
+import type { ByteWriter } from "../../base/cursor.ts";
+import type { Key } from "../../base/key.ts";
+import { writeBallot } from "../../codec/fields.ts";
+import { type Ballot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { Entry } from "../../paxos/entry.ts";
+import type { Notice } from "../../paxos/message.ts";
+import type { Flight, Proposal } from "./flight.ts";
+import { ACCEPT, ACCEPTED, LEARN, PREPARE, PROMISE, STATE_QUERY, STATE_REPLY, SUBMIT } from "./row.ts";
 
 /** A record of a flight in a batch that is not durable yet. */
 export interface FlightRecord {

@@ -2,14 +2,14 @@
  * An input that waits for its turn. The usual forms of ten messages are read straight from their frame, in the format
  * of codec/message.ts. All rows have one shape, so the code that handles them stays monomorphic.
  */
-import type { ByteReader } from "../../base/cursor.js";
-import { isServedKey, type Key, rawKey } from "../../base/key.js";
-import { readBallot, readBallotFrom, readEntry, readEntryAt, readPosition, readReplica } from "../../codec/fields.js";
-import { type Ballot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.js";
-import { GENESIS } from "../../paxos/entry.js";
-import type { Message } from "../../paxos/message.js";
-import type { Input } from "../../paxos/step.js";
-import type { Flight } from "./flight.js";
+import type { ByteReader } from "../../base/cursor.ts";
+import { isServedKey, type Key, rawKey } from "../../base/key.ts";
+import { readBallot, readBallotFrom, readEntry, readEntryAt, readPosition, readReplica } from "../../codec/fields.ts";
+import { type Ballot, NO_BALLOT, type ReplicaId } from "../../paxos/ballot.ts";
+import { GENESIS } from "../../paxos/entry.ts";
+import type { Message } from "../../paxos/message.ts";
+import type { Input } from "../../paxos/step.ts";
+import type { Flight } from "./flight.ts";
 
 /** The types of rows. A message has its number on the wire. */
 export const PREPARE = 0;

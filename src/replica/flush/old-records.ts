@@ -2,17 +2,17 @@
  * Deletes the records that a flush has outdated, without any message (E6). The store hides them, and the first load of
  * such a key deletes it, so the walks here only have to load keys. A deletion names the horizon, and spares newer records.
  */
-import { assert } from "../../base/assert.js";
-import type { Account } from "../../base/budget.js";
-import { databaseNamespace, type Key } from "../../base/key.js";
-import { headOf, isChosenTombstone, kindOf } from "../../codec/record.js";
-import type { Context } from "../../paxos/context.js";
-import { decodeEntry } from "../../paxos/entry.js";
-import { nextSelected } from "../../storage/bulk.js";
-import type { HiddenRecords, LoadedKey, Store } from "../../storage/store.js";
-import { RANKS } from "../../values/key-lists.js";
-import type { Database, Databases } from "../gate/databases.js";
-import type { TurnLoop } from "../loop/turn.js";
+import { assert } from "../../base/assert.ts";
+import type { Account } from "../../base/budget.ts";
+import { databaseNamespace, type Key } from "../../base/key.ts";
+import { headOf, isChosenTombstone, kindOf } from "../../codec/record.ts";
+import type { Context } from "../../paxos/context.ts";
+import { decodeEntry } from "../../paxos/entry.ts";
+import { nextSelected } from "../../storage/bulk.ts";
+import type { HiddenRecords, LoadedKey, Store } from "../../storage/store.ts";
+import { RANKS } from "../../values/key-lists.ts";
+import type { Database, Databases } from "../gate/databases.ts";
+import type { TurnLoop } from "../loop/turn.ts";
 
 const MOST_KEYS = 1024;
 const KEYS_BESIDE_CLIENTS = 256;

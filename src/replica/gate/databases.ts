@@ -1,8 +1,8 @@
 /** What a replica stores of each database: the horizon of its last flush, and the attempt for which it is frozen (E1, E3). */
-import { DATABASES, databaseOf, type Key, nodeKey } from "../../base/key.js";
-import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.js";
-import type { Store } from "../../storage/store.js";
-import { LocalRecords } from "../common/local-records.js";
+import { DATABASES, databaseOf, type Key, nodeKey } from "../../base/key.ts";
+import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.ts";
+import type { Store } from "../../storage/store.ts";
+import { LocalRecords } from "../common/local-records.ts";
 
 /** The note was damaged, so the replica may have frozen for any attempt (E8). */
 export const ANY_ATTEMPT = 2 ** 48;

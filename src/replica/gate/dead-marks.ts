@@ -1,10 +1,10 @@
 /** What the newest record of a key says about its death, and when the answers of members prove that (L9, L10). */
-import { heldState, type LoadContext } from "../../codec/key-records.js";
-import { headOf, isChosen, isPastDeadline, isUndecided } from "../../codec/record.js";
-import { isFastBallot, type ReplicaId } from "../../paxos/ballot.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import type { LoadedKey } from "../../storage/store.js";
-import { isDead, newestOf } from "./survey.js";
+import { heldState, type LoadContext } from "../../codec/key-records.ts";
+import { headOf, isChosen, isPastDeadline, isUndecided } from "../../codec/record.ts";
+import { isFastBallot, type ReplicaId } from "../../paxos/ballot.ts";
+import { newestRecord } from "../../storage/loaded-key.ts";
+import type { LoadedKey } from "../../storage/store.ts";
+import { isDead, newestOf } from "./survey.ts";
 
 /** One member's answer for some keys. */
 export interface DeadMarks {

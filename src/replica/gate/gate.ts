@@ -4,15 +4,15 @@
  * stores a key (P37), and a joint commit holds one (J2). A request waits until its deadline. A message that waits is like one that the network has delayed, and may be dropped: its sender
  * repeats it.
  */
-import type { Key } from "../../base/key.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import type { Message } from "../../paxos/message.js";
-import type { Input } from "../../paxos/step.js";
-import { valueBytes } from "../../values/operation.js";
-import type { OpenSlots } from "./open-slots.js";
-import type { HashRanges } from "./ranges.js";
-import { ELSEWHERE, HOLDS, OPEN } from "./slot-states.js";
+import type { Key } from "../../base/key.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { Message } from "../../paxos/message.ts";
+import type { Input } from "../../paxos/step.ts";
+import { valueBytes } from "../../values/operation.ts";
+import type { OpenSlots } from "./open-slots.ts";
+import type { HashRanges } from "./ranges.ts";
+import { ELSEWHERE, HOLDS, OPEN } from "./slot-states.ts";
 
 export interface WaitingInput {
   readonly key: Key;

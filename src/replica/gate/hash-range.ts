@@ -2,10 +2,10 @@
  * What this replica stores of a hash range: its horizon, and the attempt for which the replica is frozen (F4). The
  * whole record is a header, which is always in memory. Without a record the horizon is 0 and the replica takes part.
  */
-import { assert } from "../../base/assert.js";
-import { type Key, nodeKey } from "../../base/key.js";
-import { HASH_RANGES } from "../../codec/collection.js";
-import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.js";
+import { assert } from "../../base/assert.ts";
+import { type Key, nodeKey } from "../../base/key.ts";
+import { HASH_RANGES } from "../../codec/collection.ts";
+import { absentEntry, type Entry, GENESIS } from "../../paxos/entry.ts";
 
 /**
  * - active: the replica takes part in the protocol. In all other phases it does not

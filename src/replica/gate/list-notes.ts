@@ -2,9 +2,9 @@
  * While a list must show one moment, each member that has answered for it notes the matching keys that get a record
  * (L11). Notes lie in memory. If they are lost or incomplete, the list begins again.
  */
-import type { Key } from "../../base/key.js";
-import { LimitError } from "../../values/errors.js";
-import { type KeyFilter, NameFilter } from "../../values/key-lists.js";
+import type { Key } from "../../base/key.ts";
+import { LimitError } from "../../values/errors.ts";
+import { type KeyFilter, NameFilter } from "../../values/key-lists.ts";
 
 /** Notes that nobody has asked for during this time are dropped: their list has lost its node. */
 const LIFE_MS = 120_000;

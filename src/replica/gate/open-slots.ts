@@ -1,9 +1,9 @@
 /** The slots in which this replica takes part. While slots have never moved, `isOn` is false and all are open. */
-import { slotOfName } from "../../base/hash-slot.js";
-import { hashBytes } from "../../base/hash.js";
-import { isDataKey, type Key } from "../../base/key.js";
-import type { SlotInterval, ClusterMap } from "../../map/cluster-map.js";
-import { ELSEWHERE, HOLDS, OPEN, type OwnSlots, SlotStates } from "./slot-states.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { hashBytes } from "../../base/hash.ts";
+import { isDataKey, type Key } from "../../base/key.ts";
+import type { SlotInterval, ClusterMap } from "../../map/cluster-map.ts";
+import { ELSEWHERE, HOLDS, OPEN, type OwnSlots, SlotStates } from "./slot-states.ts";
 
 export class OpenSlots {
   isOn = false;

@@ -2,12 +2,12 @@
  * The hash ranges as this replica sees them: their horizons, which give the entry of an absent key, and their freezes. A
  * frozen replica promises, accepts, proposes, learns and answers nothing in the hash range (F4).
  */
-import { slotOfName } from "../../base/hash-slot.js";
-import { isDataKey, type Key } from "../../base/key.js";
-import { type Entry, GENESIS } from "../../paxos/entry.js";
-import { loadKey } from "../../storage/loaded-key.js";
-import type { Store, StoreStatus } from "../../storage/store.js";
-import { LocalRecords, putMark, Saves } from "../common/local-records.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { isDataKey, type Key } from "../../base/key.ts";
+import { type Entry, GENESIS } from "../../paxos/entry.ts";
+import { loadKey } from "../../storage/loaded-key.ts";
+import type { Store, StoreStatus } from "../../storage/store.ts";
+import { LocalRecords, putMark, Saves } from "../common/local-records.ts";
 import {
   ALL_RANGE_KEYS,
   ANY_RANGE_KEY,
@@ -16,10 +16,10 @@ import {
   RANGE_FIELDS,
   rangeKey,
   setHorizon,
-} from "./hash-range.js";
-import { Databases } from "./databases.js";
-import type { SlotNotes } from "./slot-notes.js";
-import { rangeOfBucket } from "./survey.js";
+} from "./hash-range.ts";
+import { Databases } from "./databases.ts";
+import type { SlotNotes } from "./slot-notes.ts";
+import { rangeOfBucket } from "./survey.ts";
 
 export class HashRanges {
   readonly #store: Store;

@@ -2,13 +2,13 @@
  * What a replica stores about slots that move: those that it has frozen, and those that it has imported, with their
  * horizons. Notes from before a loss of all state do not count.
  */
-import { SLOTS } from "../../base/hash-slot.js";
-import { type Key, nodeKey } from "../../base/key.js";
-import type { SlotHorizon, SlotInterval, ClusterMap } from "../../map/cluster-map.js";
-import { absentEntry, type Entry } from "../../paxos/entry.js";
-import type { Store } from "../../storage/store.js";
-import { LocalRecords } from "../common/local-records.js";
-import type { FrozenSlots, OwnSlots } from "./slot-states.js";
+import { SLOTS } from "../../base/hash-slot.ts";
+import { type Key, nodeKey } from "../../base/key.ts";
+import type { SlotHorizon, SlotInterval, ClusterMap } from "../../map/cluster-map.ts";
+import { absentEntry, type Entry } from "../../paxos/entry.ts";
+import type { Store } from "../../storage/store.ts";
+import { LocalRecords } from "../common/local-records.ts";
+import type { FrozenSlots, OwnSlots } from "./slot-states.ts";
 
 const FROZEN_KEY = nodeKey("frozen-slots");
 const IMPORTED_PREFIX = nodeKey("imported-slots-");
@@ -91,7 +91,7 @@ export class SlotNotes implements OwnSlots {
   /** The horizons of the slots, as few intervals as possible; empty if one of them was not imported. */
   horizonsOf({ first, last }: SlotInterval): SlotHorizon[] {
     const found: SlotHorizon[] = [];
-    for (let from = first; from <= last; ) {
+    for (let from = first; from <= last;) {
       if (!this.hasImported(from)) return [];
       const horizon = this.horizonOf(from);
       let to = from;

@@ -2,8 +2,8 @@
  * What a replica may do in each slot. It follows from the newest cluster map, and from what the replica has imported
  * and frozen. The node holds back every request or message that the state of the key's slot forbids.
  */
-import { SLOTS } from "../../base/hash-slot.js";
-import { holderOf, type SlotInterval, type ClusterMap, type SlotRange } from "../../map/cluster-map.js";
+import { SLOTS } from "../../base/hash-slot.ts";
+import { holderOf, type SlotInterval, type ClusterMap, type SlotRange } from "../../map/cluster-map.ts";
 
 /** The replica takes part in the protocol, and serves clients. */
 export const OPEN = 0;

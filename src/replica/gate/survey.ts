@@ -1,12 +1,12 @@
 /** Goes over the records of one hash range: for a survey (F5), to find dead keys, and to delete them (F8). */
-import { addEntry } from "../../base/entry-sums.js";
-import { isDataKey, type Key, nodeKey } from "../../base/key.js";
-import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.js";
-import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.js";
-import { CLASS_LIVE, CLASS_PAGE, isPastDeadline, isPinned } from "../../codec/record.js";
-import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.js";
-import type { HashRange } from "./hash-range.js";
-import type { OpenSlots } from "./open-slots.js";
+import { addEntry } from "../../base/entry-sums.ts";
+import { isDataKey, type Key, nodeKey } from "../../base/key.ts";
+import { HASH_RANGES, type CollectionRefusal } from "../../codec/collection.ts";
+import { type HeldState, heldState, type LoadContext } from "../../codec/key-records.ts";
+import { CLASS_LIVE, CLASS_PAGE, isPastDeadline, isPinned } from "../../codec/record.ts";
+import { DIGEST_BUCKETS, type KeyVisitor, type LoadedKey, type Store } from "../../storage/store.ts";
+import type { HashRange } from "./hash-range.ts";
+import type { OpenSlots } from "./open-slots.ts";
 
 const BUCKETS_PER_RANGE = DIGEST_BUCKETS / HASH_RANGES;
 const KEYS_PER_STEP = 1024;

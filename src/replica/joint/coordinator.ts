@@ -2,7 +2,7 @@
  * Commits the requests of this node: it waits until their keys are free here, holds them, asks the peers to do the same,
  * and counts the votes (J3). An aborted commit is tried again, on the newest entries (J8).
  */
-import type { Key } from "../../base/key.js";
+import type { Key } from "../../base/key.ts";
 import {
   type Commit,
   loneCommit,
@@ -11,27 +11,27 @@ import {
   type Refusal,
   type Ruling,
   type Verdict,
-} from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.js";
-import type { Entry } from "../../paxos/entry.js";
-import type { KeyInstance } from "../../paxos/key-instance.js";
-import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
+} from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.ts";
+import type { Entry } from "../../paxos/entry.ts";
+import type { KeyInstance } from "../../paxos/key-instance.ts";
+import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.ts";
 import {
   JOINT_DECLINED as DECLINED,
   UNKNOWN_COMMIT,
   JOINT_WITHDRAWN,
   type JointOutcome,
   type JointRequest,
-} from "../../values/joint-request.js";
-import { OPEN } from "../gate/slot-states.js";
-import { type Admission, isInTheWay } from "./admission.js";
-import type { HeldKeys } from "./held-keys.js";
-import type { JointHost } from "./host.js";
-import { dropOldValue, hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.js";
-import { newEntriesOf } from "./new-entries.js";
-import { PlacedShare } from "./placed-share.js";
-import { type ExpectedCommits, PATIENCE_RETRY_TIMEOUTS } from "./expected-commits.js";
+} from "../../values/joint-request.ts";
+import { OPEN } from "../gate/slot-states.ts";
+import { type Admission, isInTheWay } from "./admission.ts";
+import type { HeldKeys } from "./held-keys.ts";
+import type { JointHost } from "./host.ts";
+import { dropOldValue, hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.ts";
+import { newEntriesOf } from "./new-entries.ts";
+import { PlacedShare } from "./placed-share.ts";
+import { type ExpectedCommits, PATIENCE_RETRY_TIMEOUTS } from "./expected-commits.ts";
 
 /** After so many aborts that no older commit has caused, a request takes intents. */
 const MOST_FAILURES = 2;

@@ -3,11 +3,11 @@
  * coordinators or have lost a conflict. Younger requests of this node wait for them, because they would only lose (J8). Safety does
  * not depend on this.
  */
-import type { Key } from "../../base/key.js";
-import { type Commit, type CommitId, isSame } from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import type { JointRequest } from "../../values/joint-request.js";
+import type { Key } from "../../base/key.ts";
+import { type Commit, type CommitId, isSame } from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { JointRequest } from "../../values/joint-request.ts";
 
 /** Beyond this number, the first ones are dropped. */
 const MOST_EXPECTED = 16;

@@ -2,15 +2,15 @@
  * The keys that joint commits hold (J2). It also keeps their new entries until those are durable, because the store shows
  * a record only then. So nobody has to wait for that flush (J5).
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { TransientMap } from "../../base/transient-map.js";
-import type { KeyEntry } from "../../codec/entry-page.js";
-import { type Commit, mayWrite, type Part } from "../../codec/joint.js";
-import type { Entry } from "../../paxos/entry.js";
-import type { VotingRights } from "../../paxos/plog.js";
-import { resultAt, newestRecord } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import type { KeyEntry } from "../../codec/entry-page.ts";
+import { type Commit, mayWrite, type Part } from "../../codec/joint.ts";
+import type { Entry } from "../../paxos/entry.ts";
+import type { VotingRights } from "../../paxos/plog.ts";
+import { resultAt, newestRecord } from "../../storage/loaded-key.ts";
+import type { LoadedKey, Store } from "../../storage/store.ts";
 
 export interface Grip {
   readonly commit: Commit;

@@ -1,17 +1,17 @@
 /** The life of a commit's keys at one replica: they are held, get their new entries after the verdict, and are released (J2, J5). */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { heldState } from "../../codec/key-records.js";
-import { type Commit, mayWrite, type Part } from "../../codec/joint.js";
-import { headOf } from "../../codec/record.js";
-import type { Entry } from "../../paxos/entry.js";
-import { takeStored } from "../../paxos/learner.js";
-import { emptyPLog, type PLog } from "../../paxos/plog.js";
-import { loadKey, newestRecord } from "../../storage/loaded-key.js";
-import { ELSEWHERE } from "../gate/slot-states.js";
-import type { HeldKey, HeldKeys } from "./held-keys.js";
-import type { JointHost } from "./host.js";
-import type { KeyView, KeyViews } from "./key-views.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { heldState } from "../../codec/key-records.ts";
+import { type Commit, mayWrite, type Part } from "../../codec/joint.ts";
+import { headOf } from "../../codec/record.ts";
+import type { Entry } from "../../paxos/entry.ts";
+import { takeStored } from "../../paxos/learner.ts";
+import { emptyPLog, type PLog } from "../../paxos/plog.ts";
+import { loadKey, newestRecord } from "../../storage/loaded-key.ts";
+import { ELSEWHERE } from "../gate/slot-states.ts";
+import type { HeldKey, HeldKeys } from "./held-keys.ts";
+import type { JointHost } from "./host.ts";
+import type { KeyView, KeyViews } from "./key-views.ts";
 
 export interface Hold {
   readonly commit: Commit;

@@ -1,17 +1,17 @@
 /** What joint commits need of their replica. */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { JointMessage } from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import type { Entry } from "../../paxos/entry.js";
-import type { KeyInstance } from "../../paxos/key-instance.js";
-import type { VotingRights } from "../../paxos/plog.js";
-import type { Store } from "../../storage/store.js";
-import type { Keys } from "../../values/keys.js";
-import type { Counters } from "../common/counters.js";
-import type { OpenSlots } from "../gate/open-slots.js";
-import type { HashRanges } from "../gate/ranges.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { JointMessage } from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { Entry } from "../../paxos/entry.ts";
+import type { KeyInstance } from "../../paxos/key-instance.ts";
+import type { VotingRights } from "../../paxos/plog.ts";
+import type { Store } from "../../storage/store.ts";
+import type { Keys } from "../../values/keys.ts";
+import type { Counters } from "../common/counters.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
+import type { HashRanges } from "../gate/ranges.ts";
 
 /** The batches of the store. */
 export interface Batches {

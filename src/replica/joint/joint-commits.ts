@@ -2,9 +2,9 @@
  * Commits several keys of a group in one round (docs/internals/joint-commits.md). This file takes the messages and the
  * timeouts, and moves each commit from the queue through its stages (stage.ts). The other files of this folder decide.
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { TransientMap } from "../../base/transient-map.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { TransientMap } from "../../base/transient-map.ts";
 import {
   type Commit,
   type CommitId,
@@ -16,23 +16,23 @@ import {
   type Ruling,
   type Testimony,
   type Verdict,
-} from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { isAside } from "../../paxos/context.js";
-import { hasVote } from "../../paxos/quorum.js";
-import type { JointRequest } from "../../values/joint-request.js";
-import { Admission } from "./admission.js";
-import { Coordinator, type Proposal, type Round } from "./coordinator.js";
-import type { Grip, HeldKeys } from "./held-keys.js";
-import { type Hold, Holds } from "./holds.js";
-import type { JointHost } from "./host.js";
-import { type KeyView, KeyViews } from "./key-views.js";
-import { commitOf, Ledger, type Remembered, type StoredLedger } from "./ledger.js";
-import { LoneCommits } from "./lone-commits.js";
-import { type Inquiry, Recovery } from "./recovery.js";
-import { ExpectedCommits } from "./expected-commits.js";
-import { enterStage, takeVerdict } from "./stage.js";
-import { contradictionOf, registerOf, Verdicts } from "./verdicts.js";
+} from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { isAside } from "../../paxos/context.ts";
+import { hasVote } from "../../paxos/quorum.ts";
+import type { JointRequest } from "../../values/joint-request.ts";
+import { Admission } from "./admission.ts";
+import { Coordinator, type Proposal, type Round } from "./coordinator.ts";
+import type { Grip, HeldKeys } from "./held-keys.ts";
+import { type Hold, Holds } from "./holds.ts";
+import type { JointHost } from "./host.ts";
+import { type KeyView, KeyViews } from "./key-views.ts";
+import { commitOf, Ledger, type Remembered, type StoredLedger } from "./ledger.ts";
+import { LoneCommits } from "./lone-commits.ts";
+import { type Inquiry, Recovery } from "./recovery.ts";
+import { ExpectedCommits } from "./expected-commits.ts";
+import { enterStage, takeVerdict } from "./stage.ts";
+import { contradictionOf, registerOf, Verdicts } from "./verdicts.ts";
 
 /** Commits are settled at this interval, or when they fill this share of the ledger. While they only wait for a peer, it is asked less often. */
 const SETTLE = { ticks: 200, share: 1 / 8, idleTicks: 1000 } as const;

@@ -1,17 +1,17 @@
 /** The states of a commit's keys at this replica, from their instances or from their records. */
-import type { Key } from "../../base/key.js";
-import { loadPLog } from "../../codec/key-records.js";
-import { isBallot } from "../../paxos/ballot.js";
-import type { KeyInstance } from "../../paxos/key-instance.js";
-import { isOutline, Outline } from "../../paxos/outline.js";
-import type { PLog } from "../../paxos/plog.js";
-import { loadKey, resultAt } from "../../storage/loaded-key.js";
-import type { LoadedKey } from "../../storage/store.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { restedPositionOf } from "../common/rested-records.js";
-import { rangeOfBucket } from "../gate/survey.js";
-import type { HeldKeys } from "./held-keys.js";
-import type { JointHost } from "./host.js";
+import type { Key } from "../../base/key.ts";
+import { loadPLog } from "../../codec/key-records.ts";
+import { isBallot } from "../../paxos/ballot.ts";
+import type { KeyInstance } from "../../paxos/key-instance.ts";
+import { isOutline, Outline } from "../../paxos/outline.ts";
+import type { PLog } from "../../paxos/plog.ts";
+import { loadKey, resultAt } from "../../storage/loaded-key.ts";
+import type { LoadedKey } from "../../storage/store.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import { restedPositionOf } from "../common/rested-records.ts";
+import { rangeOfBucket } from "../gate/survey.ts";
+import type { HeldKeys } from "./held-keys.ts";
+import type { JointHost } from "./host.ts";
 
 /** So few results stay in the processor's cache from one load to the next. */
 const KEYS_PER_LOAD = 128;

@@ -2,16 +2,16 @@
  * What a replica remembers of joint commits, and when it forgets them (J6). Each commit that it has held has a record. Two
  * marks for each coordinator stand for all others: up to `closed` it begins no hold, and up to `settled` none is left.
  */
-import { assert } from "../../base/assert.js";
-import { type Key, nodeKey } from "../../base/key.js";
-import { TransientMap } from "../../base/transient-map.js";
-import { type Commit, type CommitId, decodeCommit, isAfter, NO_SERIAL, type Serial } from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { hasVote } from "../../paxos/quorum.js";
-import type { Store } from "../../storage/store.js";
-import { LocalRecords, Saves } from "../common/local-records.js";
-import type { JointHost } from "./host.js";
-import { enterStage, hasEnded, type Staged } from "./stage.js";
+import { assert } from "../../base/assert.ts";
+import { type Key, nodeKey } from "../../base/key.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import { type Commit, type CommitId, decodeCommit, isAfter, NO_SERIAL, type Serial } from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { hasVote } from "../../paxos/quorum.ts";
+import type { Store } from "../../storage/store.ts";
+import { LocalRecords, Saves } from "../common/local-records.ts";
+import type { JointHost } from "./host.ts";
+import { enterStage, hasEnded, type Staged } from "./stage.ts";
 
 /** A replica remembers at most this many commits. Their records have fixed names, so that a start finds them. */
 export const SLOTS = 4096;

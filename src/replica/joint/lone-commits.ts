@@ -1,10 +1,10 @@
 /** The only replica of a group needs no record and no verdict. It writes the entries of a commit in one atomic batch (J9). */
-import { TransientMap } from "../../base/transient-map.js";
-import type { Commit, CommitId } from "../../codec/joint.js";
-import type { Coordinator, Round } from "./coordinator.js";
-import type { Change, Hold, Holds } from "./holds.js";
-import type { JointHost } from "./host.js";
-import type { Ledger } from "./ledger.js";
+import { TransientMap } from "../../base/transient-map.ts";
+import type { Commit, CommitId } from "../../codec/joint.ts";
+import type { Coordinator, Round } from "./coordinator.ts";
+import type { Change, Hold, Holds } from "./holds.ts";
+import type { JointHost } from "./host.ts";
+import type { Ledger } from "./ledger.ts";
 
 /** A record takes less than this in a batch, besides its value and twice its key: a flushed record may be deleted first. */
 const RECORD_BYTES = 192;

@@ -1,16 +1,16 @@
 /** Turns the branches of a request into the parts of a commit: the entries that `replace` would propose for each key (C2). */
-import type { Key } from "../../base/key.js";
-import type { Part } from "../../codec/joint.js";
-import type { Context } from "../../paxos/context.js";
-import { type Entry, isExpired, liveValueOf, makeEntry } from "../../paxos/entry.js";
-import { isOutline } from "../../paxos/outline.js";
-import { carryWindow } from "../../paxos/window.js";
-import type { Content } from "../../values/content.js";
-import { Draft } from "../../values/draft.js";
-import { isSeen, type JointBranch, type JointRequest, type SeenValue } from "../../values/joint-request.js";
-import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.js";
-import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.js";
-import type { KeyView } from "./key-views.js";
+import type { Key } from "../../base/key.ts";
+import type { Part } from "../../codec/joint.ts";
+import type { Context } from "../../paxos/context.ts";
+import { type Entry, isExpired, liveValueOf, makeEntry } from "../../paxos/entry.ts";
+import { isOutline } from "../../paxos/outline.ts";
+import { carryWindow } from "../../paxos/window.ts";
+import type { Content } from "../../values/content.ts";
+import { Draft } from "../../values/draft.ts";
+import { isSeen, type JointBranch, type JointRequest, type SeenValue } from "../../values/joint-request.ts";
+import { NO_EXPIRY, type TransactionalOperation } from "../../values/operation.ts";
+import { isCrowded, isOfShares, NO_FIELDS } from "../../values/transaction-fields.ts";
+import type { KeyView } from "./key-views.ts";
 
 export interface NewEntries {
   readonly parts: Part[];

@@ -1,7 +1,7 @@
 /** A share at its coordinator, from the moment when it can no longer abort by itself. It waits for the word of its origin (G3, G5). */
-import type { Clock } from "../../base/clock.js";
-import type { Verdict } from "../../codec/joint.js";
-import type { ShareEnd } from "../../values/joint-request.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Verdict } from "../../codec/joint.ts";
+import type { ShareEnd } from "../../values/joint-request.ts";
 
 export class PlacedShare {
   readonly #clock: Clock;

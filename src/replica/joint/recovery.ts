@@ -1,10 +1,10 @@
 /** What a holder does when the verdict does not come: it asks all replicas whether they have held the commit (J4, J7). */
-import type { Commit, CommitId, Testimony, Verdict } from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { isAside } from "../../paxos/context.js";
-import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
-import type { JointHost } from "./host.js";
-import type { Ledger } from "./ledger.js";
+import type { Commit, CommitId, Testimony, Verdict } from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { isAside } from "../../paxos/context.ts";
+import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.ts";
+import type { JointHost } from "./host.ts";
+import type { Ledger } from "./ledger.ts";
 
 /** A holder leaves a commit to its coordinator for so many retry timeouts, plus the time that its size needs at this pace. */
 const GRACE = { retryTimeouts: 4, keysPerTick: 4, bytesPerTick: 16 << 10 } as const;

@@ -1,6 +1,6 @@
 /** The stages of a commit at a replica that holds it, and their legal changes (J1, J5, J6). */
-import { assert } from "../../base/assert.js";
-import type { Verdict } from "../../codec/joint.js";
+import { assert } from "../../base/assert.ts";
+import type { Verdict } from "../../codec/joint.ts";
 
 /**
  * - held: its keys are held, and its verdict is unknown here

@@ -2,7 +2,7 @@
  * A register: an ordinary key of the group, which decides each commit that not all replicas have held (J3). The first verdict
  * that is written counts. It also decides each share, which can be "sure" before that (G2). One write takes all proposals that have gathered.
  */
-import { clusterKey, type Key } from "../../base/key.js";
+import { clusterKey, type Key } from "../../base/key.ts";
 import {
   type Commit,
   type CommitId,
@@ -11,13 +11,13 @@ import {
   type Ruling,
   type Verdict,
   type VerdictRun,
-} from "../../codec/joint.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { countVotes, hasVote, majorityOf } from "../../paxos/quorum.js";
-import { IGNORE_REPLIES } from "../../values/keys.js";
-import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.js";
-import type { JointHost } from "./host.js";
-import type { Ledger } from "./ledger.js";
+} from "../../codec/joint.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { countVotes, hasVote, majorityOf } from "../../paxos/quorum.ts";
+import { IGNORE_REPLIES } from "../../values/keys.ts";
+import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.ts";
+import type { JointHost } from "./host.ts";
+import type { Ledger } from "./ledger.ts";
 
 /**
  * A store that is short of space takes only a small register (D12). So a write then adds only the oldest verdicts, and a

@@ -3,8 +3,8 @@
  * (P13). A disk flushes one batch at a time, so the batch would make the next vote wait. With the delay, both usually
  * share one flush.
  */
-import type { Context } from "../../paxos/context.js";
-import type { HeldMessages } from "./held-messages.js";
+import type { Context } from "../../paxos/context.ts";
+import type { HeldMessages } from "./held-messages.ts";
 
 /** The delay is LEAST_TICKS plus the time of FLUSHES flushes, and at most MOST_TICKS. */
 const LEAST_TICKS = 2;

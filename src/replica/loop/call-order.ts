@@ -1,5 +1,5 @@
 /** Restores the order of writes that have waited in different places before they reach their key instance (P15). */
-import type { Input } from "../../paxos/step.js";
+import type { Input } from "../../paxos/step.ts";
 
 /** Sorts the writes among `items` by their request ids, which is the order of their calls. Other items stay in place. */
 export function inCallOrder<T>(items: readonly T[], inputOf: (item: T) => Input): readonly T[] {

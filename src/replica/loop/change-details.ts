@@ -1,8 +1,8 @@
 /** What a change did to a key besides its value, as bits. They are also sent to other nodes. */
-import { type Entry, requestsOf } from "../../paxos/entry.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { isOutline, roundedExpiry } from "../../paxos/outline.js";
-import { shownKind } from "../../values/content.js";
+import { type Entry, requestsOf } from "../../paxos/entry.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import { isOutline, roundedExpiry } from "../../paxos/outline.ts";
+import { shownKind } from "../../values/content.ts";
 
 export const CREATED = 1;
 /** The key has a new expiry time. */

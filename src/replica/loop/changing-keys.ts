@@ -2,16 +2,16 @@
  * Tells backups which keys may change (C28). A change needs the votes of a majority, and can take effect long after a vote.
  * So a replica reports a key when it votes, and lists the key until it knows the outcome.
  */
-import { isUserKey, type Key } from "../../base/key.js";
-import { isUndecided } from "../../codec/record.js";
-import type { Context } from "../../paxos/context.js";
-import { type Entry, isExpired } from "../../paxos/entry.js";
-import type { PLog } from "../../paxos/plog.js";
-import { newestRecord, visitLoaded } from "../../storage/loaded-key.js";
-import type { Cursor, Store } from "../../storage/store.js";
-import { isPinning } from "../../values/transaction-fields.js";
-import type { InstanceTable } from "./instance-table.js";
-import type { PinnedKeys } from "./pinned-keys.js";
+import { isUserKey, type Key } from "../../base/key.ts";
+import { isUndecided } from "../../codec/record.ts";
+import type { Context } from "../../paxos/context.ts";
+import { type Entry, isExpired } from "../../paxos/entry.ts";
+import type { PLog } from "../../paxos/plog.ts";
+import { newestRecord, visitLoaded } from "../../storage/loaded-key.ts";
+import type { Cursor, Store } from "../../storage/store.ts";
+import { isPinning } from "../../values/transaction-fields.ts";
+import type { InstanceTable } from "./instance-table.ts";
+import type { PinnedKeys } from "./pinned-keys.ts";
 
 /** A look visits all its headers if one is undecided, and a busy node always has such records. So looks are short. */
 const HEADERS_PER_LOOK = 128;
@@ -54,7 +54,7 @@ export class ChangingKeys {
   #look(search: Cursor): void {
     const [store, from] = [this.#store, search.position];
     if ([...store.bulk.listUndecided(search, HEADERS_PER_LOOK)].length === 0) return;
-    for (const cursor = store.beginIteration(from, search.done ? undefined : search.position); !cursor.done; ) {
+    for (const cursor = store.beginIteration(from, search.done ? undefined : search.position); !cursor.done;) {
       store.iterate(cursor, HEADERS_PER_LOOK, (key, _position, header) => {
         if (isUserKey(key) && isUndecided(header)) this.#inherited.add(key);
       });

@@ -2,8 +2,8 @@
  * The clients that wait for an answer. The consensus core names each by a number, and this table maps the number to its
  * callback. Cells are reused, so an operation allocates nothing here.
  */
-import { assert } from "../../base/assert.js";
-import type { ReplySink } from "../../values/keys.js";
+import { assert } from "../../base/assert.ts";
+import type { ReplySink } from "../../values/keys.ts";
 
 /** Upper bound for client operations in flight. Further ones are refused with BUSY. */
 const MAX_CLIENT_OPERATIONS = 65_536;

@@ -2,23 +2,23 @@
  * Stores the chosen entries of a page without key instances (P37). Each gets the record that an instance would write. The
  * store shows a record only when it is durable, so until then the key's inputs wait at the gate.
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import type { KeyEntry } from "../../codec/entry-page.js";
-import { loadPLog } from "../../codec/key-records.js";
-import type { Context } from "../../paxos/context.js";
-import { type Entry, isAbsent } from "../../paxos/entry.js";
-import type { PLog } from "../../paxos/plog.js";
-import { loadKey, newestRecord, visitLoaded } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
-import { isPinning } from "../../values/transaction-fields.js";
-import type { OpenSlots } from "../gate/open-slots.js";
-import type { HashRanges } from "../gate/ranges.js";
-import { rangeOfBucket } from "../gate/survey.js";
-import type { HeldMessages } from "./held-messages.js";
-import { hasPin } from "./pinned-keys.js";
-import type { RecordWriter } from "./record-writer.js";
-import type { SpaceGauge } from "./space-gauge.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { KeyEntry } from "../../codec/entry-page.ts";
+import { loadPLog } from "../../codec/key-records.ts";
+import type { Context } from "../../paxos/context.ts";
+import { type Entry, isAbsent } from "../../paxos/entry.ts";
+import type { PLog } from "../../paxos/plog.ts";
+import { loadKey, newestRecord, visitLoaded } from "../../storage/loaded-key.ts";
+import type { LoadedKey, Store } from "../../storage/store.ts";
+import { isPinning } from "../../values/transaction-fields.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
+import type { HashRanges } from "../gate/ranges.ts";
+import { rangeOfBucket } from "../gate/survey.ts";
+import type { HeldMessages } from "./held-messages.ts";
+import { hasPin } from "./pinned-keys.ts";
+import type { RecordWriter } from "./record-writer.ts";
+import type { SpaceGauge } from "./space-gauge.ts";
 
 export interface ChosenKey extends KeyEntry {
   /** The result of a poll under the present loss number, if the record also gives the vote back (P31). */

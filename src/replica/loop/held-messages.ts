@@ -2,11 +2,11 @@
  * Messages that may leave only when records are durable (P2). Each batch of records has a token. Under that token, this
  * class keeps the waiting messages, and the key instances to inform when the batch is durable.
  */
-import { assert } from "../../base/assert.js";
-import { TransientMap } from "../../base/transient-map.js";
-import type { Envelope } from "../../paxos/effects.js";
-import type { FlightRecord } from "../fast/output.js";
-import type { OpenInstance } from "./instance-table.js";
+import { assert } from "../../base/assert.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import type { Envelope } from "../../paxos/effects.ts";
+import type { FlightRecord } from "../fast/output.ts";
+import type { OpenInstance } from "./instance-table.ts";
 
 interface Batch {
   readonly envelopes: Envelope[];

@@ -2,16 +2,16 @@
  * The key instances in memory, with what the turn loop stores beside each. An instance exists only while something
  * about its key is in flight. Whoever looks at instances sees the flights of the fast path too, which become instances.
  */
-import { slotOfName } from "../../base/hash-slot.js";
-import { databaseOf, isDataKey, type Key } from "../../base/key.js";
-import type { Sleeper } from "../../base/timing-wheel.js";
-import { TransientMap } from "../../base/transient-map.js";
-import { HASH_RANGES } from "../../codec/collection.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import type { KeyInstance } from "../../paxos/key-instance.js";
-import type { Input } from "../../paxos/step.js";
-import type { FastPath } from "../fast/fast-path.js";
-import type { Entry } from "../../paxos/entry.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { databaseOf, isDataKey, type Key } from "../../base/key.ts";
+import type { Sleeper } from "../../base/timing-wheel.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import { HASH_RANGES } from "../../codec/collection.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import type { KeyInstance } from "../../paxos/key-instance.ts";
+import type { Input } from "../../paxos/step.ts";
+import type { FastPath } from "../fast/fast-path.ts";
+import type { Entry } from "../../paxos/entry.ts";
 
 /** Some client keys and pages: those of a hash range, by its number, of some slots, or of some databases. */
 export type KeyPart = number | SlotInterval | { readonly databases: readonly number[] };

@@ -2,26 +2,26 @@
  * What this replica holds of many keys, with one call into the engine and without a turn (P39). It handles only the plain
  * case. Any other key is an exception, which the caller reads by itself.
  */
-import { keep } from "../../base/byte-pool.js";
-import type { Key } from "../../base/key.js";
-import { stateOf } from "../../codec/key-records.js";
-import { headOf } from "../../codec/record.js";
-import { mayVote } from "../../paxos/acceptor.js";
-import { isBallot } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import { decodeEntry, type Entry } from "../../paxos/entry.js";
-import { isOutline } from "../../paxos/outline.js";
-import type { PLog } from "../../paxos/plog.js";
-import { newestRecord, resultAt } from "../../storage/loaded-key.js";
-import type { LoadedKey } from "../../storage/store.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import type { FastPath } from "../fast/fast-path.js";
-import type { OpenSlots } from "../gate/open-slots.js";
-import type { HashRanges } from "../gate/ranges.js";
-import { rangeOfBucket } from "../gate/survey.js";
-import type { HeldKeys } from "../joint/held-keys.js";
-import type { InstanceTable } from "./instance-table.js";
-import type { Loader } from "./loader.js";
+import { keep } from "../../base/byte-pool.ts";
+import type { Key } from "../../base/key.ts";
+import { stateOf } from "../../codec/key-records.ts";
+import { headOf } from "../../codec/record.ts";
+import { mayVote } from "../../paxos/acceptor.ts";
+import { isBallot } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import { decodeEntry, type Entry } from "../../paxos/entry.ts";
+import { isOutline } from "../../paxos/outline.ts";
+import type { PLog } from "../../paxos/plog.ts";
+import { newestRecord, resultAt } from "../../storage/loaded-key.ts";
+import type { LoadedKey } from "../../storage/store.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import type { FastPath } from "../fast/fast-path.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
+import type { HashRanges } from "../gate/ranges.ts";
+import { rangeOfBucket } from "../gate/survey.ts";
+import type { HeldKeys } from "../joint/held-keys.ts";
+import type { InstanceTable } from "./instance-table.ts";
+import type { Loader } from "./loader.ts";
 
 export interface KeyStatesParts {
   readonly context: Context;

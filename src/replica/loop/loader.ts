@@ -3,22 +3,22 @@
  * key's inputs wait until it was read, unless its outline is probably enough for them (P36). A state query needs no
  * instance: the record headers answer it (P18).
  */
-import { isDataKey, type Key } from "../../base/key.js";
-import { type LoadOutcome, loadPLog, stateOf } from "../../codec/key-records.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import type { Entry } from "../../paxos/entry.js";
-import { type KeyInstance, newKeyInstance } from "../../paxos/key-instance.js";
-import type { StateQueryMessage, StateReplyMessage } from "../../paxos/message.js";
-import type { Input } from "../../paxos/step.js";
-import type { LoadedKey, Store, StoreStatus } from "../../storage/store.js";
-import { mayWait, type WaitingInput } from "../gate/gate.js";
-import { rangeOfBucket } from "../gate/survey.js";
-import { isInPart, type KeyPart } from "./instance-table.js";
-import { headOf, isChosenTombstone } from "../../codec/record.js";
-import { isBlind } from "../../paxos/outline.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import { restedPositionOf } from "../common/rested-records.js";
+import { isDataKey, type Key } from "../../base/key.ts";
+import { type LoadOutcome, loadPLog, stateOf } from "../../codec/key-records.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { Entry } from "../../paxos/entry.ts";
+import { type KeyInstance, newKeyInstance } from "../../paxos/key-instance.ts";
+import type { StateQueryMessage, StateReplyMessage } from "../../paxos/message.ts";
+import type { Input } from "../../paxos/step.ts";
+import type { LoadedKey, Store, StoreStatus } from "../../storage/store.ts";
+import { mayWait, type WaitingInput } from "../gate/gate.ts";
+import { rangeOfBucket } from "../gate/survey.ts";
+import { isInPart, type KeyPart } from "./instance-table.ts";
+import { headOf, isChosenTombstone } from "../../codec/record.ts";
+import { isBlind } from "../../paxos/outline.ts";
+import { newestRecord } from "../../storage/loaded-key.ts";
+import { restedPositionOf } from "../common/rested-records.ts";
 
 /** Bound for messages that wait for one key's value; more are dropped. Client operations have their own bound. */
 const MAX_WAITING_INPUTS = 1024;

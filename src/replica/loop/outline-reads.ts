@@ -2,13 +2,13 @@
  * Reads the bytes of outlines for the key instances that need them (P36). Such an instance goes on working meanwhile.
  * The messages that it could not handle are delivered again afterwards, which the network could do as well.
  */
-import type { Key } from "../../base/key.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { decodeEntry, type Entry } from "../../paxos/entry.js";
-import { fillOutline } from "../../paxos/outline.js";
-import type { Input } from "../../paxos/step.js";
-import type { InstanceTable, OpenInstance } from "./instance-table.js";
-import { type Loader, removeMessagesFrom } from "./loader.js";
+import type { Key } from "../../base/key.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { decodeEntry, type Entry } from "../../paxos/entry.ts";
+import { fillOutline } from "../../paxos/outline.ts";
+import type { Input } from "../../paxos/step.ts";
+import type { InstanceTable, OpenInstance } from "./instance-table.ts";
+import { type Loader, removeMessagesFrom } from "./loader.ts";
 
 /** Further messages are dropped. */
 const MAX_REPEATED = 64;

@@ -2,19 +2,19 @@
  * Takes key instances out of memory: those of a hash range or database that freezes (F4, E3), and those of slots that move to another
  * group. The requests of clients that wait there go to the gate, or are answered.
  */
-import type { Key } from "../../base/key.js";
-import type { TimingWheel } from "../../base/timing-wheel.js";
-import type { Context } from "../../paxos/context.js";
-import { Effects } from "../../paxos/effects.js";
-import { endOverdue, refusal, UNKNOWN_TIME, WRITE_NOT_DECIDED } from "../../paxos/outcome.js";
-import { cutRequests, waitingInputs } from "../../paxos/pause.js";
-import { endOverdueReads, READ_NOT_ANSWERED } from "../../paxos/reader.js";
-import type { Input } from "../../paxos/step.js";
-import type { RefuseCode } from "../../values/operation.js";
-import type { Gate } from "../gate/gate.js";
-import type { Holds } from "../joint/holds.js";
-import { type OpenInstance, type InstanceTable, isInPart, type KeyPart } from "./instance-table.js";
-import type { Loader } from "./loader.js";
+import type { Key } from "../../base/key.ts";
+import type { TimingWheel } from "../../base/timing-wheel.ts";
+import type { Context } from "../../paxos/context.ts";
+import { Effects } from "../../paxos/effects.ts";
+import { endOverdue, refusal, UNKNOWN_TIME, WRITE_NOT_DECIDED } from "../../paxos/outcome.ts";
+import { cutRequests, waitingInputs } from "../../paxos/pause.ts";
+import { endOverdueReads, READ_NOT_ANSWERED } from "../../paxos/reader.ts";
+import type { Input } from "../../paxos/step.ts";
+import type { RefuseCode } from "../../values/operation.ts";
+import type { Gate } from "../gate/gate.ts";
+import type { Holds } from "../joint/holds.ts";
+import { type OpenInstance, type InstanceTable, isInPart, type KeyPart } from "./instance-table.ts";
+import type { Loader } from "./loader.ts";
 
 const refused = (code: RefuseCode, message: string) =>
   ({ write: refusal(code, message), read: { status: "refused", code, message } }) as const;

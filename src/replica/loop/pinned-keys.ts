@@ -1,10 +1,10 @@
 /** The keys whose chosen or accepted entry has an intent or a transaction record, and those that joint commits change. */
-import type { Key } from "../../base/key.js";
-import { isPinned, PINNED_SECOND } from "../../codec/record.js";
-import type { PLog } from "../../paxos/plog.js";
-import type { Store } from "../../storage/store.js";
-import { isPinning } from "../../values/transaction-fields.js";
-import type { InstanceTable } from "./instance-table.js";
+import type { Key } from "../../base/key.ts";
+import { isPinned, PINNED_SECOND } from "../../codec/record.ts";
+import type { PLog } from "../../paxos/plog.ts";
+import type { Store } from "../../storage/store.ts";
+import { isPinning } from "../../values/transaction-fields.ts";
+import type { InstanceTable } from "./instance-table.ts";
 
 const HEADERS_PER_STEP = 4096;
 
@@ -25,7 +25,7 @@ export class PinnedKeys {
   list(): Set<Key> {
     const keys = new Set(this.#jointKeys());
     for (const { instance } of this.#instances.values()) if (hasPin(instance.plog)) keys.add(instance.key);
-    for (const cursor = this.#store.beginIteration(); !cursor.done; ) {
+    for (const cursor = this.#store.beginIteration(); !cursor.done;) {
       this.#store.iterateDue(cursor, HEADERS_PER_STEP, PINNED_SECOND, (key, _position, header) => {
         if (isPinned(header)) keys.add(key);
       });

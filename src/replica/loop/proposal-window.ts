@@ -2,13 +2,13 @@
  * Counts the bytes in the window: the values that a replica has proposed and not decided (D12). paxos/space/state.ts sizes
  * the window, and paxos/space/waits.ts lets writes wait for it.
  */
-import type { Context } from "../../paxos/context.js";
-import type { KeyInstance } from "../../paxos/key-instance.js";
-import { sizeOf } from "../../paxos/outline.js";
-import { mustAwaitSpace } from "../../paxos/space/waits.js";
-import { valueBytes } from "../../values/operation.js";
-import type { Flight } from "../fast/flight.js";
-import type { InstanceTable, OpenInstance } from "./instance-table.js";
+import type { Context } from "../../paxos/context.ts";
+import type { KeyInstance } from "../../paxos/key-instance.ts";
+import { sizeOf } from "../../paxos/outline.ts";
+import { mustAwaitSpace } from "../../paxos/space/waits.ts";
+import { valueBytes } from "../../values/operation.ts";
+import type { Flight } from "../fast/flight.ts";
+import type { InstanceTable, OpenInstance } from "./instance-table.ts";
 
 /** A round in its first phase has no entry yet. */
 export function proposedBytesOf({ key, round, operations, plog }: KeyInstance): number {

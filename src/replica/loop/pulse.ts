@@ -3,10 +3,10 @@
  * background work. A beat every few milliseconds costs more than everything else that a node with few clients does. So
  * a node without work rests: it beats when a heartbeat is due, and at least twice a second. The first input ends the rest.
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { HEARTBEAT } from "../peers/heartbeats.js";
-import { MIN_SILENCE_TICKS } from "../peers/peers.js";
-import type { EventLoopStall } from "./event-loop-stall.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { HEARTBEAT } from "../peers/heartbeats.ts";
+import { MIN_SILENCE_TICKS } from "../peers/peers.ts";
+import type { EventLoopStall } from "./event-loop-stall.ts";
 
 /** A beat that comes later than this follows a stall of the event loop. */
 export const LATE_TICKS = 8;

@@ -2,15 +2,15 @@
  * The entry point for client requests. Each request gets a deadline, or is refused at once. Each is answered exactly
  * once, and never during the call that brought it.
  */
-import type { Clock } from "../../base/clock.js";
-import { isDataKey, isWarmUpKey, type Key } from "../../base/key.js";
-import type { Context } from "../../paxos/context.js";
-import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.js";
-import type { AnyOperation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.js";
-import type { Counters } from "../common/counters.js";
-import type { ClientTable } from "./client-table.js";
-import type { EventLoopStall } from "./event-loop-stall.js";
-import type { TurnLoop } from "./turn.js";
+import type { Clock } from "../../base/clock.ts";
+import { isDataKey, isWarmUpKey, type Key } from "../../base/key.ts";
+import type { Context } from "../../paxos/context.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../../values/keys.ts";
+import type { AnyOperation, ReadOutcome, RefuseCode, WriteOutcome } from "../../values/operation.ts";
+import type { Counters } from "../common/counters.ts";
+import type { ClientTable } from "./client-table.ts";
+import type { EventLoopStall } from "./event-loop-stall.ts";
+import type { TurnLoop } from "./turn.ts";
 
 /** Why the node refuses requests. */
 export interface Refusal {

@@ -1,10 +1,10 @@
 /** Reads the figures of a store's disk and memory, and reports them to the replica's `Space` (D12, D37). */
-import type { Sizes } from "../../base/sizes.js";
-import { HASH_RANGES } from "../../codec/collection.js";
-import type { Context } from "../../paxos/context.js";
-import type { MemoryFigures, StoreLimits, StoreReport } from "../../paxos/space/state.js";
-import { SHARE_FOR_MERGE } from "../../paxos/space/waits.js";
-import type { Store } from "../../storage/store.js";
+import type { Sizes } from "../../base/sizes.ts";
+import { HASH_RANGES } from "../../codec/collection.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { MemoryFigures, StoreLimits, StoreReport } from "../../paxos/space/state.ts";
+import { SHARE_FOR_MERGE } from "../../paxos/space/waits.ts";
+import type { Store } from "../../storage/store.ts";
 
 export interface SpaceGaugeParts {
   readonly context: Pick<Context, "space" | "tick" | "replicas">;

@@ -11,8 +11,8 @@
  * - All these replicas hold the same newest entries. Any two majorities overlap, so one of these replicas has voted for
  *   each entry that the old group has chosen. So they hold that entry, or a later one of the same key.
  */
-import type { SlotInterval, Stage } from "../../map/cluster-map.js";
-import { majorityOf } from "../../paxos/quorum.js";
+import type { SlotInterval, Stage } from "../../map/cluster-map.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
 
 /** The range may close when fewer keys than this differed in the last comparison. */
 const MAX_MISSING_KEYS = 100;

@@ -2,15 +2,15 @@
  * Deletes the keys of slots that have left this group, and of slots that the group has copied for a move that was then
  * cancelled. After a restart, a walk over the store finds the rest.
  */
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { isDataKey, type Key } from "../../base/key.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import type { Context } from "../../paxos/context.js";
-import { nextSelected } from "../../storage/bulk.js";
-import type { Cursor, Store } from "../../storage/store.js";
-import type { Account } from "../../base/budget.js";
-import type { TurnLoop } from "../loop/turn.js";
-import type { SlotIndex } from "./slot-index.js";
+import { SLOTS, slotOfName } from "../../base/hash-slot.ts";
+import { isDataKey, type Key } from "../../base/key.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import type { Context } from "../../paxos/context.ts";
+import { nextSelected } from "../../storage/bulk.ts";
+import type { Cursor, Store } from "../../storage/store.ts";
+import type { Account } from "../../base/budget.ts";
+import type { TurnLoop } from "../loop/turn.ts";
+import type { SlotIndex } from "./slot-index.ts";
 
 const DROP_US = 5;
 const LEAST_DROPS = 64;

@@ -1,6 +1,6 @@
 /** Matches the entries that a source has sent with the keys that a copy has asked for (M3). Pure. */
-import type { KeyEntry } from "../../codec/entry-page.js";
-import type { HeldKey } from "./exchange.js";
+import type { KeyEntry } from "../../codec/entry-page.ts";
+import type { HeldKey } from "./exchange.ts";
 
 export interface Match {
   /** The entries to store, each key at most once. */

@@ -1,13 +1,13 @@
 /** Sends the entries that the receiving side of a move asks for: from the cache, from a read-ahead, or from the disk. */
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { rangeOfSlot } from "../../map/cluster-map.js";
-import { plannedMoves } from "../../map/move-plan.js";
-import { type BulkValues, needsSeeks, type RecordName } from "../../storage/bulk.js";
-import { addEntry, completePage, draftPage, type PageDraft } from "../common/page-reader.js";
-import type { EntriesQuery, HeldKey, Member } from "./exchange.js";
-import { UNUSABLE_HASH } from "./parts.js";
-import { isWorthItsWalk, ReadAhead } from "./read-ahead.js";
-import type { SourceHost } from "./source-host.js";
+import { SLOTS, slotOfName } from "../../base/hash-slot.ts";
+import { rangeOfSlot } from "../../map/cluster-map.ts";
+import { plannedMoves } from "../../map/move-plan.ts";
+import { type BulkValues, needsSeeks, type RecordName } from "../../storage/bulk.ts";
+import { addEntry, completePage, draftPage, type PageDraft } from "../common/page-reader.ts";
+import type { EntriesQuery, HeldKey, Member } from "./exchange.ts";
+import { UNUSABLE_HASH } from "./parts.ts";
+import { isWorthItsWalk, ReadAhead } from "./read-ahead.ts";
+import type { SourceHost } from "./source-host.ts";
 
 /** Estimated speed of an answer. While an answer is on its way, a repeated query gets no second one. */
 const BYTES_PER_TICK = 16 << 10;

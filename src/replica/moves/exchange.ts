@@ -3,10 +3,10 @@
  * some slots, and gets the entries that it lacks. Messages can be lost, repeated or late, so each answer repeats the
  * number of its query.
  */
-import type { Key } from "../../base/key.js";
-import type { KeyEntry } from "../../codec/entry-page.js";
-import type { SlotHorizon, SlotInterval } from "../../map/cluster-map.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyEntry } from "../../codec/entry-page.ts";
+import type { SlotHorizon, SlotInterval } from "../../map/cluster-map.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
 
 /** A replica of any group. */
 export interface Member {

@@ -1,13 +1,13 @@
 /** Reads what this replica holds of single keys, for replicas that copy or compare slots. */
-import type { Key } from "../../base/key.js";
-import { heldState } from "../../codec/key-records.js";
-import type { Context } from "../../paxos/context.js";
-import { newestRecord, visitLoaded } from "../../storage/loaded-key.js";
-import type { LoadedKey, Store } from "../../storage/store.js";
-import type { HashRanges } from "../gate/ranges.js";
-import { newestOf, rangeOfBucket } from "../gate/survey.js";
-import type { HeldKey } from "./exchange.js";
-import { type RecordReader, UNUSABLE_HASH, type Wanted } from "./parts.js";
+import type { Key } from "../../base/key.ts";
+import { heldState } from "../../codec/key-records.ts";
+import type { Context } from "../../paxos/context.ts";
+import { newestRecord, visitLoaded } from "../../storage/loaded-key.ts";
+import type { LoadedKey, Store } from "../../storage/store.ts";
+import type { HashRanges } from "../gate/ranges.ts";
+import { newestOf, rangeOfBucket } from "../gate/survey.ts";
+import type { HeldKey } from "./exchange.ts";
+import { type RecordReader, UNUSABLE_HASH, type Wanted } from "./parts.ts";
 
 export class HeldKeys implements RecordReader {
   readonly #store: Store;

@@ -2,14 +2,14 @@
  * Writes the records of slots that this replica imports. It has no vote in them yet, so no key instance exists there,
  * and the records go to the store directly.
  */
-import { isShortOfMemory } from "../../storage/memory-limit.js";
-import type { Key } from "../../base/key.js";
-import type { KeyEntry } from "../../codec/entry-page.js";
-import { RECORD_HEADER_BYTES } from "../../codec/record.js";
-import type { Context } from "../../paxos/context.js";
-import type { Store } from "../../storage/store.js";
-import type { HashRanges } from "../gate/ranges.js";
-import type { TurnLoop } from "../loop/turn.js";
+import { isShortOfMemory } from "../../storage/memory-limit.ts";
+import type { Key } from "../../base/key.ts";
+import type { KeyEntry } from "../../codec/entry-page.ts";
+import { RECORD_HEADER_BYTES } from "../../codec/record.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { Store } from "../../storage/store.ts";
+import type { HashRanges } from "../gate/ranges.ts";
+import type { TurnLoop } from "../loop/turn.ts";
 
 /** No more entries are fetched while this many batches are on their way to the disk. */
 const MAX_BATCHES = 8;
@@ -52,7 +52,7 @@ export class ImportWriter {
       left++;
       this.#submit(put, end);
     };
-    for (let from = 0; from < entries.length; ) {
+    for (let from = 0; from < entries.length;) {
       // The store accepts the next batch at once only while it is not low on space (D12).
       if (store.isOutOfSpace() || store.isLowOnSpace() || isShortOfMemory(store.memory)) return false;
       let [to, bytes] = [from, 0];

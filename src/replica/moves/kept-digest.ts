@@ -2,10 +2,10 @@
  * The digest of some slots for the next attempt to close them. It is computed in steps while the slots are copied, and
  * is updated with each change from then on. So clients do not wait for a sum over all keys.
  */
-import { overlaps, type SlotInterval } from "../../map/cluster-map.js";
-import type { HeldKey } from "./exchange.js";
-import { UNUSABLE_HASH } from "./parts.js";
-import { SlotDigest } from "./slot-digest.js";
+import { overlaps, type SlotInterval } from "../../map/cluster-map.ts";
+import type { HeldKey } from "./exchange.ts";
+import { UNUSABLE_HASH } from "./parts.ts";
+import { SlotDigest } from "./slot-digest.ts";
 
 export class KeptDigest {
   readonly #slots: SlotInterval;

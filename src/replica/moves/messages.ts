@@ -1,10 +1,10 @@
 /** The messages of replica/moves/exchange.ts as bytes. */
-import { assert } from "../../base/assert.js";
-import type { ByteReader } from "../../base/cursor.js";
-import { SLOTS } from "../../base/hash-slot.js";
-import { isDataKey } from "../../base/key.js";
-import { entryPage } from "../../codec/entry-page.js";
-import { readPosition, readDataKey } from "../../codec/fields.js";
+import { assert } from "../../base/assert.ts";
+import type { ByteReader } from "../../base/cursor.ts";
+import { SLOTS } from "../../base/hash-slot.ts";
+import { isDataKey } from "../../base/key.ts";
+import { entryPage } from "../../codec/entry-page.ts";
+import { readPosition, readDataKey } from "../../codec/fields.ts";
 import {
   checked,
   flag,
@@ -15,9 +15,9 @@ import {
   readMessage,
   record,
   varint,
-} from "../../codec/format.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import type { HeldKey, MoveMessage, PagePlace } from "./exchange.js";
+} from "../../codec/format.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import type { HeldKey, MoveMessage, PagePlace } from "./exchange.ts";
 
 const slots = { first: varint, last: varint };
 const areSlots = ({ first, last }: SlotInterval): boolean => first <= last && last < SLOTS;

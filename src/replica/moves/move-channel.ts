@@ -2,16 +2,16 @@
  * Carries the messages between replicas of different groups while slots move, also between two replicas of this node.
  * For the node that coordinates a move, it asks replicas for their progress. A message is delivered once or never.
  */
-import type { Clock } from "../../base/clock.js";
-import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.js";
-import type { KnownMap } from "../../map/known-map.js";
-import { groupOf } from "../../map/cluster-map.js";
-import { Calls } from "../../mesh/calls.js";
-import type { Relay } from "../../mesh/relay.js";
-import type { MemberProgress, ProgressQuery } from "./agreement.js";
-import type { Member } from "./exchange.js";
-import { decodeMoveCall, encodeMoveCall, type MoveCall } from "./move-call.js";
-import type { MoveParts, MovingReplica } from "./parts.js";
+import type { Clock } from "../../base/clock.ts";
+import { ByteReader, ByteWriter, joinPieces } from "../../base/cursor.ts";
+import type { KnownMap } from "../../map/known-map.ts";
+import { groupOf } from "../../map/cluster-map.ts";
+import { Calls } from "../../mesh/calls.ts";
+import type { Relay } from "../../mesh/relay.ts";
+import type { MemberProgress, ProgressQuery } from "./agreement.ts";
+import type { Member } from "./exchange.ts";
+import { decodeMoveCall, encodeMoveCall, type MoveCall } from "./move-call.ts";
+import type { MoveParts, MovingReplica } from "./parts.ts";
 
 /** A replica that has not reported its progress after this time counts as down. */
 const SILENCE_TICKS = 500;

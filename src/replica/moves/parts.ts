@@ -1,8 +1,8 @@
 /** How a replica that moves slots is connected with the rest of its node, and what its parts have in common. */
-import type { Key } from "../../base/key.js";
-import type { LoadedKey } from "../../storage/store.js";
-import type { MemberProgress, ProgressQuery } from "./agreement.js";
-import type { HeldKey, Member, MoveMessage } from "./exchange.js";
+import type { Key } from "../../base/key.ts";
+import type { LoadedKey } from "../../storage/store.ts";
+import type { MemberProgress, ProgressQuery } from "./agreement.ts";
+import type { HeldKey, Member, MoveMessage } from "./exchange.ts";
 
 /** What the node provides for its replicas. */
 export interface MoveParts {

@@ -3,14 +3,14 @@
  * over the disk, so a copy would otherwise take a seek for each. The entries wait outside the cache and the heap. They
  * can be outdated by then, so the user checks each against the key's header.
  */
-import { ByteReader, ByteWriter } from "../../base/cursor.js";
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { isDataKey, type Key } from "../../base/key.js";
-import type { RecordName } from "../../storage/bulk.js";
-import { DiskOrder } from "../../storage/disk-order.js";
-import { keysIn, readRecords } from "../../storage/read-records.js";
-import type { Store } from "../../storage/store.js";
-import { countsIn } from "./slot-counts.js";
+import { ByteReader, ByteWriter } from "../../base/cursor.ts";
+import { SLOTS, slotOfName } from "../../base/hash-slot.ts";
+import { isDataKey, type Key } from "../../base/key.ts";
+import type { RecordName } from "../../storage/bulk.ts";
+import { DiskOrder } from "../../storage/disk-order.ts";
+import { keysIn, readRecords } from "../../storage/read-records.ts";
+import type { Store } from "../../storage/store.ts";
+import { countsIn } from "./slot-counts.ts";
 
 const LEAST_BYTES = 32 << 20;
 const CACHE_SHARE = 1 / 4;
@@ -105,7 +105,7 @@ export class ReadAhead {
     if (out === undefined || this.isReading) return null;
     if (this.#parsed.slot !== slot) {
       this.#parsed = { slot, values: new Map() };
-      for (const reader = new ByteReader(out.view()); reader.remaining > 0; )
+      for (const reader = new ByteReader(out.view()); reader.remaining > 0;)
         this.#parsed.values.set(reader.latin1(), reader.blob());
     }
     return this.#parsed.values.get(key) ?? null;

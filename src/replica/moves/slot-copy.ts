@@ -7,12 +7,12 @@
  * If the old group has dropped the slots already, the source is a member of the replica's own group that has imported
  * them. That member may have taken part in later decisions, but it holds everything that the old group has decided.
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { bytesOfPage, type KeyEntry } from "../../codec/entry-page.js";
-import { PAGE } from "../common/page-reader.js";
-import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/cluster-map.js";
-import { matchEntries } from "./entry-match.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { bytesOfPage, type KeyEntry } from "../../codec/entry-page.ts";
+import { PAGE } from "../common/page-reader.ts";
+import type { SlotHorizon, SlotInterval, SlotRange } from "../../map/cluster-map.ts";
+import { matchEntries } from "./entry-match.ts";
 import {
   type EntriesReply,
   FIRST_PAGE,
@@ -22,7 +22,7 @@ import {
   type Member,
   type MoveMessage,
   type PagePlace,
-} from "./exchange.js";
+} from "./exchange.ts";
 
 /** Queries that are open at a time, while all keys are compared. */
 const MAX_QUERIES = 6;

@@ -1,9 +1,9 @@
 /** Estimates how many keys some slots have, from the counters of the engine. */
-import { SLOTS } from "../../base/hash-slot.js";
-import { DATABASES, databaseNamespace, PAGE_NAMESPACE } from "../../base/key.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import { keysIn } from "../../storage/read-records.js";
-import type { Store } from "../../storage/store.js";
+import { SLOTS } from "../../base/hash-slot.ts";
+import { DATABASES, databaseNamespace, PAGE_NAMESPACE } from "../../base/key.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import { keysIn } from "../../storage/read-records.ts";
+import type { Store } from "../../storage/store.ts";
 
 /** A range that moves at once has about this many small keys. Each replica keeps their names in memory meanwhile. */
 export const KEYS_PER_MOVE = 25_000;

@@ -1,8 +1,8 @@
 /**
  * The digest of all entries that a replica holds in some slots. Replicas with the same entries have the same digest.
  */
-import { addEntry } from "../../base/entry-sums.js";
-import type { HeldKey } from "./exchange.js";
+import { addEntry } from "../../base/entry-sums.ts";
+import type { HeldKey } from "./exchange.ts";
 
 export class SlotDigest {
   readonly #token: number;

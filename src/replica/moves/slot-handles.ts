@@ -3,11 +3,11 @@
  * eighth of all slots, and writes add theirs from then on. So an order takes eight walks, however many ranges it moves,
  * and the handles of a walk take about one byte for each key of the store.
  */
-import { SLOTS } from "../../base/hash-slot.js";
-import type { Key } from "../../base/key.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import { PLACE } from "../../storage/bulk.js";
-import type { Cursor, Store } from "../../storage/store.js";
+import { SLOTS } from "../../base/hash-slot.ts";
+import type { Key } from "../../base/key.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import { PLACE } from "../../storage/bulk.ts";
+import type { Cursor, Store } from "../../storage/store.ts";
 
 const WALK_SLOTS = SLOTS / 8;
 /** Deleted keys keep their handles. A slot is given up when writes have added this many more than its walk found. */

@@ -6,14 +6,14 @@
  * on, the index notes each changed key. So replicas that copy the slots can ask for the changes only, and the digest of all
  * keys is known at any time.
  */
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { isDataKey, type Key } from "../../base/key.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import type { Store } from "../../storage/store.js";
-import { FIRST_PAGE, type HeldKey, type PagePlace } from "./exchange.js";
-import { KeptDigest } from "./kept-digest.js";
-import type { RecordReader } from "./parts.js";
-import { type Batches, SlotHandles } from "./slot-handles.js";
+import { SLOTS, slotOfName } from "../../base/hash-slot.ts";
+import { isDataKey, type Key } from "../../base/key.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import type { Store } from "../../storage/store.ts";
+import { FIRST_PAGE, type HeldKey, type PagePlace } from "./exchange.ts";
+import { KeptDigest } from "./kept-digest.ts";
+import type { RecordReader } from "./parts.ts";
+import { type Batches, SlotHandles } from "./slot-handles.ts";
 
 /** The engine examines this many keys in the time that one takes to enter the lists. */
 const EXAMINED_PER_LISTED = 8;

@@ -1,12 +1,12 @@
 /** What the sending side of a move needs of its replica. */
-import type { ClusterMap, SlotInterval } from "../../map/cluster-map.js";
-import type { Store } from "../../storage/store.js";
-import type { OpenSlots } from "../gate/open-slots.js";
-import type { SlotNotes } from "../gate/slot-notes.js";
-import type { Member, MoveMessage } from "./exchange.js";
-import type { HeldKeys } from "./held-keys.js";
-import type { SlotIndex } from "./slot-index.js";
-import type { ValueReads } from "./value-reads.js";
+import type { ClusterMap, SlotInterval } from "../../map/cluster-map.ts";
+import type { Store } from "../../storage/store.ts";
+import type { OpenSlots } from "../gate/open-slots.ts";
+import type { SlotNotes } from "../gate/slot-notes.ts";
+import type { Member, MoveMessage } from "./exchange.ts";
+import type { HeldKeys } from "./held-keys.ts";
+import type { SlotIndex } from "./slot-index.ts";
+import type { ValueReads } from "./value-reads.ts";
 
 export interface SourceHost {
   readonly group: number;

@@ -2,12 +2,12 @@
  * The sending side of a move: it lists what this replica holds of some slots, and sends entries. It answers replicas of
  * the group to which the slots move, and replicas of its own group that have not imported the slots yet.
  */
-import { rangeOfSlot, type SlotInterval } from "../../map/cluster-map.js";
-import { EntrySource } from "./entry-source.js";
-import type { HorizonsQuery, KeysQuery, Member, PagePlace } from "./exchange.js";
-import { UNUSABLE_HASH, type Wanted } from "./parts.js";
-import type { KeyPage } from "./slot-index.js";
-import type { SourceHost } from "./source-host.js";
+import { rangeOfSlot, type SlotInterval } from "../../map/cluster-map.ts";
+import { EntrySource } from "./entry-source.ts";
+import type { HorizonsQuery, KeysQuery, Member, PagePlace } from "./exchange.ts";
+import { UNUSABLE_HASH, type Wanted } from "./parts.ts";
+import type { KeyPage } from "./slot-index.ts";
+import type { SourceHost } from "./source-host.ts";
 
 const KEYS_PER_PAGE = 500;
 

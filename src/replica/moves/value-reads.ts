@@ -1,8 +1,8 @@
 /** Reads single values from the disk. The turn loop reads from the same store, with other tags. */
-import type { Key } from "../../base/key.js";
-import { decodeEntry, type Entry } from "../../paxos/entry.js";
-import { loadKey } from "../../storage/loaded-key.js";
-import type { Store, StoreStatus } from "../../storage/store.js";
+import type { Key } from "../../base/key.ts";
+import { decodeEntry, type Entry } from "../../paxos/entry.ts";
+import { loadKey } from "../../storage/loaded-key.ts";
+import type { Store, StoreStatus } from "../../storage/store.ts";
 
 /** Far above the tags of the turn loop, which numbers its reads from 1. */
 const FIRST_TAG = 2 ** 48;

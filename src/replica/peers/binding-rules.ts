@@ -2,9 +2,9 @@
  * Decides whether a peer's disk can be trusted (P29, P31): pure rules over the peer's Hello and the binding that this
  * node has stored. peer-sessions.ts exchanges the messages, identity.ts stores the bindings.
  */
-import type { BindingMessage } from "../../codec/control.js";
-import type { Hello } from "../../net/transport.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
+import type { BindingMessage } from "../../codec/control.ts";
+import type { Hello } from "../../net/transport.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
 
 /** What this node durably remembers of a peer (P29). */
 export interface Binding {

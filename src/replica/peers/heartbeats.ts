@@ -1,5 +1,5 @@
 /** Decides when a node sends heartbeats, and to which peers (P10). The longer it has had no work, the fewer it sends. */
-import { isSilent, type Peer, SILENCE_CHECK_TICKS } from "./peers.js";
+import { isSilent, type Peer, SILENCE_CHECK_TICKS } from "./peers.ts";
 
 /** Intervals in ticks. `busy` applies only to a silent peer. */
 export const HEARTBEAT = { busy: SILENCE_CHECK_TICKS, idle: 100, rest: 500 } as const;

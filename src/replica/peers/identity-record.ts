@@ -2,10 +2,10 @@
  * Stores the node's identity as a record of its own store. Each change writes the record again, one position higher,
  * and counts only when that is durable (P29). identity.ts defines the content.
  */
-import { type Key, nodeKey } from "../../base/key.js";
-import { HEADER_BYTES, type Store, type StoreStatus } from "../../storage/store.js";
-import { Saves } from "../common/local-records.js";
-import { encodeIdentity, type Identity } from "./identity.js";
+import { type Key, nodeKey } from "../../base/key.ts";
+import { HEADER_BYTES, type Store, type StoreStatus } from "../../storage/store.ts";
+import { Saves } from "../common/local-records.ts";
+import { encodeIdentity, type Identity } from "./identity.ts";
 
 /**
  * The identity is stored twice, in separate runs, so that damage to one run does not lose it. The second record is

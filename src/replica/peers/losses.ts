@@ -3,10 +3,10 @@
  * learn it before this node sends any query with that number. A loss of all state is "open" until every key was
  * restored, and is then closed. Anti-entropy restores the keys.
  */
-import { MAX_LOSS } from "../../codec/record.js";
-import type { Context } from "../../paxos/context.js";
-import { HandoffLog } from "../../paxos/handoffs.js";
-import { type Identity, numberTotalLoss, nextLoss } from "./identity.js";
+import { MAX_LOSS } from "../../codec/record.ts";
+import type { Context } from "../../paxos/context.ts";
+import { HandoffLog } from "../../paxos/handoffs.ts";
+import { type Identity, numberTotalLoss, nextLoss } from "./identity.ts";
 
 /**
  * Announcing a loss ends all connections, so damage that is found within this time shares one loss. The time doubles up

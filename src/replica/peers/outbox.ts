@@ -2,16 +2,16 @@
  * Collects the messages for one peer and sends them as one frame at the end of a turn. A notice of a chosen entry waits up
  * to two ticks, so that it can be piggybacked on another message (P13).
  */
-import type { ByteWriter } from "../../base/cursor.js";
-import { empty } from "../../base/lists.js";
-import type { AntiEntropyMessage } from "../../codec/anti-entropy.js";
-import type { CollectionMessage } from "../../codec/collection.js";
-import { type ControlMessage, mostWaitingBefore, type RelayMessage } from "../../codec/control.js";
-import { FrameWriter } from "../../codec/frame.js";
-import type { JointMessage } from "../../codec/joint.js";
-import type { Transport } from "../../net/transport.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Message, Notice } from "../../paxos/message.js";
+import type { ByteWriter } from "../../base/cursor.ts";
+import { empty } from "../../base/lists.ts";
+import type { AntiEntropyMessage } from "../../codec/anti-entropy.ts";
+import type { CollectionMessage } from "../../codec/collection.ts";
+import { type ControlMessage, mostWaitingBefore, type RelayMessage } from "../../codec/control.ts";
+import { FrameWriter } from "../../codec/frame.ts";
+import type { JointMessage } from "../../codec/joint.ts";
+import type { Transport } from "../../net/transport.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Message, Notice } from "../../paxos/message.ts";
 
 /** How long a notice waits for another message, in ticks. */
 export const NOTICE_DELAY_TICKS = 2;

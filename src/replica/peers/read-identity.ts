@@ -1,8 +1,8 @@
 /** Reads the identity from the disk, before the node exists. It has two records, and the newer readable one counts. */
-import type { Key } from "../../base/key.js";
-import { loadKey, newestRecord } from "../../storage/loaded-key.js";
-import type { Store, StoreSink } from "../../storage/store.js";
-import { IDENTITY_KEYS } from "./identity-record.js";
+import type { Key } from "../../base/key.ts";
+import { loadKey, newestRecord } from "../../storage/loaded-key.ts";
+import type { Store, StoreSink } from "../../storage/store.ts";
+import { IDENTITY_KEYS } from "./identity-record.ts";
 
 /** The identity record of the disk; `record` is null on a new one. */
 export interface FoundIdentity {

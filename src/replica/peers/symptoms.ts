@@ -2,8 +2,8 @@
  * Finds the symptoms of a group's members, by comparing their flushes and their answers (S1). base/health.ts turns symptoms
  * into a verdict. No time counts in which this node's own event loop was blocked.
  */
-import type { MemberHealth, Symptom } from "../../base/health.js";
-import { majorityOf } from "../../paxos/quorum.js";
+import type { MemberHealth, Symptom } from "../../base/health.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
 
 /** A symptom needs this multiple of the usual time, plus a margin. A slow disk recovers only below half the factor. */
 const FACTOR = 4;

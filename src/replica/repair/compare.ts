@@ -2,10 +2,10 @@
  * Decides what this replica does about one key, from its own state and the states that its peers listed. Each replica
  * repairs only itself. Differences in flight resolve themselves. Pure functions.
  */
-import type { Key } from "../../base/key.js";
-import type { KeyState } from "../../codec/anti-entropy.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { ABSENT_HASH } from "../../paxos/plog.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyState } from "../../codec/anti-entropy.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { ABSENT_HASH } from "../../paxos/plog.ts";
 
 export interface OwnState extends KeyState {
   /** This replica's votes for the key do not count at any position (P30). */

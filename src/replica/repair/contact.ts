@@ -1,5 +1,5 @@
 /** Which peers a replica can compare itself with, and whether it was cut off from its group. */
-import type { ReplicaId } from "../../paxos/ballot.js";
+import type { ReplicaId } from "../../paxos/ballot.ts";
 
 export class Contact {
   /** Tick of the first contact since the start, 0 = none yet. */

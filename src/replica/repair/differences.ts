@@ -1,8 +1,8 @@
 /** Finds the buckets whose digests differ, and hands them out as ranges that are compared key by key (P28). */
-import type { Random } from "../../base/random.js";
-import { DIGEST_BYTES, type DigestsReply, type Parts } from "../../codec/anti-entropy.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { DIGEST_BUCKETS } from "../../storage/store.js";
+import type { Random } from "../../base/random.ts";
+import { DIGEST_BYTES, type DigestsReply, type Parts } from "../../codec/anti-entropy.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { DIGEST_BUCKETS } from "../../storage/store.ts";
 
 /** Approximate number of keys per range. The event loop does nothing else while it lists or compares one range. */
 export const RANGE_KEYS = 250;

@@ -1,6 +1,6 @@
 /** The findings of one pass of anti-entropy, for operators. */
-import type { Key } from "../../base/key.js";
-import type { Action } from "./compare.js";
+import type { Key } from "../../base/key.ts";
+import type { Action } from "./compare.ts";
 
 export interface PassFindings {
   /** Digest buckets that were compared. A group has 65,536. */

@@ -2,9 +2,9 @@
  * Finds the digest buckets with keys that this replica is a learner for (P30). The engine examines each key and blocks
  * the event loop meanwhile, so the search takes one small step at a time.
  */
-import type { Context } from "../../paxos/context.js";
-import { lacksVote, PARTS_KEYS, widthOfBuckets } from "../../storage/parts.js";
-import type { Store } from "../../storage/store.js";
+import type { Context } from "../../paxos/context.ts";
+import { lacksVote, PARTS_KEYS, widthOfBuckets } from "../../storage/parts.ts";
+import type { Store } from "../../storage/store.ts";
 
 export class LearnerSearch {
   /** One byte per bucket from `first` on: 1 = selected, by this search or earlier by the caller. */

@@ -2,12 +2,12 @@
  * Narrows buckets down to the parts in which this replica differs from a peer, so that only the keys of these parts are
  * listed (P38). A part is left out only if every peer that counts has reported this replica's own sum for it.
  */
-import type { SumsReply } from "../../codec/anti-entropy.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { lacksVote, MAX_PART_BITS, PARTS_KEYS, SUM_BYTES, widthOfBuckets } from "../../storage/parts.js";
-import { DIGEST_BUCKETS } from "../../storage/store.js";
-import { type BucketRange, pickDifferences, RANGE_KEYS } from "./differences.js";
-import type { AntiEntropyHost } from "./host.js";
+import type { SumsReply } from "../../codec/anti-entropy.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { lacksVote, MAX_PART_BITS, PARTS_KEYS, SUM_BYTES, widthOfBuckets } from "../../storage/parts.ts";
+import { DIGEST_BUCKETS } from "../../storage/store.ts";
+import { type BucketRange, pickDifferences, RANGE_KEYS } from "./differences.ts";
+import type { AntiEntropyHost } from "./host.ts";
 
 /** On average, a part has at most this many keys. */
 const PART_KEYS = 4;

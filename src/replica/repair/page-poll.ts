@@ -3,10 +3,10 @@
  * states. Only the plain case gives a vote back here: every peer votes for the key, and none holds a position above the
  * entry. A pass decides all other cases. Pure.
  */
-import type { Key } from "../../base/key.js";
-import type { ListReply, PageReply } from "../../codec/anti-entropy.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { ChosenKey } from "../loop/copied-keys.js";
+import type { Key } from "../../base/key.ts";
+import type { ListReply, PageReply } from "../../codec/anti-entropy.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { ChosenKey } from "../loop/copied-keys.ts";
 
 export class PagePoll {
   readonly #page: Pick<PageReply, "entries" | "isPoll">;

@@ -2,19 +2,19 @@
  * Compares a range of buckets with the lists of some peers, key by key. The job requests the lists, acts on the
  * differences, and repeats the comparison until nothing is left to do. Its owner decides when it runs.
  */
-import type { Account } from "../../base/budget.js";
-import { isDataKey, type Key, isReplicated } from "../../base/key.js";
-import type { AntiEntropyMessage, KeyState, ListReply, Parts } from "../../codec/anti-entropy.js";
-import { heldState } from "../../codec/key-records.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { NOT_POLLED } from "../../paxos/restore.js";
-import { damagedKeys, spansOf } from "./answers.js";
-import { type Action, compare, type OwnState, type PeerState } from "./compare.js";
-import type { Findings } from "./findings.js";
-import type { AntiEntropyHost } from "./host.js";
-import { DIGEST_BUCKETS, type KeyVisitor } from "../../storage/store.js";
-import { loadKey } from "../../storage/loaded-key.js";
-import { rangeOfBucket } from "../gate/survey.js";
+import type { Account } from "../../base/budget.ts";
+import { isDataKey, type Key, isReplicated } from "../../base/key.ts";
+import type { AntiEntropyMessage, KeyState, ListReply, Parts } from "../../codec/anti-entropy.ts";
+import { heldState } from "../../codec/key-records.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { NOT_POLLED } from "../../paxos/restore.ts";
+import { damagedKeys, spansOf } from "./answers.ts";
+import { type Action, compare, type OwnState, type PeerState } from "./compare.ts";
+import type { Findings } from "./findings.ts";
+import type { AntiEntropyHost } from "./host.ts";
+import { DIGEST_BUCKETS, type KeyVisitor } from "../../storage/store.ts";
+import { loadKey } from "../../storage/loaded-key.ts";
+import { rangeOfBucket } from "../gate/survey.ts";
 
 /** Keys in flight have this long to complete before they count as different. */
 const IN_FLIGHT_TICKS = 20;
@@ -284,7 +284,7 @@ export class RangeJob {
       own.set(key, held === null ? this.#damagedState(key, top) : { key, top, ...held, damaged: false });
     };
     for (const span of spansOf(store, parts ?? this.#options))
-      for (const cursor = store.beginIteration(...span); !cursor.done; ) store.iterate(cursor, KEYS_PER_STEP, add);
+      for (const cursor = store.beginIteration(...span); !cursor.done;) store.iterate(cursor, KEYS_PER_STEP, add);
     for (const key of damagedKeys(store, [...own.keys()]))
       own.set(key, this.#damagedState(key, own.get(key)?.top ?? 1));
     return own;

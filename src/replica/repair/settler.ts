@@ -4,14 +4,14 @@
  * would fall back to a seek for each. The settler opens the keys in the order of the disk, and brings the entries that
  * have no outline.
  */
-import { isReplicated, type Key } from "../../base/key.js";
-import { hasOutline, isUndecided } from "../../codec/record.js";
-import { decodeEntry, type Entry } from "../../paxos/entry.js";
-import { isLoading, type RecordName } from "../../storage/bulk.js";
-import { DiskOrder } from "../../storage/disk-order.js";
-import { keysIn, readRecords } from "../../storage/read-records.js";
-import type { Cursor } from "../../storage/store.js";
-import type { AntiEntropyHost } from "./host.js";
+import { isReplicated, type Key } from "../../base/key.ts";
+import { hasOutline, isUndecided } from "../../codec/record.ts";
+import { decodeEntry, type Entry } from "../../paxos/entry.ts";
+import { isLoading, type RecordName } from "../../storage/bulk.ts";
+import { DiskOrder } from "../../storage/disk-order.ts";
+import { keysIn, readRecords } from "../../storage/read-records.ts";
+import type { Cursor } from "../../storage/store.ts";
+import type { AntiEntropyHost } from "./host.ts";
 
 const COUNTED_PER_STEP = 8192;
 const STEP_KEYS = 512;

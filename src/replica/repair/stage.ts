@@ -1,12 +1,12 @@
 /** The stages of a repair, their legal changes, and what a pass keeps from one stage to the next (P26, P37, P38). */
-import { assert } from "../../base/assert.js";
-import type { DigestsReply } from "../../codec/anti-entropy.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { BucketRange } from "./differences.js";
-import type { Findings } from "./findings.js";
-import type { LearnerSearch } from "./learner-search.js";
-import type { Narrowing } from "./narrowing.js";
-import type { Stream } from "./stream.js";
+import { assert } from "../../base/assert.ts";
+import type { DigestsReply } from "../../codec/anti-entropy.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { BucketRange } from "./differences.ts";
+import type { Findings } from "./findings.ts";
+import type { LearnerSearch } from "./learner-search.ts";
+import type { Narrowing } from "./narrowing.ts";
+import type { Stream } from "./stream.ts";
 
 /** A comparison of all keys. It takes the buckets chunk by chunk, and each chunk begins with the stage "asking". */
 export interface Pass {

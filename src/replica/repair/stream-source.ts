@@ -1,15 +1,15 @@
 /** The sending side of a stream (P37): pages of this replica's chosen entries, in the order of its disk. */
-import { isReplicated, type Key } from "../../base/key.js";
-import type { PageQuery, PageReply } from "../../codec/anti-entropy.js";
-import { heldState } from "../../codec/key-records.js";
-import type { ReplicaId } from "../../paxos/ballot.js";
-import { needsSeeks } from "../../storage/bulk.js";
-import { DiskOrder } from "../../storage/disk-order.js";
-import { newestRecord } from "../../storage/loaded-key.js";
-import { keysIn } from "../../storage/read-records.js";
-import { DIGEST_BUCKETS, type LoadedKey } from "../../storage/store.js";
-import { completePage, draftPage, type EntryName, PAGE } from "../common/page-reader.js";
-import type { AntiEntropyHost } from "./host.js";
+import { isReplicated, type Key } from "../../base/key.ts";
+import type { PageQuery, PageReply } from "../../codec/anti-entropy.ts";
+import { heldState } from "../../codec/key-records.ts";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import { needsSeeks } from "../../storage/bulk.ts";
+import { DiskOrder } from "../../storage/disk-order.ts";
+import { newestRecord } from "../../storage/loaded-key.ts";
+import { keysIn } from "../../storage/read-records.ts";
+import { DIGEST_BUCKETS, type LoadedKey } from "../../storage/store.ts";
+import { completePage, draftPage, type EntryName, PAGE } from "../common/page-reader.ts";
+import type { AntiEntropyHost } from "./host.ts";
 
 /** Pages of a stream that are under way. The engine merges the reads that wait together. */
 export const MAX_PAGES = 32;

@@ -1,11 +1,11 @@
 /** How a node sees the other nodes of its groups, for operators and for advice to clients. */
-import type { ReplicaId } from "../../paxos/ballot.js";
-import type { Context } from "../../paxos/context.js";
-import { majorityOf } from "../../paxos/quorum.js";
-import type { Identity } from "../peers/identity.js";
-import { answers, type Majority } from "../peers/majority.js";
-import type { PeerSessions } from "../peers/peer-sessions.js";
-import { isReady, type Peer } from "../peers/peers.js";
+import type { ReplicaId } from "../../paxos/ballot.ts";
+import type { Context } from "../../paxos/context.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
+import type { Identity } from "../peers/identity.ts";
+import { answers, type Majority } from "../peers/majority.ts";
+import type { PeerSessions } from "../peers/peer-sessions.ts";
+import { isReady, type Peer } from "../peers/peers.ts";
 
 export interface PeerView {
   readonly replica: ReplicaId;

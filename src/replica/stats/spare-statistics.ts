@@ -1,12 +1,12 @@
 /** What a node without a group reports: its store and its clock. Everything about replicas is empty. */
-import { Space } from "../../paxos/space/space.js";
-import type { Store } from "../../storage/store.js";
-import { DIGEST_BUCKETS } from "../../storage/store.js";
-import type { ClusterTime } from "../common/cluster-time.js";
-import { Counters } from "../common/counters.js";
-import { firstIdentity } from "../peers/identity.js";
-import { noFindings } from "../repair/findings.js";
-import { type NodeStats, readStatistics, type Sources } from "./statistics.js";
+import { Space } from "../../paxos/space/space.ts";
+import type { Store } from "../../storage/store.ts";
+import { DIGEST_BUCKETS } from "../../storage/store.ts";
+import type { ClusterTime } from "../common/cluster-time.ts";
+import { Counters } from "../common/counters.ts";
+import { firstIdentity } from "../peers/identity.ts";
+import { noFindings } from "../repair/findings.ts";
+import { type NodeStats, readStatistics, type Sources } from "./statistics.ts";
 
 export interface SpareParts {
   readonly nodeId: string;

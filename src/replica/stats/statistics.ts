@@ -4,21 +4,21 @@
  * shows every number. Both keep the order of the rows. Rows are added, never renamed, because programs and scripts use
  * them.
  */
-import { assert } from "../../base/assert.js";
-import { CLASS_PAGE } from "../../codec/record.js";
-import type { PageFigures } from "../common/page-figures.js";
-import type { Context } from "../../paxos/context.js";
-import type { StoreStats } from "../../storage/store.js";
-import type { CollectionStats } from "../collection/collection-stats.js";
-import type { ClusterTime } from "../common/cluster-time.js";
-import type { Counters } from "../common/counters.js";
-import type { Identity } from "../peers/identity.js";
-import type { PeerSessions } from "../peers/peer-sessions.js";
-import type { AntiEntropyStats } from "../repair/anti-entropy.js";
-import { mergeFindings } from "../repair/findings.js";
-import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.js";
-import type { TransactionFigures } from "../common/transaction-figures.js";
-import { keysThatFit, type MemoryState } from "../../storage/memory-limit.js";
+import { assert } from "../../base/assert.ts";
+import { CLASS_PAGE } from "../../codec/record.ts";
+import type { PageFigures } from "../common/page-figures.ts";
+import type { Context } from "../../paxos/context.ts";
+import type { StoreStats } from "../../storage/store.ts";
+import type { CollectionStats } from "../collection/collection-stats.ts";
+import type { ClusterTime } from "../common/cluster-time.ts";
+import type { Counters } from "../common/counters.ts";
+import type { Identity } from "../peers/identity.ts";
+import type { PeerSessions } from "../peers/peer-sessions.ts";
+import type { AntiEntropyStats } from "../repair/anti-entropy.ts";
+import { mergeFindings } from "../repair/findings.ts";
+import { mergePeers, type PeerContext, type ViewedSessions, viewPeers } from "./peer-view.ts";
+import type { TransactionFigures } from "../common/transaction-figures.ts";
+import { keysThatFit, type MemoryState } from "../../storage/memory-limit.ts";
 
 /** The parts of a replica that know its statistics. */
 export interface Sources {

@@ -2,14 +2,14 @@
  * Gives each FCALL the code of its library before it runs, by one strong read of the catalog. The code stays in the cache
  * of scripts. So the catalog is no key of the call, and calls of functions do not conflict on it (C51).
  */
-import type { Key } from "../../base/key.js";
-import { type Task, waitFor } from "../../base/task.js";
-import { NO_FUNCTION, NO_TEXT } from "../../redis/calls/script-call.js";
-import type { ScriptCache } from "../../redis/scripts/script-cache.js";
-import { IGNORE_REPLIES, type Keys } from "../../values/keys.js";
-import { CATALOG_KEY, codeKey, decodeCatalog, librariesByFunction, type LibraryFacts } from "../../values/libraries.js";
-import type { ReadOutcome } from "../../values/operation.js";
-import type { Part, ProgramPlan } from "./plan.js";
+import type { Key } from "../../base/key.ts";
+import { type Task, waitFor } from "../../base/task.ts";
+import { NO_FUNCTION, NO_TEXT } from "../../redis/calls/script-call.ts";
+import type { ScriptCache } from "../../redis/scripts/script-cache.ts";
+import { IGNORE_REPLIES, type Keys } from "../../values/keys.ts";
+import { CATALOG_KEY, codeKey, decodeCatalog, librariesByFunction, type LibraryFacts } from "../../values/libraries.ts";
+import type { ReadOutcome } from "../../values/operation.ts";
+import type { Part, ProgramPlan } from "./plan.ts";
 
 type Refused = Extract<ReadOutcome, { status: "refused" }>;
 

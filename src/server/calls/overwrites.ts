@@ -1,13 +1,13 @@
 /** Finds the programs that consist of plain SETs and MSETs, or of one GET. The executor commits them without a run (C54). */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import type { Overwrites } from "../../executor/call.js";
-import { isOverwrite } from "../../paxos/outline.js";
-import type { CommandReply, ProgramResult } from "../../redis/calls/program.js";
-import type { ReadPlan, WriteManyPlan, WritePlan } from "../../redis/plans/data-plan.js";
-import type { Content } from "../../values/content.js";
-import type { Operation, SetOperation } from "../../values/operation.js";
-import type { Part, ProgramPlan } from "./plan.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { Overwrites } from "../../executor/call.ts";
+import { isOverwrite } from "../../paxos/outline.ts";
+import type { CommandReply, ProgramResult } from "../../redis/calls/program.ts";
+import type { ReadPlan, WriteManyPlan, WritePlan } from "../../redis/plans/data-plan.ts";
+import type { Content } from "../../values/content.ts";
+import type { Operation, SetOperation } from "../../values/operation.ts";
+import type { Part, ProgramPlan } from "./plan.ts";
 
 export type PlainPlan = ReadPlan | WritePlan | WriteManyPlan;
 

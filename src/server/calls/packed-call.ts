@@ -1,7 +1,7 @@
 /** A call as JSON data, for its way to another node (H1). Only the texts of scripts need another form. */
-import type { PortableCall, PortablePart } from "../../redis/calls/program.js";
-import type { ScriptCall } from "../../redis/calls/script-call.js";
-import type { ScriptCache } from "../../redis/scripts/script-cache.js";
+import type { PortableCall, PortablePart } from "../../redis/calls/program.ts";
+import type { ScriptCall } from "../../redis/calls/script-call.ts";
+import type { ScriptCache } from "../../redis/scripts/script-cache.ts";
 
 type Plain = Exclude<PortablePart, { readonly script: ScriptCall }>;
 /** Null: the text is in the cache. */

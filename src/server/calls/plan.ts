@@ -5,10 +5,10 @@
  * "change" and the renderer of an outcome may alter state, and neither of them can start an operation. The
  * plans of commands on data are in redis/plans/data-plan.ts.
  */
-import type { Key } from "../../base/key.js";
-import { runTask, type Task } from "../../base/task.js";
-import type { ScriptCall } from "../../redis/calls/script-call.js";
-import { entries } from "../../redis/plans/command-entry.js";
+import type { Key } from "../../base/key.ts";
+import { runTask, type Task } from "../../base/task.ts";
+import type { ScriptCall } from "../../redis/calls/script-call.ts";
+import { entries } from "../../redis/plans/command-entry.ts";
 import {
   type CallPlan,
   type DataFacts,
@@ -17,21 +17,21 @@ import {
   type ReadManyPlan,
   type StepPlan,
   type WritePlan,
-} from "../../redis/plans/data-plan.js";
-import type { KeyLists, NodeReports, PLogView } from "../../replica/service.js";
-import type { Services } from "../../services/services.js";
-import type { ReadOutcome } from "../../values/operation.js";
-import type { CallOutcome } from "../../executor/call.js";
-import type { Program, ProgramResult } from "../../redis/calls/program.js";
-import type { Client, ClientFacts } from "../state/client.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ClusterFacts } from "../state/cluster-view.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { Users } from "../state/users.js";
-import type { ManyKeys } from "../../redis/plans/many-keys.js";
-import type { ScriptCache } from "../../redis/scripts/script-cache.js";
-import type { Purpose } from "../../values/purpose.js";
+} from "../../redis/plans/data-plan.ts";
+import type { KeyLists, NodeReports, PLogView } from "../../replica/service.ts";
+import type { Services } from "../../services/services.ts";
+import type { ReadOutcome } from "../../values/operation.ts";
+import type { CallOutcome } from "../../executor/call.ts";
+import type { Program, ProgramResult } from "../../redis/calls/program.ts";
+import type { Client, ClientFacts } from "../state/client.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ClusterFacts } from "../state/cluster-view.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import type { Users } from "../state/users.ts";
+import type { ManyKeys } from "../../redis/plans/many-keys.ts";
+import type { ScriptCache } from "../../redis/scripts/script-cache.ts";
+import type { Purpose } from "../../values/purpose.ts";
 
 /** What a handler may see of the server. */
 export interface ServerFacts extends DataFacts {

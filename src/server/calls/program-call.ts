@@ -1,19 +1,19 @@
 /** The programs of a round as one call of the executor, and its effects outside of the keys, which follow the commit (C9). */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import type { Call, Meter, Overwrites, RunThread, Wait } from "../../executor/call.js";
-import type { ScriptTrace } from "../../redis/calls/script-call.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { wordsFrom } from "../../redis/plans/arguments.js";
-import { sendToMonitors } from "../state/monitors.js";
-import type { Unpack } from "../../executor/hosts/guests.js";
-import { needsNoRun, overwritesOf } from "./overwrites.js";
-import { packCall, type PackedCall, unpackCall } from "./packed-call.js";
-import type { Part, ProgramPlan } from "./plan.js";
-import type { ServerContext } from "../state/server-context.js";
-import { CommandRunner } from "../../redis/calls/command-runner.js";
-import { type PortableCall, type PortablePart, type ProgramResult, runPrograms } from "../../redis/calls/program.js";
-import { timeLimit } from "../../redis/calls/time-limit.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { Call, Meter, Overwrites, RunThread, Wait } from "../../executor/call.ts";
+import type { ScriptTrace } from "../../redis/calls/script-call.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { wordsFrom } from "../../redis/plans/arguments.ts";
+import { sendToMonitors } from "../state/monitors.ts";
+import type { Unpack } from "../../executor/hosts/guests.ts";
+import { needsNoRun, overwritesOf } from "./overwrites.ts";
+import { packCall, type PackedCall, unpackCall } from "./packed-call.ts";
+import type { Part, ProgramPlan } from "./plan.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { CommandRunner } from "../../redis/calls/command-runner.ts";
+import { type PortableCall, type PortablePart, type ProgramResult, runPrograms } from "../../redis/calls/program.ts";
+import { timeLimit } from "../../redis/calls/time-limit.ts";
 
 /** Below the usual bound of admission, so that one call on many keys does not make all other clients wait. */
 export const MAX_OPERATIONS = 128;

@@ -1,16 +1,16 @@
 /** Turns the plans of commands into the plan of a program, and the outcome of a program into a reply. */
-import type { CallFailure, CallOutcome } from "../../executor/call.js";
-import type { Blocking } from "../../redis/plans/data-plan.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { KeyPlan, Part, ProgramPlan, ServerState } from "./plan.js";
-import { refusal } from "../../redis/plans/replies.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.js";
-import { keysOf } from "../../redis/calls/command-runner.js";
-import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.js";
-import { NO_TEXT } from "../../redis/calls/script-call.js";
-import { purposeOfCommand } from "../../redis/calls/purposes.js";
-import { isOutOfSpace } from "../../values/operation.js";
+import type { CallFailure, CallOutcome } from "../../executor/call.ts";
+import type { Blocking } from "../../redis/plans/data-plan.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { KeyPlan, Part, ProgramPlan, ServerState } from "./plan.ts";
+import { refusal } from "../../redis/plans/replies.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import { type Arguments, StoredArguments } from "../../redis/resp/stored-arguments.ts";
+import { keysOf } from "../../redis/calls/command-runner.ts";
+import { type CommandReply, type ProgramResult, showsVersion, thrownText } from "../../redis/calls/program.ts";
+import { NO_TEXT } from "../../redis/calls/script-call.ts";
+import { purposeOfCommand } from "../../redis/calls/purposes.ts";
+import { isOutOfSpace } from "../../values/operation.ts";
 
 export const NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL.";
 const NONE: readonly never[] = [];

@@ -1,17 +1,17 @@
 /** ACL: the users of the cluster, their rules, and the log of refusals. */
 import { randomBytes } from "node:crypto";
-import { applyRules, flagsOf, hasSpace, rulesText, selectorFields, type UserRules } from "../../redis/access/rules.js";
-import { cString, digitsAt, NOT_INTEGER, wordsFrom, wrongArity } from "../../redis/plans/arguments.js";
-import { ADMIN, ANY_TIME, FILTERED, flags, help } from "../../redis/plans/command-entry.js";
-import { CATEGORIES } from "../../redis/plans/command-rule.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import { type ReplyData, setOf, writeData } from "../../redis/plans/reply-data.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { type Arguments, TextArguments } from "../../redis/resp/stored-arguments.js";
-import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries, tasked } from "../calls/plan.js";
-import type { AccessEntry } from "../state/access-log.js";
-import type { User } from "../state/users.js";
-import { mayDemandLogins, OPEN_PEER_PORT } from "../state/access/peer-guard.js";
+import { applyRules, flagsOf, hasSpace, rulesText, selectorFields, type UserRules } from "../../redis/access/rules.ts";
+import { cString, digitsAt, NOT_INTEGER, wordsFrom, wrongArity } from "../../redis/plans/arguments.ts";
+import { ADMIN, ANY_TIME, FILTERED, flags, help } from "../../redis/plans/command-entry.ts";
+import { CATEGORIES } from "../../redis/plans/command-rule.ts";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import { type ReplyData, setOf, writeData } from "../../redis/plans/reply-data.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import { type Arguments, TextArguments } from "../../redis/resp/stored-arguments.ts";
+import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries, tasked } from "../calls/plan.ts";
+import type { AccessEntry } from "../state/access-log.ts";
+import type { User } from "../state/users.ts";
+import { mayDemandLogins, OPEN_PEER_PORT } from "../state/access/peer-guard.ts";
 
 /** Applying a word takes time in proportion to the rules before it. */
 const MAX_WORDS = 4096;

@@ -1,8 +1,8 @@
 /** CLIENT PAUSE and UNPAUSE. */
-import { SYNTAX_ERROR, timeoutAt } from "../../redis/plans/arguments.js";
-import { flags } from "../../redis/plans/command-entry.js";
-import { error } from "../../redis/plans/data-plan.js";
-import { awaiting, type Handler, keylessEntries, type Plan, type ServerState } from "../calls/plan.js";
+import { SYNTAX_ERROR, timeoutAt } from "../../redis/plans/arguments.ts";
+import { flags } from "../../redis/plans/command-entry.ts";
+import { error } from "../../redis/plans/data-plan.ts";
+import { awaiting, type Handler, keylessEntries, type Plan, type ServerState } from "../calls/plan.ts";
 
 function changing(work: (server: ServerState) => Promise<string | null>): Plan {
   return {

@@ -1,16 +1,16 @@
 /** The subcommands of CLIENT for caches in clients. state/tracking.ts invalidates them. */
-import { type Task, waitFor } from "../../base/task.js";
-import { digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
-import { FILTERED, flags } from "../../redis/plans/command-entry.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import { setOf, writeData } from "../../redis/plans/reply-data.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { change, type Handler, keylessEntries, reply, type ServerState, tasked } from "../calls/plan.js";
-import { redirectOf } from "../state/client-lines.js";
-import type { Client } from "../state/client.js";
-import type { ClientAnswers } from "../state/cluster-clients.js";
-import type { TrackingOptions } from "../state/tracker.js";
+import { type Task, waitFor } from "../../base/task.ts";
+import { digitsAt, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.ts";
+import { FILTERED, flags } from "../../redis/plans/command-entry.ts";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import { setOf, writeData } from "../../redis/plans/reply-data.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import { change, type Handler, keylessEntries, reply, type ServerState, tasked } from "../calls/plan.ts";
+import { redirectOf } from "../state/client-lines.ts";
+import type { Client } from "../state/client.ts";
+import type { ClientAnswers } from "../state/cluster-clients.ts";
+import type { TrackingOptions } from "../state/tracker.ts";
 
 const MAX_PREFIXES = 256;
 const MAX_PREFIX_BYTES = 64 << 10;

@@ -1,9 +1,9 @@
 /** CLIENT: name and reply mode of this connection; describing and closing any connection. */
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import type { Client, ClientFacts } from "../state/client.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.js";
-import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import type { Client, ClientFacts } from "../state/client.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.ts";
+import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.ts";
 import {
   awaiting,
   change,
@@ -13,12 +13,12 @@ import {
   type ServerFacts,
   type ServerState,
   keylessEntries,
-} from "../calls/plan.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { describeClient } from "../state/client-lines.js";
-import { type KillFilter, matchesAll } from "../state/cluster-clients.js";
-import { PAUSE_ENTRIES } from "./client-pause.js";
-import { TRACKING_ENTRIES } from "./client-tracking.js";
+} from "../calls/plan.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import { describeClient } from "../state/client-lines.ts";
+import { type KillFilter, matchesAll } from "../state/cluster-clients.ts";
+import { PAUSE_ENTRIES } from "./client-pause.ts";
+import { TRACKING_ENTRIES } from "./client-tracking.ts";
 
 /** Reads the name only for the reply, because an earlier command of the same transaction can change it. */
 const getName: Handler = (_args, client) =>

@@ -3,13 +3,13 @@
  * the master of a slot is here the node to ask first (cluster-view.ts); the other nodes of its group serve the slot
  * too.
  */
-import { slotOfName } from "../../base/hash-slot.js";
-import { databaseOf } from "../../base/key.js";
-import { SLOTS, slotOfKey } from "../../map/index.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ServerContext } from "../state/server-context.js";
-import { digitsAt, NOT_INTEGER } from "../../redis/plans/arguments.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { databaseOf } from "../../base/key.ts";
+import { SLOTS, slotOfKey } from "../../map/index.ts";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { digitsAt, NOT_INTEGER } from "../../redis/plans/arguments.ts";
 import {
   clusterNodeId,
   hasOneMaster,
@@ -18,16 +18,16 @@ import {
   type SlotRange,
   shownRanges,
   slotsServed,
-} from "../state/cluster-view.js";
-import { ANY_TIME, AS_CONNECTION, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.js";
-import { type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.js";
-import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
-import { countPlan, someKeysPlan } from "./scan.js";
-import { filterOf, writeKeys } from "../../redis/commands/key-lists.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { Slots } from "../../replica/group-names.js";
-import { MOST_NAMES } from "../../services/keys/questions.js";
-import { type KeyFilter, RANKS } from "../../values/key-lists.js";
+} from "../state/cluster-view.ts";
+import { ANY_TIME, AS_CONNECTION, flags, help, ORDERED, VARYING } from "../../redis/plans/command-entry.ts";
+import { type Handler, OK, reply, type ServerFacts, keylessEntries } from "../calls/plan.ts";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.ts";
+import { countPlan, someKeysPlan } from "./scan.ts";
+import { filterOf, writeKeys } from "../../redis/commands/key-lists.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { Slots } from "../../replica/group-names.ts";
+import { MOST_NAMES } from "../../services/keys/questions.ts";
+import { type KeyFilter, RANKS } from "../../values/key-lists.ts";
 
 const info = reply((out, context) => {
   const all = members(context);

@@ -2,25 +2,25 @@
  * CONFIG, for the parameters that clients and tools ask for. Most values come from the configuration file and cannot
  * change; those of config/parameters.ts can, until the next start.
  */
-import { DATABASES } from "../../base/key.js";
+import { DATABASES } from "../../base/key.ts";
 import {
   byParameter,
   isParameterName,
   parameterText,
   parseParameter,
   type ServerParameters,
-} from "../../config/parameters.js";
-import { isLoopback } from "../../config/units.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import { zeroCounters } from "../state/server-counters.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { cString, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
-import { ADMIN, ANY_TIME, flags, help, ON_ALL_NODES } from "../../redis/plans/command-entry.js";
-import { globMatches } from "../../base/glob.js";
-import { change, type Handler, reply, type ServerState, keylessEntries } from "../calls/plan.js";
-import { writeData } from "../../redis/plans/reply-data.js";
-import { shownMemoryLimit } from "../monitoring/memory-limit.js";
-import type { ServerContext } from "../state/server-context.js";
+} from "../../config/parameters.ts";
+import { isLoopback } from "../../config/units.ts";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import { zeroCounters } from "../state/server-counters.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import { cString, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.ts";
+import { ADMIN, ANY_TIME, flags, help, ON_ALL_NODES } from "../../redis/plans/command-entry.ts";
+import { globMatches } from "../../base/glob.ts";
+import { change, type Handler, reply, type ServerState, keylessEntries } from "../calls/plan.ts";
+import { writeData } from "../../redis/plans/reply-data.ts";
+import { shownMemoryLimit } from "../monitoring/memory-limit.ts";
+import type { ServerContext } from "../state/server-context.ts";
 
 const VALUES: Readonly<Record<string, (server: ServerContext) => string>> = {
   appendfsync: ({ config }) => (config.storage.durability === "flush" ? "always" : "no"),

@@ -2,11 +2,11 @@
  * For operators: SLOWLOG, LATENCY, HOTKEYS and MONITOR. What they keep and what they send is bounded, so none of them
  * slows clients noticeably.
  */
-import { clientBytes } from "../../base/key.js";
-import { error } from "../../redis/plans/data-plan.js";
-import { LATENCY_KINDS } from "../state/latency-events.js";
-import { type SlowEntry, visibleWords } from "../state/slow-log.js";
-import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
+import { clientBytes } from "../../base/key.ts";
+import { error } from "../../redis/plans/data-plan.ts";
+import { LATENCY_KINDS } from "../state/latency-events.ts";
+import { type SlowEntry, visibleWords } from "../state/slow-log.ts";
+import { cString, digitsAt, NOT_INTEGER, SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.ts";
 import {
   ADMIN,
   ANY_TIME,
@@ -18,9 +18,9 @@ import {
   ON_ALL_NODES,
   tips,
   VARYING,
-} from "../../redis/plans/command-entry.js";
-import { change, type Handler, reply, keylessEntries } from "../calls/plan.js";
-import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
+} from "../../redis/plans/command-entry.ts";
+import { change, type Handler, reply, keylessEntries } from "../calls/plan.ts";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.ts";
 
 const USUAL_ENTRIES = 10;
 const USUAL_HOT_KEYS = 16;

@@ -3,25 +3,25 @@
  * too large, if it belongs to another node, or if the gate refuses it. The error texts are those of Redis.
  * Between MULTI and EXEC, commands are queued.
  */
-import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
-import type { ClientFacts } from "../state/client.js";
-import type { ServerLimits } from "../../redis/limits.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ServerContext } from "../state/server-context.js";
-import { onAskedForMasters } from "../state/share-watch.js";
-import { permittedPlan, refusalByRules } from "./permissions.js";
-import { cString, wrongArity } from "../../redis/plans/arguments.js";
-import { type RoutedClient, Routing } from "./routing.js";
-import type { Command, CommandTable } from "../../redis/plans/command-table.js";
-import { firstKey, lastKey } from "../../redis/plans/key-places.js";
-import { change, type Handler, LOADING, NO_GROUPS, type Plan, usersUnknown } from "../calls/plan.js";
-import { planExec } from "./exec.js";
-import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.js";
-import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.js";
-import { isOpenQuestion, OF_SENTINEL_PORT } from "./sentinel.js";
-import type { RefusalReason } from "../state/command-gate.js";
-import { HELD } from "../state/restore-hold.js";
-import { UNCONFIRMED } from "../state/users.js";
+import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.ts";
+import type { ClientFacts } from "../state/client.ts";
+import type { ServerLimits } from "../../redis/limits.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { onAskedForMasters } from "../state/share-watch.ts";
+import { permittedPlan, refusalByRules } from "./permissions.ts";
+import { cString, wrongArity } from "../../redis/plans/arguments.ts";
+import { type RoutedClient, Routing } from "./routing.ts";
+import type { Command, CommandTable } from "../../redis/plans/command-table.ts";
+import { firstKey, lastKey } from "../../redis/plans/key-places.ts";
+import { change, type Handler, LOADING, NO_GROUPS, type Plan, usersUnknown } from "../calls/plan.ts";
+import { planExec } from "./exec.ts";
+import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./transactions.ts";
+import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.ts";
+import { isOpenQuestion, OF_SENTINEL_PORT } from "./sentinel.ts";
+import type { RefusalReason } from "../state/command-gate.ts";
+import { HELD } from "../state/restore-hold.ts";
+import { UNCONFIRMED } from "../state/users.ts";
 
 const SHOWN_NAME = 128;
 const SHOWN_ARGUMENTS = 128;

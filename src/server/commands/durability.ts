@@ -2,19 +2,19 @@
  * WAIT, WAITAOF, ROLE and LASTSAVE. The cluster counts as one server, so the first copy of a key is the "master" and the
  * others are its "replicas". An acknowledged write proves a majority, and further copies count only with evidence.
  */
-import type { Key } from "../../base/key.js";
-import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
-import { majorityOf } from "../../paxos/quorum.js";
-import { digitsAt, NOT_INTEGER, timeoutAt } from "../../redis/plans/arguments.js";
-import { AS_CONNECTION, flags, tips } from "../../redis/plans/command-entry.js";
-import { error } from "../../redis/plans/data-plan.js";
-import { writeData } from "../../redis/plans/reply-data.js";
-import type { Services } from "../../services/services.js";
-import { IGNORE_REPLIES } from "../../values/keys.js";
-import type { ReadOutcome } from "../../values/operation.js";
-import { type Handler, keylessEntries, reply, tasked } from "../calls/plan.js";
-import type { ClientFacts } from "../state/client.js";
-import type { WrittenKeys } from "../state/written-keys.js";
+import type { Key } from "../../base/key.ts";
+import { runTask, type Task, waitFor, waitForAll } from "../../base/task.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
+import { digitsAt, NOT_INTEGER, timeoutAt } from "../../redis/plans/arguments.ts";
+import { AS_CONNECTION, flags, tips } from "../../redis/plans/command-entry.ts";
+import { error } from "../../redis/plans/data-plan.ts";
+import { writeData } from "../../redis/plans/reply-data.ts";
+import type { Services } from "../../services/services.ts";
+import { IGNORE_REPLIES } from "../../values/keys.ts";
+import type { ReadOutcome } from "../../values/operation.ts";
+import { type Handler, keylessEntries, reply, tasked } from "../calls/plan.ts";
+import type { ClientFacts } from "../state/client.ts";
+import type { WrittenKeys } from "../state/written-keys.ts";
 
 /** Pauses between the questions to the replicas. */
 const [FIRST_PAUSE_MS, LAST_PAUSE_MS] = [2, 200];
@@ -102,7 +102,7 @@ function* awaitReplicas(wanted: number, timeoutMs: number, client: ClientFacts, 
   const isOver = (): boolean => (hasEnded ||= copies.replicas >= wanted || clock.tick() >= endTick || client.isEnding);
   let wake = (): void => undefined;
   function* ask(): Task<void> {
-    for (let pauseMs = FIRST_PAUSE_MS; !isOver(); ) {
+    for (let pauseMs = FIRST_PAUSE_MS; !isOver();) {
       if ((yield* copies.askSome()) || isOver()) continue;
       yield (resume) => node.background.after(pauseMs, resume);
       pauseMs = Math.min(2 * pauseMs, LAST_PAUSE_MS);

@@ -2,12 +2,12 @@
  * What the server is and can do: INFO, TIME, and COMMAND, from which clients learn the positions of a command's keys.
  * Also SHUTDOWN, and DEBUG, which is disabled.
  */
-import { error } from "../../redis/plans/data-plan.js";
-import { infoText } from "../monitoring/info.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ServerContext } from "../state/server-context.js";
-import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
+import { error } from "../../redis/plans/data-plan.ts";
+import { infoText } from "../monitoring/info.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.ts";
 import {
   ADMIN,
   ANY_TIME,
@@ -17,12 +17,12 @@ import {
   help,
   tips,
   VARYING,
-} from "../../redis/plans/command-entry.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { globMatches } from "../../base/glob.js";
-import { areMovable, indexesOf, type KeyPlaces } from "../../redis/plans/key-places.js";
-import { change, type Handler, reply, keylessEntries } from "../calls/plan.js";
-import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
+} from "../../redis/plans/command-entry.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { globMatches } from "../../base/glob.ts";
+import { areMovable, indexesOf, type KeyPlaces } from "../../redis/plans/key-places.ts";
+import { change, type Handler, reply, keylessEntries } from "../calls/plan.ts";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.ts";
 
 const info: Handler = (args, { mode, user }, { users, redisVersion }) => {
   if (mode === "sentinel" && !users.mayRun(user, "info"))

@@ -1,11 +1,11 @@
 /** Applies the rights of a connection's user to its commands. */
-import type { Key } from "../../base/key.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { Plan } from "../calls/plan.js";
-import type { ClientFacts } from "../state/client.js";
-import type { ServerContext } from "../state/server-context.js";
+import type { Key } from "../../base/key.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { Plan } from "../calls/plan.ts";
+import type { ClientFacts } from "../state/client.ts";
+import type { ServerContext } from "../state/server-context.ts";
 
 type Server = Pick<ServerContext, "refusedClients">;
 

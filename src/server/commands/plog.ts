@@ -1,12 +1,12 @@
 /** PLOG: the state of a key at every replica, which a member of the key's group reports. */
-import type { Key } from "../../base/key.js";
-import { flags, oneKey } from "../../redis/plans/command-entry.js";
-import type { PlogReport } from "../../services/monitoring/cluster-report.js";
-import { plogReport } from "../../services/monitoring/plog-report.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { keyAt } from "../../redis/plans/arguments.js";
-import { type AskPlan, type Handler, serverEntries } from "../calls/plan.js";
-import { writeData } from "../../redis/plans/reply-data.js";
+import type { Key } from "../../base/key.ts";
+import { flags, oneKey } from "../../redis/plans/command-entry.ts";
+import type { PlogReport } from "../../services/monitoring/cluster-report.ts";
+import { plogReport } from "../../services/monitoring/plog-report.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import { keyAt } from "../../redis/plans/arguments.ts";
+import { type AskPlan, type Handler, serverEntries } from "../calls/plan.ts";
+import { writeData } from "../../redis/plans/reply-data.ts";
 
 const plog: Handler = (args, client, server) => {
   const key = keyAt(args, 1, client);

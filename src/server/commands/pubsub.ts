@@ -2,18 +2,18 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
-import { error, failure } from "../../redis/plans/data-plan.js";
-import { CUT_OFF } from "../../replica/loop/requests.js";
-import type { ReadOutcome } from "../../values/operation.js";
-import type { Client, ClientFacts } from "../state/client.js";
+import { error, failure } from "../../redis/plans/data-plan.ts";
+import { CUT_OFF } from "../../replica/loop/requests.ts";
+import type { ReadOutcome } from "../../values/operation.ts";
+import type { Client, ClientFacts } from "../state/client.ts";
 import {
   countHere,
   type Counts,
   MAX_NAME_BYTES,
   type Question,
-} from "../../services/notifications/subscriber-counts.js";
-import type { ChannelKind, SubscriptionKind } from "../../services/notifications/subscriptions.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+} from "../../services/notifications/subscriber-counts.ts";
+import type { ChannelKind, SubscriptionKind } from "../../services/notifications/subscriptions.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
 import {
   cString,
   digitsAt,
@@ -22,8 +22,8 @@ import {
   refusedValue,
   versionAt,
   wordsFrom,
-} from "../../redis/plans/arguments.js";
-import { hasOneMaster, slotRanges } from "../state/cluster-view.js";
+} from "../../redis/plans/arguments.ts";
+import { hasOneMaster, slotRanges } from "../state/cluster-view.ts";
 import {
   ANY_TIME,
   FILTERED,
@@ -33,7 +33,7 @@ import {
   keysAt,
   oneKey,
   ORDERED,
-} from "../../redis/plans/command-entry.js";
+} from "../../redis/plans/command-entry.ts";
 import {
   type Handler,
   LOADING,
@@ -42,10 +42,10 @@ import {
   type ServerFacts,
   type ServerState,
   serverEntries,
-} from "../calls/plan.js";
-import { writeData } from "../../redis/plans/reply-data.js";
-import { renderRead } from "../../redis/plans/replies.js";
-import { isPaged, readByCall } from "../../executor/paged-calls.js";
+} from "../calls/plan.ts";
+import { writeData } from "../../redis/plans/reply-data.ts";
+import { renderRead } from "../../redis/plans/replies.ts";
+import { isPaged, readByCall } from "../../executor/paged-calls.ts";
 
 const MAX_WAIT_MS = 3_600_000;
 

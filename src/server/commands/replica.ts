@@ -3,17 +3,17 @@
  * give up data that two replicas have lost (P31), and start a full comparison with the peers (P28). Others change the
  * cluster: they drain and replace nodes, and move slots.
  */
-import { error } from "../../redis/plans/data-plan.js";
-import type { MoveCommand } from "../../services/orders/move-slots.js";
-import { replicaStatus } from "../../services/monitoring/replica-status.js";
-import { mapText } from "../../map/index.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.js";
-import { BACKUP_ENTRIES } from "./backup.js";
-import { RESTORE_ENTRY } from "./restore.js";
-import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.js";
-import { type AskPlan, change, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.js";
+import { error } from "../../redis/plans/data-plan.ts";
+import type { MoveCommand } from "../../services/orders/move-slots.ts";
+import { replicaStatus } from "../../services/monitoring/replica-status.ts";
+import { mapText } from "../../map/index.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import { SYNTAX_ERROR, wordsFrom } from "../../redis/plans/arguments.ts";
+import { BACKUP_ENTRIES } from "./backup.ts";
+import { RESTORE_ENTRY } from "./restore.ts";
+import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.ts";
+import { type AskPlan, change, type Handler, LOADING, reply, keylessEntries } from "../calls/plan.ts";
 
 const ownStatus = reply((out, { node }) => {
   if (node === null) out.error(LOADING.text);

@@ -1,19 +1,19 @@
 /** REPLICA RESTORE: the steps of `plogdb restore` that concern users and clients (backup/cluster/restore-calls.ts). */
-import { decodeCall, encodeCall } from "../../backup/cluster/calls.js";
-import { type RestoreAnswer, type RestoreRequest, restoreRequestShape } from "../../backup/cluster/restore-calls.js";
-import { rulesText, type UserRules } from "../../redis/access/rules.js";
-import { SYNTAX_ERROR } from "../../redis/plans/arguments.js";
-import { type Entry, VARYING } from "../../redis/plans/command-entry.js";
-import { error } from "../../redis/plans/data-plan.js";
-import { writeData } from "../../redis/plans/reply-data.js";
-import { type RaiseHost, raiseVersions } from "../../services/backup/raise-versions.js";
-import { awaiting, type Handler } from "../calls/plan.js";
-import { logAction } from "../state/client-lines.js";
-import { HELD, type RestoreHold } from "../state/restore-hold.js";
-import type { Users } from "../state/users.js";
-import { runTask } from "../../base/task.js";
-import type { Clock } from "../../base/clock.js";
-import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/access/peer-guard.js";
+import { decodeCall, encodeCall } from "../../backup/cluster/calls.ts";
+import { type RestoreAnswer, type RestoreRequest, restoreRequestShape } from "../../backup/cluster/restore-calls.ts";
+import { rulesText, type UserRules } from "../../redis/access/rules.ts";
+import { SYNTAX_ERROR } from "../../redis/plans/arguments.ts";
+import { type Entry, VARYING } from "../../redis/plans/command-entry.ts";
+import { error } from "../../redis/plans/data-plan.ts";
+import { writeData } from "../../redis/plans/reply-data.ts";
+import { type RaiseHost, raiseVersions } from "../../services/backup/raise-versions.ts";
+import { awaiting, type Handler } from "../calls/plan.ts";
+import { logAction } from "../state/client-lines.ts";
+import { HELD, type RestoreHold } from "../state/restore-hold.ts";
+import type { Users } from "../state/users.ts";
+import { runTask } from "../../base/task.ts";
+import type { Clock } from "../../base/clock.ts";
+import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/access/peer-guard.ts";
 
 interface Server extends PeerFacts {
   readonly clock: Clock;

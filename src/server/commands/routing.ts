@@ -2,14 +2,14 @@
  * Redirects cluster clients. Most of them ask for the masters again only after -MOVED or a lost connection. So a node also
  * redirects keys that it could serve, if another member of the group is their master.
  */
-import { slotOfKey } from "../../map/index.js";
-import type { GroupInUse } from "../../node/index.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { type ErrorPlan, error } from "../../redis/plans/data-plan.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ClientFacts } from "../state/client.js";
-import { hasOneMaster, listedSlots, rangeAt } from "../state/cluster-view.js";
-import type { ServerContext } from "../state/server-context.js";
+import { slotOfKey } from "../../map/index.ts";
+import type { GroupInUse } from "../../node/index.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ClientFacts } from "../state/client.ts";
+import { hasOneMaster, listedSlots, rangeAt } from "../state/cluster-view.ts";
+import type { ServerContext } from "../state/server-context.ts";
 
 const CROSSSLOT = error("CROSSSLOT Keys in request don't hash to the same slot");
 /** After this time, all nodes name the new master of a slot, and a redirected client has asked one of them. */

@@ -1,7 +1,7 @@
 /** Lists, counts and flushes of keys outside of transactions and scripts. They work in steps, beside other clients. */
-import { clientBytes, type Key } from "../../base/key.js";
-import { type Task } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
+import { clientBytes, type Key } from "../../base/key.ts";
+import { type Task } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
 import {
   listCall,
   listCommands,
@@ -9,17 +9,17 @@ import {
   writeKey,
   writeKeys,
   writePage,
-} from "../../redis/commands/key-lists.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { ALL_SLOTS, type Slots } from "../../replica/group-names.js";
-import { allKeys } from "../../services/keys/all-keys.js";
-import type { Services } from "../../services/services.js";
-import type { ClusterKeys } from "../../services/keys/cluster-keys.js";
-import type { KeyFilter, KeyPage } from "../../values/key-lists.js";
-import { type AskPlan, type Handler, type ServerFacts, type ServerState, tasked } from "../calls/plan.js";
-import type { ClientFacts } from "../state/client.js";
-import { flushText, logAction } from "../state/client-lines.js";
-import { listedIntervals } from "../state/cluster-view.js";
+} from "../../redis/commands/key-lists.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import { ALL_SLOTS, type Slots } from "../../replica/group-names.ts";
+import { allKeys } from "../../services/keys/all-keys.ts";
+import type { Services } from "../../services/services.ts";
+import type { ClusterKeys } from "../../services/keys/cluster-keys.ts";
+import type { KeyFilter, KeyPage } from "../../values/key-lists.ts";
+import { type AskPlan, type Handler, type ServerFacts, type ServerState, tasked } from "../calls/plan.ts";
+import type { ClientFacts } from "../state/client.ts";
+import { flushText, logAction } from "../state/client-lines.ts";
+import { listedIntervals } from "../state/cluster-view.ts";
 
 /** The head of an array has at most this size. */
 const HEAD_BYTES = 16;

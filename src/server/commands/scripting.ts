@@ -1,14 +1,14 @@
 /** EVAL and its forms, and the commands on the cache of scripts. redis/scripts runs them. */
-import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.js";
-import type { ClientFacts } from "../state/client.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { READ_ONLY } from "../../redis/scripts/shebang.js";
-import { MAX_LOADED_BYTES, shaOf } from "../../redis/scripts/script-cache.js";
-import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "../../redis/plans/arguments.js";
-import { countedKeys, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.js";
-import { writeData } from "../../redis/plans/reply-data.js";
-import { type AskPlan, type Handler, keylessEntries, OK, serverEntries } from "../calls/plan.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
+import { type ErrorPlan, error, failure } from "../../redis/plans/data-plan.ts";
+import type { ClientFacts } from "../state/client.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import { READ_ONLY } from "../../redis/scripts/shebang.ts";
+import { MAX_LOADED_BYTES, shaOf } from "../../redis/scripts/script-cache.ts";
+import { digitsAt, keyAt, NOT_INTEGER, wordsFrom } from "../../redis/plans/arguments.ts";
+import { countedKeys, flags, help, ON_ALL_NODES, tips } from "../../redis/plans/command-entry.ts";
+import { writeData } from "../../redis/plans/reply-data.ts";
+import { type AskPlan, type Handler, keylessEntries, OK, serverEntries } from "../calls/plan.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
 
 const NEGATIVE = error("ERR Number of keys can't be negative");
 const TOO_MANY = error("ERR Number of keys can't be greater than number of args");

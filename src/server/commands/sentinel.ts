@@ -1,12 +1,12 @@
 /** SENTINEL: the questions by which clients find a node. */
-import { ANY_TIME, help, VARYING } from "../../redis/plans/command-entry.js";
-import { error } from "../../redis/plans/data-plan.js";
-import { type ReplyData, writeData } from "../../redis/plans/reply-data.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import { change, type Handler, keylessEntries, type Plan, type ServerFacts, type ServerState } from "../calls/plan.js";
-import type { Client, ClientFacts } from "../state/client.js";
-import { clusterNodeId } from "../state/cluster-view.js";
-import { addressOf, type Machine } from "../state/sentinel/masters.js";
+import { ANY_TIME, help, VARYING } from "../../redis/plans/command-entry.ts";
+import { error } from "../../redis/plans/data-plan.ts";
+import { type ReplyData, writeData } from "../../redis/plans/reply-data.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import { change, type Handler, keylessEntries, type Plan, type ServerFacts, type ServerState } from "../calls/plan.ts";
+import type { Client, ClientFacts } from "../state/client.ts";
+import { clusterNodeId } from "../state/cluster-view.ts";
+import { addressOf, type Machine } from "../state/sentinel/masters.ts";
 
 /** All that the port `sentinelPort` answers. */
 export const OF_SENTINEL_PORT: ReadonlySet<string> = new Set([

@@ -3,7 +3,7 @@
  * of a node, hundreds arrive at once at a busy survivor, and the last would wait for hundreds of turns.
  */
 import { type Server, Socket, type SocketConstructorOpts } from "node:net";
-import { loadAddon } from "../../storage/native/addon.js";
+import { loadAddon } from "../../storage/native/addon.ts";
 
 /** The connections of one turn, and their time, are bounded, so that the present clients go on. */
 const MOST_CONNECTIONS = 32;

@@ -2,8 +2,8 @@
  * Withdraws a long call whose client has waited for it and then left. Such a client has met its timeout, and usually sends the
  * call again. A client that sends and closes at once keeps its writes (C32).
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { CallHandle } from "../../executor/call.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { CallHandle } from "../../executor/call.ts";
 
 /** Below the timeout of one second, which some clients have. */
 const WAITED_MS = 800;

@@ -3,7 +3,7 @@
  * commands. A flooding client keeps sending, so its commands get older until every reply is too late. A client that is
  * slowed down waits for its replies before it sends more.
  */
-import { LATE_SHARE } from "../../services/common/flow.js";
+import { LATE_SHARE } from "../../services/common/flow.ts";
 
 export class Backlog {
   /** When one chunk of the waiting input arrived; 0 = none waits. The input before it is at least as old. */

@@ -7,13 +7,13 @@
  * A PUBLISH waits in the sequence, and leaves when the commands before it have ended. All other
  * commands wait until the sequences are empty.
  */
-import type { Key } from "../../base/key.js";
-import { TransientMap } from "../../base/transient-map.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { errorCode } from "../../redis/resp/reply-writer.js";
-import type { Plan } from "../calls/plan.js";
-import type { ClientFacts } from "../state/client.js";
-import type { PendingReply, Sequence } from "./pending-reply.js";
+import type { Key } from "../../base/key.ts";
+import { TransientMap } from "../../base/transient-map.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { errorCode } from "../../redis/resp/reply-writer.ts";
+import type { Plan } from "../calls/plan.ts";
+import type { ClientFacts } from "../state/client.ts";
+import type { PendingReply, Sequence } from "./pending-reply.ts";
 
 /** These neither show nor change anything that earlier commands still need. */
 const INDEPENDENT: ReadonlySet<string> = new Set([

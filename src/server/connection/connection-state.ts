@@ -1,5 +1,5 @@
 /** The two states of a connection, and their legal changes. The tables in connection.ts say what each state means. */
-import { assert } from "../../base/assert.js";
+import { assert } from "../../base/assert.ts";
 
 const NEXT_PHASES = {
   open: ["leaving", "finishing", "draining", "orphaned", "destroyed"],

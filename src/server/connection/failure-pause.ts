@@ -2,7 +2,7 @@
  * Holds the replies of a connection back after a failure, until its client has stopped sending (C29). Without that, the
  * node could not tell the rest of a pipeline from the commands that a client sends after it has seen the error.
  */
-import type { Clock } from "../../base/clock.js";
+import type { Clock } from "../../base/clock.ts";
 
 const CHECK_MS = 10;
 /** Callers that share a connection never fall silent together. After this time, a trickle of input counts as silence. */

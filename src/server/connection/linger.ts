@@ -2,8 +2,8 @@
  * Keeps the callers of a shared connection in one round (C5). Those that get their replies usually send their next command at
  * once. Without a short wait, most would just miss the round of the quickest one, and wait for all of it.
  */
-import type { RoundTuning } from "../state/round-tuning.js";
-import type { Sequence } from "./pending-reply.js";
+import type { RoundTuning } from "../state/round-tuning.ts";
+import type { Sequence } from "./pending-reply.ts";
 
 /** A connection counts as shared for so many rounds after one during which a command has arrived. */
 const SHARED_ROUNDS = 32;

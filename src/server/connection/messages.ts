@@ -2,9 +2,9 @@
  * The messages of one connection: those of Pub/Sub, invalidations and lines of MONITOR. They keep their order, and none is
  * dropped. As in Redis, they follow the reply of a command that can have caused them, but they do not wait long for it.
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { Delivery } from "../../services/notifications/subscriptions.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { Delivery } from "../../services/notifications/subscriptions.ts";
 
 const MAX_WAIT_MS = 100;
 

@@ -1,6 +1,6 @@
 /** Sizes of operations on their way to the node. */
-import type { Operation } from "../../values/operation.js";
-import type { Plan } from "../calls/plan.js";
+import type { Operation } from "../../values/operation.ts";
+import type { Plan } from "../calls/plan.ts";
 
 /** Bytes of the values in an operation, including those of its condition. */
 export function valueBytes(operation: Operation): number {

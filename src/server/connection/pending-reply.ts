@@ -2,14 +2,14 @@
  * A place in a connection's queue of replies, with the plan and its outcome. These objects are reused. Their id is part
  * of the tag that the node returns with an outcome, so an operation needs no closure and no promise.
  */
-import type { PLogView } from "../../replica/service.js";
-import type { ReadOutcome, WriteOutcome } from "../../values/operation.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { ManyKeys } from "../../redis/plans/many-keys.js";
-import type { PendingPlan, ProgramPlan } from "../calls/plan.js";
-import type { CallOutcome } from "../../executor/call.js";
-import type { Key } from "../../base/key.js";
-import type { ProgramResult } from "../../redis/calls/program.js";
+import type { PLogView } from "../../replica/service.ts";
+import type { ReadOutcome, WriteOutcome } from "../../values/operation.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { ManyKeys } from "../../redis/plans/many-keys.ts";
+import type { PendingPlan, ProgramPlan } from "../calls/plan.ts";
+import type { CallOutcome } from "../../executor/call.ts";
+import type { Key } from "../../base/key.ts";
+import type { ProgramResult } from "../../redis/calls/program.ts";
 
 /** Most pending replies of a connection. A power of two, because tags are split with a mask. */
 export const MAX_PENDING = 1024;

@@ -7,13 +7,13 @@
  *
  * The pipeline does not use the socket. It notifies its owner when the next reply is ready.
  */
-import { assert } from "../../base/assert.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { error, failure, type StepPlan } from "../../redis/plans/data-plan.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { RespParser } from "../../redis/resp/resp-parser.js";
-import type { Refusal } from "../../replica/loop/requests.js";
-import { CROWDED_ROUND } from "../../services/common/flow.js";
+import { assert } from "../../base/assert.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { error, failure, type StepPlan } from "../../redis/plans/data-plan.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { RespParser } from "../../redis/resp/resp-parser.ts";
+import type { Refusal } from "../../replica/loop/requests.ts";
+import { CROWDED_ROUND } from "../../services/common/flow.ts";
 import {
   answerNow,
   type ImmediatePlan,
@@ -24,19 +24,19 @@ import {
   type PendingPlan,
   type Plan,
   type ProgramPlan,
-} from "../calls/plan.js";
-import { programOf } from "../calls/program-plan.js";
-import { failWatch } from "../commands/transactions.js";
-import type { Client } from "../state/client.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { Caller } from "./awaited-calls.js";
-import { CommandOrder, isOnData, type OrderOwner } from "./command-order.js";
-import { Linger } from "./linger.js";
-import { NodeWork, type WorkOwner } from "./node-work.js";
-import { bytesOfPlan } from "./operation-bytes.js";
-import { PendingReply, type Sequence } from "./pending-reply.js";
-import { renderOutcome } from "./render-outcome.js";
-import { needsCall } from "./routes.js";
+} from "../calls/plan.ts";
+import { programOf } from "../calls/program-plan.ts";
+import { failWatch } from "../commands/transactions.ts";
+import type { Client } from "../state/client.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import type { Caller } from "./awaited-calls.ts";
+import { CommandOrder, isOnData, type OrderOwner } from "./command-order.ts";
+import { Linger } from "./linger.ts";
+import { NodeWork, type WorkOwner } from "./node-work.ts";
+import { bytesOfPlan } from "./operation-bytes.ts";
+import { PendingReply, type Sequence } from "./pending-reply.ts";
+import { renderOutcome } from "./render-outcome.ts";
+import { needsCall } from "./routes.ts";
 
 const NO_TURN = "BUSY too many requests are under way, try again later";
 const ABANDONED = "UNKNOWN this node has lost its majority; the command may still be applied; use another node";

@@ -1,10 +1,10 @@
 /** Passes the outcome of a plan to its renderer. */
-import type { PendingPlan } from "../calls/plan.js";
-import { LOST_READ, LOST_WRITE } from "../../values/steps.js";
-import type { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { Client } from "../state/client.js";
-import type { PendingReply } from "./pending-reply.js";
+import type { PendingPlan } from "../calls/plan.ts";
+import { LOST_READ, LOST_WRITE } from "../../values/steps.ts";
+import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import type { Client } from "../state/client.ts";
+import type { PendingReply } from "./pending-reply.ts";
 
 export function renderOutcome(
   out: ReplyWriter,

@@ -1,11 +1,11 @@
 /** Applies new rules to what a connection has begun earlier: subscriptions, MONITOR and commands that wait. */
-import type { Command } from "../../redis/plans/command-table.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { SubscriptionKind } from "../../services/notifications/subscriptions.js";
-import type { Client } from "../state/client.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { Login } from "../state/users.js";
-import type { PendingReply } from "./pending-reply.js";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { SubscriptionKind } from "../../services/notifications/subscriptions.ts";
+import type { Client } from "../state/client.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import type { Login } from "../state/users.ts";
+import type { PendingReply } from "./pending-reply.ts";
 
 interface Waiting {
   readonly command: Command;

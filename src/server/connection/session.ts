@@ -1,15 +1,15 @@
 /** What the commands of a connection see and change: user, database, name and transaction. It knows no socket. */
-import type { Key } from "../../base/key.js";
-import type { CommandOrderName } from "../../config/server-config.js";
-import { orderOf } from "../../redis/access/rules.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { Audience } from "../../services/notifications/subscriptions.js";
-import { Transaction } from "../commands/transactions.js";
-import type { RedisMode, ReplyMode, Watch } from "../state/client.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { Tracker } from "../state/tracker.js";
-import type { User } from "../state/users.js";
-import { WrittenKeys } from "../state/written-keys.js";
+import type { Key } from "../../base/key.ts";
+import type { CommandOrderName } from "../../config/server-config.ts";
+import { orderOf } from "../../redis/access/rules.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Audience } from "../../services/notifications/subscriptions.ts";
+import { Transaction } from "../commands/transactions.ts";
+import type { RedisMode, ReplyMode, Watch } from "../state/client.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import type { Tracker } from "../state/tracker.ts";
+import type { User } from "../state/users.ts";
+import { WrittenKeys } from "../state/written-keys.ts";
 
 export class Session {
   readonly id: number;

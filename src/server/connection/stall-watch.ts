@@ -1,5 +1,5 @@
 /** Measures how the output of a socket proceeds, from periodic samples. */
-import type { ByteStream } from "../../net/byte-stream.js";
+import type { ByteStream } from "../../net/byte-stream.ts";
 
 export class StallWatch {
   readonly #stream: ByteStream;

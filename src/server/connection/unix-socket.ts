@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { chmodSync, lstatSync, unlinkSync } from "node:fs";
 import { connect, type Server } from "node:net";
-import { OpenError } from "../../services/common/open-error.js";
+import { OpenError } from "../../services/common/open-error.ts";
 
 /** A longer path would be cut without an error. */
 const MAX_PATH_BYTES = 103;

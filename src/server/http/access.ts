@@ -8,14 +8,14 @@
  */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import { assert } from "../../base/assert.js";
-import { TextArguments } from "../../redis/resp/stored-arguments.js";
-import { HELD } from "../state/restore-hold.js";
-import type { ServerContext } from "../state/server-context.js";
-import { type Login, UNCONFIRMED, type User } from "../state/users.js";
-import { HttpError } from "./http-error.js";
-import type { RequestTarget } from "./request-target.js";
-import { recovering } from "./key-operations.js";
+import { assert } from "../../base/assert.ts";
+import { TextArguments } from "../../redis/resp/stored-arguments.ts";
+import { HELD } from "../state/restore-hold.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { type Login, UNCONFIRMED, type User } from "../state/users.ts";
+import { HttpError } from "./http-error.ts";
+import type { RequestTarget } from "./request-target.ts";
+import { recovering } from "./key-operations.ts";
 
 /** Kubernetes completes the name of a pod with the domain of its cluster. */
 const plainName = (host: string): string =>

@@ -3,10 +3,10 @@
  * request. The response headers keep the page from running any other code, and keep other pages from embedding it.
  */
 import { readdirSync, readFileSync } from "node:fs";
-import { dirname, extname, join } from "node:path";
-import { OWN_FILE } from "../../storage/package-root.js";
+import { extname } from "node:path";
+import { ownFile } from "../../storage/package-root.ts";
 
-const FOLDER = join(dirname(OWN_FILE), "../console/");
+const FOLDER = ownFile("console/");
 const PATH = "/console/";
 const PAGE = "index.html";
 

@@ -3,14 +3,14 @@
  * Any node answers for all. The changes that an operator can make here are those of `plogdb cluster drain` and
  * `plogdb verify`. access.ts says who may use it.
  */
-import { DELIMITERS } from "../../services/keys/usage.js";
+import { DELIMITERS } from "../../services/keys/usage.ts";
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { clientBytes, DATABASES, databaseOf, userKey } from "../../base/key.js";
-import { formatAddress } from "../../config/index.js";
-import { mapAfter, readKey } from "../../node/promises.js";
-import { SLOTS } from "../../map/index.js";
-import { MapError } from "../../node/cluster-map-service.js";
-import { members, slotsServed } from "../state/cluster-view.js";
+import { clientBytes, DATABASES, databaseOf, userKey } from "../../base/key.ts";
+import { formatAddress } from "../../config/index.ts";
+import { mapAfter, readKey } from "../../node/promises.ts";
+import { SLOTS } from "../../map/index.ts";
+import { MapError } from "../../node/cluster-map-service.ts";
+import { members, slotsServed } from "../state/cluster-view.ts";
 import type {
   ClientsReport,
   ClusterReport,
@@ -19,21 +19,21 @@ import type {
   UsageReport,
   PlogReport,
   ScanReport,
-} from "../../services/monitoring/cluster-report.js";
-import type { ClusterQueries } from "../../services/monitoring/cluster-queries.js";
-import { leastCopies } from "../../services/monitoring/copies.js";
-import { problemsOfCluster } from "../../services/monitoring/problems.js";
-import type { ServerContext } from "../state/server-context.js";
-import type { User } from "../state/users.js";
-import { accessOf, checkHost, type Permit } from "./access.js";
-import { absent, badRequest, HttpError } from "./http-error.js";
-import { eventsReport, slowReport, usersReport } from "./http-operators.js";
-import { encodeValue } from "./json-value.js";
-import { contentsOf } from "./key-contents.js";
-import { KeyOperations, recovering } from "./key-operations.js";
-import { checkQuery, namedKeyOf, type RequestTarget } from "./request-target.js";
-import { send, sendError, sendJson } from "./responses.js";
-import { cursorOfRank, rankOfCursor } from "../../values/key-lists.js";
+} from "../../services/monitoring/cluster-report.ts";
+import type { ClusterQueries } from "../../services/monitoring/cluster-queries.ts";
+import { leastCopies } from "../../services/monitoring/copies.ts";
+import { problemsOfCluster } from "../../services/monitoring/problems.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import type { User } from "../state/users.ts";
+import { accessOf, checkHost, type Permit } from "./access.ts";
+import { absent, badRequest, HttpError } from "./http-error.ts";
+import { eventsReport, slowReport, usersReport } from "./http-operators.ts";
+import { encodeValue } from "./json-value.ts";
+import { contentsOf } from "./key-contents.ts";
+import { KeyOperations, recovering } from "./key-operations.ts";
+import { checkQuery, namedKeyOf, type RequestTarget } from "./request-target.ts";
+import { send, sendError, sendJson } from "./responses.ts";
+import { cursorOfRank, rankOfCursor } from "../../values/key-lists.ts";
 
 const PLOG_PATH = "/v1/plog/";
 const CONTENTS_PATH = "/v1/contents/";

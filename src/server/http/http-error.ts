@@ -1,6 +1,6 @@
 /** An error response: a status, and the reason as JSON. */
-import type { WriteDoubt } from "../../base/plog-error.js";
-import type { RefuseCode } from "../../values/operation.js";
+import type { WriteDoubt } from "../../base/plog-error.ts";
+import type { RefuseCode } from "../../values/operation.ts";
 
 export class HttpError extends Error {
   readonly status: number;

@@ -6,29 +6,29 @@
  * access.ts says who may use it.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { clientBytes, type Key } from "../../base/key.js";
-import { type Condition, type Expiring, NO_EXPIRY, type Operation, type Step } from "../../values/operation.js";
-import type { ServerContext } from "../state/server-context.js";
-import { accessOf, checkHost, type Permit } from "./access.js";
-import { parseRange } from "./byte-range.js";
-import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.js";
-import { encodeValue, JSON_TYPE } from "./json-value.js";
-import { KeyOperations, type ReadResult, recovering } from "./key-operations.js";
+import { clientBytes, type Key } from "../../base/key.ts";
+import { type Condition, type Expiring, NO_EXPIRY, type Operation, type Step } from "../../values/operation.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { accessOf, checkHost, type Permit } from "./access.ts";
+import { parseRange } from "./byte-range.ts";
+import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.ts";
+import { encodeValue, JSON_TYPE } from "./json-value.ts";
+import { KeyOperations, type ReadResult, recovering } from "./key-operations.ts";
 import {
   allowsRange,
   failedPrecondition,
   type Preconditions,
   preconditionsOf,
   singleCondition,
-} from "./preconditions.js";
-import { readValue } from "./request-body.js";
-import { checkQuery, keyOf, type RequestTarget } from "./request-target.js";
-import { send, sendError, sendJson } from "./responses.js";
-import type { UnreadOutput } from "./unread-output.js";
-import { whyTooEarly } from "../../base/expiry-time.js";
-import { type ByteRanges, rangesOf } from "../../values/structures/paged-string.js";
-import { shownKind } from "../../values/content.js";
-import type { Keyspace } from "../../values/keyspace.js";
+} from "./preconditions.ts";
+import { readValue } from "./request-body.ts";
+import { checkQuery, keyOf, type RequestTarget } from "./request-target.ts";
+import { send, sendError, sendJson } from "./responses.ts";
+import type { UnreadOutput } from "./unread-output.ts";
+import { whyTooEarly } from "../../base/expiry-time.ts";
+import { type ByteRanges, rangesOf } from "../../values/structures/paged-string.ts";
+import { shownKind } from "../../values/content.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
 
 const BYTES_TYPE = "application/octet-stream";
 const METHODS = "GET, HEAD, PUT, DELETE";

@@ -1,11 +1,11 @@
 /** The answers about users, slow commands and recent events. http-cluster.ts has their routes, and checks the rights. */
-import { rulesText } from "../../redis/access/rules.js";
-import type { ClusterQueries } from "../../services/monitoring/cluster-queries.js";
-import type { EventsReport, SlowCommand, SlowReport, UsersReport } from "../../services/monitoring/cluster-report.js";
-import { mergeEvents } from "../../services/monitoring/recent-events.js";
-import type { ServerContext } from "../state/server-context.js";
-import { type SlowEntry, visibleWords } from "../state/slow-log.js";
-import type { User } from "../state/users.js";
+import { rulesText } from "../../redis/access/rules.ts";
+import type { ClusterQueries } from "../../services/monitoring/cluster-queries.ts";
+import type { EventsReport, SlowCommand, SlowReport, UsersReport } from "../../services/monitoring/cluster-report.ts";
+import { mergeEvents } from "../../services/monitoring/recent-events.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { type SlowEntry, visibleWords } from "../state/slow-log.ts";
+import type { User } from "../state/users.ts";
 
 const MOST_SLOW_COMMANDS = 200;
 

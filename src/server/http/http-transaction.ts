@@ -1,20 +1,20 @@
 /** POST /v1/transaction: conditions on any keys, and the reads and writes for either result, all at one moment. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { z } from "zod";
-import { clientBytes, type Key, userKey } from "../../base/key.js";
-import { LimitError } from "../../values/errors.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import type { ServerContext } from "../state/server-context.js";
-import { accessOf, checkHost } from "./access.js";
-import { badRequest, HttpError, refused } from "./http-error.js";
-import { encodeValue, isJson, JSON_TYPE } from "./json-value.js";
-import { KeyOperations } from "./key-operations.js";
-import { readJson } from "./request-body.js";
-import { checkQuery, type RequestTarget } from "./request-target.js";
-import { send, sendError } from "./responses.js";
-import type { UnreadOutput } from "./unread-output.js";
-import { EXPIRY_ADVICE, whyTooEarly } from "../../base/expiry-time.js";
+import { clientBytes, type Key, userKey } from "../../base/key.ts";
+import { LimitError } from "../../values/errors.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { accessOf, checkHost } from "./access.ts";
+import { badRequest, HttpError, refused } from "./http-error.ts";
+import { encodeValue, isJson, JSON_TYPE } from "./json-value.ts";
+import { KeyOperations } from "./key-operations.ts";
+import { readJson } from "./request-body.ts";
+import { checkQuery, type RequestTarget } from "./request-target.ts";
+import { send, sendError } from "./responses.ts";
+import type { UnreadOutput } from "./unread-output.ts";
+import { EXPIRY_ADVICE, whyTooEarly } from "../../base/expiry-time.ts";
 
 export const TRANSACTION_PATH = "/v1/transaction";
 /** Of the body, and of the values in the answer. */

@@ -1,6 +1,6 @@
 /** The JSON form of a value: `{ "value": "...", "encoding": "utf-8" or "base64" }`. */
 import { isUtf8 } from "node:buffer";
-import { badRequest, type HttpError, valueTooLarge } from "./http-error.js";
+import { badRequest, type HttpError, valueTooLarge } from "./http-error.ts";
 
 export const JSON_TYPE = "application/json";
 

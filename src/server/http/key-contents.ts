@@ -1,17 +1,17 @@
 /** A page of the contents of a key of any type, as rows of texts. Long texts are cut. */
-import type { Key } from "../../base/key.js";
-import type { ShownKind as Kind } from "../../values/content.js";
-import type { Keyspace } from "../../values/keyspace.js";
-import { Hash } from "../../values/structures/hash.js";
-import { List } from "../../values/structures/list.js";
-import { Log } from "../../values/structures/log.js";
-import { MemberSet } from "../../values/structures/set.js";
-import { SortedSet } from "../../values/structures/sorted-set.js";
-import { idText } from "../../values/structures/stream-id.js";
-import { Stream } from "../../values/structures/stream.js";
-import type { ContentsReport } from "../../services/monitoring/cluster-report.js";
-import { encodeValue } from "./json-value.js";
-import type { ByteRanges } from "../../values/structures/paged-string.js";
+import type { Key } from "../../base/key.ts";
+import type { ShownKind as Kind } from "../../values/content.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import { Hash } from "../../values/structures/hash.ts";
+import { List } from "../../values/structures/list.ts";
+import { Log } from "../../values/structures/log.ts";
+import { MemberSet } from "../../values/structures/set.ts";
+import { SortedSet } from "../../values/structures/sorted-set.ts";
+import { idText } from "../../values/structures/stream-id.ts";
+import { Stream } from "../../values/structures/stream.ts";
+import type { ContentsReport } from "../../services/monitoring/cluster-report.ts";
+import { encodeValue } from "./json-value.ts";
+import type { ByteRanges } from "../../values/structures/paged-string.ts";
 
 const PAGE_ROWS = 25;
 const SHOWN_BYTES = 1024;

@@ -4,8 +4,8 @@
  * so If-Modified-Since and If-Unmodified-Since are ignored (sections 13.1.3 and 13.1.4).
  */
 import type { IncomingMessage } from "node:http";
-import type { Condition } from "../../values/operation.js";
-import { badRequest } from "./http-error.js";
+import type { Condition } from "../../values/operation.ts";
+import { badRequest } from "./http-error.ts";
 
 interface VersionTag {
   readonly version: number;

@@ -4,10 +4,10 @@
  */
 import { createServer, type Server } from "node:http";
 import type { Logger } from "pino";
-import type { Address } from "../../config/index.js";
-import { listenOn } from "../connection/listener.js";
-import { HttpConnections } from "./http-connections.js";
-import { mistakeInCheck, type RequestTarget, targetOf } from "./request-target.js";
+import type { Address } from "../../config/index.ts";
+import { listenOn } from "../connection/listener.ts";
+import { HttpConnections } from "./http-connections.ts";
+import { mistakeInCheck, type RequestTarget, targetOf } from "./request-target.ts";
 
 export type Probe = "/livez" | "/readyz" | "/readyz?settled";
 

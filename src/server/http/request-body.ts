@@ -1,9 +1,9 @@
 /** Receives the body of a request within the server's memory limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
-import type { ServerContext } from "../state/server-context.js";
-import { badRequest, HttpError, valueTooLarge } from "./http-error.js";
-import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.js";
+import type { ServerContext } from "../state/server-context.ts";
+import { badRequest, HttpError, valueTooLarge } from "./http-error.ts";
+import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.ts";
 
 /** The client closed the connection or sent invalid HTTP before its request was complete. No response is needed. */
 export class RequestAborted extends Error {}

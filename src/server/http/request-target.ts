@@ -1,7 +1,7 @@
 /** Parses the target of a request: host, path, query, and the key in the path. */
 import type { IncomingMessage } from "node:http";
-import { databaseKey, type Key } from "../../base/key.js";
-import { badRequest, HttpError } from "./http-error.js";
+import { databaseKey, type Key } from "../../base/key.ts";
+import { badRequest, HttpError } from "./http-error.ts";
 
 export interface RequestTarget {
   readonly host: string;

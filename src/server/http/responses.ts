@@ -1,8 +1,8 @@
 /** Sends the responses of the routes that answer with values or JSON. */
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { HttpError } from "./http-error.js";
-import { JSON_TYPE } from "./json-value.js";
-import { RequestAborted } from "./request-body.js";
+import { HttpError } from "./http-error.ts";
+import { JSON_TYPE } from "./json-value.ts";
+import { RequestAborted } from "./request-body.ts";
 
 /** The value of WWW-Authenticate. It makes browsers ask for a name and a password. */
 export const AUTHENTICATE = 'Basic realm="plogdb", charset="UTF-8"';

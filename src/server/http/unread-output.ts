@@ -1,7 +1,7 @@
 /** Bounds the memory that slow readers hold, and the time for which a client may read nothing. */
 import type { ServerResponse } from "node:http";
-import type { ServerContext } from "../state/server-context.js";
-import { HttpError } from "./http-error.js";
+import type { ServerContext } from "../state/server-context.ts";
+import { HttpError } from "./http-error.ts";
 
 /** Smaller answers fit into the buffer of a socket. */
 const LARGE_BYTES = 64 * 1024;

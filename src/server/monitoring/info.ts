@@ -3,14 +3,14 @@
  * Redis for which plogdb has no true value are omitted.
  */
 import { arch, platform, release, totalmem } from "node:os";
-import { DATABASES } from "../../base/key.js";
-import type { NodeStats } from "../../replica/service.js";
-import { countKeys } from "../state/key-counts.js";
-import type { ServerContext } from "../state/server-context.js";
-import { PLOGDB_VERSION } from "../../services/common/version.js";
-import type { RedisMode } from "../state/client.js";
+import { DATABASES } from "../../base/key.ts";
+import type { NodeStats } from "../../replica/service.ts";
+import { countKeys } from "../state/key-counts.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { PLOGDB_VERSION } from "../../services/common/version.ts";
+import type { RedisMode } from "../state/client.ts";
 import { getHeapStatistics } from "node:v8";
-import { shownMemoryLimit } from "./memory-limit.js";
+import { shownMemoryLimit } from "./memory-limit.ts";
 
 type Fields = readonly (readonly [name: string, value: string | number])[];
 type Section = readonly [title: string, fields: (context: ServerContext, mode: RedisMode) => Fields];

@@ -2,17 +2,17 @@
  * /metrics: the statistics of server and node in the text format of Prometheus. There is no client library, because it
  * would only copy numbers that exist elsewhere. Nothing is reported per key.
  */
-import { SICKNESSES } from "../../base/health.js";
-import { NUMBERS } from "../../node/index.js";
-import type { Histogram } from "../../services/monitoring/histogram.js";
-import { snakeCase } from "./info.js";
-import { RULES } from "../../services/monitoring/problems.js";
-import { isReady } from "../../services/monitoring/readiness.js";
-import { replicaStatus } from "../../services/monitoring/replica-status.js";
-import type { ServerContext } from "../state/server-context.js";
-import { PLOGDB_VERSION } from "../../services/common/version.js";
-import { SERVER_COUNTERS } from "../state/server-counters.js";
-import { shownMemoryLimit } from "./memory-limit.js";
+import { SICKNESSES } from "../../base/health.ts";
+import { NUMBERS } from "../../node/index.ts";
+import type { Histogram } from "../../services/monitoring/histogram.ts";
+import { snakeCase } from "./info.ts";
+import { RULES } from "../../services/monitoring/problems.ts";
+import { isReady } from "../../services/monitoring/readiness.ts";
+import { replicaStatus } from "../../services/monitoring/replica-status.ts";
+import type { ServerContext } from "../state/server-context.ts";
+import { PLOGDB_VERSION } from "../../services/common/version.ts";
+import { SERVER_COUNTERS } from "../state/server-counters.ts";
+import { shownMemoryLimit } from "./memory-limit.ts";
 
 type Kind = "counter" | "gauge";
 

@@ -1,6 +1,6 @@
 /** A connection as CLIENT LIST, ACL LOG and the log describe it. */
 import type { Logger } from "pino";
-import type { ClientFacts } from "./client.js";
+import type { ClientFacts } from "./client.ts";
 
 /** As in Redis, a connection belongs to "default" until it authenticates. */
 export function userNameOf({ user }: ClientFacts): string {

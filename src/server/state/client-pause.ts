@@ -1,12 +1,12 @@
 /** CLIENT PAUSE: until when the nodes of the cluster begin no writes, or no commands at all. */
 import { z } from "zod";
-import { assert } from "../../base/assert.js";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ScriptThread } from "../../redis/scripts/script-thread.js";
-import { readShebang } from "../../redis/scripts/shebang.js";
+import { assert } from "../../base/assert.ts";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ScriptThread } from "../../redis/scripts/script-thread.ts";
+import { readShebang } from "../../redis/scripts/shebang.ts";
 
 /** The time of the cluster can jump, and a timer has a longest delay. */
 const MAX_SLEEP_MS = 1000;

@@ -2,12 +2,12 @@
  * A connection as commands see it, in two views. The code that makes a plan gets the read-only `ClientFacts`. The code
  * that executes a plan gets the `Client`, but no access to the node.
  */
-import type { Key } from "../../base/key.js";
-import type { Subscriber, Audience } from "../../services/notifications/subscriptions.js";
-import type { Tracker } from "./tracker.js";
-import type { WrittenKeys } from "./written-keys.js";
-import type { Login, User } from "./users.js";
-import type { CommandOrderName } from "../../config/server-config.js";
+import type { Key } from "../../base/key.ts";
+import type { Subscriber, Audience } from "../../services/notifications/subscriptions.ts";
+import type { Tracker } from "./tracker.ts";
+import type { WrittenKeys } from "./written-keys.ts";
+import type { Login, User } from "./users.ts";
+import type { CommandOrderName } from "../../config/server-config.ts";
 
 /** CLIENT REPLY: "skip" becomes "skipping" for the next command, and "on" after it. */
 export type ReplyMode = "on" | "off" | "skip" | "skipping";

@@ -1,11 +1,11 @@
 /** Questions about the clients of all nodes. A node that does not answer is left out. */
 import { z } from "zod";
-import { decodeMessage, encodeMessage } from "../../services/common/node-message.js";
-import type { Services } from "../../services/services.js";
-import { type AccessLog, accessEntryShape } from "./access-log.js";
-import type { Client, ClientFacts } from "./client.js";
-import { userNameOf } from "./client-lines.js";
-import type { SlowLog } from "./slow-log.js";
+import { decodeMessage, encodeMessage } from "../../services/common/node-message.ts";
+import type { Services } from "../../services/services.ts";
+import { type AccessLog, accessEntryShape } from "./access-log.ts";
+import type { Client, ClientFacts } from "./client.ts";
+import { userNameOf } from "./client-lines.ts";
+import type { SlowLog } from "./slow-log.ts";
 
 const SILENCE_MS = 3000;
 const [KILL_SILENCE_MS, KILL_PAUSE_MS] = [1000, 100];

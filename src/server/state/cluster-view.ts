@@ -10,9 +10,9 @@
  *   member of the group.
  */
 import { createHash } from "node:crypto";
-import type { GroupInUse } from "../../node/index.js";
-import { hasMajority, type PeerView } from "../../replica/stats/peer-view.js";
-import type { ServerContext } from "./server-context.js";
+import type { GroupInUse } from "../../node/index.ts";
+import { hasMajority, type PeerView } from "../../replica/stats/peer-view.ts";
+import type { ServerContext } from "./server-context.ts";
 
 export interface Member {
   /** 40 hex digits, equal at every node and after every start. */

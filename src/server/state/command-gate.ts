@@ -15,16 +15,16 @@
  * | restoring     | refuse | clients are kept out for a restore                              |
  * | paused        | wait   | CLIENT PAUSE applies                                            |
  */
-import type { Clock } from "../../base/clock.js";
-import type { ServerConfig } from "../../config/index.js";
-import type { KeyService } from "../../replica/service.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { Client, ClientFacts } from "./client.js";
-import type { KnownMap } from "../../node/index.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { RestoreHold } from "./restore-hold.js";
-import type { ClientPause, QueuedCommands } from "./client-pause.js";
-import type { Users } from "./users.js";
+import type { Clock } from "../../base/clock.ts";
+import type { ServerConfig } from "../../config/index.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Client, ClientFacts } from "./client.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { RestoreHold } from "./restore-hold.ts";
+import type { ClientPause, QueuedCommands } from "./client-pause.ts";
+import type { Users } from "./users.ts";
 
 const START_CHECK_MS = 10;
 /** A shared connection always has a command under way. After this time of a handover, its new ones wait nevertheless. */

@@ -1,5 +1,5 @@
 /** Counts the requests that have failed for a reason of the cluster. An error of the request itself is no failure. */
-import type { Failures } from "../../services/monitoring/cluster-report.js";
+import type { Failures } from "../../services/monitoring/cluster-report.ts";
 
 const REFUSALS = ["BUSY", "NOQUORUM", "LOADING", "FAILED", "ELSEWHERE", "DISKFULL", "OOM", "CORRUPT"];
 

@@ -3,8 +3,8 @@
  * the disk would otherwise wait so long that the peers suspect this node. Connections beyond the limit wait for the
  * next iteration, first come, first served.
  */
-import type { Clock } from "../../base/clock.js";
-import { LOOP_SHARE_US } from "../../services/common/flow.js";
+import type { Clock } from "../../base/clock.ts";
+import { LOOP_SHARE_US } from "../../services/common/flow.ts";
 
 export interface HeldConnection {
   /** Processes the input that was held back. */

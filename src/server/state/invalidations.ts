@@ -1,11 +1,11 @@
 /** Brings an invalidation to the connection that asked for it, or to the one that it has named, which can be at another node. */
 import { z } from "zod";
-import { writeData } from "../../redis/plans/reply-data.js";
-import { ReplyWriter } from "../../redis/resp/reply-writer.js";
-import type { NodeCalls } from "../../services/common/node-calls.js";
-import { encodeMessage } from "../../services/common/node-message.js";
-import type { Client } from "./client.js";
-import type { Invalidation, Tracker } from "./tracker.js";
+import { writeData } from "../../redis/plans/reply-data.ts";
+import { ReplyWriter } from "../../redis/resp/reply-writer.ts";
+import type { NodeCalls } from "../../services/common/node-calls.ts";
+import { encodeMessage } from "../../services/common/node-message.ts";
+import type { Client } from "./client.ts";
+import type { Invalidation, Tracker } from "./tracker.ts";
 
 const SILENCE_MS = 3000;
 const CHANNEL = "__redis__:invalidate";

@@ -1,6 +1,6 @@
 /** The number of keys that INFO shows for this node. */
-import { listedSlots } from "./cluster-view.js";
-import type { ServerContext } from "./server-context.js";
+import { listedSlots } from "./cluster-view.ts";
+import type { ServerContext } from "./server-context.ts";
 
 export interface KeyCounts {
   readonly keys: number;

@@ -1,11 +1,11 @@
 /** Shows commands to the connections that sent MONITOR. */
-import type { Command } from "../../redis/plans/command-table.js";
-import { monitorText } from "../../redis/plans/monitor-line.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ClientFacts } from "./client.js";
-import type { ServerContext } from "./server-context.js";
-import { keyAt } from "../../redis/plans/arguments.js";
-import type { User } from "./users.js";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { monitorText } from "../../redis/plans/monitor-line.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ClientFacts } from "./client.ts";
+import type { ServerContext } from "./server-context.ts";
+import { keyAt } from "../../redis/plans/arguments.ts";
+import type { User } from "./users.ts";
 
 type Monitored = Pick<ServerContext, "monitors" | "counters">;
 

@@ -2,7 +2,7 @@
  * Memory for the replies of clients that send a whole pipeline before they read. The connection that has asked first may
  * exceed the budget. Otherwise many could each get a part of what they need, and wait for each other.
  */
-import type { Client } from "./client.js";
+import type { Client } from "./client.ts";
 
 type Borrower = Pick<Client, "wake">;
 

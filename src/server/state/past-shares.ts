@@ -7,10 +7,10 @@
  *
  * In doubt a key is repeated, which does less harm than a missing one.
  */
-import type { Clock } from "../../base/clock.js";
-import { SLOTS } from "../../base/hash-slot.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import type { ClientFacts } from "./client.js";
+import type { Clock } from "../../base/clock.ts";
+import { SLOTS } from "../../base/hash-slot.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import type { ClientFacts } from "./client.ts";
 
 /** A node that restarts is away for longer. */
 const LOOK_MS = 200;

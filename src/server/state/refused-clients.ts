@@ -1,12 +1,12 @@
 /** Counts and logs the clients that fail at TLS, at their login, at their rules or at reading. A flood of them must not fill the log. */
 import type { Logger } from "pino";
-import type { Clock } from "../../base/clock.js";
-import type { Users } from "./users.js";
-import type { Denial } from "../../redis/access/rights.js";
-import type { AccessEvent, AccessLog } from "./access-log.js";
-import type { ClientFacts } from "./client.js";
-import { describeClient, describeRequest } from "./client-lines.js";
-import type { Settings } from "./settings.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Users } from "./users.ts";
+import type { Denial } from "../../redis/access/rights.ts";
+import type { AccessEvent, AccessLog } from "./access-log.ts";
+import type { ClientFacts } from "./client.ts";
+import { describeClient, describeRequest } from "./client-lines.ts";
+import type { Settings } from "./settings.ts";
 
 const QUIET_MS = 10_000;
 

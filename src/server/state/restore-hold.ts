@@ -2,14 +2,14 @@
  * The commands that a restore keeps out (services/backup/restore-hold.ts). Applications reconnect to a new cluster by
  * themselves, so the configuration can keep them out before its restore has begun.
  */
-import { IMPORT_CLIENT, RESTORE_CLIENT } from "../../backup/cluster/restore-calls.js";
-import type { Selection } from "../../backup/restore/selection.js";
-import type { ServerConfig } from "../../config/index.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import { indexesOf } from "../../redis/plans/key-places.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import { KeyHold } from "../../services/backup/restore-hold.js";
-import type { Client } from "./client.js";
+import { IMPORT_CLIENT, RESTORE_CLIENT } from "../../backup/cluster/restore-calls.ts";
+import type { Selection } from "../../backup/restore/selection.ts";
+import type { ServerConfig } from "../../config/index.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import { indexesOf } from "../../redis/plans/key-places.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import { KeyHold } from "../../services/backup/restore-hold.ts";
+import type { Client } from "./client.ts";
 
 export const HELD =
   "clients are kept out until `plogdb restore` has ended; `plogdb restore --end` lets them in without it";

@@ -1,6 +1,6 @@
 /** The present parameters of a server. They begin as in its configuration, and CONFIG SET changes them. */
-import { DEFAULT_PARAMETERS, type ServerParameters } from "../../config/parameters.js";
-import type { ServerLimits } from "../../redis/limits.js";
+import { DEFAULT_PARAMETERS, type ServerParameters } from "../../config/parameters.ts";
+import type { ServerLimits } from "../../redis/limits.ts";
 
 export class Settings {
   parameters: ServerParameters;

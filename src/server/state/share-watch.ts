@@ -1,13 +1,13 @@
 /** Keeps `PastShares` informed: of this node's view, and of the lists of masters that other nodes give to clients. */
 import { z } from "zod";
-import { SLOTS } from "../../base/hash-slot.js";
-import type { SlotInterval } from "../../map/cluster-map.js";
-import { ALL_SLOTS, type Slots } from "../../replica/group-names.js";
-import { encodeMessage } from "../../services/common/node-message.js";
-import type { Services } from "../../services/services.js";
-import type { ClientFacts } from "./client.js";
-import { hasOneMaster, type Member, members, slotRanges } from "./cluster-view.js";
-import type { ServerContext } from "./server-context.js";
+import { SLOTS } from "../../base/hash-slot.ts";
+import type { SlotInterval } from "../../map/cluster-map.ts";
+import { ALL_SLOTS, type Slots } from "../../replica/group-names.ts";
+import { encodeMessage } from "../../services/common/node-message.ts";
+import type { Services } from "../../services/services.ts";
+import type { ClientFacts } from "./client.ts";
+import { hasOneMaster, type Member, members, slotRanges } from "./cluster-view.ts";
+import type { ServerContext } from "./server-context.ts";
 
 const SILENCE_MS = 1000;
 const slotShape = z.int().min(0).lt(SLOTS);

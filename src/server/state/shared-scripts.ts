@@ -3,10 +3,10 @@
  * start, and asks them before it says NOSCRIPT. As in Redis, scripts are not stored: they end when all nodes stop at once.
  */
 import { z } from "zod";
-import type { TimerHandle } from "../../base/clock.js";
-import { type ScriptCache, shaOf } from "../../redis/scripts/script-cache.js";
-import { decodeMessage, encodeMessage } from "../../services/common/node-message.js";
-import type { Services } from "../../services/services.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import { type ScriptCache, shaOf } from "../../redis/scripts/script-cache.ts";
+import { decodeMessage, encodeMessage } from "../../services/common/node-message.ts";
+import type { Services } from "../../services/services.ts";
 
 const SILENCE_MS = 1000;
 /** For a node that was silent last time. */

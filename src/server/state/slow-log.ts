@@ -1,14 +1,14 @@
 /**
  * SLOWLOG: the newest slow commands, in limited number. An entry contains the command's name and keys, but no values.
  */
-import { clientBytes, type Key } from "../../base/key.js";
-import { MAX_SLOW_ENTRIES } from "../../config/parameters.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { Entrance } from "../../services/monitoring/entrance.js";
-import type { ClientFacts } from "./client.js";
-import type { Settings } from "./settings.js";
-import type { LatencyEvents } from "./latency-events.js";
-import type { User } from "./users.js";
+import { clientBytes, type Key } from "../../base/key.ts";
+import { MAX_SLOW_ENTRIES } from "../../config/parameters.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Entrance } from "../../services/monitoring/entrance.ts";
+import type { ClientFacts } from "./client.ts";
+import type { Settings } from "./settings.ts";
+import type { LatencyEvents } from "./latency-events.ts";
+import type { User } from "./users.ts";
 
 export interface SlowEntry {
   readonly id: number;

@@ -2,7 +2,7 @@
  * CLIENT TRACKING of one connection: its options, and the invalidations that wait for it. If a pending reply can have the old
  * value, an invalidation must follow it. It is also sent at once, unless that reply is the next one and comes soon.
  */
-import type { Key } from "../../base/key.js";
+import type { Key } from "../../base/key.ts";
 
 /** With BCAST, more waiting names become one invalidation of everything. Otherwise the tracked keys bound them. */
 const MAX_WAITING_BYTES = 256 << 10;

@@ -2,19 +2,19 @@
  * Which clients of this node may have cached which keys. A key is remembered before it is read, so no change can fall between
  * the two. After a gap in the changes of the cluster, all caches are invalidated.
  */
-import { Generations } from "../../base/generations.js";
-import { type Clock, every, type TimerHandle } from "../../base/clock.js";
-import { clientBytes, type Key } from "../../base/key.js";
-import { keyAt } from "../../redis/plans/arguments.js";
-import type { Command } from "../../redis/plans/command-table.js";
-import type { Arguments } from "../../redis/resp/stored-arguments.js";
-import type { ChangeReceiver, ChangeStreams } from "../../services/notifications/change-streams.js";
-import type { Services } from "../../services/services.js";
-import type { Client } from "./client.js";
-import { Invalidations } from "./invalidations.js";
-import type { Settings } from "./settings.js";
-import { Tracker, type TrackingOptions } from "./tracker.js";
-import { assert } from "../../base/assert.js";
+import { Generations } from "../../base/generations.ts";
+import { type Clock, every, type TimerHandle } from "../../base/clock.ts";
+import { clientBytes, type Key } from "../../base/key.ts";
+import { keyAt } from "../../redis/plans/arguments.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
+import type { ChangeReceiver, ChangeStreams } from "../../services/notifications/change-streams.ts";
+import type { Services } from "../../services/services.ts";
+import type { Client } from "./client.ts";
+import { Invalidations } from "./invalidations.ts";
+import type { Settings } from "./settings.ts";
+import { Tracker, type TrackingOptions } from "./tracker.ts";
+import { assert } from "../../base/assert.ts";
 
 /** Beyond this memory, the oldest keys are invalidated. Each pair of key and client counts with its name and ITEM_BYTES. */
 const MAX_BYTES = 128 << 20;

@@ -5,19 +5,19 @@
  */
 import { timingSafeEqual } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
-import { type SavedUsers, savedUsersShape, USERS_SETTING } from "../../backup/saved-users.js";
-import { assert } from "../../base/assert.js";
-import type { Clock } from "../../base/clock.js";
-import { runTask, type Task } from "../../base/task.js";
-import type { Role, UserEntry } from "../../config/index.js";
-import type { PasswordHash } from "../../config/password.js";
-import { Rights } from "../../redis/access/rights.js";
-import { hashOf, newRules, type UserRules } from "../../redis/access/rules.js";
-import type { Command, CommandTable } from "../../redis/plans/command-table.js";
-import { type Doubt, Lease, LEASE_OVER_MS } from "../../services/common/lease.js";
-import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.js";
-import { configuredRules } from "./access/configured-rules.js";
-import { PasswordChecks } from "./access/password-checks.js";
+import { type SavedUsers, savedUsersShape, USERS_SETTING } from "../../backup/saved-users.ts";
+import { assert } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import { runTask, type Task } from "../../base/task.ts";
+import type { Role, UserEntry } from "../../config/index.ts";
+import type { PasswordHash } from "../../config/password.ts";
+import { Rights } from "../../redis/access/rights.ts";
+import { hashOf, newRules, type UserRules } from "../../redis/access/rules.ts";
+import type { Command, CommandTable } from "../../redis/plans/command-table.ts";
+import { type Doubt, Lease, LEASE_OVER_MS } from "../../services/common/lease.ts";
+import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.ts";
+import { configuredRules } from "./access/configured-rules.ts";
+import { PasswordChecks } from "./access/password-checks.ts";
 
 /** The object lasts while its connections may stay open. Its fields follow the changes of its rules. */
 export interface User {

@@ -1,5 +1,5 @@
 /** The keys that a connection has changed, and that some replica may lack. WAIT asks the replicas about them. */
-import type { Key } from "../../base/key.js";
+import type { Key } from "../../base/key.ts";
 
 /** Most connections never send WAIT, so they get little memory. */
 const [FIRST_BYTES, LATER_BYTES] = [16 << 10, 1 << 20];

@@ -2,8 +2,8 @@
  * Lets a busy server take a few keys over while all nodes are healthy (S7). V8 compiles only the branches that it has seen.
  * Otherwise the first death or stall of a peer would discard the code for all writes, just when the survivors are busiest.
  */
-import { every, type TimerHandle } from "../../base/clock.js";
-import type { Services } from "../../services/services.js";
+import { every, type TimerHandle } from "../../base/clock.ts";
+import type { Services } from "../../services/services.ts";
 
 const LOOK_MS = 250;
 /** A node with fewer writes between two looks has time to compile. */

@@ -2,8 +2,6 @@
 import { PerformanceObserver } from "node:perf_hooks";
 import { getHeapSpaceStatistics, setFlagsFromString } from "node:v8";
 
-/** Up to this version of Node, each half of the young generation has at most 16 MiB. */
-const LAST_SMALL_VERSION = 22;
 /** A half grows by doubling, so it ends between this size and twice as much. */
 const LAST_DOUBLED_BYTES = 10 << 20;
 
@@ -19,7 +17,6 @@ export function tuneGarbageCollector(): void {
   const given = [...process.execArgv, process.env["NODE_OPTIONS"]].join(" ").replaceAll("_", "-");
   for (const flag of ["parallel-scavenge", "allocation-site-pretenuring"])
     if (!given.includes(flag)) setFlagsFromString(`--no-${flag}`);
-  if (Number.parseInt(process.versions.node, 10) <= LAST_SMALL_VERSION) return;
   if (!given.includes("semi-space")) limitYoungGeneration();
   // The old generation would grow to four times its live objects between two collections.
   if (!given.includes("heap-growing")) setFlagsFromString("--heap-growing-percent=50");

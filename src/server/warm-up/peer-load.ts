@@ -2,7 +2,7 @@
  * Measures how many commands the other nodes serve, from two of their reports. A report counts no request of a warm-up, so no
  * warm-up sets off another one (S6).
  */
-import type { Reports } from "../../services/monitoring/cluster-queries.js";
+import type { Reports } from "../../services/monitoring/cluster-queries.ts";
 
 export class PeerLoad {
   readonly #nodeId: string;

@@ -3,18 +3,18 @@
  * state of their own, so no client sees them or their figures. Their keys are hidden, and stay with tiny values.
  */
 import { Socket } from "node:net";
-import { encodeCall } from "../../backup/cluster/calls.js";
-import { FORMAT } from "../../backup/manifest.js";
-import { HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../base/key.js";
-import { ByteStream } from "../../net/byte-stream.js";
-import { CommandTable } from "../../redis/plans/command-table.js";
-import { shaOf } from "../../redis/scripts/script-cache.js";
-import type { Services } from "../../services/services.js";
-import { COMMANDS } from "../commands/commands.js";
-import { Dispatcher } from "../commands/dispatch.js";
-import { Connection } from "../connection/connection.js";
-import { ServerContext } from "../state/server-context.js";
-import { Users } from "../state/users.js";
+import { encodeCall } from "../../backup/cluster/calls.ts";
+import { FORMAT } from "../../backup/manifest.ts";
+import { HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../base/key.ts";
+import { ByteStream } from "../../net/byte-stream.ts";
+import { CommandTable } from "../../redis/plans/command-table.ts";
+import { shaOf } from "../../redis/scripts/script-cache.ts";
+import type { Services } from "../../services/services.ts";
+import { COMMANDS } from "../commands/commands.ts";
+import { Dispatcher } from "../commands/dispatch.ts";
+import { Connection } from "../connection/connection.ts";
+import { ServerContext } from "../state/server-context.ts";
+import { Users } from "../state/users.ts";
 
 type Words = readonly string[];
 

@@ -2,11 +2,11 @@
  * Notes for each running backup the keys that may change at this node (C28). A session exists only in
  * memory. If it is dropped, the backup relies on the other members, or begins again.
  */
-import type { RequestOf, ShortAnswer } from "../../backup/cluster/calls.js";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { isUserKey, type Key } from "../../base/key.js";
-import type { GroupKeys } from "../../replica/group-keys.js";
-import { sleep } from "../common/timers.js";
+import type { RequestOf, ShortAnswer } from "../../backup/cluster/calls.ts";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { isUserKey, type Key } from "../../base/key.ts";
+import type { GroupKeys } from "../../replica/group-keys.ts";
+import { sleep } from "../common/timers.ts";
 
 const MOST_SESSIONS = 256;
 /** A session is dropped after this time without a request, or if its noted names take this much memory. */
@@ -40,7 +40,7 @@ export class ChangeNotes {
 
   /** Comes before `report`. False: call it again later. */
   async prepare({ changing }: Source): Promise<boolean> {
-    for (const untilTick = this.#clock.tick() + MOST_SEARCH_MS; !changing.prepare(); ) {
+    for (const untilTick = this.#clock.tick() + MOST_SEARCH_MS; !changing.prepare();) {
       if (this.#clock.tick() >= untilTick) return false;
       await sleep(this.#clock, 1);
     }

@@ -2,9 +2,9 @@
  * Serves the pages of backups that follow the order of this node's disk (D30). Such an order has no cursor that a
  * caller could keep, so each reader has a session here. It reads some pages ahead, which the disk merges.
  */
-import type { PageRequest } from "../../backup/cluster/calls.js";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { DiskPage, DiskPager, GroupKeys } from "../../replica/group-keys.js";
+import type { PageRequest } from "../../backup/cluster/calls.ts";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { DiskPage, DiskPager, GroupKeys } from "../../replica/group-keys.ts";
 
 const PAGES_AHEAD = 8;
 const IDLE_MS = 600_000;

@@ -1,8 +1,8 @@
 /** When the last complete backup began of which this node was told. A note keeps that over a restart. */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import type { NodeNotes } from "../../node/node-notes.js";
-import { decodeMessage, encodeMessage } from "../common/node-message.js";
+import type { Clock } from "../../base/clock.ts";
+import type { NodeNotes } from "../../node/node-notes.ts";
+import { decodeMessage, encodeMessage } from "../common/node-message.ts";
 
 const NOTE = "last-backup";
 const noteShape = z.object({ startedMs: z.number() });

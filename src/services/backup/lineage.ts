@@ -1,10 +1,10 @@
 /** A random name of this very cluster, which its backups carry. One that is set up anew gets another, whatever its configuration (E10). */
 import { randomUUID } from "node:crypto";
-import { settingKey } from "../../base/key.js";
-import { readKey, writeKey } from "../../node/promises.js";
-import type { Keys } from "../../values/keys.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { PURPOSE } from "../../values/purpose.js";
+import { settingKey } from "../../base/key.ts";
+import { readKey, writeKey } from "../../node/promises.ts";
+import type { Keys } from "../../values/keys.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import { PURPOSE } from "../../values/purpose.ts";
 
 const KEY = settingKey("lineage");
 

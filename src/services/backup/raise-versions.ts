@@ -2,15 +2,15 @@
  * Before a restore, raises the horizons of empty databases above all that the saved cluster can have reached until now. So
  * each key, restored or new, gets a version that no client can know from there (E10).
  */
-import type { SavedVersions } from "../../backup/saved-versions.js";
-import type { Clock } from "../../base/clock.js";
-import { DATABASES } from "../../base/key.js";
-import { runTask, type Task } from "../../base/task.js";
-import { VERSIONS_PER_POSITION } from "../../paxos/entry.js";
-import type { KeyService } from "../../replica/service.js";
-import type { ClusterKeys } from "../keys/cluster-keys.js";
-import { readLineage } from "./lineage.js";
-import type { Flush } from "../keys/flush.js";
+import type { SavedVersions } from "../../backup/saved-versions.ts";
+import type { Clock } from "../../base/clock.ts";
+import { DATABASES } from "../../base/key.ts";
+import { runTask, type Task } from "../../base/task.ts";
+import { VERSIONS_PER_POSITION } from "../../paxos/entry.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { ClusterKeys } from "../keys/cluster-keys.ts";
+import { readLineage } from "./lineage.ts";
+import type { Flush } from "../keys/flush.ts";
 
 /** Each position takes a round of consensus, so no key keeps up this rate. Versions then fit into 53 bits for 139 years. */
 const POSITIONS_PER_MS = 16;

@@ -1,11 +1,11 @@
 /** Strong reads of many keys, a few at a time. */
-import type { Key } from "../../base/key.js";
-import { readKey } from "../../node/promises.js";
-import type { Keys } from "../../values/keys.js";
-import type { Admission } from "../common/admission.js";
-import { runAdmitted } from "../common/run-admitted.js";
-import type { ReadOutcome } from "../../values/operation.js";
-import type { Account } from "../../base/budget.js";
+import type { Key } from "../../base/key.ts";
+import { readKey } from "../../node/promises.ts";
+import type { Keys } from "../../values/keys.ts";
+import type { Admission } from "../common/admission.ts";
+import { runAdmitted } from "../common/run-admitted.ts";
+import type { ReadOutcome } from "../../values/operation.ts";
+import type { Account } from "../../base/budget.ts";
 
 /** The number of concurrent reads. Each brings the whole value into memory. */
 const WINDOW = 16;

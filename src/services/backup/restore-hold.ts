@@ -5,12 +5,12 @@
  * It also has the mark of an unfinished import, which lasts only while nobody else writes.
  */
 import { z } from "zod";
-import { Selection, type SelectionOptions, selectionShape } from "../../backup/restore/selection.js";
-import { assert } from "../../base/assert.js";
-import type { Clock } from "../../base/clock.js";
-import { clientBytes, type Key, rawKey } from "../../base/key.js";
-import { readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.js";
-import { sleep } from "../common/timers.js";
+import { Selection, type SelectionOptions, selectionShape } from "../../backup/restore/selection.ts";
+import { assert } from "../../base/assert.ts";
+import type { Clock } from "../../base/clock.ts";
+import { clientBytes, type Key, rawKey } from "../../base/key.ts";
+import { readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.ts";
+import { sleep } from "../common/timers.ts";
 
 const RETRY_MS = 250;
 const SETTING = "restore";

@@ -9,7 +9,7 @@
  * one command waits for one short turn of each other client, however many commands they have pipelined. They wait for
  * as long as the node serves others, unless the overload does not end.
  */
-import { type Clock, every, type TimerHandle } from "../../base/clock.js";
+import { type Clock, every, type TimerHandle } from "../../base/clock.ts";
 import {
   CHECK_MS,
   Flow,
@@ -23,7 +23,7 @@ import {
   QUEUE_SHARE,
   GROWTH,
   USUAL_BOUND,
-} from "./flow.js";
+} from "./flow.ts";
 
 /** A connection or request that waits for its turn. */
 export interface Waiter {

@@ -1,8 +1,8 @@
 /** Says when keys should be read because their values expire. Nothing else reports that in time, but the read does it (P25). */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import { type Key, rawKey } from "../../base/key.js";
-import { sortedKeys } from "../../storage/sorted-keys.js";
-import { NO_EXPIRY } from "../../values/operation.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import { type Key, rawKey } from "../../base/key.ts";
+import { sortedKeys } from "../../storage/sorted-keys.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
 
 /** Clocks differ, so a key is read this long after its expiry time. */
 const SLACK_MS = 20;

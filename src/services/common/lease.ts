@@ -2,7 +2,7 @@
  * Tells whether a node may still act on its copy of a setting (C53). A strong read of the setting is a lease, which counts
  * from the start of the read. A change that some node has not confirmed is acknowledged only when all earlier leases have ended.
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
 
 export const LEASE_MS = 2000;
 /** What a change waits for. The rest allows for clocks of different speeds. */

@@ -3,8 +3,8 @@
  * lost its disk, its next start would begin a new, empty cluster and answer clients. So the configuration must name
  * other nodes under `join` before the cluster grows.
  */
-import { formatAddress, type ServerConfig } from "../../config/index.js";
-import { type ClusterMap, type MapNode, onlyMember } from "../../map/cluster-map.js";
+import { formatAddress, type ServerConfig } from "../../config/index.ts";
+import { type ClusterMap, type MapNode, onlyMember } from "../../map/cluster-map.ts";
 
 /** What the next start of this node reads. */
 export interface ConfigSource {

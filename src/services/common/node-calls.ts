@@ -3,11 +3,11 @@
  * needs longer for its answer reports progress.
  */
 import type { z } from "zod";
-import { type Clock, every } from "../../base/clock.js";
-import { Calls } from "../../mesh/calls.js";
-import type { Relay } from "../../node/index.js";
-import { decodeMessage, encodeMessage } from "./node-message.js";
-import { runTask, type Task } from "../../base/task.js";
+import { type Clock, every } from "../../base/clock.ts";
+import { Calls } from "../../mesh/calls.ts";
+import type { Relay } from "../../node/index.ts";
+import { decodeMessage, encodeMessage } from "./node-message.ts";
+import { runTask, type Task } from "../../base/task.ts";
 
 /** Part of the wire format: append only. */
 const KINDS = [

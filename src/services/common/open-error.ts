@@ -2,9 +2,9 @@
  * The errors of opening a server or a node, with a closed list of codes. `exitCode` is that of the command: 2 =
  * configuration, 3 = data refused, 4 = I/O.
  */
-import { type OpenErrorCode, PlogError } from "../../base/plog-error.js";
-import { NodeError, type NodeErrorCode } from "../../replica/common/node-error.js";
-import { type StoreOpenCode, StoreOpenError } from "../../storage/errors.js";
+import { type OpenErrorCode, PlogError } from "../../base/plog-error.ts";
+import { NodeError, type NodeErrorCode } from "../../replica/common/node-error.ts";
+import { type StoreOpenCode, StoreOpenError } from "../../storage/errors.ts";
 
 const EXIT_CODES: Readonly<Record<OpenErrorCode, 2 | 3 | 4>> = {
   CONFIG: 2,

@@ -3,13 +3,13 @@
  * end as UNKNOWN. This is only advice: if the time runs out, the stop is like a crash.
  */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { machineOf } from "../../base/workers.js";
-import type { KnownMap } from "../../node/index.js";
-import type { KeyService } from "../../replica/service.js";
-import type { NodeCalls } from "./node-calls.js";
-import { decodeMessage, encodeMessage } from "./node-message.js";
-import { waitUntil } from "./timers.js";
+import type { Clock } from "../../base/clock.ts";
+import { machineOf } from "../../base/workers.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { NodeCalls } from "./node-calls.ts";
+import { decodeMessage, encodeMessage } from "./node-message.ts";
+import { waitUntil } from "./timers.ts";
 
 const SILENCE_MS = 1000;
 /** The writes get the time of a request, but no more than this. */

@@ -1,12 +1,12 @@
 /** The time, random numbers and measurements that the services take from their process. */
-import type { Clock } from "../../base/clock.js";
-import type { Random } from "../../base/random.js";
-import { SystemClock } from "../../node/system-clock.js";
-import { groupFreeMemory, machineLimits } from "../../config/machine-limits.js";
-import { nextTick } from "../../storage/real-timers.js";
-import type { MachineMemory } from "../../node/memory-watch.js";
-import { type MemorySizes, presentMemoryLimit } from "../../config/cache-size.js";
-import { readText } from "../../storage/places/read-text.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Random } from "../../base/random.ts";
+import { SystemClock } from "../../node/system-clock.ts";
+import { groupFreeMemory, machineLimits } from "../../config/machine-limits.ts";
+import { nextTick } from "../../storage/real-timers.ts";
+import type { MachineMemory } from "../../node/memory-watch.ts";
+import { type MemorySizes, presentMemoryLimit } from "../../config/cache-size.ts";
+import { readText } from "../../storage/places/read-text.ts";
 
 /** All that differs between a real process and a simulated one. */
 export interface Platform {

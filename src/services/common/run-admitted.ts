@@ -1,5 +1,5 @@
 /** Admission for callers that use promises. */
-import type { Admission } from "./admission.js";
+import type { Admission } from "./admission.ts";
 
 const FAILURES: ReadonlySet<unknown> = new Set(["refused", "not-applied", "unknown"]);
 

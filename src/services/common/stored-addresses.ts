@@ -1,8 +1,8 @@
 /** Keeps the addresses of the peers' names in a note, so that a node finds its peers after a restart without a name server. */
 import { z } from "zod";
-import type { PeerNames } from "../../net/peer-names.js";
-import type { NodeNotes } from "../../node/node-notes.js";
-import { decodeMessage, encodeMessage } from "./node-message.js";
+import type { PeerNames } from "../../net/peer-names.ts";
+import type { NodeNotes } from "../../node/node-notes.ts";
+import { decodeMessage, encodeMessage } from "./node-message.ts";
 
 const NOTE = "addresses";
 const noteShape = z.array(z.tuple([z.string(), z.array(z.object({ address: z.string(), family: z.int() }))]));

@@ -1,5 +1,5 @@
 /** Waits and background timers on a Clock, so that the services also run on virtual time. */
-import type { Clock, TimerHandle } from "../../base/clock.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
 
 export function sleep(clock: Clock, ms: number): Promise<void> {
   return new Promise((resolve) => clock.after(ms, resolve));

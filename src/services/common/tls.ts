@@ -2,10 +2,10 @@
 import { readFileSync } from "node:fs";
 import type { TlsOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
-import type { PeerTlsFiles, ServerConfig, TlsFiles } from "../../config/index.js";
-import type { PeerProof, PeerTls } from "../../net/options.js";
-import { keyOfSecret } from "../../net/secret-tls.js";
-import { OpenError } from "./open-error.js";
+import type { PeerTlsFiles, ServerConfig, TlsFiles } from "../../config/index.ts";
+import type { PeerProof, PeerTls } from "../../net/options.ts";
+import { keyOfSecret } from "../../net/secret-tls.ts";
+import { OpenError } from "./open-error.ts";
 
 /** A client that does not complete its handshake in this time is disconnected. */
 const HANDSHAKE_MS = 10_000;

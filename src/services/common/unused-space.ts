@@ -1,8 +1,8 @@
 /** Describes the volumes that use only a part of their disk, or of the configured size. */
 import { statSync } from "node:fs";
-import { formatSize } from "../../config/index.js";
-import { deviceBytesOf } from "../../storage/places/disks.js";
-import type { StoreFacts } from "../../storage/store.js";
+import { formatSize } from "../../config/index.ts";
+import { deviceBytesOf } from "../../storage/places/disks.ts";
+import type { StoreFacts } from "../../storage/store.ts";
 
 /** Of a volume (D1). */
 const MOST_EXTENTS = 262_143;

@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { z } from "zod";
-import { PACKAGE_ROOT } from "../../storage/package-root.js";
-import { RELEASES } from "../../base/levels.js";
+import { PACKAGE_ROOT } from "../../storage/package-root.ts";
+import { RELEASES } from "../../base/levels.ts";
 
 /** The Redis version whose replies the server imitates. Clients use it to choose their commands. */
 export const REDIS_VERSION = "7.2.0";

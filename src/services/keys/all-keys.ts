@@ -1,12 +1,12 @@
 /** KEYS outside of a call: all matching keys as they were at one moment (L11). */
-import { slotOfName } from "../../base/hash-slot.js";
-import type { Key } from "../../base/key.js";
-import type { Task } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import { hasSlot, type Slots } from "../../replica/group-names.js";
-import type { KeyFilter } from "../../values/key-lists.js";
-import type { ClusterKeys } from "./cluster-keys.js";
-import type { Flush } from "./flush.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import type { Key } from "../../base/key.ts";
+import type { Task } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import { hasSlot, type Slots } from "../../replica/group-names.ts";
+import type { KeyFilter } from "../../values/key-lists.ts";
+import type { ClusterKeys } from "./cluster-keys.ts";
+import type { Flush } from "./flush.ts";
 
 const MOST_TRIES = 3;
 const CHANGING: ListProblem = {

@@ -1,12 +1,12 @@
 /** One attempt of a coordinator to flush databases: hold, freeze, decide, and tell all nodes (E2 to E5). */
-import { type Task, waitFor } from "../../base/task.js";
-import type { FlushState } from "../../codec/flush.js";
-import type { NodeFlushes, RegisterState } from "../../node/index.js";
-import { majorityOf } from "../../paxos/quorum.js";
-import type { FrozenReport } from "../../replica/flush/participant.js";
-import type { Slots } from "../../replica/group-names.js";
-import type { Asked, FlushCalls, FlushRequest, Judgement } from "./flush-calls.js";
-import type { KeysHost } from "./questions.js";
+import { type Task, waitFor } from "../../base/task.ts";
+import type { FlushState } from "../../codec/flush.ts";
+import type { NodeFlushes, RegisterState } from "../../node/index.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
+import type { FrozenReport } from "../../replica/flush/participant.ts";
+import type { Slots } from "../../replica/group-names.ts";
+import type { Asked, FlushCalls, FlushRequest, Judgement } from "./flush-calls.ts";
+import type { KeysHost } from "./questions.ts";
 
 /** The part of its patience that the coordinator has for a minority. Writes under way there would end in doubt. */
 const GRACE_SHARE = 1 / 4;
@@ -140,7 +140,7 @@ export class FlushAttempt {
     if (written.status === "ok") return flushed;
     if (written.status === "failed") return LOST;
     if (written.status === "not-applied") return { status: "refused", reply: `${written.code} ${written.message}` };
-    for (const untilTick = clock.tick() + requestMs; this.#outcome === null && clock.tick() < untilTick; ) {
+    for (const untilTick = clock.tick() + requestMs; this.#outcome === null && clock.tick() < untilTick;) {
       yield (resume) => clock.after(RETRY_MS, resume);
       this.#outcome = yield* flushes.register.end(next.attempts);
     }

@@ -1,11 +1,11 @@
 /** The requests of a flush's coordinator to all nodes, and the wait for enough answers. */
 import { z } from "zod";
-import type { TimerHandle } from "../../base/clock.js";
-import { DATABASES } from "../../base/key.js";
-import { runTask, type Task } from "../../base/task.js";
-import type { NodeFlushes } from "../../node/index.js";
-import { decodeMessage, encodeMessage } from "../common/node-message.js";
-import { countShape, type KeysHost, questionShape } from "./questions.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import { DATABASES } from "../../base/key.ts";
+import { runTask, type Task } from "../../base/task.ts";
+import type { NodeFlushes } from "../../node/index.ts";
+import { decodeMessage, encodeMessage } from "../common/node-message.ts";
+import { countShape, type KeysHost, questionShape } from "./questions.ts";
 
 /** A node that works on a request reports its progress more often. */
 const SILENCE_MS = 1500;

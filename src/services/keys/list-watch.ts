@@ -3,13 +3,13 @@
  * while none of them notes it. Each other key is read before that moment and after it.
  */
 import { z } from "zod";
-import type { Key } from "../../base/key.js";
-import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { KeyFilter } from "../../values/key-lists.js";
-import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
-import { type Found, isListed, readKeys } from "./existing-keys.js";
-import { type Answer, countShape, type KeysHost, type NotesPlace } from "./questions.js";
+import type { Key } from "../../base/key.ts";
+import { runTask, type Task, waitFor, waitForAll } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { KeyFilter } from "../../values/key-lists.ts";
+import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.ts";
+import { type Found, isListed, readKeys } from "./existing-keys.ts";
+import { type Answer, countShape, type KeysHost, type NotesPlace } from "./questions.ts";
 
 /** Then the keys count as changing for ever. */
 const MOST_ROUNDS = 12;

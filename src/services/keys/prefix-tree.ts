@@ -24,7 +24,7 @@ export class PrefixTree<Item> {
 
   delete(prefix: string, item: Item): void {
     const path = [this.#root];
-    for (let at = 0; at < prefix.length; ) {
+    for (let at = 0; at < prefix.length;) {
       const child = path.at(-1)?.children?.get(prefix.charCodeAt(at));
       if (child === undefined || !prefix.startsWith(child.label, at)) return;
       path.push(child);
@@ -47,7 +47,7 @@ export class PrefixTree<Item> {
   find(name: string): readonly Item[] {
     let found: readonly Item[] = NONE;
     let branch: Branch<Item> | undefined = this.#root;
-    for (let at = 0; branch !== undefined && name.startsWith(branch.label, at); ) {
+    for (let at = 0; branch !== undefined && name.startsWith(branch.label, at);) {
       if (branch.items !== null && branch.items.size > 0) found = [...found, ...branch.items];
       at += branch.label.length;
       branch = branch.children?.get(name.charCodeAt(at));

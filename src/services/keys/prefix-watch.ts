@@ -2,17 +2,17 @@
  * Follows the strings under a prefix, so that a copy of them stays right (L8). Reports of changes only say which keys to
  * read. After a gap in these reports, it lists the prefix, and compares the versions with those that its caller has.
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { Loaded } from "../../executor/transactions/commits.js";
-import type { NameSpan } from "../../replica/group-names.js";
-import { entriesIn, type SortedKeys, sortedKeys } from "../../storage/sorted-keys.js";
-import { shownKind } from "../../values/content.js";
-import { NO_EXPIRY } from "../../values/operation.js";
-import { ExpiringKeys } from "../common/expiring-keys.js";
-import { MOST_NAMES } from "./questions.js";
-import { type KeyVersion, type PageQuery, problemAt, PROVEN_ABSENT, type RangePage, spanOfPrefix } from "./ranges.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { Loaded } from "../../executor/transactions/commits.ts";
+import type { NameSpan } from "../../replica/group-names.ts";
+import { entriesIn, type SortedKeys, sortedKeys } from "../../storage/sorted-keys.ts";
+import { shownKind } from "../../values/content.ts";
+import { NO_EXPIRY } from "../../values/operation.ts";
+import { ExpiringKeys } from "../common/expiring-keys.ts";
+import { MOST_NAMES } from "./questions.ts";
+import { type KeyVersion, type PageQuery, problemAt, PROVEN_ABSENT, type RangePage, spanOfPrefix } from "./ranges.ts";
 
 /** More reported keys than this, or more bytes of their names, do not wait for the caller. */
 const [MAX_UNREAD_KEYS, MAX_UNREAD_BYTES] = [100_000, 16 << 20];

@@ -1,19 +1,19 @@
 /** What a node asks the members of a group about their keys, and what they answer. */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { SLOTS } from "../../base/hash-slot.js";
-import { DATABASES } from "../../base/key.js";
-import { type Task, waitFor } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { KnownMap } from "../../node/index.js";
-import type { DeadMarks } from "../../replica/gate/dead-marks.js";
-import type { MemberPage, MemberRange, MemberTally } from "../../replica/group-names.js";
-import type { KeyService } from "../../replica/service.js";
-import { LimitError } from "../../values/errors.js";
-import { RANKS } from "../../values/key-lists.js";
-import type { Admission } from "../common/admission.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { keyShape } from "../common/node-message.js";
+import type { Clock } from "../../base/clock.ts";
+import { SLOTS } from "../../base/hash-slot.ts";
+import { DATABASES } from "../../base/key.ts";
+import { type Task, waitFor } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { DeadMarks } from "../../replica/gate/dead-marks.ts";
+import type { MemberPage, MemberRange, MemberTally } from "../../replica/group-names.ts";
+import type { KeyService } from "../../replica/service.ts";
+import { LimitError } from "../../values/errors.ts";
+import { RANKS } from "../../values/key-lists.ts";
+import type { Admission } from "../common/admission.ts";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { keyShape } from "../common/node-message.ts";
 
 /** A member examines at most this many names for one answer, so that its clients wait only a millisecond or two. */
 export const MOST_NAMES = 1024;
@@ -123,7 +123,7 @@ export function* answerDurably(host: KeysHost, question: Question): Task<Answer>
   if (filter.notedFor === undefined || notes === undefined) return yield* answerWhenStored(host, question);
   const noting = notes.begin(filter.notedFor, filter);
   if (noting === null) return { code: "BUSY", message: "too many lists are under way, try again later" };
-  for (const untilTick = host.clock.tick() + host.requestMs; !noting.showsEarlierRecords(); ) {
+  for (const untilTick = host.clock.tick() + host.requestMs; !noting.showsEarlierRecords();) {
     if (host.clock.tick() >= untilTick) return { code: "BUSY", message: `the disk of ${host.nodeId} is too slow` };
     yield (resume) => host.clock.after(1, resume);
   }
@@ -136,7 +136,7 @@ function* answerWhenStored(host: KeysHost, question: Question): Task<Answer> {
   const { clock, service } = host;
   const whenStored = service.groupNames(question.group)?.source.whenStored;
   if (whenStored !== undefined && !(yield* waitFor(whenStored))) return UNDECIDED_COMMIT;
-  for (const untilTick = clock.tick() + PROMISE_MS; ; ) {
+  for (const untilTick = clock.tick() + PROMISE_MS; ;) {
     const answer = answerAsMember(host, question);
     const isEarly = "promisedMs" in answer && answer.promisedMs < (question.promiseMs ?? 0);
     if (!isEarly || clock.tick() >= untilTick) return answer;

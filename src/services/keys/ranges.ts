@@ -1,13 +1,13 @@
 /** Pages of keys in the order of names, with their versions or values (L7). No node keeps anything between two pages. */
-import { clientBytes, databaseOf, type Key, rawKey } from "../../base/key.js";
-import { type Task, waitFor } from "../../base/task.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { Commits, Loaded } from "../../executor/transactions/commits.js";
-import { DOUBTFUL, type MemberRange, type NameSpan, restOf } from "../../replica/group-names.js";
-import { endOfPrefix } from "../../storage/native/ordered-pages.js";
-import type { Content } from "../../values/content.js";
-import { hasType } from "../../values/key-lists.js";
-import type { ClusterKeys } from "./cluster-keys.js";
+import { clientBytes, databaseOf, type Key, rawKey } from "../../base/key.ts";
+import { type Task, waitFor } from "../../base/task.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { Commits, Loaded } from "../../executor/transactions/commits.ts";
+import { DOUBTFUL, type MemberRange, type NameSpan, restOf } from "../../replica/group-names.ts";
+import { endOfPrefix } from "../../storage/native/ordered-pages.ts";
+import type { Content } from "../../values/content.ts";
+import { hasType } from "../../values/key-lists.ts";
+import type { ClusterKeys } from "./cluster-keys.ts";
 
 /** No further values are read for a page that has so many bytes. */
 const PAGE_BYTES = 4 << 20;

@@ -3,19 +3,19 @@
  * Only the content of a page names its owner, so the pages of a slot are divided among the owners of a sample.
  */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { slotOfName } from "../../base/hash-slot.js";
-import { isPageKey, type Key } from "../../base/key.js";
-import { MAX_CALL_BYTES } from "../../executor/limits.js";
-import type { ListProblem } from "../../executor/lists/list-loads.js";
-import type { LoadedPage } from "../../executor/pages/pages.js";
-import type { ReachedParts } from "../../executor/reach.js";
-import type { KnownMap } from "../../node/index.js";
-import type { KeyService } from "../../replica/service.js";
-import { DamagedStructure, decodePage } from "../../values/structures/tree.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { encodeMessage, keyShape } from "../common/node-message.js";
-import { nextTurn } from "../common/timers.js";
+import type { Clock } from "../../base/clock.ts";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { isPageKey, type Key } from "../../base/key.ts";
+import { MAX_CALL_BYTES } from "../../executor/limits.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { LoadedPage } from "../../executor/pages/pages.ts";
+import type { ReachedParts } from "../../executor/reach.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { KeyService } from "../../replica/service.ts";
+import { DamagedStructure, decodePage } from "../../values/structures/tree.ts";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { encodeMessage, keyShape } from "../common/node-message.ts";
+import { nextTurn } from "../common/timers.ts";
 
 const KEYS_PER_STEP = 500;
 const SAMPLED_PAGES = 16;
@@ -132,7 +132,7 @@ export class Usage {
       const at = pages.count++ < SAMPLED_PAGES ? pages.count - 1 : Math.floor(random() * pages.count); // reservoir sampling
       if (at < SAMPLED_PAGES) pages.sample[at] = key;
     };
-    for (let place: bigint | null = 0n; place !== null; ) {
+    for (let place: bigint | null = 0n; place !== null;) {
       const keys = service.groupKeys(group);
       if (keys?.isComplete !== true) return null;
       place = keys.measure(place, KEYS_PER_STEP, visit).next;

@@ -5,10 +5,10 @@
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
 import type { Logger } from "pino";
-import type { Clock } from "../../base/clock.js";
-import { OpenError } from "../common/open-error.js";
-import { certificatesOf, checkFiles, type Files, type Names, pathsOf, SECTIONS } from "./certificates.js";
-import type { Vitals } from "./vitals.js";
+import type { Clock } from "../../base/clock.ts";
+import { OpenError } from "../common/open-error.ts";
+import { certificatesOf, checkFiles, type Files, type Names, pathsOf, SECTIONS } from "./certificates.ts";
+import type { Vitals } from "./vitals.ts";
 
 /** Files count when they are equal at two looks in a row, so that their writer has ended. */
 const LOOK_MS = 1000;

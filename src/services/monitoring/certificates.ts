@@ -1,11 +1,11 @@
 /** Judges the configured certificates: for how long they are valid, and whether other nodes would accept this one's. */
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
-import type { ServerConfig } from "../../config/index.js";
-import type { CertificateReport } from "./cluster-report.js";
-import { whyInvalid } from "./problems.js";
-import { OpenError } from "../common/open-error.js";
-import { peerTlsOf, readSetting, secureOptions } from "../common/tls.js";
-import { machineOf } from "../../base/workers.js";
+import type { ServerConfig } from "../../config/index.ts";
+import type { CertificateReport } from "./cluster-report.ts";
+import { whyInvalid } from "./problems.ts";
+import { OpenError } from "../common/open-error.ts";
+import { peerTlsOf, readSetting, secureOptions } from "../common/tls.ts";
+import { machineOf } from "../../base/workers.ts";
 
 export type Files = Pick<ServerConfig, "tls" | "httpTls" | "peerTls">;
 export type Names = Partial<Pick<ServerConfig, "clusterId" | "nodeId">>;

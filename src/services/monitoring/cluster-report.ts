@@ -2,8 +2,8 @@
  * The JSON that the HTTP port answers about the cluster, for the console and for programs. Fields are added, never renamed.
  * This file imports nothing, because the console's browser code uses it too.
  */
-import type { BudgetFigures } from "../../base/budget.js";
-import type { FlowReport } from "../common/flow.js";
+import type { BudgetFigures } from "../../base/budget.ts";
+import type { FlowReport } from "../common/flow.ts";
 
 /** Something that has stopped service, or will. problems.ts has all kinds. */
 export interface Problem {

@@ -2,10 +2,10 @@
  * The one judgement whether nodes have complete copies of their keys (P33). Every command that stops a node, deletes a store
  * or ends a membership asks it. It uses only what the nodes report of themselves, so a node without a report proves nothing.
  */
-import { machineOf } from "../../base/workers.js";
-import type { KnownMap } from "../../map/known-map.js";
-import type { ClusterReport } from "./cluster-report.js";
-import { type JudgedStatus, lackingText } from "./problems.js";
+import { machineOf } from "../../base/workers.ts";
+import type { KnownMap } from "../../map/known-map.ts";
+import type { ClusterReport } from "./cluster-report.ts";
+import { type JudgedStatus, lackingText } from "./problems.ts";
 
 /** Why a node does not count as a complete copy. Of these, only "behind" always ends by itself. */
 export type GapKind = "absent" | "learner-by-order" | "no-vote" | "damaged" | "no-space" | "behind";

@@ -2,12 +2,12 @@
  * The one entrance for the calls of HTTP and of the library: it admits, counts and times them. They take turns with the
  * connections of the Redis port (C52).
  */
-import type { Clock } from "../../base/clock.js";
-import { isUserKey, type Key } from "../../base/key.js";
-import { PlogError, PROBLEM_CODES } from "../../base/plog-error.js";
-import type { Admission } from "../common/admission.js";
-import { inTurn, type OnEnded, runCounted } from "../common/run-admitted.js";
-import type { Vitals } from "./vitals.js";
+import type { Clock } from "../../base/clock.ts";
+import { isUserKey, type Key } from "../../base/key.ts";
+import { PlogError, PROBLEM_CODES } from "../../base/plog-error.ts";
+import type { Admission } from "../common/admission.ts";
+import { inTurn, type OnEnded, runCounted } from "../common/run-admitted.ts";
+import type { Vitals } from "./vitals.ts";
 
 export interface EnteringCall {
   readonly access: "read" | "write";

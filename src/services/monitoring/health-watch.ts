@@ -1,9 +1,9 @@
 /** Examines a running node once per second: logs its problems, notes its load, and tells when it is cut off. */
 import type { Logger } from "pino";
-import { every, type TimerHandle } from "../../base/clock.js";
-import { ProblemLog } from "./problem-log.js";
-import { replicaStatus } from "./replica-status.js";
-import type { ReportedNode } from "./vitals.js";
+import { every, type TimerHandle } from "../../base/clock.ts";
+import { ProblemLog } from "./problem-log.ts";
+import { replicaStatus } from "./replica-status.ts";
+import type { ReportedNode } from "./vitals.ts";
 
 const CHECK_MS = 1000;
 

@@ -5,8 +5,8 @@
  * A key with more than 1/COUNTERS of the operations always has a counter. The possible error of each count is known.
  * All counts are halved once per minute, so that old load loses weight.
  */
-import type { Key } from "../../base/key.js";
-import type { Random } from "../../base/random.js";
+import type { Key } from "../../base/key.ts";
+import type { Random } from "../../base/random.ts";
 
 /** Number of keys with a counter. */
 const COUNTERS = 256;

@@ -1,7 +1,7 @@
 /** The load of the last five minutes, so that the console's charts do not begin empty. */
-import type { Platform } from "../common/platform.js";
-import type { Durations, Failures, LoadSample } from "./cluster-report.js";
-import type { Histogram } from "./histogram.js";
+import type { Platform } from "../common/platform.ts";
+import type { Durations, Failures, LoadSample } from "./cluster-report.ts";
+import type { Histogram } from "./histogram.ts";
 
 const SAMPLE_MS = 10_000;
 const MAX_SAMPLES = 31;

@@ -1,9 +1,9 @@
 /** What this node reports about itself to the console: its replica, its load and its disk. Computed on request only. */
-import type { NodeReport } from "./cluster-report.js";
-import { durationsOf } from "./load-history.js";
-import { replicaStatus } from "./replica-status.js";
-import { DIGEST_BUCKETS } from "../../storage/store.js";
-import type { ReportedNode } from "./vitals.js";
+import type { NodeReport } from "./cluster-report.ts";
+import { durationsOf } from "./load-history.ts";
+import { replicaStatus } from "./replica-status.ts";
+import { DIGEST_BUCKETS } from "../../storage/store.ts";
+import type { ReportedNode } from "./vitals.ts";
 
 export function nodeReport(node: ReportedNode): NodeReport {
   const { service, vitals } = node;

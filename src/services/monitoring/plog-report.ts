@@ -1,7 +1,7 @@
 /** One key on every replica, as commands and HTTP report it. */
-import type { PLogView } from "../../replica/service.js";
-import { isBallot } from "../../paxos/ballot.js";
-import type { PlogReport } from "./cluster-report.js";
+import type { PLogView } from "../../replica/service.ts";
+import { isBallot } from "../../paxos/ballot.ts";
+import type { PlogReport } from "./cluster-report.ts";
 
 /** `views` are in the order of the replicas' numbers. */
 export function plogReport(views: readonly PLogView[]): PlogReport {

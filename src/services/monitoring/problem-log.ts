@@ -1,6 +1,6 @@
 /** Writes problems to the log: when they begin, once per hour while they last, and when they end. */
 import type { Logger } from "pino";
-import type { Problem } from "./cluster-report.js";
+import type { Problem } from "./cluster-report.ts";
 
 /** Shorter problems are usual, for example while the nodes start. A problem must also be gone for this long to end. */
 const LASTING_MS = 1500;

@@ -1,10 +1,10 @@
 /** Whether a request to this node can succeed. A full store counts as ready, because clients must reach it to delete keys. */
-import { majorityOf } from "../../paxos/quorum.js";
-import type { GroupReport } from "./cluster-report.js";
-import { gapOf } from "./copies.js";
-import { type JudgedStatus, loadingText, whyInvalid } from "./problems.js";
-import { groupReport, replicaStatus } from "./replica-status.js";
-import type { ReportedNode } from "./vitals.js";
+import { majorityOf } from "../../paxos/quorum.ts";
+import type { GroupReport } from "./cluster-report.ts";
+import { gapOf } from "./copies.ts";
+import { type JudgedStatus, loadingText, whyInvalid } from "./problems.ts";
+import { groupReport, replicaStatus } from "./replica-status.ts";
+import type { ReportedNode } from "./vitals.ts";
 
 export interface Check {
   readonly name: string;

@@ -1,7 +1,7 @@
 /** What has happened lately, as this node saw it: for the console. The list is in memory, and ends with the process. */
-import type { ClusterMap } from "../../map/index.js";
-import { moveProgress } from "../../map/move-progress.js";
-import type { NodeCondition, Problem, RecentEvent } from "./cluster-report.js";
+import type { ClusterMap } from "../../map/index.ts";
+import { moveProgress } from "../../map/move-progress.ts";
+import type { NodeCondition, Problem, RecentEvent } from "./cluster-report.ts";
 
 const MOST_EVENTS = 100;
 /** Keys that are fetched with shorter pauses count as one repair. */

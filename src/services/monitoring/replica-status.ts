@@ -1,13 +1,13 @@
 /** The state of this node's replica, for people, tools and `plogdb cluster status`. */
-import type { GroupStats, PeerView } from "../../node/index.js";
-import { needsDecision } from "../../replica/repair/findings.js";
-import type { ReplicaService } from "../../replica/service.js";
-import { hasMajority } from "../../replica/stats/peer-view.js";
-import type { ClusterMapService } from "../../node/cluster-map-service.js";
-import { PLOGDB_VERSION } from "../common/version.js";
-import type { GroupReport, NodeCondition } from "./cluster-report.js";
-import { problemsOf } from "./problems.js";
-import type { ReportedNode } from "./vitals.js";
+import type { GroupStats, PeerView } from "../../node/index.ts";
+import { needsDecision } from "../../replica/repair/findings.ts";
+import type { ReplicaService } from "../../replica/service.ts";
+import { hasMajority } from "../../replica/stats/peer-view.ts";
+import type { ClusterMapService } from "../../node/cluster-map-service.ts";
+import { PLOGDB_VERSION } from "../common/version.ts";
+import type { GroupReport, NodeCondition } from "./cluster-report.ts";
+import { problemsOf } from "./problems.ts";
+import type { ReportedNode } from "./vitals.ts";
 
 /** The growth of an emptier store says little about its future. */
 const TELLING_SHARE = 0.5;

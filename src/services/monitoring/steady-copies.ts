@@ -4,12 +4,12 @@
  * node brings what was lost.
  */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { runTask, type Task, waitFor, waitForAll } from "../../base/task.js";
-import type { KnownMap } from "../../node/index.js";
-import type { KeyService } from "../../replica/service.js";
-import type { Answers, NodeCalls } from "../common/node-calls.js";
-import { decodeMessage, encodeMessage } from "../common/node-message.js";
+import type { Clock } from "../../base/clock.ts";
+import { runTask, type Task, waitFor, waitForAll } from "../../base/task.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { Answers, NodeCalls } from "../common/node-calls.ts";
+import { decodeMessage, encodeMessage } from "../common/node-message.ts";
 
 const SILENCE_MS = 1000;
 

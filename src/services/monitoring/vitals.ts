@@ -1,17 +1,17 @@
 /** What a node reports about its process. Some of it is known, and counted, before the node is open. */
-import { Random } from "../../base/random.js";
-import type { KnownMap } from "../../map/known-map.js";
-import type { ClusterMapService } from "../../node/cluster-map-service.js";
-import type { KeyService } from "../../replica/service.js";
-import type { BadBlock } from "../../storage/native/bad-blocks.js";
-import type { PlaceWarning } from "../../storage/places/place.js";
-import type { Platform } from "../common/platform.js";
-import type { CertificateReport, Failures, NodeReport } from "./cluster-report.js";
-import { Histogram } from "./histogram.js";
-import { HotKeys } from "./hot-keys.js";
-import { LoadHistory } from "./load-history.js";
-import { RecentEvents } from "./recent-events.js";
-import { workerOf } from "../../base/workers.js";
+import { Random } from "../../base/random.ts";
+import type { KnownMap } from "../../map/known-map.ts";
+import type { ClusterMapService } from "../../node/cluster-map-service.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { BadBlock } from "../../storage/native/bad-blocks.ts";
+import type { PlaceWarning } from "../../storage/places/place.ts";
+import type { Platform } from "../common/platform.ts";
+import type { CertificateReport, Failures, NodeReport } from "./cluster-report.ts";
+import { Histogram } from "./histogram.ts";
+import { HotKeys } from "./hot-keys.ts";
+import { LoadHistory } from "./load-history.ts";
+import { RecentEvents } from "./recent-events.ts";
+import { workerOf } from "../../base/workers.ts";
 
 export class Vitals {
   readonly platform: Platform;

@@ -13,22 +13,22 @@
  * - "any" and "single": all keys of the cluster;
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
  */
-import type { Clock } from "../../base/clock.js";
-import { clientBytes, databaseOf, type Key } from "../../base/key.js";
-import { hasEventClass } from "../../config/parameters.js";
-import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/loop/change-details.js";
-import type { ServedKeys } from "../../replica/service.js";
-import type { KeyEvent } from "../../executor/workspace.js";
-import { KeyWaits } from "./key-waits.js";
+import type { Clock } from "../../base/clock.ts";
+import { clientBytes, databaseOf, type Key } from "../../base/key.ts";
+import { hasEventClass } from "../../config/parameters.ts";
+import { CREATED, EXPIRY_DROPPED, EXPIRY_SET, STRUCTURE } from "../../replica/loop/change-details.ts";
+import type { ServedKeys } from "../../replica/service.ts";
+import type { KeyEvent } from "../../executor/workspace.ts";
+import { KeyWaits } from "./key-waits.ts";
 import {
   type ChannelKind,
   Subscriptions,
   type Delivery,
   type Subscriber,
   type SubscriptionKind,
-} from "./subscriptions.js";
-import { nextTick } from "../../storage/real-timers.js";
-import type { ChangeReceiver, ChangeStreams } from "./change-streams.js";
+} from "./subscriptions.ts";
+import { nextTick } from "../../storage/real-timers.ts";
+import type { ChangeReceiver, ChangeStreams } from "./change-streams.ts";
 
 type Receives = (client: Subscriber) => boolean;
 

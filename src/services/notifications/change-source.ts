@@ -4,12 +4,12 @@
  * acknowledges go to all followers, so a follower that has caught up with every node knows all acknowledged writes.
  */
 import { z } from "zod";
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { KnownMap } from "../../node/index.js";
-import type { KeyService } from "../../replica/service.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { KnownMap } from "../../node/index.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { decodeMessage, encodeMessage, keyShape } from "../common/node-message.ts";
 
 /** A poll is answered after this time, also without changes. */
 export const BEAT_MS = 250;

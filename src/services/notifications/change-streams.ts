@@ -8,10 +8,10 @@
  * While this node waits only for single keys, it names these, and the sources report no others (C22).
  */
 import { z } from "zod";
-import type { TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import { majorityOf } from "../../paxos/quorum.js";
-import { decodeMessage, encodeMessage } from "../common/node-message.js";
+import type { TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
+import { decodeMessage, encodeMessage } from "../common/node-message.ts";
 import {
   BEAT_MS,
   type Changes,
@@ -20,8 +20,8 @@ import {
   type Poll,
   type Standing,
   type StreamsHost,
-} from "./change-source.js";
-import { StreamFilter } from "./stream-filter.js";
+} from "./change-source.ts";
+import { StreamFilter } from "./stream-filter.ts";
 
 const SILENCE_MS = 1000;
 /** Messages wait at most so long for the changes of a node. */

@@ -5,13 +5,13 @@
  * The key is read when this node learns of a change, when it may have missed one (watched-keys.ts), and when the key's
  * deadline passes.
  */
-import type { Key } from "../../base/key.js";
-import type { KeyWaiter, KeyWatcher } from "../../executor/parking.js";
-import type { ServedKeys } from "../../replica/service.js";
-import type { ReplySink } from "../../values/keys.js";
-import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.js";
-import type { TimerHandle, Clock } from "../../base/clock.js";
-import { ExpiringKeys } from "../common/expiring-keys.js";
+import type { Key } from "../../base/key.ts";
+import type { KeyWaiter, KeyWatcher } from "../../executor/parking.ts";
+import type { ServedKeys } from "../../replica/service.ts";
+import type { ReplySink } from "../../values/keys.ts";
+import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.ts";
+import type { TimerHandle, Clock } from "../../base/clock.ts";
+import { ExpiringKeys } from "../common/expiring-keys.ts";
 
 /** Most waits at one node. */
 const MAX_WAITS = 100_000;

@@ -4,11 +4,11 @@
  * session. While nothing changes, nothing is sent.
  */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { ReceiverCounts, topicOf } from "../../base/receiver-counts.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { decodeMessage, encodeMessage } from "../common/node-message.js";
-import type { ChannelKind, Subscriptions } from "./subscriptions.js";
+import type { Clock } from "../../base/clock.ts";
+import { ReceiverCounts, topicOf } from "../../base/receiver-counts.ts";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { decodeMessage, encodeMessage } from "../common/node-message.ts";
+import type { ChannelKind, Subscriptions } from "./subscriptions.ts";
 
 const SILENCE_MS = 1000;
 /** The first checks for new and lost nodes follow each other quickly, while the node connects. */

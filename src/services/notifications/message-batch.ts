@@ -1,6 +1,6 @@
 /** A part of a stream of messages between two nodes (message-streams.ts), and its acknowledgement, as bytes. */
 import { z } from "zod";
-import { decodeMessage, encodeMessage } from "../common/node-message.js";
+import { decodeMessage, encodeMessage } from "../common/node-message.ts";
 
 /** Part of the wire format: append only. */
 export const MESSAGE_KINDS = ["publish", "shard-publish", "events", "changes"] as const;

@@ -1,9 +1,9 @@
 /** PUBLISH and SPUBLISH: sends a message to the subscribers of all nodes, and counts them. */
-import type { ChangeFeed } from "./change-feed.js";
-import { KnownReceivers, type ReceiversHost } from "./known-receivers.js";
-import type { MessagesHost, MessageStreams } from "./message-streams.js";
-import { SubscriberCounts } from "./subscriber-counts.js";
-import type { ChannelKind } from "./subscriptions.js";
+import type { ChangeFeed } from "./change-feed.ts";
+import { KnownReceivers, type ReceiversHost } from "./known-receivers.ts";
+import type { MessagesHost, MessageStreams } from "./message-streams.ts";
+import { SubscriberCounts } from "./subscriber-counts.ts";
+import type { ChannelKind } from "./subscriptions.ts";
 
 const LENGTH_BYTES = 4;
 const KINDS = { channel: "publish", shard: "shard-publish" } as const;

@@ -1,7 +1,7 @@
 /** Tells the source of one stream which keys it must report. One call runs at a time, so the source sees them in order. */
-import type { Clock } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { Naming } from "./change-source.js";
+import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { Naming } from "./change-source.ts";
 
 /** A call takes no further key beyond this size. */
 const CALL_BYTES = 64 << 10;

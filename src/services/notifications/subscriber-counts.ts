@@ -3,9 +3,9 @@
  * cannot be reached or does not answer is left out.
  */
 import { z } from "zod";
-import type { NodeCalls } from "../common/node-calls.js";
-import { encodeMessage } from "../common/node-message.js";
-import type { Subscriptions } from "./subscriptions.js";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { encodeMessage } from "../common/node-message.ts";
+import type { Subscriptions } from "./subscriptions.ts";
 
 const SILENCE_MS = 1000;
 /** Limit of the names in a message. JSON can need six times as much, which still fits into a frame. */

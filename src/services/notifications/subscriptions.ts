@@ -1,7 +1,7 @@
 /** The channels and patterns that clients subscribe to with SUBSCRIBE, SSUBSCRIBE and PSUBSCRIBE. */
-import { globMatches } from "../../base/glob.js";
-import type { Key } from "../../base/key.js";
-import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.js";
+import { globMatches } from "../../base/glob.ts";
+import type { Key } from "../../base/key.ts";
+import { SENTINEL_CHANNELS } from "../../base/sentinel-channels.ts";
 
 /** Sharded channels are separate from other channels of the same name, and no pattern matches them. */
 export type ChannelKind = "channel" | "shard";

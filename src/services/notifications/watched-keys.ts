@@ -2,10 +2,10 @@
  * The one table of single keys that calls of this node wait for: blocking commands (parking.ts) and waits for a version
  * (key-waits.ts). It notifies them when a key may have changed without a report of this node's replicas (C22).
  */
-import type { Clock, TimerHandle } from "../../base/clock.js";
-import type { Key } from "../../base/key.js";
-import type { KeyWaiter, KeyWatcher } from "../../executor/parking.js";
-import type { ChangeStreams, KeyReceiver } from "./change-streams.js";
+import type { Clock, TimerHandle } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
+import type { KeyWaiter, KeyWatcher } from "../../executor/parking.ts";
+import type { ChangeStreams, KeyReceiver } from "./change-streams.ts";
 
 /** The streams outlive the last wait for this long, because consumers soon wait again. */
 const LINGER_MS = 5000;

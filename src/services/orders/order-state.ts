@@ -3,14 +3,14 @@
  * not show that an order is done: a later one may have reversed it.
  */
 import { isDeepStrictEqual } from "node:util";
-import { machineOf, nodesNamed } from "../../base/workers.js";
-import { type ClusterMap, intervalsOf } from "../../map/cluster-map.js";
-import { membersKey, orderedNodes } from "../../map/move-plan.js";
-import { moveProgress } from "../../map/move-progress.js";
-import { completeReplacement } from "../../map/replacement.js";
-import type { NodeCondition } from "../monitoring/cluster-report.js";
-import { type CopyReport, gapOf, gapsAmong, gapsBeside, withWayOut } from "../monitoring/copies.js";
-import { givesUpCopies, type MoveCommand, newNodesOf } from "./move-slots.js";
+import { machineOf, nodesNamed } from "../../base/workers.ts";
+import { type ClusterMap, intervalsOf } from "../../map/cluster-map.ts";
+import { membersKey, orderedNodes } from "../../map/move-plan.ts";
+import { moveProgress } from "../../map/move-progress.ts";
+import { completeReplacement } from "../../map/replacement.ts";
+import type { NodeCondition } from "../monitoring/cluster-report.ts";
+import { type CopyReport, gapOf, gapsAmong, gapsBeside, withWayOut } from "../monitoring/copies.ts";
+import { givesUpCopies, type MoveCommand, newNodesOf } from "./move-slots.ts";
 
 export interface GivenOrder {
   readonly command: MoveCommand;

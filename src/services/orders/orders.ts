@@ -1,15 +1,15 @@
 /** Brings an order that changes the cluster to a node that holds the cluster map. Only such a node can carry it out. */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import type { KnownMap } from "../../node/index.js";
-import { mapHolders } from "../../map/index.js";
-import { sleep } from "../common/timers.js";
-import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderParts } from "./move-slots.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { encodeMessage } from "../common/node-message.js";
-import { replaceMachine } from "./replace-machine.js";
-import { machineOf } from "../../base/workers.js";
-import { type Address, formatAddress } from "../../config/index.js";
+import type { Clock } from "../../base/clock.ts";
+import type { KnownMap } from "../../node/index.ts";
+import { mapHolders } from "../../map/index.ts";
+import { sleep } from "../common/timers.ts";
+import { type MoveCommand, moveCommandShape, newNodesOf, orderMoves, type OrderParts } from "./move-slots.ts";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { encodeMessage } from "../common/node-message.ts";
+import { replaceMachine } from "./replace-machine.ts";
+import { machineOf } from "../../base/workers.ts";
+import { type Address, formatAddress } from "../../config/index.ts";
 
 const SILENCE_MS = 2000;
 const MAP_MS = 5000;
@@ -50,7 +50,7 @@ export class Orders {
 
   /** `connectMs`: how long to wait for new nodes that have not connected yet. An order can be given twice without harm. */
   async give(command: MoveCommand, connectMs = 0): Promise<OrderResult> {
-    for (const untilMs = this.#context.clock.tick() + connectMs; ; ) {
+    for (const untilMs = this.#context.clock.tick() + connectMs; ;) {
       const result = await this.#askHolders(command);
       if ("version" in result) await this.#awaitMap(result.version);
       if (!lacksNode(result) || this.#context.clock.tick() >= untilMs) return result;

@@ -3,12 +3,12 @@
  * writes its own by itself.
  */
 import { z } from "zod";
-import type { Clock } from "../../base/clock.js";
-import { mapHolders, type MapNode, withOwnAddresses } from "../../map/index.js";
-import type { NodeCalls } from "../common/node-calls.js";
-import { encodeMessage } from "../common/node-message.js";
-import type { KnownMap } from "../../map/known-map.js";
-import type { ClusterMapService } from "../../node/cluster-map-service.js";
+import type { Clock } from "../../base/clock.ts";
+import { mapHolders, type MapNode, withOwnAddresses } from "../../map/index.ts";
+import type { NodeCalls } from "../common/node-calls.ts";
+import { encodeMessage } from "../common/node-message.ts";
+import type { KnownMap } from "../../map/known-map.ts";
+import type { ClusterMapService } from "../../node/cluster-map-service.ts";
 
 const RETRY_MS = 500;
 const SILENCE_MS = 2000;

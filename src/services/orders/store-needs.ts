@@ -1,8 +1,8 @@
 /** How large a new store must be to hold the keys and the values of a node. Pure functions. */
-import type { ClusterMap } from "../../map/index.js";
-import { FILLED_SHARE } from "../../map/move-objections.js";
-import { type CopyReport, gapOf } from "../monitoring/copies.js";
-import type { JudgedStatus } from "../monitoring/problems.js";
+import type { ClusterMap } from "../../map/index.ts";
+import { FILLED_SHARE } from "../../map/move-objections.ts";
+import { type CopyReport, gapOf } from "../monitoring/copies.ts";
+import type { JudgedStatus } from "../monitoring/problems.ts";
 
 /** The engine takes entries of up to a quarter of an extent, and a new volume has 64 extents. */
 export const ENTRIES_PER_EXTENT = 4;

@@ -1,6 +1,6 @@
 /** Batches of a store in memory. */
-import type { Key } from "../../base/key.js";
-import type { StoreStatus } from "../../storage/store.js";
+import type { Key } from "../../base/key.ts";
+import type { StoreStatus } from "../../storage/store.ts";
 
 export interface Put {
   readonly kind: "put";

@@ -1,14 +1,14 @@
 /** Implements `BulkAccess` for a store in memory. */
-import { assert } from "../../base/assert.js";
-import { slotOfName } from "../../base/hash-slot.js";
-import { databaseOf, type Key } from "../../base/key.js";
-import { CLASS_LIVE } from "../../codec/record.js";
-import type { BulkAccess, BulkValues, RecordName, Selection } from "../../storage/bulk.js";
-import { keyInNamespace } from "../../storage/namespace.js";
-import type { Cursor, KeyVisitor } from "../../storage/store.js";
-import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
-import { MemoryCursor, memorySums } from "./memory-scan.js";
-import { MemoryNames } from "./memory-names.js";
+import { assert } from "../../base/assert.ts";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { databaseOf, type Key } from "../../base/key.ts";
+import { CLASS_LIVE } from "../../codec/record.ts";
+import type { BulkAccess, BulkValues, RecordName, Selection } from "../../storage/bulk.ts";
+import { keyInNamespace } from "../../storage/namespace.ts";
+import type { Cursor, KeyVisitor } from "../../storage/store.ts";
+import type { MemoryDisk, MemoryRecord } from "./memory-disk.ts";
+import { MemoryCursor, memorySums } from "./memory-scan.ts";
+import { MemoryNames } from "./memory-names.ts";
 
 // Byte 1 of a header, as the engine reads it.
 const [FLAG_CHOSEN, FLAG_ENTRY] = [1, 4];

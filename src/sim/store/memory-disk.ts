@@ -2,10 +2,10 @@
  * The disk below a MemoryStore: durable records, identity and lock. To simulate a crash, drop the store and open
  * another one on the same MemoryDisk. This file decides which records of a key are live (D5).
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import type { LostPlace } from "../../storage/store.js";
-import type { SimulatedDisk } from "../medium.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import type { LostPlace } from "../../storage/store.ts";
+import type { SimulatedDisk } from "../medium.ts";
 
 export interface MemoryRecord {
   readonly position: number;

@@ -1,13 +1,13 @@
 /** Implements `NameAccess` for a store in memory, by a walk over all keys. native/index/name_index.cc has the same rules. */
-import { slotOfName } from "../../base/hash-slot.js";
-import { hashKey } from "../../base/hash.js";
-import type { Key } from "../../base/key.js";
-import { CLASS_LIVE, expiryTimeOf, hasIntent, kindOf, outlinedVersion } from "../../codec/record.js";
-import type { NameAccess, StoredNames, StoredRange, StoredTally } from "../../storage/names.js";
-import { keyInNamespace, NAMESPACE_BITS } from "../../storage/namespace.js";
-import { KINDS } from "../../values/content.js";
-import { partOfPage, RANKS } from "../../values/key-lists.js";
-import type { MemoryRecord } from "./memory-disk.js";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { hashKey } from "../../base/hash.ts";
+import type { Key } from "../../base/key.ts";
+import { CLASS_LIVE, expiryTimeOf, hasIntent, kindOf, outlinedVersion } from "../../codec/record.ts";
+import type { NameAccess, StoredNames, StoredRange, StoredTally } from "../../storage/names.ts";
+import { keyInNamespace, NAMESPACE_BITS } from "../../storage/namespace.ts";
+import { KINDS } from "../../values/content.ts";
+import { partOfPage, RANKS } from "../../values/key-lists.ts";
+import type { MemoryRecord } from "./memory-disk.ts";
 
 const [FLAG_CHOSEN, FLAG_LEARNER] = [1, 2];
 const VOTES_FROM_AT = 56;

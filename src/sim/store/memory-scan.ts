@@ -2,14 +2,14 @@
  * Iteration and digests (D20) of a store in memory. The cursor covers the keys that existed when it was made. The order
  * of keys and the digests differ from those of the engine.
  */
-import { SLOTS, slotOfName } from "../../base/hash-slot.js";
-import { hashBytes, hashKey } from "../../base/hash.js";
-import { isReplicated, type Key } from "../../base/key.js";
-import { heldState } from "../../codec/key-records.js";
-import { expiryTimeOf, PINNED_SECOND } from "../../codec/record.js";
-import type { MemoryDisk, MemoryRecord } from "./memory-disk.js";
-import { keyInNamespace, NAMESPACE_BITS, namespaceOf } from "../../storage/namespace.js";
-import { type Cursor, PLACE_UNIT } from "../../storage/store.js";
+import { SLOTS, slotOfName } from "../../base/hash-slot.ts";
+import { hashBytes, hashKey } from "../../base/hash.ts";
+import { isReplicated, type Key } from "../../base/key.ts";
+import { heldState } from "../../codec/key-records.ts";
+import { expiryTimeOf, PINNED_SECOND } from "../../codec/record.ts";
+import type { MemoryDisk, MemoryRecord } from "./memory-disk.ts";
+import { keyInNamespace, NAMESPACE_BITS, namespaceOf } from "../../storage/namespace.ts";
+import { type Cursor, PLACE_UNIT } from "../../storage/store.ts";
 
 /** The keys of a disk with their places. A comparison begins thousands of short iterations, so these are kept until a write. */
 export class KeyPlaces {

@@ -2,18 +2,18 @@
  * A Store in memory that behaves like the engine, for tests and the simulator. It has no timer and no thread: the
  * injected scheduler decides when a flush or read completes. Batches complete in the order of their tokens.
  */
-import { assert } from "../../base/assert.js";
-import { copyOfBytes } from "../../base/small-bytes.js";
-import type { Key } from "../../base/key.js";
-import { resultAt } from "../../storage/loaded-key.js";
-import { MemoryArm } from "./memory-arm.js";
-import { MemoryBulk } from "./memory-bulk.js";
-import type { Batch, Change, HeaderUpdate, Read } from "./memory-batch.js";
-import { type MemoryDisk, type MemoryRecord, recordBytes } from "./memory-disk.js";
-import { bucketOf, countLive, KeyPlaces, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.js";
-import { confirms, findStepBack } from "./memory-votes.js";
-import { StoreOpenError } from "../../storage/errors.js";
-import { checkDrop, checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/native/request-writer.js";
+import { assert } from "../../base/assert.ts";
+import { copyOfBytes } from "../../base/small-bytes.ts";
+import type { Key } from "../../base/key.ts";
+import { resultAt } from "../../storage/loaded-key.ts";
+import { MemoryArm } from "./memory-arm.ts";
+import { MemoryBulk } from "./memory-bulk.ts";
+import type { Batch, Change, HeaderUpdate, Read } from "./memory-batch.ts";
+import { type MemoryDisk, type MemoryRecord, recordBytes } from "./memory-disk.ts";
+import { bucketOf, countLive, KeyPlaces, MemoryCursor, memoryDigests, placeOfKey } from "./memory-scan.ts";
+import { confirms, findStepBack } from "./memory-votes.ts";
+import { StoreOpenError } from "../../storage/errors.ts";
+import { checkDrop, checkDue, checkKey, checkHeaderUpdate, checkPut } from "../../storage/native/request-writer.ts";
 import {
   type Cursor,
   DEFAULT_MERGE,
@@ -29,8 +29,8 @@ import {
   type StoreSink,
   type StoreStats,
   type StoreStatus,
-} from "../../storage/store.js";
-import { type MemoryState, SHORT_KEY_BYTES, UNLIMITED_MEMORY } from "../../storage/memory-limit.js";
+} from "../../storage/store.ts";
+import { type MemoryState, SHORT_KEY_BYTES, UNLIMITED_MEMORY } from "../../storage/memory-limit.ts";
 
 /** Calls `run` once, later, never during the call itself. */
 export type Schedule = (run: () => void) => void;

@@ -1,9 +1,9 @@
 /** The engine's guard against a replica that goes back (D40), for the store in memory. native/index/votes.cc has the original. */
-import type { Key } from "../../base/key.js";
-import { type Head, headOf, isChosen } from "../../codec/record.js";
-import { compareBallots } from "../../paxos/ballot.js";
-import type { Change, Put } from "./memory-batch.js";
-import type { MemoryDisk } from "./memory-disk.js";
+import type { Key } from "../../base/key.ts";
+import { type Head, headOf, isChosen } from "../../codec/record.ts";
+import { compareBallots } from "../../paxos/ballot.ts";
+import type { Change, Put } from "./memory-batch.ts";
+import type { MemoryDisk } from "./memory-disk.ts";
 
 /** A header has one byte for a replica. */
 const ANY_GROUP = 256;

@@ -2,10 +2,10 @@
  * Translates the engine's result of opening a store: into StoreFacts, or into a StoreOpenError that says what to do.
  * Ordinary and simulated stores share this file.
  */
-import type { AddonFacts, AddonFailure, AddonOptions } from "./addon.js";
-import { LAYOUT } from "./layout.js";
-import { LOSS_REMEDY, type StoreOpenCode, StoreOpenError } from "../errors.js";
-import type { StoreFacts } from "../store.js";
+import type { AddonFacts, AddonFailure, AddonOptions } from "./addon.ts";
+import { LAYOUT } from "./layout.ts";
+import { LOSS_REMEDY, type StoreOpenCode, StoreOpenError } from "../errors.ts";
+import type { StoreFacts } from "../store.ts";
 
 export const DURABILITY: Readonly<Record<StoreFacts["durability"], number>> = {
   flush: LAYOUT.durabilityFlush,

@@ -4,8 +4,8 @@
  */
 import { existsSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { StoreOpenError } from "../errors.js";
-import { OWN_FILE, PACKAGE_ROOT } from "../package-root.js";
+import { StoreOpenError } from "../errors.ts";
+import { OWN_FILE, PACKAGE_ROOT } from "../package-root.ts";
 
 const MAPPED_FILES = "/proc/self/maps";
 

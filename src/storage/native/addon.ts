@@ -1,12 +1,12 @@
 /** Loads the native addon and declares its types. An addon with another buffer layout than layout.ts is refused. */
 import { createRequire } from "node:module";
-import { addonFile, addonRemedy, requireLinux } from "./addon-file.js";
-import type { DiskTools, Medium } from "./disk-tools.js";
-import { LAYOUT, layoutDifference } from "./layout.js";
-import { StoreOpenError } from "../errors.js";
-import type { MergeOptions, ScrubOptions } from "../store.js";
-import type { NameAccess } from "../names.js";
-import { OWN_FILE } from "../package-root.js";
+import { addonFile, addonRemedy, requireLinux } from "./addon-file.ts";
+import type { DiskTools, Medium } from "./disk-tools.ts";
+import { LAYOUT, layoutDifference } from "./layout.ts";
+import { StoreOpenError } from "../errors.ts";
+import type { MergeOptions, ScrubOptions } from "../store.ts";
+import type { NameAccess } from "../names.ts";
+import { OWN_FILE } from "../package-root.ts";
 
 export interface AddonVolume {
   readonly path: string;

@@ -5,12 +5,12 @@
  */
 import { closeSync, constants, existsSync, openSync, readSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { loadAddon } from "./addon.js";
-import type { FoundVolume } from "./disk-tools.js";
-import { LAYOUT } from "./layout.js";
-import { StoreOpenError } from "../errors.js";
-import { adviceOnName, isKernelName, kernelNamedDevices } from "../places/devices.js";
-import { realPlaceOf } from "../places/mounts.js";
+import { loadAddon } from "./addon.ts";
+import type { FoundVolume } from "./disk-tools.ts";
+import { LAYOUT } from "./layout.ts";
+import { StoreOpenError } from "../errors.ts";
+import { adviceOnName, isKernelName, kernelNamedDevices } from "../places/devices.ts";
+import { realPlaceOf } from "../places/mounts.ts";
 
 export const VOLUME_FILE = "volume.plog";
 const SIGNATURE = "PLOGSB1\0";

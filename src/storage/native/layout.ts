@@ -5,7 +5,7 @@
  * The constants are repeated here, because constants in code are fast and typed. The addon exports the C++ constants,
  * and `layoutDifference` compares both sets before the addon is used.
  */
-import { HEADER_BYTES } from "../store.js";
+import { HEADER_BYTES } from "../store.ts";
 
 export const LAYOUT = {
   version: 9,

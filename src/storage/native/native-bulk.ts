@@ -1,12 +1,12 @@
 /** Implements `BulkAccess` with the native engine. Bulk reads have tags of their own, and do not pass the store's sink. */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { type BulkAccess, type BulkValues, HANDLES, type RecordName, type Selection } from "../bulk.js";
-import type { Cursor, KeyVisitor } from "../store.js";
-import type { OpenHandle } from "./addon.js";
-import { NativeCursor, visitScanned } from "./native-cursor.js";
-import { RequestWriter, writeKey } from "./request-writer.js";
-import type { StoredNames, StoredRange, StoredTally } from "../names.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { type BulkAccess, type BulkValues, HANDLES, type RecordName, type Selection } from "../bulk.ts";
+import type { Cursor, KeyVisitor } from "../store.ts";
+import type { OpenHandle } from "./addon.ts";
+import { NativeCursor, visitScanned } from "./native-cursor.ts";
+import { RequestWriter, writeKey } from "./request-writer.ts";
+import type { StoredNames, StoredRange, StoredTally } from "../names.ts";
 
 const PLACES_PER_HANDLE = 2n ** 64n / BigInt(HANDLES);
 

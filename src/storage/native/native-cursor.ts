@@ -2,11 +2,11 @@
  * An iteration over the keys of a native store. It holds the engine's cursor and decodes the keys from the buffer that
  * each native call returns.
  */
-import { shortText } from "../../base/cursor.js";
-import { rawKey } from "../../base/key.js";
-import type { OpenHandle } from "./addon.js";
-import { LAYOUT } from "./layout.js";
-import { type Cursor, HEADER_BYTES, type KeyVisitor } from "../store.js";
+import { shortText } from "../../base/cursor.ts";
+import { rawKey } from "../../base/key.ts";
+import type { OpenHandle } from "./addon.ts";
+import { LAYOUT } from "./layout.ts";
+import { type Cursor, HEADER_BYTES, type KeyVisitor } from "../store.ts";
 
 export class NativeCursor implements Cursor {
   /** The engine's calls advance it. */

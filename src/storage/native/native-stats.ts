@@ -1,6 +1,6 @@
 /** Converts the engine's statistics from an array of doubles (layout.ts) to StoreStats. */
-import { LAYOUT } from "./layout.js";
-import type { SpaceLevel, SpaceStats, StoreStats } from "../store.js";
+import { LAYOUT } from "./layout.ts";
+import type { SpaceLevel, SpaceStats, StoreStats } from "../store.ts";
 
 const STATES: readonly StoreStats["state"][] = ["open", "failed", "closed"];
 const LEVELS: readonly SpaceLevel[] = ["plenty", "soft", "hard", "full"];

@@ -4,16 +4,16 @@
  */
 import { accessSync, constants, existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { makeDirectory } from "../make-directory.js";
-import { type AddonOptions, type HandleOwner, isFailure, loadAddon, makeHandle } from "./addon.js";
-import { DURABILITY, toError, toFacts } from "./addon-answer.js";
-import { type BadBlock, warnOfBadBlock } from "./bad-blocks.js";
-import { MEDIUM, type Medium, QUIET } from "./disk-tools.js";
-import { findVolumes, VOLUME_FILE } from "./find-volumes.js";
-import { LAYOUT } from "./layout.js";
-import { NativeStore } from "./native-store.js";
-import { watchVolumes } from "./volume-watch.js";
-import { type StoreOpenCode, StoreOpenError } from "../errors.js";
+import { makeDirectory } from "../make-directory.ts";
+import { type AddonOptions, type HandleOwner, isFailure, loadAddon, makeHandle } from "./addon.ts";
+import { DURABILITY, toError, toFacts } from "./addon-answer.ts";
+import { type BadBlock, warnOfBadBlock } from "./bad-blocks.ts";
+import { MEDIUM, type Medium, QUIET } from "./disk-tools.ts";
+import { findVolumes, VOLUME_FILE } from "./find-volumes.ts";
+import { LAYOUT } from "./layout.ts";
+import { NativeStore } from "./native-store.ts";
+import { watchVolumes } from "./volume-watch.ts";
+import { type StoreOpenCode, StoreOpenError } from "../errors.ts";
 import {
   DEFAULT_MERGE,
   LARGE_VALUE_BYTES,
@@ -22,11 +22,11 @@ import {
   type ScrubOptions,
   type StoreFacts,
   type StoreSink,
-} from "../store.js";
-import { deviceFactsOf, flawsOf } from "../places/devices.js";
-import { existingAbove, realPlaceOf } from "../places/mounts.js";
-import { checkNewPlace, contentOf, mistakeAt, unmountedAt } from "../places/place.js";
-import { setImmediate } from "../real-timers.js";
+} from "../store.ts";
+import { deviceFactsOf, flawsOf } from "../places/devices.ts";
+import { existingAbove, realPlaceOf } from "../places/mounts.ts";
+import { checkNewPlace, contentOf, mistakeAt, unmountedAt } from "../places/place.ts";
+import { setImmediate } from "../real-timers.ts";
 
 /**
  * The headers are those of a replica, and no put may take a vote back (D40). The replica also judges losses itself

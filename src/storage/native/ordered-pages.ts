@@ -1,8 +1,8 @@
 /** Reads keys in byte order from the engine, one page per call (D28). native/binding/range_calls.cc writes the pages. */
-import { rawKey } from "../../base/key.js";
-import type { StoreCalls } from "./addon.js";
-import { writeKey } from "./request-writer.js";
-import { ValueSlab } from "./value-slab.js";
+import { rawKey } from "../../base/key.ts";
+import type { StoreCalls } from "./addon.ts";
+import { writeKey } from "./request-writer.ts";
+import { ValueSlab } from "./value-slab.ts";
 
 /** The keys from `low` up to `high`, without `high` itself. Both have one character per byte. Null: no upper bound. */
 export interface KeySpan {
@@ -76,7 +76,7 @@ export class OrderedPages {
     const view = this.#view;
     const items: PageItem[] = [];
     let key: Buffer | null = null;
-    for (let at = begin + 1; at < end; ) {
+    for (let at = begin + 1; at < end;) {
       const valueBytes = view.getUint32(at, true);
       const state = view.getUint8(at + 6);
       const headerClass = view.getUint8(at + 7);

@@ -3,10 +3,10 @@
  * layout.ts has the layout. All numbers are written through aligned typed arrays over one ArrayBuffer. When that buffer
  * is full, a larger one replaces it.
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { LAYOUT } from "./layout.js";
-import { HEADER_BYTES, MAX_DUE_SECOND } from "../store.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { LAYOUT } from "./layout.ts";
+import { HEADER_BYTES, MAX_DUE_SECOND } from "../store.ts";
 
 const INITIAL_BYTES = 64 << 10;
 /**

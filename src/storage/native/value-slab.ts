@@ -2,7 +2,7 @@
  * Memory for the values of `newest` and `read`. C++ copies each value once, into the current slab, and the caller gets a
  * view of it. Those bytes are never overwritten. A full slab stays in memory as long as somebody keeps a view of it.
  */
-import { LAYOUT } from "./layout.js";
+import { LAYOUT } from "./layout.ts";
 
 const SLAB_BYTES = 32 << 10;
 /** With less free space than this, a new slab is cheaper than a native call that fails and is repeated. */

@@ -4,8 +4,8 @@
  * not on the path of a write.
  */
 import { type BigIntStats, statSync } from "node:fs";
-import type { NativeStore } from "./native-store.js";
-import { clearInterval, setInterval } from "../real-timers.js";
+import type { NativeStore } from "./native-store.ts";
+import { clearInterval, setInterval } from "../real-timers.ts";
 
 const CHECK_MS = 500;
 /** Other errors prove nothing. For example, a process may have given up its rights after opening the store. */

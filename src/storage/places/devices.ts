@@ -1,8 +1,8 @@
 /** Judges the device below a volume by what /sys says about it. A start, `server --check` and `doctor` share this. */
 import { existsSync, readdirSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { attributeOf, deviceAt, diskAt, HOST_MANAGED, zonesOf } from "./disks.js";
-import { realPlaceOf } from "./mounts.js";
+import { attributeOf, deviceAt, diskAt, HOST_MANAGED, zonesOf } from "./disks.ts";
+import { realPlaceOf } from "./mounts.ts";
 
 const BLOCK_BYTES = 4096;
 const SECTOR_BYTES = 512;

@@ -1,8 +1,8 @@
 /** The disks behind a file or device, as /sys describes them. A disk is named by its folder there. */
 import { existsSync, readdirSync, realpathSync, type Stats, statSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { mountOf, realPlaceOf } from "./mounts.js";
-import { readText } from "./read-text.js";
+import { mountOf, realPlaceOf } from "./mounts.ts";
+import { readText } from "./read-text.ts";
 
 function wholeDisk(link: string): string {
   return existsSync(join(link, "partition")) ? dirname(realpathSync(link)) : realpathSync(link);

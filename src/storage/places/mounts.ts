@@ -1,7 +1,7 @@
 /** The file system that contains a path, and the file systems that the machine is configured to mount. */
 import { existsSync, readdirSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { readText } from "./read-text.js";
+import { readText } from "./read-text.ts";
 
 export interface Mount {
   readonly point: string;

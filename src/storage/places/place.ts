@@ -5,10 +5,10 @@
 import { closeSync, existsSync, lstatSync, openSync, readlinkSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, resolve } from "node:path";
-import { StoreOpenError } from "../errors.js";
-import { loadAddon } from "../native/addon.js";
-import type { Content } from "../native/disk-tools.js";
-import type { StoreFacts } from "../store.js";
+import { StoreOpenError } from "../errors.ts";
+import { loadAddon } from "../native/addon.ts";
+import type { Content } from "../native/disk-tools.ts";
+import type { StoreFacts } from "../store.ts";
 import {
   deviceFactsOf,
   flawsOf,
@@ -18,10 +18,10 @@ import {
   isKernelName,
   isStableName,
   writeCacheOf,
-} from "./devices.js";
-import { diskAt } from "./disks.js";
-import { configuredPoints, isInMemory, isWithin, type Mount, mountOf, realPlaceOf } from "./mounts.js";
-import { slipIn } from "./slips.js";
+} from "./devices.ts";
+import { diskAt } from "./disks.ts";
+import { configuredPoints, isInMemory, isWithin, type Mount, mountOf, realPlaceOf } from "./mounts.ts";
+import { slipIn } from "./slips.ts";
 
 /** By convention, these folders contain nothing but mount points. */
 const FOR_MOUNTS = ["/mnt", "/media", "/run/media"];

@@ -4,7 +4,7 @@
  */
 import { existsSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
-import { existingAbove } from "./mounts.js";
+import { existingAbove } from "./mounts.ts";
 
 const IS_LIST = "looks like several paths in one; give them as a list, or remove the character at its end";
 const SLIPS: readonly (readonly [RegExp, string])[] = [

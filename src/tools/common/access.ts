@@ -1,9 +1,9 @@
 /** How the commands of operators find the nodes of a running cluster, and authenticate. */
-import { loadConfig } from "../../config/index.js";
-import { CommandError, EXIT } from "./exit.js";
-import { type Access, type ClientCertificate, clientTlsOf } from "./node-client.js";
-import { type PeerOptions, peerProofOf } from "./peers.js";
-import { readPasswordFile } from "./secrets.js";
+import { loadConfig } from "../../config/index.ts";
+import { CommandError, EXIT } from "./exit.ts";
+import { type Access, type ClientCertificate, clientTlsOf } from "./node-client.ts";
+import { type PeerOptions, peerProofOf } from "./peers.ts";
+import { readPasswordFile } from "./secrets.ts";
 
 /** Options with which the commands find the nodes and authenticate. */
 export interface AdminOptions extends ClientCertificate, PeerOptions {

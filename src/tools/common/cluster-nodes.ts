@@ -2,13 +2,13 @@
  * Finds the nodes of a running cluster. A configuration file names the nodes of the cluster's first start. If nodes
  * were added or replaced since then, only the cluster map names all nodes. Any running node can send the map.
  */
-import { loadConfig, type NodeEntry } from "../../config/index.js";
-import { digestOf, holdingGroups, placesOf } from "../../map/places.js";
-import { type ClusterMap, decodeMap, type Group, mapHolders, placedGroups, type Placement } from "../../map/index.js";
-import { CommandError, EXIT } from "./exit.js";
-import { type Access, askNode, canAsk } from "./node-client.js";
-import { askFacts, type ClusterFacts } from "./peers.js";
-import { type AdminOptions, accessOf } from "./access.js";
+import { loadConfig, type NodeEntry } from "../../config/index.ts";
+import { digestOf, holdingGroups, placesOf } from "../../map/places.ts";
+import { type ClusterMap, decodeMap, type Group, mapHolders, placedGroups, type Placement } from "../../map/index.ts";
+import { CommandError, EXIT } from "./exit.ts";
+import { type Access, askNode, canAsk } from "./node-client.ts";
+import { askFacts, type ClusterFacts } from "./peers.ts";
+import { type AdminOptions, accessOf } from "./access.ts";
 
 const ASK_MS = 2000;
 /** While the nodes are busy, an answer can be late. */

@@ -1,6 +1,6 @@
 /** The options of all commands that ask the nodes of a running cluster. */
 import { type Command, Option } from "commander";
-import type { AdminOptions } from "./access.js";
+import type { AdminOptions } from "./access.ts";
 
 export interface ClusterFlags extends AdminOptions {
   readonly json?: boolean;

@@ -3,8 +3,8 @@
  * a failure every call is rejected, and the owner connects again.
  */
 import type { Socket } from "node:net";
-import { CommandWriter, type Word } from "./command-writer.js";
-import { ReplyParser, type Reply, ReplyError } from "./reply-parser.js";
+import { CommandWriter, type Word } from "./command-writer.ts";
+import { ReplyParser, type Reply, ReplyError } from "./reply-parser.ts";
 
 /** A reply that takes longer means a node that hangs. */
 const SILENCE_MS = 30_000;
@@ -55,7 +55,7 @@ export class Connection {
     }, CHECK_MS);
     socket.on("error", (error) => this.close(reasonOf(error)));
     socket.on("close", () => this.close());
-    socket.on("data", (chunk) => this.#receive(chunk));
+    socket.on("data", (chunk: Buffer) => this.#receive(chunk));
   }
 
   /** Resolves after the first command, `login`. Rejects with ConnectionLost, or with the node's ReplyError. */

@@ -2,7 +2,7 @@
  * The exit codes of the command, and the mapping from errors to exit codes. Scripts rely on these numbers, so they
  * never change.
  */
-import { ConfigError } from "../../config/index.js";
+import { ConfigError } from "../../config/index.ts";
 
 /** `restart` is BSD's EX_TEMPFAIL: a supervisor should start the node again. */
 export const EXIT = { ok: 0, failed: 1, usage: 2, data: 3, io: 4, restart: 75 } as const;

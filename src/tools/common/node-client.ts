@@ -2,13 +2,13 @@
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
-import { diallingOptions, type SecretKey } from "../../net/secret-tls.js";
-import { type Address, formatAddress, hasClientPort, type NodeEntry, type ServerConfig } from "../../config/index.js";
-import type { Word } from "./command-writer.js";
-import { Connection, ConnectionLost } from "./connection.js";
-import { CommandError, errorCodeOf, EXIT } from "./exit.js";
-import { type Reply, ReplyError } from "./reply-parser.js";
-import { readSecretFile, secureContextOf } from "./secrets.js";
+import { diallingOptions, type SecretKey } from "../../net/secret-tls.ts";
+import { type Address, formatAddress, hasClientPort, type NodeEntry, type ServerConfig } from "../../config/index.ts";
+import type { Word } from "./command-writer.ts";
+import { Connection, ConnectionLost } from "./connection.ts";
+import { CommandError, errorCodeOf, EXIT } from "./exit.ts";
+import { type Reply, ReplyError } from "./reply-parser.ts";
+import { readSecretFile, secureContextOf } from "./secrets.ts";
 
 export type Answer =
   | { readonly kind: "text"; readonly text: string }

@@ -1,10 +1,10 @@
 /** Asks one node of a running cluster for its state, or for a comparison of its keys. */
-import { RELEASES } from "../../base/levels.js";
-import { formatAddress, hasClientPort, type NodeEntry } from "../../config/index.js";
-import { needsDecision } from "../../replica/repair/findings.js";
-import type { Findings } from "../../services/monitoring/cluster-report.js";
-import type { JudgedStatus } from "../../services/monitoring/problems.js";
-import { type Access, type Answer, askNode, canAsk } from "./node-client.js";
+import { RELEASES } from "../../base/levels.ts";
+import { formatAddress, hasClientPort, type NodeEntry } from "../../config/index.ts";
+import { needsDecision } from "../../replica/repair/findings.ts";
+import type { Findings } from "../../services/monitoring/cluster-report.ts";
+import type { JudgedStatus } from "../../services/monitoring/problems.ts";
+import { type Access, type Answer, askNode, canAsk } from "./node-client.ts";
 
 const ASK_MS = 5000;
 /** A full comparison has a limited speed, so it can take long. */

@@ -1,12 +1,12 @@
 /** How a tool finds a cluster that has no configuration file, and proves itself at the ports of its peers. */
-import type { NodeEntry } from "../../config/index.js";
-import { parseSecrets } from "../../config/secret.js";
-import { dialled } from "../../config/value-shapes.js";
-import type { Placement } from "../../map/index.js";
-import { keyOfSecret } from "../../net/secret-tls.js";
-import { CommandError, EXIT } from "./exit.js";
-import { type Access, askNode, type ClientCertificate } from "./node-client.js";
-import { readSecretFile, secureContextOf } from "./secrets.js";
+import type { NodeEntry } from "../../config/index.ts";
+import { parseSecrets } from "../../config/secret.ts";
+import { dialled } from "../../config/value-shapes.ts";
+import type { Placement } from "../../map/index.ts";
+import { keyOfSecret } from "../../net/secret-tls.ts";
+import { CommandError, EXIT } from "./exit.ts";
+import { type Access, askNode, type ClientCertificate } from "./node-client.ts";
+import { readSecretFile, secureContextOf } from "./secrets.ts";
 
 const ASK_MS = 5000;
 

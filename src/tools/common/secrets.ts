@@ -1,8 +1,8 @@
 /** Reads passwords and keys from files, and keeps passwords that were typed in a wrong place out of messages. */
 import { readFileSync } from "node:fs";
 import { createSecureContext, type SecureContext, type SecureContextOptions } from "node:tls";
-import { CommandError, errorCodeOf, EXIT } from "./exit.js";
-import { doubtAboutPassword } from "../../config/doubts.js";
+import { CommandError, errorCodeOf, EXIT } from "./exit.ts";
+import { doubtAboutPassword } from "../../config/doubts.ts";
 
 /** The error does not repeat the path, which can be the secret itself. */
 export function readSecretFile(option: string, path: string): Buffer {

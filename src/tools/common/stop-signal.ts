@@ -3,7 +3,7 @@
  * one causes an orderly stop. A later signal ends the process at once. Ctrl-C reaches all processes of a terminal
  * together, and some of them (npm) pass it on, so signals within a second count as one.
  */
-import { EXIT } from "./exit.js";
+import { EXIT } from "./exit.ts";
 
 const SIGNALS: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP"];
 const PARENT_POLL_MS = 500;

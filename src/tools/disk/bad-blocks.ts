@@ -1,6 +1,6 @@
 /** The addresses of the blocks of one file or device that have failed. */
-import { counted } from "../common/output.js";
-import type { BadRange } from "./measure/results.js";
+import { counted } from "../common/output.ts";
+import type { BadRange } from "./measure/results.ts";
 
 /** From so many entries on, a block joins its neighbour if both have the same cause. */
 const MOST_SINGLE = 256;

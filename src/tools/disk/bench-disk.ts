@@ -5,26 +5,26 @@
  */
 import { rmSync } from "node:fs";
 import { availableParallelism, constants, hostname, release } from "node:os";
-import { PLOGDB_VERSION } from "../../services/common/version.js";
-import { EXIT, type ExitCode, exitCodeOf } from "../common/exit.js";
-import { type Output, visible } from "../common/output.js";
-import { exitNow, type StopSignal, watchStopSignals } from "../common/stop-signal.js";
-import { SystemCallError } from "./measure/failures.js";
-import { secondsOf as secondsIn } from "./measure/fio-options.js";
-import type { Control, PlainJob } from "./measure/jobs.js";
-import { checkLogs, withLogs } from "./measure/logs.js";
-import type { Run } from "./measure/results.js";
-import { hasFioJobs, type Setup, type SetupFlags, setUp } from "./measure/setup.js";
-import { type Step, stepsOf } from "./measure/steps.js";
-import { TestedDisk } from "./measure/tested-disk.js";
-import { Progress } from "./progress.js";
-import { withTallies } from "./report/fio-results.js";
-import { Reporter, type ReportFlags } from "./report/reporter.js";
-import { isBlockDevice } from "./target.js";
-import { byteSize } from "./units.js";
-import { releaseAll } from "./used-device.js";
-import { unchecked } from "./verify/check.js";
-import { Trigger } from "./verify/trigger.js";
+import { PLOGDB_VERSION } from "../../services/common/version.ts";
+import { EXIT, type ExitCode, exitCodeOf } from "../common/exit.ts";
+import { type Output, visible } from "../common/output.ts";
+import { exitNow, type StopSignal, watchStopSignals } from "../common/stop-signal.ts";
+import { SystemCallError } from "./measure/failures.ts";
+import { secondsOf as secondsIn } from "./measure/fio-options.ts";
+import type { Control, PlainJob } from "./measure/jobs.ts";
+import { checkLogs, withLogs } from "./measure/logs.ts";
+import type { Run } from "./measure/results.ts";
+import { hasFioJobs, type Setup, type SetupFlags, setUp } from "./measure/setup.ts";
+import { type Step, stepsOf } from "./measure/steps.ts";
+import { TestedDisk } from "./measure/tested-disk.ts";
+import { Progress } from "./progress.ts";
+import { withTallies } from "./report/fio-results.ts";
+import { Reporter, type ReportFlags } from "./report/reporter.ts";
+import { isBlockDevice } from "./target.ts";
+import { byteSize } from "./units.ts";
+import { releaseAll } from "./used-device.ts";
+import { unchecked } from "./verify/check.ts";
+import { Trigger } from "./verify/trigger.ts";
 
 export interface BenchDiskFlags extends SetupFlags, ReportFlags {
   readonly seed: number;

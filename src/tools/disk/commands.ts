@@ -1,18 +1,18 @@
 /** The commands and options of `plogdb bench disk`. What a command runs is imported when it is called. */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { requireLinux } from "../../storage/native/addon-file.js";
-import { formatSize, parseSize } from "../../config/index.js";
-import { finish } from "../common/exit.js";
-import { makeOutput } from "../common/output.js";
-import type { BenchDiskFlags } from "./bench-disk.js";
-import type { CrashOptions } from "./crash/crash.js";
-import type { VerifyOptions } from "./crash/verify.js";
-import { DEFECTS } from "./crash/volatile-disk.js";
-import { MAX_CALLERS, parseZipf } from "./measure/jobs.js";
-import type { Job, Tool } from "./measure/results.js";
-import type { Format } from "./report/reporter.js";
-import { spelledOut, usage } from "./target.js";
-import { CommandWithFioOptions } from "./fio-command.js";
+import { requireLinux } from "../../storage/native/addon-file.ts";
+import { formatSize, parseSize } from "../../config/index.ts";
+import { finish } from "../common/exit.ts";
+import { makeOutput } from "../common/output.ts";
+import type { BenchDiskFlags } from "./bench-disk.ts";
+import type { CrashOptions } from "./crash/crash.ts";
+import type { VerifyOptions } from "./crash/verify.ts";
+import { DEFECTS } from "./crash/volatile-disk.ts";
+import { MAX_CALLERS, parseZipf } from "./measure/jobs.ts";
+import type { Job, Tool } from "./measure/results.ts";
+import type { Format } from "./report/reporter.ts";
+import { spelledOut, usage } from "./target.ts";
+import { CommandWithFioOptions } from "./fio-command.ts";
 
 type Flags<Options> = Omit<Options, "dir"> & { readonly dir?: readonly string[]; readonly json?: boolean };
 
@@ -137,7 +137,7 @@ function addCrash(disk: Command): void {
     const isSimulated = flags.mode === "power" || (flags.fs ?? flags.mountOptions ?? flags.defect) !== undefined;
     if (isSimulated && flags.dir !== undefined)
       process.stderr.write("plogdb: --dir is not tested: simulated power cuts use a disk in memory\n");
-    const { crash } = await import("./crash/crash.js");
+    const { crash } = await import("./crash/crash.ts");
     finish(await crash({ ...flags, dir: oneDir(flags), isDirNamed: flags.dir !== undefined }, makeOutput(flags)));
   });
   disk
@@ -146,7 +146,7 @@ function addCrash(disk: Command): void {
     .option("--state <file>", "the log", "verify.jsonl")
     .option("--json", JSON_HELP)
     .action(async (address: string, flags: Flags<{ readonly state: string }>) => {
-      const { listen } = await import("./crash/remote-log.js");
+      const { listen } = await import("./crash/remote-log.ts");
       finish(await listen(address, flags.state, makeOutput(flags)));
     });
 }
@@ -207,7 +207,7 @@ function withMeasuring(disk: Command): void {
     )
     .option("--json", JSON_HELP)
     .action(async (a: string, b: string, flags: { readonly json?: boolean }) => {
-      const { compare } = await import("./report/compare.js");
+      const { compare } = await import("./report/compare.ts");
       finish(compare(a, b, makeOutput(flags)));
     });
 }
@@ -226,7 +226,7 @@ async function runDisk(
   if (flags.verify !== undefined) {
     const [other = job] = given(GROUPS.workload, GROUPS.how);
     if (other !== undefined) usage(`--verify does not go with ${other}`);
-    const { verifyCheck, verifyWrite } = await import("./crash/verify.js");
+    const { verifyCheck, verifyWrite } = await import("./crash/verify.ts");
     finish(
       await (flags.verify === "write" ? verifyWrite : verifyCheck)({ ...flags, dir: oneDir(flags) }, makeOutput(flags)),
     );
@@ -236,7 +236,7 @@ async function runDisk(
   if (job !== undefined && other !== undefined) usage(`the job file ${job} does not go with ${other}`);
   if (flags.fioOptions !== undefined && other !== undefined) usage(`the options of fio do not go with ${other}`);
   for (const flag of given(GROUPS.verify)) usage(`${flag} needs --verify`);
-  const { benchDisk } = await import("./bench-disk.js");
+  const { benchDisk } = await import("./bench-disk.ts");
   finish(await benchDisk({ ...flags, isSizeNamed: given("--size").length > 0, jobFiles }, makeOutput(flags)));
 }
 

@@ -1,12 +1,12 @@
 /** `plogdb erase`: prepares a device with other data for a new volume, such as a cloud's disk with random contents. */
 import { closeSync, constants, statSync } from "node:fs";
-import { loadAddon } from "../../storage/native/addon.js";
-import { contentOf } from "../../storage/places/place.js";
-import { CommandError, EXIT, type ExitCode } from "../common/exit.js";
-import { type Output, visible } from "../common/output.js";
-import { exitNow, watchStopSignals } from "../common/stop-signal.js";
-import { type Consent, openTarget, usage } from "./target.js";
-import { edgesOf, eraseRanges, samplesOf, sizeOf, volumeOn, withProgress } from "./zeros.js";
+import { loadAddon } from "../../storage/native/addon.ts";
+import { contentOf } from "../../storage/places/place.ts";
+import { CommandError, EXIT, type ExitCode } from "../common/exit.ts";
+import { type Output, visible } from "../common/output.ts";
+import { exitNow, watchStopSignals } from "../common/stop-signal.ts";
+import { type Consent, openTarget, usage } from "./target.ts";
+import { edgesOf, eraseRanges, samplesOf, sizeOf, volumeOn, withProgress } from "./zeros.ts";
 
 export async function erase(path: string, { destroy }: Consent, output: Output): Promise<ExitCode> {
   const facts = statSync(path, { throwIfNoEntry: false });

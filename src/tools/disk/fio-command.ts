@@ -1,7 +1,7 @@
 /** A command that also takes fio's options. They keep their order, because each --name begins a job. */
 import { Command, type ParseOptionsResult } from "commander";
-import { formOfFioOption } from "./measure/fio-options.js";
-import type { FioOption } from "./measure/job-file.js";
+import { formOfFioOption } from "./measure/fio-options.ts";
+import type { FioOption } from "./measure/job-file.ts";
 
 /** fio takes one dash too. */
 const OPTION = /^--?([a-z][\w-]+)(?:=(.*))?$/s;

@@ -1,5 +1,5 @@
 /** The progress of long work, with the remaining time, on stderr: a bar on a terminal, and a line after each SIGUSR1. */
-import { visible } from "../common/output.js";
+import { visible } from "../common/output.ts";
 
 const BAR_COLUMNS = 24;
 const ERASE_LINE = "\r\u001b[K";

@@ -11,13 +11,13 @@ import {
   statSync,
 } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { formatSize } from "../../config/index.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { CommandError, EXIT } from "../common/exit.js";
-import { diskAt, HOST_MANAGED, zonesOf } from "../../storage/places/disks.js";
-import { mountOf, realPlaceOf } from "../../storage/places/mounts.js";
-import { contentOf, doubtOf, mistakeAt } from "../../storage/places/place.js";
-import { visible } from "../common/output.js";
+import { formatSize } from "../../config/index.ts";
+import { makeDirectory } from "../../storage/make-directory.ts";
+import { CommandError, EXIT } from "../common/exit.ts";
+import { diskAt, HOST_MANAGED, zonesOf } from "../../storage/places/disks.ts";
+import { mountOf, realPlaceOf } from "../../storage/places/mounts.ts";
+import { contentOf, doubtOf, mistakeAt } from "../../storage/places/place.ts";
+import { visible } from "../common/output.ts";
 
 export interface Consent {
   readonly destroy?: boolean;

@@ -1,5 +1,5 @@
 /** Figures and texts as the disk tools show them. */
-import { visible } from "../common/output.js";
+import { visible } from "../common/output.ts";
 
 /** Three significant digits, but all digits of a whole number. */
 export function figure(value: number): string {

@@ -4,11 +4,11 @@
  * no store accepts it.
  */
 import { open } from "node:fs/promises";
-import { loadAddon } from "../../storage/native/addon.js";
-import type { FoundVolume } from "../../storage/native/disk-tools.js";
-import { CommandError, EXIT, type ExitCode, exitCodeOf } from "../common/exit.js";
-import { visible } from "../common/output.js";
-import type { StopSignal } from "../common/stop-signal.js";
+import { loadAddon } from "../../storage/native/addon.ts";
+import type { FoundVolume } from "../../storage/native/disk-tools.ts";
+import { CommandError, EXIT, type ExitCode, exitCodeOf } from "../common/exit.ts";
+import { visible } from "../common/output.ts";
+import type { StopSignal } from "../common/stop-signal.ts";
 import {
   BLOCK_BYTES,
   clearForVolume,
@@ -22,7 +22,7 @@ import {
   sizeOf,
   volumeOn,
   withProgress,
-} from "./zeros.js";
+} from "./zeros.ts";
 
 /** Keeps, for each piece of a device that a store looks at, the span of the writes to it. */
 export class WrittenPlaces {

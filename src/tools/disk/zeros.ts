@@ -3,12 +3,12 @@
  * incomplete, a marker in the first block keeps stores away: the device could look empty, and still have other data.
  */
 import { type FileHandle, open } from "node:fs/promises";
-import { loadAddon } from "../../storage/native/addon.js";
-import type { FoundVolume } from "../../storage/native/disk-tools.js";
-import { CommandError, EXIT } from "../common/exit.js";
-import { bytesAt } from "./measure/places.js";
-import { Progress } from "./progress.js";
-import { usage } from "./target.js";
+import { loadAddon } from "../../storage/native/addon.ts";
+import type { FoundVolume } from "../../storage/native/disk-tools.ts";
+import { CommandError, EXIT } from "../common/exit.ts";
+import { bytesAt } from "./measure/places.ts";
+import { Progress } from "./progress.ts";
+import { usage } from "./target.ts";
 
 /** Bytes, without `to`. */
 export interface Range {
@@ -79,7 +79,7 @@ function writesFor(ranges: readonly Range[]): Range[] {
 async function writeDurably(file: FileHandle, path: string, ranges: readonly Range[], content = ZEROS): Promise<void> {
   try {
     for (const { from, to } of ranges)
-      for (let at = from; at < to; ) at += (await file.write(content, at - from, to - at, at)).bytesWritten;
+      for (let at = from; at < to;) at += (await file.write(content, at - from, to - at, at)).bytesWritten;
     await file.datasync();
   } catch (error) {
     const where = `between the bytes ${ranges[0]?.from} and ${ranges.at(-1)?.to}`;

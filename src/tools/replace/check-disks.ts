@@ -1,17 +1,17 @@
 /** The part of `plogdb server --check` that looks at the disks of this machine. */
 import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
-import type { ServerConfig } from "../../config/index.js";
-import { workerConfigs } from "../../config/workers.js";
-import { asOpenError } from "../../services/common/open-error.js";
-import { StoreOpenError } from "../../storage/errors.js";
-import type { VolumeList } from "../../storage/native/disk-tools.js";
-import { findVolumes } from "../../storage/native/find-volumes.js";
-import { inspectVolumes } from "../../storage/native/inspect-volumes.js";
-import { VOLUME_FILE } from "../../storage/native/open-native.js";
-import { mistakeAt, unmountedAt } from "../../storage/places/place.js";
-import { slipIn } from "../../storage/places/slips.js";
-import { CommandError, EXIT } from "../common/exit.js";
+import type { ServerConfig } from "../../config/index.ts";
+import { workerConfigs } from "../../config/workers.ts";
+import { asOpenError } from "../../services/common/open-error.ts";
+import { StoreOpenError } from "../../storage/errors.ts";
+import type { VolumeList } from "../../storage/native/disk-tools.ts";
+import { findVolumes } from "../../storage/native/find-volumes.ts";
+import { inspectVolumes } from "../../storage/native/inspect-volumes.ts";
+import { VOLUME_FILE } from "../../storage/native/open-native.ts";
+import { mistakeAt, unmountedAt } from "../../storage/places/place.ts";
+import { slipIn } from "../../storage/places/slips.ts";
+import { CommandError, EXIT } from "../common/exit.ts";
 
 /** `node`: a node or worker. Throws an OpenError for a path that no store can use. */
 export function volumesOf({ data, storage, nodeId }: ServerConfig): VolumeList {

@@ -13,20 +13,20 @@ import {
   statSync,
 } from "node:fs";
 import { join } from "node:path";
-import { groupedBy } from "../../base/lists.js";
-import { formatSize, type ServerConfig } from "../../config/index.js";
-import { countInDirectory, workerConfigs } from "../../config/workers.js";
-import { makeDirectory } from "../../storage/make-directory.js";
-import { loadAddon } from "../../storage/native/addon.js";
-import type { FoundVolume } from "../../storage/native/disk-tools.js";
-import { VOLUME_FILE } from "../../storage/native/open-native.js";
-import { deviceBytesOf } from "../../storage/places/disks.js";
-import { existingAbove, mountOf, realPlaceOf } from "../../storage/places/mounts.js";
-import { CommandError, EXIT } from "../common/exit.js";
-import type { Output } from "../common/output.js";
-import { isBlockDevice, openTarget } from "../disk/target.js";
-import { clearForVolume, withProgress } from "../disk/zeros.js";
-import { volumesOf } from "./check-disks.js";
+import { groupedBy } from "../../base/lists.ts";
+import { formatSize, type ServerConfig } from "../../config/index.ts";
+import { countInDirectory, workerConfigs } from "../../config/workers.ts";
+import { makeDirectory } from "../../storage/make-directory.ts";
+import { loadAddon } from "../../storage/native/addon.ts";
+import type { FoundVolume } from "../../storage/native/disk-tools.ts";
+import { VOLUME_FILE } from "../../storage/native/open-native.ts";
+import { deviceBytesOf } from "../../storage/places/disks.ts";
+import { existingAbove, mountOf, realPlaceOf } from "../../storage/places/mounts.ts";
+import { CommandError, EXIT } from "../common/exit.ts";
+import type { Output } from "../common/output.ts";
+import { isBlockDevice, openTarget } from "../disk/target.ts";
+import { clearForVolume, withProgress } from "../disk/zeros.ts";
+import { volumesOf } from "./check-disks.ts";
 
 /** A file that grows must have space for ten free extents (D12). */
 const RESERVE_BYTES = 640 << 20;

@@ -1,10 +1,10 @@
 /** What the deletion of a machine's data needs, beside complete copies at the other nodes (services/monitoring/copies.ts). */
-import { machineOf } from "../../base/workers.js";
-import { type ClusterMap, mapHolders } from "../../map/index.js";
-import { holdingGroups } from "../../map/places.js";
-import { majorityOf } from "../../paxos/quorum.js";
-import type { JudgedStatus } from "../../services/monitoring/problems.js";
-import type { FoundVolume } from "../../storage/native/disk-tools.js";
+import { machineOf } from "../../base/workers.ts";
+import { type ClusterMap, mapHolders } from "../../map/index.ts";
+import { holdingGroups } from "../../map/places.ts";
+import { majorityOf } from "../../paxos/quorum.ts";
+import type { JudgedStatus } from "../../services/monitoring/problems.ts";
+import type { FoundVolume } from "../../storage/native/disk-tools.ts";
 
 /** A volume of a store that no voter knows as that of its node. The name proves nothing: other clusters use it too. */
 export function unknownVolume(

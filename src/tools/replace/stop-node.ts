@@ -1,10 +1,10 @@
 /** Stops a node of this machine, so that `plogdb cluster replace` does not rename data that are still in use. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Address, formatAddress } from "../../config/index.js";
-import { isLocked } from "../../storage/locks.js";
-import { CommandError, EXIT } from "../common/exit.js";
-import type { Answer } from "../common/node-client.js";
-import type { Output } from "../common/output.js";
+import { type Address, formatAddress } from "../../config/index.ts";
+import { isLocked } from "../../storage/locks.ts";
+import { CommandError, EXIT } from "../common/exit.ts";
+import type { Answer } from "../common/node-client.ts";
+import type { Output } from "../common/output.ts";
 
 const STOP_MS = 30_000;
 const POLL_MS = 100;

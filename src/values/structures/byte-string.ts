@@ -2,8 +2,8 @@
  * The fields of roots and pages. A page is held as one byte string (latin1, like a key), so that reading an element is a
  * slice, and rewriting a page is a concatenation of a few slices.
  */
-import { assert } from "../../base/assert.js";
-import { shortText } from "../../base/cursor.js";
+import { assert } from "../../base/assert.ts";
+import { shortText } from "../../base/cursor.ts";
 
 /** Stored bytes are not a valid root or page, or a page does not fit the reference to it. */
 export class DamagedStructure extends Error {}

@@ -2,7 +2,7 @@
  * An immutable list of changes, sorted by key, in its stored form. It serves as the buffer of an inner page, as the
  * changes of a working copy, and as a leaf, whose changes all add an element.
  */
-import { check, FieldReader, varint, withLength } from "./byte-string.js";
+import { check, FieldReader, varint, withLength } from "./byte-string.ts";
 
 /** What a change does to the number of elements: it removes one, replaces its value, or adds one. */
 export type Delta = -1 | 0 | 1;

@@ -2,7 +2,7 @@
  * Ways to read the elements of a structure, which the data types share. A missing page repeats the whole run (C8),
  * so these functions name many missing pages at once.
  */
-import { PAGE_MISS } from "./tree.js";
+import { PAGE_MISS } from "./tree.ts";
 
 export type Direction = "forward" | "backward";
 
@@ -21,7 +21,7 @@ const FIRST_CHUNK = 8;
 export function* chunksOf<Item>(all: Ranked<Item>, direction: Direction, most = all.size): Generator<readonly Item[]> {
   const { size } = all;
   const count = Math.min(size, most);
-  for (let done = 0; done < count; ) {
+  for (let done = 0; done < count;) {
     const next = Math.min(count, Math.max(FIRST_CHUNK, 3 * done));
     yield direction === "forward" ? all.range(done, next) : all.range(size - next, size - done).toReversed();
     done = next;

@@ -7,11 +7,11 @@
  *
  * Serial numbers give the order of insertion. They are written in LEB128: seven bits in a byte, the lowest first.
  */
-import { varint } from "./byte-string.js";
-import { areFewAnd, COMPACT_BYTES } from "./elements.js";
-import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.js";
-import type { Element } from "./tree-range.js";
-import type { Tree } from "./tree.js";
+import { varint } from "./byte-string.ts";
+import { areFewAnd, COMPACT_BYTES } from "./elements.ts";
+import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.ts";
+import type { Element } from "./tree-range.ts";
+import type { Tree } from "./tree.ts";
 
 export type Field = readonly [field: string, value: string];
 

@@ -8,10 +8,10 @@
  * All numbers are big-endian. A push takes the next integer from meta, so it reads no page. An insertion takes the
  * middle between its neighbours.
  */
-import { uint, uintAt } from "./big-endian.js";
-import { chunksOf } from "./elements.js";
-import type { Element } from "./tree-range.js";
-import type { Tree } from "./tree.js";
+import { uint, uintAt } from "./big-endian.ts";
+import { chunksOf } from "./elements.ts";
+import type { Element } from "./tree-range.ts";
+import type { Tree } from "./tree.ts";
 
 export type End = "left" | "right";
 

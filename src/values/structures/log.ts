@@ -12,11 +12,11 @@
  * | 2 index         | the time of the append in ms since 1970, then its request id       |
  * | 3 upload offset | a chunk of a snapshot                                              |
  */
-import { assert } from "../../base/assert.js";
-import { uint48, uint48At } from "./big-endian.js";
-import { xxh3 } from "../xxh3.js";
-import { toBytes } from "./byte-string.js";
-import type { Tree } from "./tree.js";
+import { assert } from "../../base/assert.ts";
+import { uint48, uint48At } from "./big-endian.ts";
+import { xxh3 } from "../xxh3.ts";
+import { toBytes } from "./byte-string.ts";
+import type { Tree } from "./tree.ts";
 
 const [ENTRIES, BY_REQUEST, REQUESTS, CHUNKS] = ["\x00", "\x01", "\x02", "\x03"];
 const WIDTH = 6;

@@ -5,9 +5,9 @@
  * Names with equal hashes are neighbours in the tree, and cost nothing more. But a scan must return them in one step.
  * So the hash has a wide state: unlike with FNV or MurmurHash, one collision does not yield many more.
  */
-import { uint, uintAt } from "./big-endian.js";
-import type { Element } from "./tree-range.js";
-import type { Tree } from "./tree.js";
+import { uint, uintAt } from "./big-endian.ts";
+import type { Element } from "./tree-range.ts";
+import type { Tree } from "./tree.ts";
 
 export const HASH_BYTES = 5;
 const CURSORS = 2 ** (8 * HASH_BYTES);

@@ -1,7 +1,7 @@
 /** Decoded pages, up to a number of bytes of memory. The least recently used page leaves first. */
-import type { Key } from "../../base/key.js";
-import { copyOfName } from "./page-names.js";
-import type { Page, PageSource } from "./page.js";
+import type { Key } from "../../base/key.ts";
+import { copyOfName } from "./page-names.ts";
+import type { Page, PageSource } from "./page.ts";
 
 /** A member of a ring in order of use. */
 class Link {

@@ -1,8 +1,8 @@
 /** Names for new pages. No name is used twice, so any copy of a page is right (C15). */
-import { assert } from "../../base/assert.js";
-import { slotOfName } from "../../base/hash-slot.js";
-import { type Key, pageKey, rawKey } from "../../base/key.js";
-import { toBytes, toByteString, varint } from "./byte-string.js";
+import { assert } from "../../base/assert.ts";
+import { slotOfName } from "../../base/hash-slot.ts";
+import { type Key, pageKey, rawKey } from "../../base/key.ts";
+import { toBytes, toByteString, varint } from "./byte-string.ts";
 
 export const PAGE_SEED_BYTES = 12;
 

@@ -2,10 +2,10 @@
  * The nodes of a tree, and their stored forms as a root and as a page. docs/internals/structures.md describes the
  * format.
  */
-import { assert } from "../../base/assert.js";
-import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.js";
-import { check, DamagedStructure, FieldReader, toBytes, toByteString, varint, withLength } from "./byte-string.js";
-import { Changes } from "./changes.js";
+import { assert } from "../../base/assert.ts";
+import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.ts";
+import { check, DamagedStructure, FieldReader, toBytes, toByteString, varint, withLength } from "./byte-string.ts";
+import { Changes } from "./changes.ts";
 
 /** The first byte gives the format. A later format takes new numbers. */
 const ROOT_FORMAT = 1;

@@ -5,11 +5,11 @@
  *     value      its bytes, without zeros at the end. A chunk of zeros is left out
  *     meta       the length of the string, and the size of its chunks, in four bytes each
  */
-import { uint32, uint32At } from "./big-endian.js";
-import { toByteString, writeByteString } from "./byte-string.js";
-import { decodeRoot, EMPTY_LEAF, encodeRoot } from "./page.js";
-import type { Element } from "./tree-range.js";
-import type { Tree } from "./tree.js";
+import { uint32, uint32At } from "./big-endian.ts";
+import { toByteString, writeByteString } from "./byte-string.ts";
+import { decodeRoot, EMPTY_LEAF, encodeRoot } from "./page.ts";
+import type { Element } from "./tree-range.ts";
+import type { Tree } from "./tree.ts";
 
 /** As in Redis. */
 export const MAX_STRING_BYTES = 512 * 2 ** 20;

@@ -1,9 +1,9 @@
 /** A set of byte strings in a tree (C12). It is stored as a hash whose values are empty (hash.ts). */
-import { isInt64 } from "../int64.js";
-import { areFewAnd, COMPACT_BYTES } from "./elements.js";
-import { type Field, Hash } from "./hash.js";
-import type { ScanStep } from "./member-hash.js";
-import type { Tree } from "./tree.js";
+import { isInt64 } from "../int64.ts";
+import { areFewAnd, COMPACT_BYTES } from "./elements.ts";
+import { type Field, Hash } from "./hash.ts";
+import type { ScanStep } from "./member-hash.ts";
+import type { Tree } from "./tree.ts";
 
 /** Up to this size, a set of integers is shown in ascending order, as in Redis. */
 const SORTED_INTEGERS = 512;

@@ -8,12 +8,12 @@
  * A score is a big-endian IEEE 754 double with the sign bit inverted, or with all bits inverted if it is negative. So
  * the bytes sort as the numbers do. -0 is stored as 0.
  */
-import { assert } from "../../base/assert.js";
-import { uint32 } from "./big-endian.js";
-import { areFewAnd, COMPACT_BYTES } from "./elements.js";
-import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.js";
-import type { Element } from "./tree-range.js";
-import type { Tree } from "./tree.js";
+import { assert } from "../../base/assert.ts";
+import { uint32 } from "./big-endian.ts";
+import { areFewAnd, COMPACT_BYTES } from "./elements.ts";
+import { HASH_BYTES, hashed, scanHashed, type ScanStep } from "./member-hash.ts";
+import type { Element } from "./tree-range.ts";
+import type { Tree } from "./tree.ts";
 
 export type Scored = readonly [member: string, score: number];
 /** Which side of equal scores or members a rank is on. */

@@ -2,9 +2,9 @@
  * A consumer group of a stream: its position, its consumers, and its pending entries, which were delivered but not yet
  * acknowledged. All of it lies in the tree of the stream, so one decision commits a delivery.
  */
-import { assert } from "../../base/assert.js";
-import { uint48, uint48At, uint64, uint64At } from "./big-endian.js";
-import { ID_BYTES, idAt, idBytes, MAX_ID, type StreamId } from "./stream-id.js";
+import { assert } from "../../base/assert.ts";
+import { uint48, uint48At, uint64, uint64At } from "./big-endian.ts";
+import { ID_BYTES, idAt, idBytes, MAX_ID, type StreamId } from "./stream-id.ts";
 import {
   BY_CONSUMER,
   CONSUMERS,
@@ -15,8 +15,8 @@ import {
   spanOf,
   spanOfIds,
   withLength,
-} from "./stream-layout.js";
-import type { Tree } from "./tree.js";
+} from "./stream-layout.ts";
+import type { Tree } from "./tree.ts";
 
 export interface GroupPosition {
   /** The last delivered id. */

@@ -1,5 +1,5 @@
 /** The id of a stream's entry: one number of 128 bits, with milliseconds above a sequence number. */
-import { uint64, uint64At } from "./big-endian.js";
+import { uint64, uint64At } from "./big-endian.ts";
 
 export type StreamId = bigint;
 

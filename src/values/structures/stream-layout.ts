@@ -11,9 +11,9 @@
  * | 2 [group] 1 id            | a pending entry: time of its delivery, number of deliveries (8), consumer    |
  * | 2 [group] 2 [consumer] id | nothing: an index of the pending entries by consumer                         |
  */
-import { uint32, uint32At } from "./big-endian.js";
-import { idBytes, type StreamId } from "./stream-id.js";
-import type { Tree } from "./tree.js";
+import { uint32, uint32At } from "./big-endian.ts";
+import { idBytes, type StreamId } from "./stream-id.ts";
+import type { Tree } from "./tree.ts";
 
 export const ENTRIES = "\x00";
 export const GROUPS = "\x01";
@@ -34,7 +34,7 @@ export function withLength(bytes: string): string {
 
 export function splitByLengths(bytes: string): string[] {
   const parts: string[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const isLong = bytes.charCodeAt(at) === LONG;
     const from = at + (isLong ? 5 : 1);
     at = from + (isLong ? uint32At(bytes, at + 1) : bytes.charCodeAt(at));

@@ -1,10 +1,10 @@
 /** A Redis stream: entries in the order of their ids, and consumer groups. stream-layout.ts has the stored format. */
-import { assert } from "../../base/assert.js";
-import { uint48, uint48At, uint64, uint64At } from "./big-endian.js";
-import { ConsumerGroup, type GroupPosition } from "./stream-group.js";
-import { idAt, idBytes, MAX_ID, type StreamId, streamId } from "./stream-id.js";
-import { ENTRIES, GROUPS, OF_GROUPS, spanOf, spanOfIds, splitByLengths, withLength } from "./stream-layout.js";
-import type { Tree } from "./tree.js";
+import { assert } from "../../base/assert.ts";
+import { uint48, uint48At, uint64, uint64At } from "./big-endian.ts";
+import { ConsumerGroup, type GroupPosition } from "./stream-group.ts";
+import { idAt, idBytes, MAX_ID, type StreamId, streamId } from "./stream-id.ts";
+import { ENTRIES, GROUPS, OF_GROUPS, spanOf, spanOfIds, splitByLengths, withLength } from "./stream-layout.ts";
+import type { Tree } from "./tree.ts";
 
 export interface StreamEntry {
   readonly id: StreamId;

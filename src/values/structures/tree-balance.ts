@@ -2,7 +2,7 @@
  * Brings a changed tree within its limits: it moves buffered changes down, and splits and merges nodes (C13, C14). It
  * changes no node, but makes new ones. After a missing page it continues elsewhere, so that one pass finds many misses.
  */
-import { Changes } from "./changes.js";
+import { Changes } from "./changes.ts";
 import {
   type Child,
   dropChild,
@@ -13,7 +13,7 @@ import {
   type PageSource,
   type TreeNode,
   treeNode,
-} from "./page.js";
+} from "./page.ts";
 import {
   bytesOf,
   childrenFitPage,
@@ -23,7 +23,7 @@ import {
   splitLeaf,
   type TreeLimits,
   unstored,
-} from "./tree-split.js";
+} from "./tree-split.ts";
 
 /** A child, and the indexes of the buffered changes in its range. */
 interface Share {
@@ -55,7 +55,7 @@ export class Balancer {
   /** A root with the same elements, below which no node is empty or too large. */
   root(changed: TreeNode): TreeNode {
     const { rootBytes } = this.#limits;
-    for (let node = changed; ; ) {
+    for (let node = changed; ;) {
       if (node.height > 0) node = this.#flush(node, rootBytes);
       if (this.#misses > 0) throw PAGE_MISS;
       if (node.count === 0) return EMPTY_LEAF;

@@ -1,7 +1,7 @@
 /** A working copy of a tree as plain data, which can be compared and sent between threads. It names its stored pages. */
-import type { Key } from "../../base/key.js";
-import { Changes } from "./changes.js";
-import { type TreeNode, treeNode } from "./page.js";
+import type { Key } from "../../base/key.ts";
+import { Changes } from "./changes.ts";
+import { type TreeNode, treeNode } from "./page.ts";
 
 export interface TreeImage {
   readonly root: NodeImage;

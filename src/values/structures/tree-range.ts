@@ -2,8 +2,8 @@
  * Reads elements by rank. The elements of a leaf's range are the leaf's own, changed by the buffers on the path to it.
  * Each change states its effect on the count, so binary searches find a rank without merging these lists.
  */
-import type { Changes } from "./changes.js";
-import { childAt, countBefore, nodeOf, PAGE_MISS, type PageSource, type TreeNode } from "./page.js";
+import type { Changes } from "./changes.ts";
+import { childAt, countBefore, nodeOf, PAGE_MISS, type PageSource, type TreeNode } from "./page.ts";
 
 export type Element = readonly [key: string, value: string];
 
@@ -58,7 +58,7 @@ function visit(reading: Reading, node: TreeNode, windows: Window[], from: number
   }
   let index = 0;
   let rank = 0;
-  for (let high = from === 0 ? 0 : node.children.length - 1; index < high; ) {
+  for (let high = from === 0 ? 0 : node.children.length - 1; index < high;) {
     const middle = (index + high + 1) >>> 1;
     const middleRank = rankOfChild(node, middle, windows);
     if (middleRank > from) high = middle - 1;
@@ -107,7 +107,7 @@ function skipTo(windows: readonly Window[], rank: number): void {
     return;
   }
   const searches = windows.map((window) => ({ window, low: window.from, high: window.to, found: 0 }));
-  for (let left = rank; ; ) {
+  for (let left = rank; ;) {
     const widest = searches.reduce((a, b) => (b.high - b.low > a.high - a.low ? b : a));
     if (widest.low === widest.high) return;
     const middle = (widest.low + widest.high) >>> 1;
@@ -132,7 +132,7 @@ function skipTo(windows: readonly Window[], rank: number): void {
 
 /** Merges the window of a leaf with those above it, until `count` elements are found. The newest change of a key counts. */
 function collect(above: readonly Window[], own: Window, count: number, elements: Element[]): void {
-  for (const end = elements.length + count; elements.length < end; ) {
+  for (const end = elements.length + count; elements.length < end;) {
     const lowest = lowestOf(above);
     const last = Math.min(own.to, own.from + end - elements.length);
     // The leaf has most elements. Those before the next change are taken in one go.

@@ -1,6 +1,6 @@
 /** The sizes of nodes, and how a node that is too large is divided (C13). */
-import type { Changes } from "./changes.js";
-import { type Child, childAt, type TreeNode, treeNode } from "./page.js";
+import type { Changes } from "./changes.ts";
+import { type Child, childAt, type TreeNode, treeNode } from "./page.ts";
 
 /** The sizes are not part of the format: a tree can be read and changed with any limits. */
 export interface TreeLimits {

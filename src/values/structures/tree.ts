@@ -5,12 +5,12 @@
  *
  * A method that lacks pages asks the source for all that it can name, and throws PAGE_MISS. It has then changed nothing.
  */
-import { assert } from "../../base/assert.js";
-import type { Key } from "../../base/key.js";
-import { LimitError } from "../errors.js";
-import { unlessDamaged } from "./byte-string.js";
-import { type Change, Changes, combined, type Delta } from "./changes.js";
-import type { PageNames } from "./page-names.js";
+import { assert } from "../../base/assert.ts";
+import type { Key } from "../../base/key.ts";
+import { LimitError } from "../errors.ts";
+import { unlessDamaged } from "./byte-string.ts";
+import { type Change, Changes, combined, type Delta } from "./changes.ts";
+import type { PageNames } from "./page-names.ts";
 import {
   type Child,
   childAt,
@@ -30,17 +30,17 @@ import {
   type PageSource,
   type TreeNode,
   treeNode,
-} from "./page.js";
-import { Balancer } from "./tree-balance.js";
-import { type Element, readRange } from "./tree-range.js";
-import { type TreeLimits, unstored } from "./tree-split.js";
-import { imageOfNode, nodeOfImage, type TreeImage } from "./tree-image.js";
+} from "./page.ts";
+import { Balancer } from "./tree-balance.ts";
+import { type Element, readRange } from "./tree-range.ts";
+import { type TreeLimits, unstored } from "./tree-split.ts";
+import { imageOfNode, nodeOfImage, type TreeImage } from "./tree-image.ts";
 
-export { DamagedStructure } from "./byte-string.js";
-export { PageCache } from "./page-cache.js";
-export { PageNames } from "./page-names.js";
-export { decodePage, type Garbage, type NewPage, type Page, PAGE_MISS, type PageSource } from "./page.js";
-export { type TreeLimits, treeLimits } from "./tree-split.js";
+export { DamagedStructure } from "./byte-string.ts";
+export { PageCache } from "./page-cache.ts";
+export { PageNames } from "./page-names.ts";
+export { decodePage, type Garbage, type NewPage, type Page, PAGE_MISS, type PageSource } from "./page.ts";
+export { type TreeLimits, treeLimits } from "./tree-split.ts";
 
 export const MAX_META_BYTES = 128;
 /** A field or member of 64 KiB, and what a type puts before it. */
@@ -207,7 +207,7 @@ export class Tree {
   rank(key: string): number {
     let rank = 0;
     for (const changes of this.#pending()) rank += changes.delta(0, changes.lowerBound(key));
-    for (let node = this.#root; ; ) {
+    for (let node = this.#root; ;) {
       rank += node.changes.delta(0, node.changes.lowerBound(key));
       if (node.height === 0) return rank;
       const index = childIndexOf(node, key);
@@ -292,7 +292,7 @@ export class Tree {
       const index = changes.find(key);
       if (index >= 0) return changes.valueAt(index);
     }
-    for (let node: TreeNode | undefined = this.#root; node !== undefined; ) {
+    for (let node: TreeNode | undefined = this.#root; node !== undefined;) {
       const index = node.changes.find(key);
       if (index >= 0) return node.changes.valueAt(index);
       if (node.height === 0) return undefined;

@@ -1,7 +1,7 @@
 /** Tasks that take a whole value: to another key, or into memory. */
-import { type ByteRanges, CHUNK_BYTES, PagedString } from "../structures/paged-string.js";
-import { defineTask } from "./task.js";
-import { PAUSE, type Steps, type Work } from "./work.js";
+import { type ByteRanges, CHUNK_BYTES, PagedString } from "../structures/paged-string.ts";
+import { defineTask } from "./task.ts";
+import { PAUSE, type Steps, type Work } from "./work.ts";
 
 export const COPY_TREE = defineTask<null, unknown>("copy a tree", function* (work) {
   yield* work.create((writer) => {

@@ -1,7 +1,7 @@
 /** Transforms, merges and sorts sequences that need not fit into memory. */
-import type { Element } from "../structures/tree-range.js";
-import { Tree } from "../structures/tree.js";
-import { type Flow, PAUSE, type Steps, TreeWriter, type Work } from "./work.js";
+import type { Element } from "../structures/tree-range.ts";
+import { Tree } from "../structures/tree.ts";
+import { type Flow, PAUSE, type Steps, TreeWriter, type Work } from "./work.ts";
 
 type Keyed = readonly [key: string, value: unknown];
 

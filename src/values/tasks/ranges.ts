@@ -1,12 +1,12 @@
 /** Removes and stores parts of lists and sorted sets, at any size. A long job becomes a task. */
-import type { Key } from "../../base/key.js";
-import type { Keyspace } from "../keyspace.js";
-import { type End, List } from "../structures/list.js";
-import { SortedSet, twinOf } from "../structures/sorted-set.js";
-import type { Element } from "../structures/tree-range.js";
-import { filtered, mapped, sliced, sorted } from "./flows.js";
-import { defineTask } from "./task.js";
-import { type Flow, PAUSE, type Steps, type Work } from "./work.js";
+import type { Key } from "../../base/key.ts";
+import type { Keyspace } from "../keyspace.ts";
+import { type End, List } from "../structures/list.ts";
+import { SortedSet, twinOf } from "../structures/sorted-set.ts";
+import type { Element } from "../structures/tree-range.ts";
+import { filtered, mapped, sliced, sorted } from "./flows.ts";
+import { defineTask } from "./task.ts";
+import { type Flow, PAUSE, type Steps, type Work } from "./work.ts";
 
 /** Half-open ranks. */
 type Span = readonly [from: number, to: number];

@@ -2,11 +2,11 @@
  * A task is a job that is too long for a run (C41). A run orders it by name and with plain data, because the run may take
  * place in another thread. Its result depends on nothing but its order.
  */
-import { assert } from "../../base/assert.js";
-import type { PageOrigin } from "../structures/page.js";
-import type { TreeImage } from "../structures/tree-image.js";
-import { Tree } from "../structures/tree.js";
-import { type Steps, Work, type WorkHost } from "./work.js";
+import { assert } from "../../base/assert.ts";
+import type { PageOrigin } from "../structures/page.ts";
+import type { TreeImage } from "../structures/tree-image.ts";
+import { Tree } from "../structures/tree.ts";
+import { type Steps, Work, type WorkHost } from "./work.ts";
 
 export interface Task<Input, Result> {
   readonly name: string;

@@ -2,9 +2,9 @@
  * What a task works with (C41): trees to read, and trees that it writes piece by piece. A task is a generator and does no
  * I/O. Whenever it yields, its host loads the pages that it has missed, stores its new pages, and serves other clients.
  */
-import { assert } from "../../base/assert.js";
-import type { Element } from "../structures/tree-range.js";
-import { type Garbage, PAGE_MISS, type PageSource, type Sealed, Tree, type TreeLimits } from "../structures/tree.js";
+import { assert } from "../../base/assert.ts";
+import type { Element } from "../structures/tree-range.ts";
+import { type Garbage, PAGE_MISS, type PageSource, type Sealed, Tree, type TreeLimits } from "../structures/tree.ts";
 
 /** A sequence in batches. Its reader yields after each one, also after an empty one. */
 export type Flow<Item> = Generator<readonly Item[], void, undefined>;
@@ -69,7 +69,7 @@ export class Work {
   /** The elements in a half-open range of ranks. `sharers`: the number of flows that are read side by side. */
   *read(tree: Tree, from = 0, to = tree.size, sharers = 1): Flow<Element> {
     const count = Math.ceil(this.batchSize / Math.min(sharers, 128));
-    for (let rank = from; rank < to; ) {
+    for (let rank = from; rank < to;) {
       const batch = yield* this.retry(() => tree.range(rank, Math.min(to, rank + count), LEAVES_PER_STEP));
       assert(batch.length > 0, "a task reads within its tree");
       rank += batch.length;

@@ -2,10 +2,10 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { type ClientOptions, connect, loadConfig, openServer } from "../../../src/index.js";
+import { type ClientOptions, connect, loadConfig, openServer } from "../../../src/index.ts";
 import { canMakeCertificates, Certificates } from "../../support/certificates.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { addresses, STORAGE } from "../real-nodes.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { addresses, STORAGE } from "../real-nodes.ts";
 
 it.runIf(canMakeCertificates)("gets in only with a certificate that the port accepts", async () => {
   const made = new Certificates(temporaryDirectory());

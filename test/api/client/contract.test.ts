@@ -1,10 +1,10 @@
 // One contract for a node and for a client: the same calls give the same results and the same errors.
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { type NodeTransaction, type PlogDatabase, type Simulation, simulate } from "../../../src/api/simulation.js";
-import { type CallTrace, PlogClient } from "../../../src/index.js";
-import { LastingService } from "../../../src/sim/lasting-service.js";
-import { withSixNodes } from "../library/six-nodes.js";
+import { type NodeTransaction, type PlogDatabase, type Simulation, simulate } from "../../../src/api/simulation.ts";
+import { type CallTrace, PlogClient } from "../../../src/index.ts";
+import { LastingService } from "../../../src/sim/lasting-service.ts";
+import { withSixNodes } from "../library/six-nodes.ts";
 
 const text = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
 

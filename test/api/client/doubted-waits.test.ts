@@ -1,11 +1,11 @@
 // A wait of a client gets its element while the node cannot confirm the user (C53).
 import { expect, it } from "vitest";
-import type { NodeBackend } from "../../../src/api/node/node-backend.js";
-import { ClientAnswers } from "../../../src/api/sessions/answers.js";
-import { userKey } from "../../../src/base/key.js";
-import { PlogError } from "../../../src/base/plog-error.js";
-import type { Doubt } from "../../../src/services/common/lease.js";
-import type { ClientRights } from "../../../src/services/hosted-node.js";
+import type { NodeBackend } from "../../../src/api/node/node-backend.ts";
+import { ClientAnswers } from "../../../src/api/sessions/answers.ts";
+import { userKey } from "../../../src/base/key.ts";
+import { PlogError } from "../../../src/base/plog-error.ts";
+import type { Doubt } from "../../../src/services/common/lease.ts";
+import type { ClientRights } from "../../../src/services/hosted-node.ts";
 
 const SHIFT = [userKey("jobs"), "list.shift", [{ timeoutMs: 1000 }]];
 

@@ -1,11 +1,11 @@
 // What a client can leave at a node: no call of an earlier run, and no more memory than its limits allow.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { ruleOf } from "../../../src/api/calls/rules.js";
-import { Dispatcher } from "../../../src/api/client/dispatcher.js";
-import { Drafts, MOST_DRAFT_BYTES } from "../../../src/api/sessions/drafts.js";
-import { simulate } from "../../../src/api/simulation.js";
-import { connect } from "../../../src/index.js";
-import { openCluster } from "../real-nodes.js";
+import { ruleOf } from "../../../src/api/calls/rules.ts";
+import { Dispatcher } from "../../../src/api/client/dispatcher.ts";
+import { Drafts, MOST_DRAFT_BYTES } from "../../../src/api/sessions/drafts.ts";
+import { simulate } from "../../../src/api/simulation.ts";
+import { connect } from "../../../src/index.ts";
+import { openCluster } from "../real-nodes.ts";
 
 it.each([40, 600])("commits none of the %i calls that a failed run has left behind", async (count) => {
   await simulate({ faults: [] }, async (sim) => {

@@ -4,13 +4,13 @@ import { writeFileSync } from "node:fs";
 import { connect as dial } from "node:net";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { encodeRequest } from "../../../src/api/client/connection.js";
-import { Sessions } from "../../../src/api/sessions/sessions.js";
-import { type ClientOptions, connect, loadConfig, openServer, type PlogClient } from "../../../src/index.js";
-import { encodePieces, FRAME_CLIENT, FRAME_DATA } from "../../../src/net/framing.js";
+import { encodeRequest } from "../../../src/api/client/connection.ts";
+import { Sessions } from "../../../src/api/sessions/sessions.ts";
+import { type ClientOptions, connect, loadConfig, openServer, type PlogClient } from "../../../src/index.ts";
+import { encodePieces, FRAME_CLIENT, FRAME_DATA } from "../../../src/net/framing.ts";
 import { RespClient } from "../../support/resp-client.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { addresses, openCluster, openSpare, PATIENT, STORAGE } from "../real-nodes.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { addresses, openCluster, openSpare, PATIENT, STORAGE } from "../real-nodes.ts";
 
 const secret = "a secret of this test only";
 

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import "../../support/built.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { fill, openCluster, sorted } from "../real-nodes.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { fill, openCluster, sorted } from "../real-nodes.ts";
 
 const MAIN = fileURLToPath(new URL("../../../dist/cli/main.js", import.meta.url));
 const secret = "a secret of this test only";

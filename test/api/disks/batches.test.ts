@@ -3,11 +3,11 @@
 import { join } from "node:path";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { CallBatch } from "../../../src/kv/call-batch.js";
-import { type BatchOperation, type KvStore, openStore } from "../../../src/kv/storage.js";
+import { CallBatch } from "../../../src/kv/call-batch.ts";
+import { type BatchOperation, type KvStore, openStore } from "../../../src/kv/storage.ts";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { text } from "../outcomes.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { text } from "../outcomes.ts";
 
 const KEYS = Array.from({ length: 400 }, (_, i) => `row:${String(i).padStart(3, "0")}`);
 const ENDS = [KEYS[0] ?? "", KEYS.at(-1) ?? ""];

@@ -3,9 +3,9 @@
 // @ts-check
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { PlogLevel } from "../../../dist/api/level.js";
-import { openStore } from "../../../dist/api/storage.js";
-import { Random } from "../../../dist/base/random.js";
+import { PlogLevel } from "../../../src/api/level.ts";
+import { openStore } from "../../../src/api/storage.ts";
+import { Random } from "../../../src/base/random.ts";
 
 const [directory = "", firstSeed, seeds, mutant] = process.argv.slice(2);
 const [BLOCK, EXTENT] = [4096, 1 << 20];

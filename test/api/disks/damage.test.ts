@@ -7,7 +7,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import { freePorts } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const hasCompiler = spawnSync("cc", ["--version"]).status === 0;
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);

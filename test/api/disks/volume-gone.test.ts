@@ -3,10 +3,10 @@
 import { copyFileSync, mkdirSync, renameSync, rmSync, symlinkSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../../src/api/storage.js";
-import { openNode } from "../../../src/index.js";
+import { openStore } from "../../../src/api/storage.ts";
+import { openNode } from "../../../src/index.ts";
 import { freePort, until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 type Change = (at: (name: string) => string) => void;
 

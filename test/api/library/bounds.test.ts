@@ -1,10 +1,10 @@
 // An unknown option never widens a result. The compiler checks the lines with @ts-expect-error.
 import { expect, expectTypeOf, it, onTestFinished } from "vitest";
-import { openStore, type RangeOptions } from "../../../src/api/storage.js";
-import type { NodeEntry, NodeRange, NodeRangeOptions, NodeView, PlogNode } from "../../../src/index.js";
-import type { Range, ValueOf } from "../../../src/kv/range.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { fill, openCluster } from "../real-nodes.js";
+import { openStore, type RangeOptions } from "../../../src/api/storage.ts";
+import type { NodeEntry, NodeRange, NodeRangeOptions, NodeView, PlogNode } from "../../../src/index.ts";
+import type { Range, ValueOf } from "../../../src/kv/range.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { fill, openCluster } from "../real-nodes.ts";
 
 const WIDENING: object[] = [
   { start: "bob/", end: "bob0", limit: 10 },

@@ -1,9 +1,9 @@
 // Pages behind many deleted keys read none of them (L9). Method: simulated nodes, whose strong reads are counted.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { type PlogNode, simulate } from "../../../src/api/simulation.js";
-import { Node } from "../../../src/node/node.js";
-import { type DeadMarks, isProvenDead } from "../../../src/replica/gate/dead-marks.js";
-import { fill } from "../real-nodes.js";
+import { type PlogNode, simulate } from "../../../src/api/simulation.ts";
+import { Node } from "../../../src/node/node.ts";
+import { type DeadMarks, isProvenDead } from "../../../src/replica/gate/dead-marks.ts";
+import { fill } from "../real-nodes.ts";
 
 const DEAD = 400;
 const deadKeys = Array.from({ length: DEAD }, (_, at) => `job/1-${at}`);

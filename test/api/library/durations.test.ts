@@ -1,9 +1,9 @@
 // A duration counts from the moment at which its write takes effect, however long the call has waited (C30).
 import { expect, it, onTestFinished, vi } from "vitest";
-import { type PlogNode, simulate } from "../../../src/api/simulation.js";
-import { openStore } from "../../../src/api/storage.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { foreignKey, withSixNodes } from "./six-nodes.js";
+import { type PlogNode, simulate } from "../../../src/api/simulation.ts";
+import { openStore } from "../../../src/api/storage.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { foreignKey, withSixNodes } from "./six-nodes.ts";
 
 const TTL = { ttlMs: 1000 };
 const FORMS: Record<string, (node: PlogNode, key: string) => Promise<unknown>> = {

@@ -1,7 +1,7 @@
 // All calls of the library pass the entrance of their node (C52).
 import { expect, it } from "vitest";
-import { type PlogNode, simulate } from "../../../src/api/simulation.js";
-import { openCluster } from "../real-nodes.js";
+import { type PlogNode, simulate } from "../../../src/api/simulation.ts";
+import { openCluster } from "../real-nodes.ts";
 
 it("counts batches, structures and transactions among the hot keys of the console", async () => {
   const { first: node } = await openCluster(1, { http: "127.0.0.1:0" });

@@ -1,10 +1,10 @@
 // Lists pass expired values without tombstones, and no late renewal brings such a key back (L10). Method: simulated
 // nodes without their removal of expired values. The frames of a renewal are held back until a list has ended.
 import { beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { type PlogNode, simulate, type Simulation } from "../../../src/api/simulation.js";
-import { Expiry } from "../../../src/replica/expiry/expiry.js";
-import { PeerInput } from "../../../src/replica/peer-input.js";
-import { fill } from "../real-nodes.js";
+import { type PlogNode, simulate, type Simulation } from "../../../src/api/simulation.ts";
+import { Expiry } from "../../../src/replica/expiry/expiry.ts";
+import { PeerInput } from "../../../src/replica/peer-input.ts";
+import { fill } from "../real-nodes.ts";
 
 const keysOf = (count: number): string[] => Array.from({ length: count }, (_, at) => `job/1-${at}`);
 const LEASE = "job/1-lease";

@@ -1,11 +1,11 @@
 // Idle watches cost no reads, and still wake at once (C22, L8). Method: six simulated nodes, on virtual time.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { type PlogNode, type Simulation, simulate } from "../../../src/api/simulation.js";
-import { Node } from "../../../src/node/node.js";
-import { Expiry } from "../../../src/replica/expiry/expiry.js";
-import { PrefixWatch } from "../../../src/services/keys/prefix-watch.js";
-import { WatchedKeys } from "../../../src/services/notifications/watched-keys.js";
-import { foreignKey, withSixNodes } from "./six-nodes.js";
+import { type PlogNode, type Simulation, simulate } from "../../../src/api/simulation.ts";
+import { Node } from "../../../src/node/node.ts";
+import { Expiry } from "../../../src/replica/expiry/expiry.ts";
+import { PrefixWatch } from "../../../src/services/keys/prefix-watch.ts";
+import { WatchedKeys } from "../../../src/services/notifications/watched-keys.ts";
+import { foreignKey, withSixNodes } from "./six-nodes.ts";
 
 function restored<Spy extends { mockRestore(): void }>(spy: Spy): Spy {
   onTestFinished(() => spy.mockRestore());

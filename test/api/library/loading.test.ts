@@ -6,10 +6,10 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
 import { root } from "../../../scripts/steps.mjs";
-import { openNode } from "../../../src/index.js";
+import { openNode } from "../../../src/index.ts";
 import "../../support/built.mjs";
 import { freePort } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const REPLICA = "dist/replica/replica.js";
 const ENGINE = "dist/storage/native/native-store.js";

@@ -1,7 +1,7 @@
 // Locks and elections as their callers see them. test/verification/locks checks them under random faults.
 import { expect, it } from "vitest";
-import { type Leader, type NodeLock, type PlogNode, type Simulation, simulate } from "../../../src/api/simulation.js";
-import { openCluster } from "../real-nodes.js";
+import { type Leader, type NodeLock, type PlogNode, type Simulation, simulate } from "../../../src/api/simulation.ts";
+import { openCluster } from "../real-nodes.ts";
 
 const TTL = { ttlMs: 1000 };
 const PUT = { type: "put", key: "report", value: "" } as const;

@@ -1,8 +1,8 @@
 // Goal: a range answers its calls as an async generator would. Method: a source with fixed pages.
 // node-ranges.test.ts has real nodes.
 import { expect, it } from "vitest";
-import { type NodeRange, rangeOf, type RangeSource } from "../../../src/api/node/range.js";
-import { userKey } from "../../../src/base/key.js";
+import { type NodeRange, rangeOf, type RangeSource } from "../../../src/api/node/range.ts";
+import { userKey } from "../../../src/base/key.ts";
 
 const FOUND = { value: new Uint8Array(0), version: 1, expiresAtMs: undefined };
 

@@ -1,10 +1,10 @@
 // A restored key never has a version that it has had before (E10). Method: real nodes.
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import type { PlogNode } from "../../../src/index.js";
-import { floorOf } from "../../../src/services/backup/raise-versions.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { openCluster } from "../real-nodes.js";
+import type { PlogNode } from "../../../src/index.ts";
+import { floorOf } from "../../../src/services/backup/raise-versions.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { openCluster } from "../real-nodes.ts";
 
 async function tokenOf(node: PlogNode): Promise<number> {
   const lock = await node.lock("lock");

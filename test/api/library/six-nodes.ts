@@ -1,5 +1,5 @@
 // Six simulated nodes in eight groups, so that each lacks half of the keys. `simulate` itself offers only one group.
-import { type PlogNode, Simulation, type SimulationOptions } from "../../../src/api/simulation.js";
+import { type PlogNode, Simulation, type SimulationOptions } from "../../../src/api/simulation.ts";
 
 export function withSixNodes<T>(
   scenario: (sim: Simulation, node: PlogNode) => Promise<T>,

@@ -1,9 +1,9 @@
 // Versions from batches and getMany, the deletion of a prefix, and watches of values that a view cannot read.
 import { expect, it } from "vitest";
-import { type NodeBatchOperation, type PlogNode, simulate } from "../../../src/api/simulation.js";
-import { fill, openCluster, sorted } from "../real-nodes.js";
-import { withSixNodes } from "./six-nodes.js";
-import type { ViewState } from "../../../src/api/node/view.js";
+import { type NodeBatchOperation, type PlogNode, simulate } from "../../../src/api/simulation.ts";
+import { fill, openCluster, sorted } from "../real-nodes.ts";
+import { withSixNodes } from "./six-nodes.ts";
+import type { ViewState } from "../../../src/api/node/view.ts";
 
 it("returns the versions that a batch has made, also if batches meet at a host", async () => {
   await withSixNodes(async (sim, node) => {

@@ -3,9 +3,9 @@ import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../../src/api/storage.js";
+import { openStore } from "../../../src/api/storage.ts";
 import "../../support/built.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 it("reads many keys at one moment, also from disk, in a store that was given no size", async () => {
   const path = temporaryDirectory();

@@ -3,16 +3,16 @@
 import { join } from "node:path";
 import fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { ChangeNotes } from "../../../src/services/backup/change-notes.js";
-import { Corrections } from "../../../src/backup/cluster/corrections.js";
-import { SpooledMap } from "../../../src/backup/spooled-map.js";
-import { userKey } from "../../../src/base/key.js";
-import { Expiry } from "../../../src/replica/expiry/expiry.js";
+import { ChangeNotes } from "../../../src/services/backup/change-notes.ts";
+import { Corrections } from "../../../src/backup/cluster/corrections.ts";
+import { SpooledMap } from "../../../src/backup/spooled-map.ts";
+import { userKey } from "../../../src/base/key.ts";
+import { Expiry } from "../../../src/replica/expiry/expiry.ts";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { A, inScene } from "../../verification/nodes/joint/scene.js";
-import { backup, restore } from "../commands.js";
-import { TestCluster } from "../nodes.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { A, inScene } from "../../verification/nodes/joint/scene.ts";
+import { backup, restore } from "../commands.ts";
+import { TestCluster } from "../nodes.ts";
 
 const WORKERS = [0, 1, 2, 3, 4, 5];
 

@@ -3,17 +3,17 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { NodeTarget } from "../../../src/api/node/node-target.js";
-import { Corrections } from "../../../src/backup/cluster/corrections.js";
-import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.js";
-import { backupsIn } from "../../../src/backup/rotation.js";
-import { KeyClient } from "../../../src/tools/transfer/backup/key-client.js";
-import { connect, loadConfig, openServer, type PlogClient } from "../../../src/index.js";
-import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.js";
-import { openClient } from "../../server/harness.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { backup, restore } from "../commands.js";
-import { TestCluster } from "../nodes.js";
+import { NodeTarget } from "../../../src/api/node/node-target.ts";
+import { Corrections } from "../../../src/backup/cluster/corrections.ts";
+import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.ts";
+import { backupsIn } from "../../../src/backup/rotation.ts";
+import { KeyClient } from "../../../src/tools/transfer/backup/key-client.ts";
+import { connect, loadConfig, openServer, type PlogClient } from "../../../src/index.ts";
+import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.ts";
+import { openClient } from "../../server/harness.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { backup, restore } from "../commands.ts";
+import { TestCluster } from "../nodes.ts";
 
 const newPath = (): string => join(temporaryDirectory(), "backup");
 const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();

@@ -3,13 +3,13 @@ import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { readManifest } from "../../../src/backup/manifest.js";
-import { backupsIn } from "../../../src/backup/rotation.js";
-import { headerWithExpiry } from "../../../src/kv/expiry.js";
-import { type KvStore, openStore, type Transaction } from "../../../src/kv/storage.js";
-import { openCluster } from "../../api/real-nodes.js";
+import { readManifest } from "../../../src/backup/manifest.ts";
+import { backupsIn } from "../../../src/backup/rotation.ts";
+import { headerWithExpiry } from "../../../src/kv/expiry.ts";
+import { type KvStore, openStore, type Transaction } from "../../../src/kv/storage.ts";
+import { openCluster } from "../../api/real-nodes.ts";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 async function newStore(): Promise<KvStore> {
   const store = await openStore({ path: temporaryDirectory(), size: "64MiB" });

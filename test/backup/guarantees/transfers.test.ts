@@ -3,16 +3,16 @@
 import { readdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { importFromFile } from "../../../src/tools/transfer/redis/file-import.js";
-import { ImportMark } from "../../../src/tools/transfer/redis/import-mark.js";
-import type { ImportOptions } from "../../../src/tools/transfer/redis/import-target.js";
-import { exportCluster } from "../../../src/tools/transfer/redis/redis-export.js";
-import { importFromRedis } from "../../../src/tools/transfer/redis/redis-import.js";
+import { importFromFile } from "../../../src/tools/transfer/redis/file-import.ts";
+import { ImportMark } from "../../../src/tools/transfer/redis/import-mark.ts";
+import type { ImportOptions } from "../../../src/tools/transfer/redis/import-target.ts";
+import { exportCluster } from "../../../src/tools/transfer/redis/redis-export.ts";
+import { importFromRedis } from "../../../src/tools/transfer/redis/redis-import.ts";
 import { hasRedis } from "../../support/redis-server.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { contentsOf } from "../contents.js";
-import { Printed, TestCluster } from "../nodes.js";
-import { run, startRedis } from "../redis-servers.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { contentsOf } from "../contents.ts";
+import { Printed, TestCluster } from "../nodes.ts";
+import { run, startRedis } from "../redis-servers.ts";
 
 const ONCE = { isOnce: true, isVerified: false };
 

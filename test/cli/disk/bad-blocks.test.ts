@@ -6,10 +6,10 @@ import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
-import { BadBlocks } from "../../../src/tools/disk/bad-blocks.js";
+import { BadBlocks } from "../../../src/tools/disk/bad-blocks.ts";
 import { COMMAND } from "../../support/built.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { planOf, runJobs } from "./run-jobs.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { planOf, runJobs } from "./run-jobs.ts";
 
 const HAS_STRACE = spawnSync("strace", ["-o", "/dev/null", "true"]).status === 0;
 let file = "";

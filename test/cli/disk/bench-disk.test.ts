@@ -4,12 +4,12 @@ import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { keyOf, valueOf } from "../../../src/tools/disk/crash/records.js";
-import { readLocalLog } from "../../../src/tools/disk/crash/progress-log.js";
-import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { keyOf, valueOf } from "../../../src/tools/disk/crash/records.ts";
+import { readLocalLog } from "../../../src/tools/disk/crash/progress-log.ts";
+import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { until } from "../../support/processes.mjs";
-import { type Ended, RunningCommand, runCommand } from "../command.js";
+import { type Ended, RunningCommand, runCommand } from "../command.ts";
 
 const LOOP = loopDevicesWork();
 const FIO = spawnSync("fio", ["--version"]).status === 0;

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
+import { Random } from "../../../src/base/random.ts";
 import {
   blockWriter,
   type Disk,
@@ -14,15 +14,15 @@ import {
   GROUP,
   offsetOf,
   surveyBlocks,
-} from "../../../src/tools/disk/crash/blocks.js";
-import { addLine, type Plan, type Round } from "../../../src/tools/disk/crash/rounds.js";
-import { judgeLog, type Verdict } from "../../../src/tools/disk/crash/verdict.js";
-import { DEFECTS, VolatileDisk } from "../../../src/tools/disk/crash/volatile-disk.js";
-import { loopDevicesWork } from "../../storage/loop-device.js";
+} from "../../../src/tools/disk/crash/blocks.ts";
+import { addLine, type Plan, type Round } from "../../../src/tools/disk/crash/rounds.ts";
+import { judgeLog, type Verdict } from "../../../src/tools/disk/crash/verdict.ts";
+import { DEFECTS, VolatileDisk } from "../../../src/tools/disk/crash/volatile-disk.ts";
+import { loopDevicesWork } from "../../storage/loop-device.ts";
 import { LONG } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { RunningCommand, runCommand } from "../command.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { RunningCommand, runCommand } from "../command.ts";
 
 const BYTES = 4 << 20;
 const CRASH = ["bench", "disk", "crash", "--size", "8MiB"];

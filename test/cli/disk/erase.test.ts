@@ -3,12 +3,12 @@ import { randomBytes } from "node:crypto";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { edgesOf, eraseRanges, volumeOn } from "../../../src/tools/disk/zeros.js";
-import { closed } from "../../storage/contract-tools.js";
-import { openStore } from "../../storage/native-place.js";
-import { Recorder } from "../../storage/recorder.js";
+import { edgesOf, eraseRanges, volumeOn } from "../../../src/tools/disk/zeros.ts";
+import { closed } from "../../storage/contract-tools.ts";
+import { openStore } from "../../storage/native-place.ts";
+import { Recorder } from "../../storage/recorder.ts";
 import { runCommand } from "../../support/cluster.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 it("erases other data only with --destroy, and never the volume of a running store", async () => {
   const directory = temporaryDirectory();

@@ -1,11 +1,11 @@
 // Goal: percentiles, noise and verdict follow from the latencies. Method: the recorder gets latencies on virtual time.
 import { describe, expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { Recorder } from "../../../src/tools/disk/measure/recorder.js";
-import type { Facts, Job, Measurement } from "../../../src/tools/disk/measure/results.js";
-import { ETCD } from "../../../src/tools/disk/measure/workloads.js";
-import { findingsOf } from "../../../src/tools/disk/report/findings.js";
-import { differenceOf } from "../../../src/tools/disk/report/statistics.js";
+import { Random } from "../../../src/base/random.ts";
+import { Recorder } from "../../../src/tools/disk/measure/recorder.ts";
+import type { Facts, Job, Measurement } from "../../../src/tools/disk/measure/results.ts";
+import { ETCD } from "../../../src/tools/disk/measure/workloads.ts";
+import { findingsOf } from "../../../src/tools/disk/report/findings.ts";
+import { differenceOf } from "../../../src/tools/disk/report/statistics.ts";
 
 const JOB: Job = {
   name: "job",
@@ -23,7 +23,7 @@ const random = new Random(1);
 /** Ten seconds of writes, each of which takes about `ms`. */
 function measure(ms: number | ((at: number) => number), job: Partial<Job> = {}): Measurement {
   const recorder = new Recorder("write", 10);
-  for (let at = 0; at < 10; ) {
+  for (let at = 0; at < 10;) {
     const seconds = ((typeof ms === "number" ? ms : ms(at)) * (90 + random.below(21))) / 1e5;
     at += seconds;
     recorder.record("write", at, seconds * 1e9);

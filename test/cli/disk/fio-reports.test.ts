@@ -4,13 +4,13 @@ import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { fioVersion } from "../../../src/tools/disk/measure/fio.js";
-import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.js";
-import { readRun } from "../../../src/tools/disk/report/compare.js";
+import { fioVersion } from "../../../src/tools/disk/measure/fio.ts";
+import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.ts";
+import { readRun } from "../../../src/tools/disk/report/compare.ts";
 import { COMMAND } from "../../support/built.mjs";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { RunningCommand, runCommand } from "../command.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { RunningCommand, runCommand } from "../command.ts";
 
 const wordsOf = (line: string): string[] =>
   `directory=${temporaryDirectory()} size=64k rw=write ${line}`.split(" ").map((one) => `--${one}`);

@@ -1,8 +1,8 @@
 // Goal: a job file means what it means to fio, or is refused by name. Method: examples, and generated files.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.js";
-import { CommandError } from "../../../src/tools/common/exit.js";
+import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.ts";
+import { CommandError } from "../../../src/tools/common/exit.ts";
 
 const parse = (words: string) => parseJobFiles([{ file: "a.fio", text: words.replaceAll(" ", "\r\n") }], 1 << 20);
 

@@ -3,12 +3,12 @@ import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
-import { binOf, middleOf } from "../../../src/tools/disk/measure/latency-bins.js";
-import { checkLogs, withLogs } from "../../../src/tools/disk/measure/logs.js";
-import { StreamLogs } from "../../../src/tools/disk/measure/stream-logs.js";
-import { withTallies } from "../../../src/tools/disk/report/fio-results.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { planOf, runJobs } from "./run-jobs.js";
+import { binOf, middleOf } from "../../../src/tools/disk/measure/latency-bins.ts";
+import { checkLogs, withLogs } from "../../../src/tools/disk/measure/logs.ts";
+import { StreamLogs } from "../../../src/tools/disk/measure/stream-logs.ts";
+import { withTallies } from "../../../src/tools/disk/report/fio-results.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { planOf, runJobs } from "./run-jobs.ts";
 
 let home = "";
 

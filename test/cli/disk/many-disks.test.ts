@@ -14,16 +14,16 @@ import {
 } from "node:fs";
 import { basename, join } from "node:path";
 import { beforeEach, expect, it, onTestFinished } from "vitest";
-import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.js";
-import { regionsOf } from "../../../src/tools/disk/measure/jobs.js";
-import type { DiskResult } from "../../../src/tools/disk/measure/results.js";
-import { setUp } from "../../../src/tools/disk/measure/setup.js";
-import { stepsOf } from "../../../src/tools/disk/measure/steps.js";
-import { TestedDisk } from "../../../src/tools/disk/measure/tested-disk.js";
-import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { runCommand } from "../command.js";
-import { CONTROL, planOf, runJobs } from "./run-jobs.js";
+import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.ts";
+import { regionsOf } from "../../../src/tools/disk/measure/jobs.ts";
+import type { DiskResult } from "../../../src/tools/disk/measure/results.ts";
+import { setUp } from "../../../src/tools/disk/measure/setup.ts";
+import { stepsOf } from "../../../src/tools/disk/measure/steps.ts";
+import { TestedDisk } from "../../../src/tools/disk/measure/tested-disk.ts";
+import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { runCommand } from "../command.ts";
+import { CONTROL, planOf, runJobs } from "./run-jobs.ts";
 
 const MINE = randomBytes(65_536);
 let [home, a, b] = ["", "", ""];

@@ -5,19 +5,19 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
 import { beforeEach, describe, expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../../src/api/storage.js";
-import { EngineLoad } from "../../../src/tools/disk/measure/engine.js";
-import { fioVersion, runFio } from "../../../src/tools/disk/measure/fio.js";
-import { inFile, type TimedJob } from "../../../src/tools/disk/measure/jobs.js";
-import { runPlain } from "../../../src/tools/disk/measure/plain.js";
-import { percentileOf } from "../../../src/tools/disk/measure/results.js";
-import { setUp } from "../../../src/tools/disk/measure/setup.js";
-import { readRun } from "../../../src/tools/disk/report/compare.js";
+import { openStore } from "../../../src/api/storage.ts";
+import { EngineLoad } from "../../../src/tools/disk/measure/engine.ts";
+import { fioVersion, runFio } from "../../../src/tools/disk/measure/fio.ts";
+import { inFile, type TimedJob } from "../../../src/tools/disk/measure/jobs.ts";
+import { runPlain } from "../../../src/tools/disk/measure/plain.ts";
+import { percentileOf } from "../../../src/tools/disk/measure/results.ts";
+import { setUp } from "../../../src/tools/disk/measure/setup.ts";
+import { readRun } from "../../../src/tools/disk/report/compare.ts";
 import { Browser, hasChromium, NO_CHROMIUM } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { type Ended, RunningCommand, runCommand } from "../command.js";
-import { CONTROL } from "./run-jobs.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { type Ended, RunningCommand, runCommand } from "../command.ts";
+import { CONTROL } from "./run-jobs.ts";
 
 const JOB: TimedJob = {
   name: "job",

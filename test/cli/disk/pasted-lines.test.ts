@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { caveatsOf } from "../../../src/tools/disk/report/caveats.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { planOf, runJobs } from "./run-jobs.js";
+import { caveatsOf } from "../../../src/tools/disk/report/caveats.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { planOf, runJobs } from "./run-jobs.ts";
 
 const MIB = 1 << 20;
 

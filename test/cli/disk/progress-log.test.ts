@@ -4,9 +4,9 @@ import { spawnSync } from "node:child_process";
 import { appendFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { openFileLog, readLocalLog } from "../../../src/tools/disk/crash/progress-log.js";
+import { openFileLog, readLocalLog } from "../../../src/tools/disk/crash/progress-log.ts";
 import { COMMAND, DIST } from "../../support/built.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
 
 const PLAN = { event: "plan", seed: 1, keys: 10, first: 0 } as const;
 

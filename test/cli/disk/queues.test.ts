@@ -5,10 +5,10 @@ import { join } from "node:path";
 import { deflateSync } from "node:zlib";
 import { beforeEach, describe, expect, it } from "vitest";
 import { DRAWN, NOT_DRAWN } from "../../../scripts/diff-fio/jobs.mjs";
-import { FIO_OPTIONS } from "../../../src/tools/disk/measure/fio-options.js";
+import { FIO_OPTIONS } from "../../../src/tools/disk/measure/fio-options.ts";
 import { COMMAND } from "../../support/built.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { planOf, runJobs } from "./run-jobs.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { planOf, runJobs } from "./run-jobs.ts";
 
 const MIB = 1 << 20;
 const HAS_STRACE = spawnSync("strace", ["true"]).status === 0;

@@ -1,9 +1,9 @@
 // Runs a command line of fio in the test's process, with the steps of the real command.
-import type { Control } from "../../../src/tools/disk/measure/jobs.js";
-import type { DiskResult } from "../../../src/tools/disk/measure/results.js";
-import { type Setup, type SetupFlags, setUp } from "../../../src/tools/disk/measure/setup.js";
-import { stepsOf } from "../../../src/tools/disk/measure/steps.js";
-import { TestedDisk } from "../../../src/tools/disk/measure/tested-disk.js";
+import type { Control } from "../../../src/tools/disk/measure/jobs.ts";
+import type { DiskResult } from "../../../src/tools/disk/measure/results.ts";
+import { type Setup, type SetupFlags, setUp } from "../../../src/tools/disk/measure/setup.ts";
+import { stepsOf } from "../../../src/tools/disk/measure/steps.ts";
+import { TestedDisk } from "../../../src/tools/disk/measure/tested-disk.ts";
 
 export const CONTROL: Control = { seed: 1, isStopped: () => false, onProgress: () => undefined };
 

@@ -3,14 +3,14 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { beforeEach, describe, expect, it } from "vitest";
-import { openStore } from "../../../src/api/storage.js";
-import { keyOf } from "../../../src/tools/disk/crash/records.js";
-import { addLine, type DataKind, type Round } from "../../../src/tools/disk/crash/rounds.js";
-import { judgeLog, type Verdict } from "../../../src/tools/disk/crash/verdict.js";
-import { inspect } from "../../../src/tools/disk/crash/verify.js";
+import { openStore } from "../../../src/api/storage.ts";
+import { keyOf } from "../../../src/tools/disk/crash/records.ts";
+import { addLine, type DataKind, type Round } from "../../../src/tools/disk/crash/rounds.ts";
+import { judgeLog, type Verdict } from "../../../src/tools/disk/crash/verdict.ts";
+import { inspect } from "../../../src/tools/disk/crash/verify.ts";
 import { until } from "../../support/processes.mjs";
-import { directoryOfFile, temporaryDirectory } from "../../support/temporary-directory.js";
-import { type Ended, RunningCommand, runCommand } from "../command.js";
+import { directoryOfFile, temporaryDirectory } from "../../support/temporary-directory.ts";
+import { type Ended, RunningCommand, runCommand } from "../command.ts";
 
 const size = 16 << 20;
 let dir = "";

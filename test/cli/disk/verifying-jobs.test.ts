@@ -16,15 +16,15 @@ import {
 import { join } from "node:path";
 import fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
-import { fioVersion } from "../../../src/tools/disk/measure/fio.js";
-import { setUp } from "../../../src/tools/disk/measure/setup.js";
-import { type Call, Callers, type Ended } from "../../../src/tools/disk/verify/callers.js";
-import { parsePattern } from "../../../src/tools/disk/verify/pattern.js";
-import { examine } from "../../../src/tools/disk/verify/sectors.js";
-import { Sequence } from "../../../src/tools/disk/verify/sequence.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { runCommand } from "../command.js";
-import { planOf, runJobs } from "./run-jobs.js";
+import { fioVersion } from "../../../src/tools/disk/measure/fio.ts";
+import { setUp } from "../../../src/tools/disk/measure/setup.ts";
+import { type Call, Callers, type Ended } from "../../../src/tools/disk/verify/callers.ts";
+import { parsePattern } from "../../../src/tools/disk/verify/pattern.ts";
+import { examine } from "../../../src/tools/disk/verify/sectors.ts";
+import { Sequence } from "../../../src/tools/disk/verify/sequence.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { runCommand } from "../command.ts";
+import { planOf, runJobs } from "./run-jobs.ts";
 
 const hasFio = fioVersion() !== null;
 const AT = 65_536;

@@ -1,12 +1,12 @@
 // A load that moves money between accounts, by MULTI, by WATCH and by a script. Each transfer also writes a receipt. So the
 // receipts that exist determine every balance, whatever the clients were told.
 import { expect } from "vitest";
-import { Random } from "../../../src/base/random.js";
+import { Random } from "../../../src/base/random.ts";
 import { type Cluster, type ClusterNode, LONG, SEED } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
-import type { Answer } from "../../support/reply.js";
+import type { Answer } from "../../support/reply.ts";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { type Fate, fateOf, Load, listOf, REPLY_MS, type Sent } from "./load.js";
+import { type Fate, fateOf, Load, listOf, REPLY_MS, type Sent } from "./load.ts";
 
 const ACCOUNTS = Array.from({ length: 100 }, (_, i) => `account:${i}`);
 const OPENING_BALANCE = 1000;

@@ -3,8 +3,8 @@ import { Cluster as RedisCluster } from "ioredis";
 import { createCluster } from "redis";
 import { expect, onTestFinished } from "vitest";
 import type { Cluster, ClusterNode } from "../../support/cluster.mjs";
-import { Load, type Sent } from "./load.js";
-import { order } from "./orders.js";
+import { Load, type Sent } from "./load.ts";
+import { order } from "./orders.ts";
 
 const CLIENTS = 8;
 const KEYS_PER_CLIENT = 125;

@@ -1,7 +1,7 @@
 // Goal: the load of the tests cannot hide a node that writes nothing, or a wrong answer. Method: loads without a cluster.
 import { expect, it } from "vitest";
 import { Cluster } from "../../support/cluster.mjs";
-import { Load, type Sent } from "./load.js";
+import { Load, type Sent } from "./load.ts";
 
 class Failing extends Load {
   protected send(): Promise<Sent> {

@@ -3,7 +3,7 @@
 import { onTestFinished } from "vitest";
 import { type Cluster, LONG } from "../../support/cluster.mjs";
 import { pause, until } from "../../support/processes.mjs";
-import type { Answer } from "../../support/reply.js";
+import type { Answer } from "../../support/reply.ts";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { RespFailure } from "../../support/resp.mjs";
 

@@ -1,12 +1,12 @@
 // Clients that know the slots. Each request goes to the node that is listed first, and the result of each first attempt
 // is recorded.
-import { SLOTS, slotOfKey } from "../../../src/base/hash-slot.js";
+import { SLOTS, slotOfKey } from "../../../src/base/hash-slot.ts";
 import type { Cluster } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { RespFailure } from "../../support/resp.mjs";
 import { holdersBySlot as listed } from "../../support/slot-holders.mjs";
-import { Load, REPLY_MS, type Sent } from "./load.js";
+import { Load, REPLY_MS, type Sent } from "./load.ts";
 
 export const CALLERS = 24;
 

@@ -1,13 +1,13 @@
 // A load that records a history. The clients wait for each reply and use all nodes. The keys are
 // counters (INCR, GET) and registers (SET, GET, DEL, SET NX, VGET, VSET). Each value is written only once, so that the
 // checker can distinguish the writes.
-import { Random } from "../../../src/base/random.js";
-import type { Call, HistoryOperation, Reply, CallOutcome } from "../../verification/swarm/history.js";
+import { Random } from "../../../src/base/random.ts";
+import type { Call, HistoryOperation, Reply, CallOutcome } from "../../verification/swarm/history.ts";
 import type { Cluster } from "../../support/cluster.mjs";
-import type { Answer } from "../../support/reply.js";
+import type { Answer } from "../../support/reply.ts";
 import type { RespClient } from "../../support/resp-client.mjs";
 import { RespFailure } from "../../support/resp.mjs";
-import { fateOf, Load, type Sent } from "./load.js";
+import { fateOf, Load, type Sent } from "./load.ts";
 
 /** A client waits no longer than this for a reply. */
 const COMMAND_TIMEOUT_MS = 8_000;

@@ -4,7 +4,7 @@ import { expect, it } from "vitest";
 import { type ClusterNode, withCluster } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
 import { startSpare } from "../../support/spare.mjs";
-import { MOVED_WITHIN_MS, order } from "../loads/orders.js";
+import { MOVED_WITHIN_MS, order } from "../loads/orders.ts";
 
 /** KEYS needs two pages for them. */
 const KEYS = Array.from({ length: 1100 }, (_, i) => `key:${i}`).toSorted();

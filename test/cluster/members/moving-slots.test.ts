@@ -4,8 +4,8 @@
 // has more machines, and kills each process, and then all at once.
 import { expect, it } from "vitest";
 import { type Cluster, LONG, runCommand, withCluster } from "../../support/cluster.mjs";
-import { countDuring, Counters, ioredis, orderWithKills } from "../loads/counters.js";
-import { MOVED_WITHIN_MS } from "../loads/orders.js";
+import { countDuring, Counters, ioredis, orderWithKills } from "../loads/counters.ts";
+import { MOVED_WITHIN_MS } from "../loads/orders.ts";
 import { startSpare } from "../../support/spare.mjs";
 
 const EXTRA = "timeouts: { requestMs: 60000 }";

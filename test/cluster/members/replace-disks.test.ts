@@ -3,16 +3,16 @@
 import { appendFileSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openStore } from "../../../src/api/storage.js";
-import type { ClusterMap } from "../../../src/map/index.js";
-import { whyIrreplaceable } from "../../../src/tools/replace/other-copies.js";
-import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.js";
+import { openStore } from "../../../src/api/storage.ts";
+import type { ClusterMap } from "../../../src/map/index.ts";
+import { whyIrreplaceable } from "../../../src/tools/replace/other-copies.ts";
+import { LoopDevice, loopDevicesWork } from "../../storage/loop-device.ts";
 import { Cluster, type ClusterNode, runCommand, startCommand } from "../../support/cluster.mjs";
 import { PATIENT } from "../../support/patience.mjs";
 import { until } from "../../support/processes.mjs";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { extentBytesOf, loadConfig } from "../../../src/config/index.js";
-import { newStoresOf } from "../../../src/tools/replace/old-data.js";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { extentBytesOf, loadConfig } from "../../../src/config/index.ts";
+import { newStoresOf } from "../../../src/tools/replace/old-data.ts";
 
 const KEYS = Array.from({ length: 30 }, (_, i) => `key${i}`);
 const GROUP = { number: 0, isAdded: false, space: 0, members: ["n1", "n2", "n3"], past: [] };

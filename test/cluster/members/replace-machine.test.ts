@@ -5,8 +5,8 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { Cluster, type ClusterNode } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
 import { startSpare } from "../../support/spare.mjs";
-import { Counters, ioredis } from "../loads/counters.js";
-import { order } from "../loads/orders.js";
+import { Counters, ioredis } from "../loads/counters.ts";
+import { order } from "../loads/orders.ts";
 import { PATIENT } from "../../support/patience.mjs";
 
 let cluster: Cluster;

@@ -1,11 +1,11 @@
 /** Goal: a key that a run only overwrites costs no attempt, and any other key does (T22). Method: simulated nodes. */
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { CallOutcome } from "../../../src/executor/call.js";
-import type { Keyspace } from "../../../src/values/keyspace.js";
-import { KEEP_EXPIRY, NO_EXPIRY, type Step } from "../../../src/values/operation.js";
-import { Scene, text } from "./scene.js";
-import { INTENTS } from "../../verification/nodes/transactions/tuning.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { CallOutcome } from "../../../src/executor/call.ts";
+import type { Keyspace } from "../../../src/values/keyspace.ts";
+import { KEEP_EXPIRY, NO_EXPIRY, type Step } from "../../../src/values/operation.ts";
+import { Scene, text } from "./scene.ts";
+import { INTENTS } from "../../verification/nodes/transactions/tuning.ts";
 
 const KEYS = ["a", "b", "c", "d", "shared"].map((name) => userKey(name));
 const SHARED = userKey("shared");

@@ -1,16 +1,16 @@
 /** Goal: commits keep the rules of docs/internals/transactions.md. Method: scripted scenarios on simulated nodes. */
 import { describe, expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { Sweep } from "../../../src/executor/transactions/sweep.js";
-import { MAX_INSTANCE_OPERATIONS } from "../../../src/paxos/key-instance.js";
-import { wallMsAt } from "../../../src/sim/virtual-time.js";
-import type { KeyState } from "../../../src/values/content.js";
-import type { Operation } from "../../../src/values/operation.js";
+import { userKey } from "../../../src/base/key.ts";
+import { Sweep } from "../../../src/executor/transactions/sweep.ts";
+import { MAX_INSTANCE_OPERATIONS } from "../../../src/paxos/key-instance.ts";
+import { wallMsAt } from "../../../src/sim/virtual-time.ts";
+import type { KeyState } from "../../../src/values/content.ts";
+import type { Operation } from "../../../src/values/operation.ts";
 import { LONG } from "../../support/cluster.mjs";
-import { engineMedium } from "../../verification/swarm/engine-medium.js";
-import { replaced } from "../../verification/swarm/mutants/replaced.js";
-import { Scene, text } from "./scene.js";
-import { storedKeys } from "../../support/stored-keys.js";
+import { engineMedium } from "../../verification/swarm/engine-medium.ts";
+import { replaced } from "../../verification/swarm/mutants/replaced.ts";
+import { Scene, text } from "./scene.ts";
+import { storedKeys } from "../../support/stored-keys.ts";
 
 const append = (value: string): Operation => ({ kind: "append", value: Buffer.from(value), maxBytes: 1 << 20 });
 const OLD = { a: text("old"), b: text("old") };
@@ -272,7 +272,7 @@ describe("limits", () => {
     const scene = onEngine(3);
     scene.change(1, OLD);
     scene.stopBefore(step, 1, NEW);
-    for (let at = 0; scene.write(1, `filler${at}`, append("x".repeat(100_000))).status === "ok"; ) at++;
+    for (let at = 0; scene.write(1, `filler${at}`, append("x".repeat(100_000))).status === "ok";) at++;
     scene.run(500);
     expect(scene.change(2, { c: NEW.a, d: NEW.b })).toMatchObject({ status: "not-applied", code: "DISKFULL" });
     const remove = { kind: "remove", condition: { kind: "none" }, returnOld: true } as const;

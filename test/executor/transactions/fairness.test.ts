@@ -1,12 +1,12 @@
 /** Goal: writers share hot keys, and none fails (T13). Method: clients without pauses on simulated nodes. */
 import { describe, expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { Claims } from "../../../src/executor/transactions/claims.js";
-import type { Keyspace } from "../../../src/values/keyspace.js";
-import { replaced } from "../../verification/swarm/mutants/replaced.js";
+import { userKey } from "../../../src/base/key.ts";
+import { Claims } from "../../../src/executor/transactions/claims.ts";
+import type { Keyspace } from "../../../src/values/keyspace.ts";
+import { replaced } from "../../verification/swarm/mutants/replaced.ts";
 import { LONG } from "../../support/cluster.mjs";
-import { Scene } from "./scene.js";
-import { Random } from "../../../src/base/random.js";
+import { Scene } from "./scene.ts";
+import { Random } from "../../../src/base/random.ts";
 
 const ADD = { kind: "add", delta: "1" } as const;
 

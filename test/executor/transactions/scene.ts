@@ -1,14 +1,14 @@
 /** Simulated nodes for scripted tests of transactions. Each call runs the virtual time until its answer is there. */
 import { expect, onTestFinished } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { Branch, CommitOutcome, Loaded } from "../../../src/executor/transactions/commits.js";
-import type { Node } from "../../../src/node/node.js";
-import type { Content, KeyState } from "../../../src/values/content.js";
-import { IGNORE_REPLIES } from "../../../src/values/keys.js";
-import type { AnyOperation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import type { NodesOptions } from "../../../src/sim/nodes.js";
-import { pinnedKeys } from "../../verification/nodes/transactions/workload.js";
-import { NodesScene } from "../../verification/nodes/scene.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { Branch, CommitOutcome, Loaded } from "../../../src/executor/transactions/commits.ts";
+import type { Node } from "../../../src/node/node.ts";
+import type { Content, KeyState } from "../../../src/values/content.ts";
+import { IGNORE_REPLIES } from "../../../src/values/keys.ts";
+import type { AnyOperation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import type { NodesOptions } from "../../../src/sim/nodes.ts";
+import { pinnedKeys } from "../../verification/nodes/transactions/workload.ts";
+import { NodesScene } from "../../verification/nodes/scene.ts";
 
 export function text(value: string, expiryMs = 0): Content {
   return { kind: "string", value: Buffer.from(value), expiryMs };

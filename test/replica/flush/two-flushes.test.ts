@@ -1,11 +1,11 @@
 // Goal: the deletions of a flush never remove a key that was written after it (E6). Method: one disk is so slow that its
 // replica adopts a second flush during the deletions of the first. Then its votes are the only ones that a majority has.
 import { expect, it } from "vitest";
-import { type Key, userKey } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { bytes } from "../../verification/model/value-model.js";
-import { attachServers } from "../../verification/nodes/connections/server.js";
-import { NodesScene } from "../../verification/nodes/scene.js";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { bytes } from "../../verification/model/value-model.ts";
+import { attachServers } from "../../verification/nodes/connections/server.ts";
+import { NodesScene } from "../../verification/nodes/scene.ts";
 
 const keysOf = (prefix: string, count: number): Key[] =>
   Array.from({ length: count }, (_, at) => userKey(`${prefix}${at}`));

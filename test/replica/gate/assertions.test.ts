@@ -1,16 +1,16 @@
 // Goal: a replica stops instead of breaking what its freezes rely on (F4, F8, F19, E3). Method: direct calls.
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { USUAL_SIZES } from "../../../src/base/sizes.js";
-import { absentEntry, GENESIS } from "../../../src/paxos/entry.js";
-import { emptyPLog } from "../../../src/paxos/plog.js";
-import { enterPhase, newHashRange, setHorizon } from "../../../src/replica/gate/hash-range.js";
-import { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
-import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
+import { userKey } from "../../../src/base/key.ts";
+import { USUAL_SIZES } from "../../../src/base/sizes.ts";
+import { absentEntry, GENESIS } from "../../../src/paxos/entry.ts";
+import { emptyPLog } from "../../../src/paxos/plog.ts";
+import { enterPhase, newHashRange, setHorizon } from "../../../src/replica/gate/hash-range.ts";
+import { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import { HeldMessages } from "../../../src/replica/loop/held-messages.ts";
+import { RecordWriter } from "../../../src/replica/loop/record-writer.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../../src/sim/store/memory-store.ts";
 
 const KEY = userKey("k");
 const ignore = (): void => undefined;

@@ -1,16 +1,16 @@
 // Goal: the gate stops what a hold, a freeze or a move must stop, and gives each waiting input back once, within limits.
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { GENESIS } from "../../../src/paxos/entry.js";
-import type { Input } from "../../../src/paxos/step.js";
+import { userKey } from "../../../src/base/key.ts";
+import { GENESIS } from "../../../src/paxos/entry.ts";
+import type { Input } from "../../../src/paxos/step.ts";
 import {
   Gate,
   MAX_EARLY_BYTES,
   MAX_EARLY_TICKS,
   MAX_WAITING,
   type WaitingInput,
-} from "../../../src/replica/gate/gate.js";
-import { ELSEWHERE, HOLDS, OPEN } from "../../../src/replica/gate/slot-states.js";
+} from "../../../src/replica/gate/gate.ts";
+import { ELSEWHERE, HOLDS, OPEN } from "../../../src/replica/gate/slot-states.ts";
 
 const KEY = userKey("k");
 const RANGE = 7;

@@ -3,13 +3,13 @@
  * hash ranges in vain. Method: the disk of one replica in a simulated cluster reports everything except one batch.
  */
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { ALL_RANGE_KEYS } from "../../../src/replica/gate/hash-range.js";
-import type { SimulatedCluster } from "../../verification/group/cluster.js";
-import type { Medium } from "../../../src/sim/medium.js";
-import { memoryMedium } from "../../../src/sim/memory-medium.js";
-import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
-import { read, set, started, textOf, write } from "../harness.js";
+import { userKey } from "../../../src/base/key.ts";
+import { ALL_RANGE_KEYS } from "../../../src/replica/gate/hash-range.ts";
+import type { SimulatedCluster } from "../../verification/group/cluster.ts";
+import type { Medium } from "../../../src/sim/medium.ts";
+import { memoryMedium } from "../../../src/sim/memory-medium.ts";
+import { emptyLoadedKey } from "../../../src/storage/loaded-key.ts";
+import { read, set, started, textOf, write } from "../harness.ts";
 
 /** Number of records that the first replica has written about hash ranges. */
 function rangeRecords(cluster: SimulatedCluster): number {

@@ -1,10 +1,10 @@
 /** Goal: a small new store takes the horizons of an old cluster, in which every hash range was collected (F14). Method: the real engine. */
 import { expect, it } from "vitest";
-import { HASH_RANGES } from "../../../src/codec/collection.js";
-import { setHorizon } from "../../../src/replica/gate/hash-range.js";
-import { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import { Machine } from "../../storage/engine-place.js";
+import { HASH_RANGES } from "../../../src/codec/collection.ts";
+import { setHorizon } from "../../../src/replica/gate/hash-range.ts";
+import { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import { Machine } from "../../storage/engine-place.ts";
 
 it.each([256 << 10, 1 << 20])("all horizons fit into one batch, with extents of %i bytes", (extentBytes) => {
   const machine = new Machine({ volumeBytes: 16 << 20, extentBytes });

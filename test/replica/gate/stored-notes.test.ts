@@ -1,11 +1,11 @@
 // Goal: the records of freezes and imports keep their released bytes. Method: literal headers, written and read back.
 import { expect, it } from "vitest";
-import { type Key, nodeKey } from "../../../src/base/key.js";
-import { newHashRange } from "../../../src/replica/gate/hash-range.js";
-import { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import { resultAt } from "../../../src/storage/loaded-key.js";
-import { HEADER_BYTES, type Store } from "../../../src/storage/store.js";
+import { type Key, nodeKey } from "../../../src/base/key.ts";
+import { newHashRange } from "../../../src/replica/gate/hash-range.ts";
+import { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import { resultAt } from "../../../src/storage/loaded-key.ts";
+import { HEADER_BYTES, type Store } from "../../../src/storage/store.ts";
 
 /** Keeps the newest header of each key. */
 function headerStore() {

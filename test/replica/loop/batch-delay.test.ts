@@ -1,18 +1,18 @@
 // Goal: records that nobody waits for share the flush of the next vote, and reach the disk soon without one (P13).
 // Method: a quiet simulated cluster with constant network and disk times, and the delay alone for its length.
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { BatchDelay } from "../../../src/replica/loop/batch-delay.js";
-import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
-import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
-import { newKeyInstance } from "../../../src/paxos/key-instance.js";
-import { emptyPLog } from "../../../src/paxos/plog.js";
-import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../verification/group/cluster.js";
-import { answered, keysOf, memoryDisk, read, restart, runUntil, set, started, statsOf, write } from "../harness.js";
-import { SEEK_US } from "../../../src/sim/memory-medium.js";
-import { Space } from "../../../src/paxos/space/space.js";
-import { FULL, setSpace } from "../../verification/model/space.js";
+import { userKey } from "../../../src/base/key.ts";
+import { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { BatchDelay } from "../../../src/replica/loop/batch-delay.ts";
+import { HeldMessages } from "../../../src/replica/loop/held-messages.ts";
+import { InstanceTable } from "../../../src/replica/loop/instance-table.ts";
+import { newKeyInstance } from "../../../src/paxos/key-instance.ts";
+import { emptyPLog } from "../../../src/paxos/plog.ts";
+import { type ClusterOptions, QUIET, type SimulatedCluster } from "../../verification/group/cluster.ts";
+import { answered, keysOf, memoryDisk, read, restart, runUntil, set, started, statsOf, write } from "../harness.ts";
+import { SEEK_US } from "../../../src/sim/memory-medium.ts";
+import { Space } from "../../../src/paxos/space/space.ts";
+import { FULL, setSpace } from "../../verification/model/space.ts";
 
 const KEY = userKey("key");
 const REPLICAS = [0, 1, 2];

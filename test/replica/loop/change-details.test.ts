@@ -1,8 +1,8 @@
 // Goal: a replica that knows only the outline of the old value reports the same events as one with its bytes (P36).
 import { expect, it } from "vitest";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { Outline } from "../../../src/paxos/outline.js";
-import { changeDetails, EXPIRY_DROPPED } from "../../../src/replica/loop/change-details.js";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { Outline } from "../../../src/paxos/outline.ts";
+import { changeDetails, EXPIRY_DROPPED } from "../../../src/replica/loop/change-details.ts";
 
 const FIELDS = { position: 1, tombstone: false, version: 1, leader: 0, coveredFrom: 1, value: Uint8Array.of(1) };
 

@@ -1,9 +1,9 @@
 // Goal: requests that arrived during an event-loop stall are treated as old, and later ones are not. Method: rows of
 // ticks.
 import { describe, expect, it } from "vitest";
-import { SystemClock } from "../../../src/node/system-clock.js";
-import { EventLoopStall } from "../../../src/replica/loop/event-loop-stall.js";
-import { loadAddon } from "../../../src/storage/native/addon.js";
+import { SystemClock } from "../../../src/node/system-clock.ts";
+import { EventLoopStall } from "../../../src/replica/loop/event-loop-stall.ts";
+import { loadAddon } from "../../../src/storage/native/addon.ts";
 
 describe("the estimated age of a request", () => {
   it("is the length of the last stall for 100 ms, then zero", () => {

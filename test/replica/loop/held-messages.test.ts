@@ -1,11 +1,11 @@
 // Goal: a message leaves only after the batch that it depends on (P2). Method: envelopes and batches by hand.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
-import { type OpenInstance, InstanceTable } from "../../../src/replica/loop/instance-table.js";
-import type { Envelope } from "../../../src/paxos/effects.js";
-import { newKeyInstance } from "../../../src/paxos/key-instance.js";
-import { emptyPLog } from "../../../src/paxos/plog.js";
+import { userKey } from "../../../src/base/key.ts";
+import { HeldMessages } from "../../../src/replica/loop/held-messages.ts";
+import { type OpenInstance, InstanceTable } from "../../../src/replica/loop/instance-table.ts";
+import type { Envelope } from "../../../src/paxos/effects.ts";
+import { newKeyInstance } from "../../../src/paxos/key-instance.ts";
+import { emptyPLog } from "../../../src/paxos/plog.ts";
 
 function slotOf(name: string): OpenInstance {
   return new InstanceTable().add(newKeyInstance(userKey(name), emptyPLog()));

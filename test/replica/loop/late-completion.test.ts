@@ -1,10 +1,10 @@
 // Goal: the completion of a batch counts only for the key instance that wrote it (P2, D14). Method: a simulated replica
 // gets one completion after those of later batches, when that instance has ended and a new one is open.
 import { expect, it, vi } from "vitest";
-import { assert } from "../../../src/base/assert.js";
-import { userKey } from "../../../src/base/key.js";
-import { MAX_FLIGHT_BYTES } from "../../../src/replica/fast/headers.js";
-import { codesOf, read, set, started, textOf, write } from "../harness.js";
+import { assert } from "../../../src/base/assert.ts";
+import { userKey } from "../../../src/base/key.ts";
+import { MAX_FLIGHT_BYTES } from "../../../src/replica/fast/headers.ts";
+import { codesOf, read, set, started, textOf, write } from "../harness.ts";
 
 // Only groups of three have a fast path.
 it.each([3, 5])("does not count a late completion for a newer instance of the key, with %i replicas", (replicas) => {

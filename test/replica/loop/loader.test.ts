@@ -1,14 +1,14 @@
 // Goal: a value that cannot be read counts as damage only if the store still has the key.
 import { expect, it, vi } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { GENESIS, makeEntry } from "../../../src/paxos/entry.js";
-import { Space } from "../../../src/paxos/space/space.js";
-import { Loader } from "../../../src/replica/loop/loader.js";
-import { resultAt } from "../../../src/storage/loaded-key.js";
-import type { Store } from "../../../src/storage/store.js";
+import { userKey } from "../../../src/base/key.ts";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.ts";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import { GENESIS, makeEntry } from "../../../src/paxos/entry.ts";
+import { Space } from "../../../src/paxos/space/space.ts";
+import { Loader } from "../../../src/replica/loop/loader.ts";
+import { resultAt } from "../../../src/storage/loaded-key.ts";
+import type { Store } from "../../../src/storage/store.ts";
 
 const RIGHTS = { learner: true, votesFrom: 0, loss: 0, promised: NO_BALLOT, accepted: NO_BALLOT, proposer: 0 };
 

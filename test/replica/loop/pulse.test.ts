@@ -1,14 +1,14 @@
 // Goal: a node beats every few milliseconds while it has work, and seldom at rest; the first input ends the rest; a late beat
 // says how late it is. Method: virtual time.
 import { expect, it, vi } from "vitest";
-import { ClusterTime } from "../../../src/replica/common/cluster-time.js";
-import { EventLoopStall } from "../../../src/replica/loop/event-loop-stall.js";
-import { Pulse } from "../../../src/replica/loop/pulse.js";
-import { AntiEntropy } from "../../../src/replica/repair/anti-entropy.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
-import { userKey } from "../../../src/base/key.js";
-import { runUntil, set, started, write } from "../harness.js";
+import { ClusterTime } from "../../../src/replica/common/cluster-time.ts";
+import { EventLoopStall } from "../../../src/replica/loop/event-loop-stall.ts";
+import { Pulse } from "../../../src/replica/loop/pulse.ts";
+import { AntiEntropy } from "../../../src/replica/repair/anti-entropy.ts";
+import { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
+import { userKey } from "../../../src/base/key.ts";
+import { runUntil, set, started, write } from "../harness.ts";
 
 function start() {
   const time = new VirtualTime();

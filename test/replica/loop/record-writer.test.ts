@@ -1,24 +1,24 @@
 // Goal: a header in memory says that the record on the disk names the value's deadline only if it does. Otherwise the walk
 // that replaces records of the old form would leave this one out. Method: a store in memory with a record in the old form.
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { USUAL_SIZES } from "../../../src/base/sizes.js";
-import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
-import { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import { HeldMessages } from "../../../src/replica/loop/held-messages.js";
-import { InstanceTable } from "../../../src/replica/loop/instance-table.js";
-import { RecordWriter } from "../../../src/replica/loop/record-writer.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { Effects, type RecordWrite } from "../../../src/paxos/effects.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { newKeyInstance } from "../../../src/paxos/key-instance.js";
-import { emptyPLog } from "../../../src/paxos/plog.js";
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
-import type { Store } from "../../../src/storage/store.js";
-import { SpaceGauge } from "../../../src/replica/loop/space-gauge.js";
+import { userKey } from "../../../src/base/key.ts";
+import { USUAL_SIZES } from "../../../src/base/sizes.ts";
+import { expiryTimeOf, encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.ts";
+import { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import { HeldMessages } from "../../../src/replica/loop/held-messages.ts";
+import { InstanceTable } from "../../../src/replica/loop/instance-table.ts";
+import { RecordWriter } from "../../../src/replica/loop/record-writer.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import { Effects, type RecordWrite } from "../../../src/paxos/effects.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { newKeyInstance } from "../../../src/paxos/key-instance.ts";
+import { emptyPLog } from "../../../src/paxos/plog.ts";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../../src/sim/store/memory-store.ts";
+import type { Store } from "../../../src/storage/store.ts";
+import { SpaceGauge } from "../../../src/replica/loop/space-gauge.ts";
 
 const ignore = (): void => undefined;
 

@@ -1,7 +1,7 @@
 // Goal: the steps of a move come in their order, and a range is taken over only when a majority of the old group was frozen at
 // the same time, with the same keys, which a majority of the new group has copied.
 import { describe, expect, it } from "vitest";
-import { type MemberProgress, MoveAgreement } from "../../../src/replica/moves/agreement.js";
+import { type MemberProgress, MoveAgreement } from "../../../src/replica/moves/agreement.ts";
 
 const member: MemberProgress = {
   isWhole: true,

@@ -1,10 +1,10 @@
 // Goal: a copy stores only entries that it has asked for, each once, and asks again for the rest (M3).
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { KeyEntry } from "../../../src/codec/entry-page.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { matchEntries } from "../../../src/replica/moves/entry-match.js";
-import type { HeldKey } from "../../../src/replica/moves/exchange.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { KeyEntry } from "../../../src/codec/entry-page.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { matchEntries } from "../../../src/replica/moves/entry-match.ts";
+import type { HeldKey } from "../../../src/replica/moves/exchange.ts";
 
 function sent(name: string, position: number): KeyEntry {
   const fields = { position, tombstone: false, version: position, expiryMs: 0, leader: 0, coveredFrom: 1 };

@@ -1,9 +1,9 @@
 // Goal: a store never gets an entry that it cannot take: its node would end. Method: a writer whose store refuses by itself.
 import { expect, it, vi } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { KeyEntry } from "../../../src/codec/entry-page.js";
-import { ImportWriter, type ImportWriterParts } from "../../../src/replica/moves/import-writer.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { KeyEntry } from "../../../src/codec/entry-page.ts";
+import { ImportWriter, type ImportWriterParts } from "../../../src/replica/moves/import-writer.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
 
 const fields = { position: 1, tombstone: false, version: 1, expiryMs: 0, leader: 0, coveredFrom: 1 };
 const entryOf = (bytes: number): KeyEntry => ({

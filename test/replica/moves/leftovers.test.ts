@@ -1,17 +1,17 @@
 // Goal: what an interrupted copy has left on a disk costs no key (M16, D41). Method: the receiving node dies during a copy,
 // under the simulator's check of replicas.
 import { expect, it, onTestFinished } from "vitest";
-import { SLOTS } from "../../../src/base/hash-slot.js";
-import { withPause } from "../../../src/map/move-orders.js";
-import { SlotIndex } from "../../../src/replica/moves/slot-index.js";
-import { checkSlotIndexes } from "../../verification/nodes/everything/index-check.js";
+import { SLOTS } from "../../../src/base/hash-slot.ts";
+import { withPause } from "../../../src/map/move-orders.ts";
+import { SlotIndex } from "../../../src/replica/moves/slot-index.ts";
+import { checkSlotIndexes } from "../../verification/nodes/everything/index-check.ts";
 import {
   importBesideFlush,
   interruptedCopy,
   KEYS,
   liveKeysAt,
-} from "../../verification/nodes/everything/interrupted-copy.js";
-import { around } from "../../verification/swarm/mutants/replaced.js";
+} from "../../verification/nodes/everything/interrupted-copy.ts";
+import { around } from "../../verification/swarm/mutants/replaced.ts";
 
 it("imports keys beside the deletion of their flushed records", { tags: "slow" }, () => {
   const { replies, violations, counts } = importBesideFlush();

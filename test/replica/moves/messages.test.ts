@@ -1,11 +1,11 @@
 // Goal: the messages of moves survive encoding, and bad bytes yield an error, never a message. Method: every type of message,
 // cut at each length.
 import { expect, it } from "vitest";
-import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.js";
-import { clusterKey, databaseKey, userKey } from "../../../src/base/key.js";
-import { decodeMove, encodeMove } from "../../../src/replica/moves/messages.js";
-import { FIRST_PAGE, type MoveMessage } from "../../../src/replica/moves/exchange.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
+import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.ts";
+import { clusterKey, databaseKey, userKey } from "../../../src/base/key.ts";
+import { decodeMove, encodeMove } from "../../../src/replica/moves/messages.ts";
+import { FIRST_PAGE, type MoveMessage } from "../../../src/replica/moves/exchange.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
 
 const value = new Uint8Array(40_000).fill(7);
 const fields = { position: 3, tombstone: false, version: 9, expiryMs: 0, leader: 1, coveredFrom: 1, value };

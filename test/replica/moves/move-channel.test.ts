@@ -1,19 +1,19 @@
 // Goal: replicas of different groups reach each other while slots move, also on one node, and a question for their progress
 // always ends. Method: the channels of three nodes on virtual time, with relays that are connected by calls.
 import { expect, it } from "vitest";
-import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.js";
-import { decodeMoveCall, encodeMoveCall, type MoveCall } from "../../../src/replica/moves/move-call.js";
-import type { RelayMessage } from "../../../src/codec/control.js";
-import type { MemberProgress } from "../../../src/replica/moves/agreement.js";
-import type { MoveMessage } from "../../../src/replica/moves/exchange.js";
-import { fixedMap } from "../../../src/map/cluster-map.js";
-import { withGroup } from "../../../src/map/map-changes.js";
-import { KnownMap } from "../../../src/map/known-map.js";
-import { MoveChannel } from "../../../src/replica/moves/move-channel.js";
-import { Relay } from "../../../src/mesh/relay.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
-import { encodeMap, SLOTS } from "../../../src/map/index.js";
+import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.ts";
+import { decodeMoveCall, encodeMoveCall, type MoveCall } from "../../../src/replica/moves/move-call.ts";
+import type { RelayMessage } from "../../../src/codec/control.ts";
+import type { MemberProgress } from "../../../src/replica/moves/agreement.ts";
+import type { MoveMessage } from "../../../src/replica/moves/exchange.ts";
+import { fixedMap } from "../../../src/map/cluster-map.ts";
+import { withGroup } from "../../../src/map/map-changes.ts";
+import { KnownMap } from "../../../src/map/known-map.ts";
+import { MoveChannel } from "../../../src/replica/moves/move-channel.ts";
+import { Relay } from "../../../src/mesh/relay.ts";
+import { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
+import { encodeMap, SLOTS } from "../../../src/map/index.ts";
 
 const NODES = ["n1", "n2", "n3"];
 const SLOTS_OF_MOVE = { first: 5, last: 9 };

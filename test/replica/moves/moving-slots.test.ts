@@ -2,15 +2,15 @@
 // Method: real nodes with files and sockets in this process. Writers count up numbers through all nodes. test/cluster does the
 // same with processes and Redis clients.
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { ClusterMap } from "../../../src/map/cluster-map.js";
-import { readKey, writeKey } from "../../../src/node/promises.js";
-import { type FirstOrder, withAddedNodes } from "../../../src/map/move-orders.js";
-import { nextStep } from "../../../src/map/move-steps.js";
-import { placementOf } from "../../../src/map/placement.js";
-import { mapAfter } from "../../../src/node/promises.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { ClusterMap } from "../../../src/map/cluster-map.ts";
+import { readKey, writeKey } from "../../../src/node/promises.ts";
+import { type FirstOrder, withAddedNodes } from "../../../src/map/move-orders.ts";
+import { nextStep } from "../../../src/map/move-steps.ts";
+import { placementOf } from "../../../src/map/placement.ts";
+import { mapAfter } from "../../../src/node/promises.ts";
 import { until } from "../../support/processes.mjs";
-import { newNodes, type RealNodes } from "../../node/real-nodes.js";
+import { newNodes, type RealNodes } from "../../node/real-nodes.ts";
 
 const FIRST = ["n1", "n2", "n3"];
 const ADDED = ["n4", "n5", "n6"];

@@ -1,7 +1,7 @@
 // Goal: the cost of a moved key does not grow with the store (M3). Method: the statistics of stores that no test could fill.
 import { expect, it } from "vitest";
-import { isWorthItsWalk } from "../../../src/replica/moves/read-ahead.js";
-import type { Store } from "../../../src/storage/store.js";
+import { isWorthItsWalk } from "../../../src/replica/moves/read-ahead.ts";
+import type { Store } from "../../../src/storage/store.ts";
 
 it.each([
   { keys: 1e6, recordBytes: 4000, cacheMib: 16, readsAhead: true },

@@ -1,12 +1,12 @@
 // Goal: a replica imports slots only if its records are what the map names, whatever it has copied before. Method: one SlotCopy
 // with the records in memory, and sources that answer at once.
 import { describe, expect, it, vi } from "vitest";
-import { type Key, userKey } from "../../../src/base/key.js";
-import type { HeldKey, Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
-import type { SlotHorizon, SlotInterval, SlotRange } from "../../../src/map/cluster-map.js";
-import { type CopyHost, SlotCopy } from "../../../src/replica/moves/slot-copy.js";
-import { SlotDigest } from "../../../src/replica/moves/slot-digest.js";
-import { type Entry, makeEntry } from "../../../src/paxos/entry.js";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import type { HeldKey, Member, MoveMessage } from "../../../src/replica/moves/exchange.ts";
+import type { SlotHorizon, SlotInterval, SlotRange } from "../../../src/map/cluster-map.ts";
+import { type CopyHost, SlotCopy } from "../../../src/replica/moves/slot-copy.ts";
+import { SlotDigest } from "../../../src/replica/moves/slot-digest.ts";
+import { type Entry, makeEntry } from "../../../src/paxos/entry.ts";
 
 const TOKEN = 77;
 const SLOTS = { first: 0, last: 99 };

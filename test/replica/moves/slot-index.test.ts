@@ -1,21 +1,21 @@
 // Goal: the index of some slots has all keys and what is recorded of each, as long as somebody uses it, and takes no memory
 // afterwards. Method: a store in memory, and steps at chosen times.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { SLOTS, slotOfName } from "../../../src/base/hash-slot.js";
-import { type Key, userKey } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
-import { FIRST_PAGE, type PagePlace } from "../../../src/replica/moves/exchange.js";
-import { SlotDigest } from "../../../src/replica/moves/slot-digest.js";
-import { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { HeldKeys } from "../../../src/replica/moves/held-keys.js";
-import { SlotIndex } from "../../../src/replica/moves/slot-index.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
+import { SLOTS, slotOfName } from "../../../src/base/hash-slot.ts";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.ts";
+import { FIRST_PAGE, type PagePlace } from "../../../src/replica/moves/exchange.ts";
+import { SlotDigest } from "../../../src/replica/moves/slot-digest.ts";
+import { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { HeldKeys } from "../../../src/replica/moves/held-keys.ts";
+import { SlotIndex } from "../../../src/replica/moves/slot-index.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../../src/sim/store/memory-store.ts";
 
 const ALL = { first: 0, last: SLOTS - 1 };
 const KEYS = 500;
@@ -76,7 +76,7 @@ class Indexed {
 
   keysFrom(from: PagePlace): (readonly [Key, number])[] {
     const found: (readonly [Key, number])[] = [];
-    for (let next: PagePlace | null = from; next !== null; ) {
+    for (let next: PagePlace | null = from; next !== null;) {
       const page = this.index.page(ALL, next, 7);
       if (page === null) throw new Error("the place is unknown");
       for (const { key, position, hash } of page.keys) found.push([key, hash === 0 ? 0 : position]);

@@ -3,8 +3,8 @@
  * each other (P29). Method: the simulated cluster with slow disks and a slow network, to hit one moment.
  */
 import { describe, expect, it } from "vitest";
-import { Relay } from "../../../src/mesh/relay.js";
-import { QUIET, SimulatedCluster } from "../../verification/group/cluster.js";
+import { Relay } from "../../../src/mesh/relay.ts";
+import { QUIET, SimulatedCluster } from "../../verification/group/cluster.ts";
 
 describe("binding a peer", () => {
   it("accepts an answer on a new connection while the binding of the old one is being written", () => {

@@ -1,9 +1,9 @@
 // Goal: which disks a node trusts, its own and those of its peers (P29). Method: each row of the tables is tested.
 import { describe, expect, it } from "vitest";
-import type { BindingMessage } from "../../../src/codec/control.js";
-import type { Hello } from "../../../src/net/transport.js";
-import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from "../../../src/base/levels.js";
-import { type Binding, judgeBinding, judgeHello } from "../../../src/replica/peers/binding-rules.js";
+import type { BindingMessage } from "../../../src/codec/control.ts";
+import type { Hello } from "../../../src/net/transport.ts";
+import { OLDEST_PROTOCOL_VERSION, PROTOCOL_VERSION } from "../../../src/base/levels.ts";
+import { type Binding, judgeBinding, judgeHello } from "../../../src/replica/peers/binding-rules.ts";
 import {
   encodeIdentity,
   firstIdentity,
@@ -14,11 +14,11 @@ import {
   recordRecoveredWatermark,
   recordLostPlaces,
   storedMembers,
-} from "../../../src/replica/peers/identity.js";
-import { IdentityRecord } from "../../../src/replica/peers/identity-record.js";
-import { NodeError } from "../../../src/replica/common/node-error.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
+} from "../../../src/replica/peers/identity.ts";
+import { IdentityRecord } from "../../../src/replica/peers/identity-record.ts";
+import { NodeError } from "../../../src/replica/common/node-error.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../../src/sim/store/memory-store.ts";
 
 const FACTS = { clusterId: "c", nodeId: "n1", nodeIds: ["n1", "n2", "n3"], storageId: "a".repeat(32) };
 const BOUND: Binding = {

@@ -1,11 +1,11 @@
 // Goal: a replica knows when it lacks a majority (P10). Its writes then end as NOT APPLIED, after some seconds at once, and
 // it serves again when a majority is back. Method: the simulated cluster, on virtual time.
 import { describe, expect, it } from "vitest";
-import { hasMajority } from "../../../src/replica/stats/peer-view.js";
-import type { WriteOutcome } from "../../../src/values/operation.js";
-import type { SimulatedCluster } from "../../verification/group/cluster.js";
-import { keyLedBy } from "../../verification/model/keys.js";
-import { breakRecords, keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.js";
+import { hasMajority } from "../../../src/replica/stats/peer-view.ts";
+import type { WriteOutcome } from "../../../src/values/operation.ts";
+import type { SimulatedCluster } from "../../verification/group/cluster.ts";
+import { keyLedBy } from "../../verification/model/keys.ts";
+import { breakRecords, keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.ts";
 
 const ALL = [0, 1, 2];
 const KEYS = ALL.map((leader) => keyLedBy(leader));

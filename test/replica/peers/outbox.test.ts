@@ -1,12 +1,12 @@
 // Goal: all messages of a turn leave as one frame. Commit notices are piggybacked, or leave alone after a short wait
 // (P13). Method: a transport that records the content of frames.
 import { beforeEach, describe, expect, it } from "vitest";
-import { joinPieces, type Pieces } from "../../../src/base/cursor.js";
-import { userKey } from "../../../src/base/key.js";
-import { readFrame } from "../../../src/codec/frame.js";
-import type { Transport } from "../../../src/net/transport.js";
-import { NOTICE_DELAY_TICKS, Outbox } from "../../../src/replica/peers/outbox.js";
-import type { Message, Notice } from "../../../src/paxos/message.js";
+import { joinPieces, type Pieces } from "../../../src/base/cursor.ts";
+import { userKey } from "../../../src/base/key.ts";
+import { readFrame } from "../../../src/codec/frame.ts";
+import type { Transport } from "../../../src/net/transport.ts";
+import { NOTICE_DELAY_TICKS, Outbox } from "../../../src/replica/peers/outbox.ts";
+import type { Message, Notice } from "../../../src/paxos/message.ts";
 
 const KEY = userKey("k");
 

@@ -1,6 +1,6 @@
 // Goal: suspicion (P10), the retry timeout, and leadership (P17). Method: the function, with measurements as input.
 import { describe, expect, it } from "vitest";
-import { MemberHealth } from "../../../src/base/health.js";
+import { MemberHealth } from "../../../src/base/health.ts";
 import {
   isReady,
   isSilent,
@@ -13,7 +13,7 @@ import {
   type OwnState,
   type Peer,
   type PeerJudgement,
-} from "../../../src/replica/peers/peers.js";
+} from "../../../src/replica/peers/peers.ts";
 
 function judgementAt(tick: number): PeerJudgement {
   return {

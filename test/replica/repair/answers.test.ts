@@ -1,16 +1,16 @@
 // Goal: the answer to the poll of a page has every key that stands against a vote, and no other (P31, P37).
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.js";
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import type { RecordWrite } from "../../../src/paxos/effects.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import type { OpenSlots } from "../../../src/replica/gate/open-slots.js";
-import type { HashRanges } from "../../../src/replica/gate/ranges.js";
-import { answerList } from "../../../src/replica/repair/answers.js";
-import { PagePoll } from "../../../src/replica/repair/page-poll.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
+import { userKey } from "../../../src/base/key.ts";
+import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.ts";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import type { RecordWrite } from "../../../src/paxos/effects.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import type { OpenSlots } from "../../../src/replica/gate/open-slots.ts";
+import type { HashRanges } from "../../../src/replica/gate/ranges.ts";
+import { answerList } from "../../../src/replica/repair/answers.ts";
+import { PagePoll } from "../../../src/replica/repair/page-poll.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../../src/sim/store/memory-store.ts";
 
 const key = userKey("k");
 const ignore = (): void => undefined;

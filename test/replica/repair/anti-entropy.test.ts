@@ -3,12 +3,12 @@
  * without an operator (P31). Method: scripted scenarios on the simulated cluster, on both engines where it matters.
  */
 import { describe, expect, it } from "vitest";
-import { type Key, userKey } from "../../../src/base/key.js";
-import { headOf } from "../../../src/codec/record.js";
-import type { NodeStats } from "../../../src/replica/service.js";
-import type { SimulatedCluster } from "../../verification/group/cluster.js";
-import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
-import { MEDIA } from "../../verification/swarm/engine-medium.js";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { headOf } from "../../../src/codec/record.ts";
+import type { NodeStats } from "../../../src/replica/service.ts";
+import type { SimulatedCluster } from "../../verification/group/cluster.ts";
+import { emptyLoadedKey } from "../../../src/storage/loaded-key.ts";
+import { MEDIA } from "../../verification/swarm/engine-medium.ts";
 import {
   answered,
   breakRecords,
@@ -24,7 +24,7 @@ import {
   textOf,
   viewsOf,
   write,
-} from "../harness.js";
+} from "../harness.ts";
 
 const ENGINES = ["memory", "native"] as const;
 

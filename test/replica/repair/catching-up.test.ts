@@ -3,17 +3,17 @@
  * has missed a write never reports that it is up to date. Method: scripted scenarios on the simulated cluster.
  */
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Key } from "../../../src/base/key.js";
-import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
-import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
-import { Outbox } from "../../../src/replica/peers/outbox.js";
-import { AntiEntropy } from "../../../src/replica/repair/anti-entropy.js";
-import { loadKey, newestRecord } from "../../../src/storage/loaded-key.js";
-import type { ClusterOptions, SimulatedCluster } from "../../verification/group/cluster.js";
-import { MEDIA } from "../../verification/swarm/engine-medium.js";
-import { replaced } from "../../verification/swarm/mutants/replaced.js";
-import { rewritten } from "../../verification/swarm/mutants/tampered-frames.js";
-import { keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.js";
+import type { Key } from "../../../src/base/key.ts";
+import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.ts";
+import { CopiedKeys } from "../../../src/replica/loop/copied-keys.ts";
+import { Outbox } from "../../../src/replica/peers/outbox.ts";
+import { AntiEntropy } from "../../../src/replica/repair/anti-entropy.ts";
+import { loadKey, newestRecord } from "../../../src/storage/loaded-key.ts";
+import type { ClusterOptions, SimulatedCluster } from "../../verification/group/cluster.ts";
+import { MEDIA } from "../../verification/swarm/engine-medium.ts";
+import { replaced } from "../../verification/swarm/mutants/replaced.ts";
+import { rewritten } from "../../verification/swarm/mutants/tampered-frames.ts";
+import { keysOf, read, restart, runUntil, set, started, statsOf, textOf, write } from "../harness.ts";
 
 const KEYS = keysOf(300);
 const MISSED = KEYS.filter((_, at) => at % 60 === 0);

@@ -3,15 +3,15 @@
  * a table, and each row is tested.
  */
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { ABSENT_HASH } from "../../../src/paxos/plog.js";
+import { userKey } from "../../../src/base/key.ts";
+import { ABSENT_HASH } from "../../../src/paxos/plog.ts";
 import {
   type Action,
   compare,
   type OwnState,
   type PeerState,
   type Standing,
-} from "../../../src/replica/repair/compare.js";
+} from "../../../src/replica/repair/compare.ts";
 
 const KEY = userKey("k");
 

@@ -1,10 +1,10 @@
 // Goal: anti-entropy compares every bucket that differs, in small ranges, and begins slowly (P26, P28). Method: the
 // functions, with random digests.
 import { describe, expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { DIGEST_BYTES } from "../../../src/codec/anti-entropy.js";
-import { distinctPeers, pickDifferences, rangesOf } from "../../../src/replica/repair/differences.js";
-import { DIGEST_BUCKETS } from "../../../src/storage/store.js";
+import { Random } from "../../../src/base/random.ts";
+import { DIGEST_BYTES } from "../../../src/codec/anti-entropy.ts";
+import { distinctPeers, pickDifferences, rangesOf } from "../../../src/replica/repair/differences.ts";
+import { DIGEST_BUCKETS } from "../../../src/storage/store.ts";
 
 const BUCKETS = 4096;
 

@@ -1,17 +1,17 @@
 // Goal: the search for keys that need their votes back examines a large store in small steps, and finds every such key.
 // Method: a store in memory with 100,000 keys. Three of them have the records of a learner (P30).
 import { expect, it, vi } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
-import { LearnerSearch } from "../../../src/replica/repair/learner-search.js";
-import type { Context } from "../../../src/paxos/context.js";
-import type { RecordWrite } from "../../../src/paxos/effects.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import { openMemoryStore } from "../../../src/sim/store/memory-store.js";
-import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
-import { DIGEST_BUCKETS } from "../../../src/storage/store.js";
+import { userKey } from "../../../src/base/key.ts";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.ts";
+import { LearnerSearch } from "../../../src/replica/repair/learner-search.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import type { RecordWrite } from "../../../src/paxos/effects.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import { openMemoryStore } from "../../../src/sim/store/memory-store.ts";
+import { emptyLoadedKey } from "../../../src/storage/loaded-key.ts";
+import { DIGEST_BUCKETS } from "../../../src/storage/store.ts";
 
 const KEYS = 100_000;
 const LOST = [7, 11_111, 99_999];

@@ -1,9 +1,9 @@
 // Goal: a page gives a vote back only after the answers of all peers, and only if none holds more than its entry (P31).
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { KeyState } from "../../../src/codec/anti-entropy.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { PagePoll } from "../../../src/replica/repair/page-poll.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { KeyState } from "../../../src/codec/anti-entropy.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { PagePoll } from "../../../src/replica/repair/page-poll.ts";
 
 const key = userKey("k");
 const fields = { position: 7, tombstone: false, version: 7, expiryMs: 0, leader: 0, coveredFrom: 1 };

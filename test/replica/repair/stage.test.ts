@@ -1,7 +1,7 @@
 // Goal: a repair changes its stage only in the ways that P26 and P37 describe. Method: all pairs of stages.
 import { expect, it } from "vitest";
-import { AssertionFailed } from "../../../src/base/assert.js";
-import { assertTransition, type Pass, type Stage } from "../../../src/replica/repair/stage.js";
+import { AssertionFailed } from "../../../src/base/assert.ts";
+import { assertTransition, type Pass, type Stage } from "../../../src/replica/repair/stage.ts";
 
 const NAMES = ["idle", "asking", "searching", "listing", "narrowing", "streaming"] as const;
 const PASS = {} as Pass;

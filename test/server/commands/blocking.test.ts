@@ -3,8 +3,8 @@
 import { describe, expect, it } from "vitest";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { startTestServer, type TestServer } from "../harness.js";
-import { bulk, error, errorLike, OK } from "../sessions.js";
+import { startTestServer, type TestServer } from "../harness.ts";
+import { bulk, error, errorLike, OK } from "../sessions.ts";
 
 const NOTHING = { nullArray: true };
 

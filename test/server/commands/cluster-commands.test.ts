@@ -2,12 +2,12 @@
 // order of nodes from literals; sessions against a server over a service in memory. test/clients runs the clients
 // themselves.
 import { describe, expect, it } from "vitest";
-import { hasMajority } from "../../../src/replica/stats/peer-view.js";
-import { clusterNodeId, type Member, sharesOf, type SlotRange } from "../../../src/server/state/cluster-view.js";
-import { databaseKey, userKey } from "../../../src/base/key.js";
-import { SLOTS, slotOfKey, slotOfName } from "../../../src/map/index.js";
-import { startTestServer } from "../harness.js";
-import { arity, bulk, error, OK, playSessions } from "../sessions.js";
+import { hasMajority } from "../../../src/replica/stats/peer-view.ts";
+import { clusterNodeId, type Member, sharesOf, type SlotRange } from "../../../src/server/state/cluster-view.ts";
+import { databaseKey, userKey } from "../../../src/base/key.ts";
+import { SLOTS, slotOfKey, slotOfName } from "../../../src/map/index.ts";
+import { startTestServer } from "../harness.ts";
+import { arity, bulk, error, OK, playSessions } from "../sessions.ts";
 
 const slot = (key: string): number => slotOfKey(Buffer.from(key));
 

@@ -4,8 +4,8 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import type { CommandSpec } from "../../../src/redis/plans/command-table.js";
-import { COMMANDS } from "../../../src/server/commands/commands.js";
+import type { CommandSpec } from "../../../src/redis/plans/command-table.ts";
+import { COMMANDS } from "../../../src/server/commands/commands.ts";
 
 const place = (path: string): string => fileURLToPath(new URL(`../../../${path}`, import.meta.url));
 

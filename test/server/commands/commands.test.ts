@@ -1,9 +1,9 @@
 // Goal: every command answers as Redis 7 does: type of reply, value, text of errors. Method: a table of sessions, which
 // are commands with the expected replies, against a server over a service in memory.
 import { describe, expect, it } from "vitest";
-import { startTestServer } from "../harness.js";
-import { arity, bulk, error, NOT_INTEGER, OK, SYNTAX, playSessions, type Sessions } from "../sessions.js";
-import type { Reply } from "../../support/reply.js";
+import { startTestServer } from "../harness.ts";
+import { arity, bulk, error, NOT_INTEGER, OK, SYNTAX, playSessions, type Sessions } from "../sessions.ts";
+import type { Reply } from "../../support/reply.ts";
 
 const SESSIONS: Sessions = {
   "PING and ECHO": [

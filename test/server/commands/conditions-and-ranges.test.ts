@@ -1,6 +1,6 @@
 // Goal: conditions, expiry, parts of values and floating point sums answer as Redis does (8.4 for commands that 7 lacks).
 // Method: sessions as in commands.test.ts, one command at a time and all in one pipeline.
-import { arity, bulk, error, NOT_INTEGER, OK, SYNTAX, playSessions, type Sessions } from "../sessions.js";
+import { arity, bulk, error, NOT_INTEGER, OK, SYNTAX, playSessions, type Sessions } from "../sessions.ts";
 
 const NOT_FLOAT = error("ERR value is not a valid float");
 const BAD_DIGEST = error("ERR digest must be exactly 16 hexadecimal characters");

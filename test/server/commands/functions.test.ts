@@ -2,13 +2,13 @@
 // real redis-server. `npm run test:suites -- redis functions` runs the tests of Redis.
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { dumpOfLibraries, librariesOfDump, libraryNameOf } from "../../../src/redis/rdb/libraries.js";
-import { payloadOf } from "../../../src/redis/rdb/payload.js";
-import { startRedis } from "../../backup/redis-servers.js";
+import { dumpOfLibraries, librariesOfDump, libraryNameOf } from "../../../src/redis/rdb/libraries.ts";
+import { payloadOf } from "../../../src/redis/rdb/payload.ts";
+import { startRedis } from "../../backup/redis-servers.ts";
 import { hasRedis } from "../../support/redis-server.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { startTestServer } from "../harness.js";
-import { bulk, error, errorLike } from "../sessions.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { startTestServer } from "../harness.ts";
+import { bulk, error, errorLike } from "../sessions.ts";
 
 const library = (body: string, before = "", name = "lib"): string =>
   `#!lua name=${name}\n${before}\nredis.register_function('${name}_f', function(keys, args) ${body} end)`;

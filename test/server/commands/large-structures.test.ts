@@ -2,11 +2,11 @@
 // the pages that a command reads with a cold cache, and how often it runs. Random choices, sketches and searches of places
 // are checked against what they must approximate or find.
 import { beforeAll, describe, expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { contains, coverOf, MAX_LATITUDE, pointOf, scoreOf } from "../../../src/redis/commands/geo/geometry.js";
-import { parseDouble } from "../../../src/redis/plans/doubles.js";
-import { doubleText } from "../../../src/redis/resp/double-text.js";
-import { LocalCommands } from "../../support/local-commands.js";
+import { Random } from "../../../src/base/random.ts";
+import { contains, coverOf, MAX_LATITUDE, pointOf, scoreOf } from "../../../src/redis/commands/geo/geometry.ts";
+import { parseDouble } from "../../../src/redis/plans/doubles.ts";
+import { doubleText } from "../../../src/redis/resp/double-text.ts";
+import { LocalCommands } from "../../support/local-commands.ts";
 
 const SIZE = 20_000;
 const numbers = (length: number): number[] => Array.from({ length }, (_, at) => at);

@@ -2,9 +2,9 @@
 // service in memory.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Durations } from "../../../src/redis/plans/durations.js";
-import { startTestServer } from "../harness.js";
-import { bulk, OK } from "../sessions.js";
+import { Durations } from "../../../src/redis/plans/durations.ts";
+import { startTestServer } from "../harness.ts";
+import { bulk, OK } from "../sessions.ts";
 
 /** Sends commands one at a time, and returns the last reply as JSON. */
 async function lastReply(...commands: readonly string[]): Promise<string> {

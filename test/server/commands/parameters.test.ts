@@ -1,10 +1,10 @@
 // Goal: the configuration file can set whatever CONFIG SET changes. Method: one server gets each value from CONFIG SET,
 // another one from its file.
 import { describe, expect, it } from "vitest";
-import { parseConfig } from "../../../src/config/index.js";
+import { parseConfig } from "../../../src/config/index.ts";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { startTestServer } from "../harness.js";
-import { bulk, errorLike, OK } from "../sessions.js";
+import { startTestServer } from "../harness.ts";
+import { bulk, errorLike, OK } from "../sessions.ts";
 
 /** For each parameter, a value that is not its default. */
 const VALUES: Readonly<Record<string, string>> = {

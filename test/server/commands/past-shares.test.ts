@@ -1,9 +1,9 @@
 // Goal: the masters in a cluster client's list together scan all slots, whichever of them it has dropped during a rolling restart.
 // Method: the bookkeeping of six nodes in two groups, on virtual time.
 import { expect, it } from "vitest";
-import { type Member, sharesOf } from "../../../src/server/state/cluster-view.js";
-import { PastShares } from "../../../src/server/state/past-shares.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
+import { type Member, sharesOf } from "../../../src/server/state/cluster-view.ts";
+import { PastShares } from "../../../src/server/state/past-shares.ts";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
 
 const NODES = [0, 1, 2, 3, 4, 5];
 const SLOTS = 12;

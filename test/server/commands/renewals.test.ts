@@ -2,7 +2,7 @@
 // Method: servers in this process, and the bytes that their stores have written.
 import { randomBytes } from "node:crypto";
 import { expect, it } from "vitest";
-import { TestCluster } from "../../support/test-cluster.js";
+import { TestCluster } from "../../support/test-cluster.ts";
 
 const VALUE = `${randomBytes(45_000).toString("hex")}\0\0`;
 

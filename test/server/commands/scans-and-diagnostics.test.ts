@@ -1,9 +1,9 @@
 // Goal: commands that list keys or describe the server answer as Redis does.
 // Method: sessions as in commands.test.ts, one command at a time and all in one pipeline.
 import { describe, expect, it } from "vitest";
-import { startTestServer } from "../harness.js";
-import { arity, bulk, error, NOT_INTEGER, OK, SYNTAX, playSessions, type Sessions } from "../sessions.js";
-import type { Reply } from "../../support/reply.js";
+import { startTestServer } from "../harness.ts";
+import { arity, bulk, error, NOT_INTEGER, OK, SYNTAX, playSessions, type Sessions } from "../sessions.ts";
+import type { Reply } from "../../support/reply.ts";
 
 const SESSIONS: Sessions = {
   "iteration over keys": [

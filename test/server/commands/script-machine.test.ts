@@ -3,20 +3,20 @@
 // The expected replies are those of redis-server 7.2.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { ProgramResult } from "../../../src/redis/calls/program.js";
-import type { ScriptCall } from "../../../src/redis/calls/script-call.js";
-import { treeLimits } from "../../../src/values/structures/tree.js";
-import { limitsFrom } from "../../../src/redis/limits.js";
-import type { Thrown } from "../../../src/redis/scripts/protocol.js";
-import { ScriptRuns } from "../../../src/redis/scripts/script-runs.js";
-import { SHORT_LIMITS, ShortRuns } from "../../../src/redis/scripts/short-runs.js";
-import { NOT_READ_ONLY, READ_ONLY } from "../../../src/redis/scripts/shebang.js";
-import { testConfig } from "../harness.js";
-import { Rights } from "../../../src/redis/access/rights.js";
-import { CommandTable } from "../../../src/redis/plans/command-table.js";
-import { COMMANDS } from "../../../src/server/commands/commands.js";
-import { configuredRules } from "../../../src/server/state/access/configured-rules.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { ProgramResult } from "../../../src/redis/calls/program.ts";
+import type { ScriptCall } from "../../../src/redis/calls/script-call.ts";
+import { treeLimits } from "../../../src/values/structures/tree.ts";
+import { limitsFrom } from "../../../src/redis/limits.ts";
+import type { Thrown } from "../../../src/redis/scripts/protocol.ts";
+import { ScriptRuns } from "../../../src/redis/scripts/script-runs.ts";
+import { SHORT_LIMITS, ShortRuns } from "../../../src/redis/scripts/short-runs.ts";
+import { NOT_READ_ONLY, READ_ONLY } from "../../../src/redis/scripts/shebang.ts";
+import { testConfig } from "../harness.ts";
+import { Rights } from "../../../src/redis/access/rights.ts";
+import { CommandTable } from "../../../src/redis/plans/command-table.ts";
+import { COMMANDS } from "../../../src/server/commands/commands.ts";
+import { configuredRules } from "../../../src/server/state/access/configured-rules.ts";
 
 const MAX_MEMORY_BYTES = 32 * 2 ** 20;
 const SHA = "a-sha";

@@ -2,10 +2,10 @@
 // script whose write may have been applied is not run again. Method: servers over a service in memory, with real script
 // threads.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { startServer } from "../../../src/server/server.js";
-import { naiveReplica, openClient, silent, startTestServer, testConfig, userEntry } from "../harness.js";
-import { NaiveService } from "../naive-service.js";
-import { bulk, error, errorLike, OK, playSessions, type Sessions } from "../sessions.js";
+import { startServer } from "../../../src/server/server.ts";
+import { naiveReplica, openClient, silent, startTestServer, testConfig, userEntry } from "../harness.ts";
+import { NaiveService } from "../naive-service.ts";
+import { bulk, error, errorLike, OK, playSessions, type Sessions } from "../sessions.ts";
 import { until } from "../../support/processes.mjs";
 
 const INCR = "return redis.call('INCR', KEYS[1])";

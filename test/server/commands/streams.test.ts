@@ -2,11 +2,11 @@
 // Method: commands on keys in memory.
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { Stream } from "../../../src/values/structures/stream.js";
-import { idAt, idBytes, idText, MAX_ID, parseId, streamId } from "../../../src/values/structures/stream-id.js";
-import { splitByLengths, withLength } from "../../../src/values/structures/stream-layout.js";
-import { LocalCommands } from "../../support/local-commands.js";
+import { userKey } from "../../../src/base/key.ts";
+import { Stream } from "../../../src/values/structures/stream.ts";
+import { idAt, idBytes, idText, MAX_ID, parseId, streamId } from "../../../src/values/structures/stream-id.ts";
+import { splitByLengths, withLength } from "../../../src/values/structures/stream-layout.ts";
+import { LocalCommands } from "../../support/local-commands.ts";
 
 function streamWith(count: number) {
   const local = new LocalCommands({ rootBytes: 256, pageBytes: 512 });

@@ -1,9 +1,9 @@
 // Goal: tasks and strings in pages give the same results as plain runs, and neither lose nor leave pages. Method: seeded
 // random transactions on two keyspaces. One has tiny limits, and the other has none.
 import { expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { LocalCommands } from "../../support/local-commands.js";
-import { oneOf } from "../../verification/draw.js";
+import { Random } from "../../../src/base/random.ts";
+import { LocalCommands } from "../../support/local-commands.ts";
+import { oneOf } from "../../verification/draw.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const ROUNDS = process.env.PLOGDB_LONG === "1" ? 5000 : 200;

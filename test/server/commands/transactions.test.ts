@@ -1,10 +1,10 @@
 // Goal: MULTI to EXEC is one change, answers as Redis does, and WATCH notices every change in between.
 // Method: sessions on connections to a server over a service in memory that answers in random order.
 import { describe, expect, it } from "vitest";
-import { MAX_STEPS } from "../../../src/values/operation.js";
-import { startTestServer } from "../harness.js";
-import { bulk, error, errorLike, OK, playSessions, type Sessions } from "../sessions.js";
-import type { Reply } from "../../support/reply.js";
+import { MAX_STEPS } from "../../../src/values/operation.ts";
+import { startTestServer } from "../harness.ts";
+import { bulk, error, errorLike, OK, playSessions, type Sessions } from "../sessions.ts";
+import type { Reply } from "../../support/reply.ts";
 
 const QUEUED: Reply = { simple: "QUEUED" };
 const ABORTED = error("EXECABORT Transaction discarded because of previous errors.");

@@ -6,8 +6,8 @@ import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { startRedis } from "../../../scripts/diff-redis/servers.mjs";
-import { clientBytes } from "../../../src/base/key.js";
-import { LocalCommands } from "../../support/local-commands.js";
+import { clientBytes } from "../../../src/base/key.ts";
+import { LocalCommands } from "../../support/local-commands.ts";
 import { RespClient } from "../../support/resp-client.mjs";
 
 const FOLDER = fileURLToPath(new URL("transcripts/", import.meta.url));

@@ -1,7 +1,7 @@
 // Goal: the commands that find their keys themselves see the right ones. Method: three nodes over stores in memory.
 import { describe, expect, it } from "vitest";
 import { until } from "../../support/processes.mjs";
-import { startNodes } from "../three-nodes.js";
+import { startNodes } from "../three-nodes.ts";
 
 describe("keys that no argument names", () => {
   it("are read by SORT at its place in a pipeline", async () => {

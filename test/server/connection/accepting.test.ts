@@ -3,8 +3,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { acceptInBursts } from "../../../src/server/connection/accepting.js";
-import { SOCKET_OPTIONS } from "../../../src/server/connection/listener.js";
+import { acceptInBursts } from "../../../src/server/connection/accepting.ts";
+import { SOCKET_OPTIONS } from "../../../src/server/connection/listener.ts";
 
 it("accepts a hundred connections in a few turns, and loses none of their bytes", async () => {
   const clock = vi.spyOn(performance, "now").mockReturnValue(0); // the bound of time would depend on the machine

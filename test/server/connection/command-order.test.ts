@@ -1,9 +1,9 @@
 // Goal: in the order by key, a refusal also reaches the commands behind a waiting script (C5, C29).
 import { expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { PendingPlan } from "../../../src/server/calls/plan.js";
-import { CommandOrder, isOnData } from "../../../src/server/connection/command-order.js";
-import { PendingReply, type Sequence } from "../../../src/server/connection/pending-reply.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { PendingPlan } from "../../../src/server/calls/plan.ts";
+import { CommandOrder, isOnData } from "../../../src/server/connection/command-order.ts";
+import { PendingReply, type Sequence } from "../../../src/server/connection/pending-reply.ts";
 
 /** The order looks only at these fields. */
 const PLANS = {

@@ -1,11 +1,11 @@
 // Goal: a failure refuses the commands behind it and changes nothing, durations count from the change, and no call outlives
 // its time (C29 to C32). Method: a server over a service in memory that refuses operations, or holds its answers back.
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { LATE, LATE_FOR_SPACE } from "../../../src/executor/call.js";
-import { Executor } from "../../../src/executor/executor.js";
+import { LATE, LATE_FOR_SPACE } from "../../../src/executor/call.ts";
+import { Executor } from "../../../src/executor/executor.ts";
 import { until } from "../../support/processes.mjs";
-import { startTestServer } from "../harness.js";
-import { bulk, error, errorLike, OK } from "../sessions.js";
+import { startTestServer } from "../harness.ts";
+import { bulk, error, errorLike, OK } from "../sessions.ts";
 
 const notExecuted = (code: string) => errorLike(new RegExp(`^${code} not executed`));
 const NO_MAJORITY = { status: "not-applied", code: "NOQUORUM", message: "no majority" } as const;

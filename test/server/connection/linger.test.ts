@@ -1,8 +1,8 @@
 // Goal: a round waits for returning callers only where that can pay (C5). Method: rounds of 20 ms with 16 commands.
 import { expect, it } from "vitest";
-import { Linger } from "../../../src/server/connection/linger.js";
-import type { Sequence } from "../../../src/server/connection/pending-reply.js";
-import { DEFAULT_ROUNDS } from "../../../src/server/state/round-tuning.js";
+import { Linger } from "../../../src/server/connection/linger.ts";
+import type { Sequence } from "../../../src/server/connection/pending-reply.ts";
+import { DEFAULT_ROUNDS } from "../../../src/server/state/round-tuning.ts";
 
 const [STARTED_US, ENDED_US, CALLERS] = [1000, 21_000, 16];
 

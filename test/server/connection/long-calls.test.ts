@@ -1,10 +1,10 @@
 // Goal: a long call is applied once, although its client has a timeout. Method: a real server whose commits the test delays.
 import { connect } from "node:net";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { AwaitedCalls } from "../../../src/server/connection/awaited-calls.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
+import { AwaitedCalls } from "../../../src/server/connection/awaited-calls.ts";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
+import { TestCluster } from "../../support/test-cluster.ts";
 
 const COUNT = 200;
 const QUEUE = `MULTI\r\n${Array.from({ length: COUNT }, (_, at) => `HINCRBY account:${at} points 1\r\n`).join("")}`;

@@ -1,11 +1,11 @@
 // Goal: a cluster looks like one server: its scripts, its subscribers, its lists of keys, and on request its mode (C5, C33).
 // Method: real servers in this process.
 import { describe, expect, it } from "vitest";
-import { ScriptCache, shaOf } from "../../../src/redis/scripts/script-cache.js";
+import { ScriptCache, shaOf } from "../../../src/redis/scripts/script-cache.ts";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { startTestServer } from "../harness.js";
-import { errorLike, OK } from "../sessions.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { startTestServer } from "../harness.ts";
+import { errorLike, OK } from "../sessions.ts";
 
 describe("a loaded script", () => {
   it("runs at every node, outlives their restarts in turn, and is flushed everywhere", { tags: "slow" }, async () => {

@@ -2,10 +2,10 @@
 // bound holds. Method: a service that answers in random order and reads at random moments, or holds its answers back.
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { startTestServer, userEntry } from "../harness.js";
-import { bulk, OK } from "../sessions.js";
-import type { Reply } from "../../support/reply.js";
-import { SystemClock } from "../../../src/node/system-clock.js";
+import { startTestServer, userEntry } from "../harness.ts";
+import { bulk, OK } from "../sessions.ts";
+import type { Reply } from "../../support/reply.ts";
+import { SystemClock } from "../../../src/node/system-clock.ts";
 
 const BUSY = { error: "BUSY too many requests are under way, try again later" };
 const NOT_EXECUTED = { error: expect.stringMatching(/^BUSY not executed/) as string };

@@ -2,10 +2,10 @@
 // servers. The simulator's profile "connections" checks their order beside writers and faults.
 import { expect, it, onTestFinished, vi } from "vitest";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { bulk } from "../sessions.js";
-import { Connection } from "../../../src/server/connection/connection.js";
-import { Pipeline } from "../../../src/server/connection/pipeline.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { bulk } from "../sessions.ts";
+import { Connection } from "../../../src/server/connection/connection.ts";
+import { Pipeline } from "../../../src/server/connection/pipeline.ts";
 
 const PAIRS = Array.from({ length: 200 }, (_, at) => [`key${at}`, String(at).padEnd(1000)] as const);
 

@@ -1,9 +1,9 @@
 // Goal: a client that sends a whole pipeline before it reads never hangs. Method: pipelines that exceed the kernel's buffers.
 import { connect } from "node:net";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { OutputBudget } from "../../../src/server/state/output-budget.js";
+import { OutputBudget } from "../../../src/server/state/output-budget.ts";
 import { encodeCommand } from "../../support/resp.mjs";
-import { silent, startTestServer } from "../harness.js";
+import { silent, startTestServer } from "../harness.ts";
 
 const MIB = 1 << 20;
 const [COUNT, TEXT] = [1000, "x".repeat(50_000)];

@@ -1,9 +1,9 @@
 // Goal: a warm-up begins, yields, pauses and ends as S6 says. Method: virtual time, and a node that consists of its figures.
 import { expect, it } from "vitest";
-import type { ServerContext } from "../../../src/server/state/server-context.js";
-import { WarmUp } from "../../../src/server/warm-up/warm-up.js";
-import type { Services } from "../../../src/services/services.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
+import type { ServerContext } from "../../../src/server/state/server-context.ts";
+import { WarmUp } from "../../../src/server/warm-up/warm-up.ts";
+import type { Services } from "../../../src/services/services.ts";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
 
 const STEP_MS = 10;
 

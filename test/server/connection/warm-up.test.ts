@@ -1,16 +1,16 @@
 // Goal: a restarted node settles only when it is warm, and its warm-up leaves nothing that a user sees (S6). Method: real
 // servers in this process, which are told that their peers are busy. warm-up-timing.test.ts has the rates.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { clusterMapKey, HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.js";
-import { LoadSignal } from "../../../src/base/load-signal.js";
-import { Requests } from "../../../src/replica/loop/requests.js";
-import { ProgramCall } from "../../../src/server/calls/program-call.js";
-import { Connection } from "../../../src/server/connection/connection.js";
-import { BackupCalls } from "../../../src/services/backup/calls.js";
-import { PeerLoad } from "../../../src/server/warm-up/peer-load.js";
-import { Rehearsal } from "../../../src/server/warm-up/rehearsal.js";
+import { clusterMapKey, HIDDEN_DATABASE, settingKey, WARM_UP_PREFIX } from "../../../src/base/key.ts";
+import { LoadSignal } from "../../../src/base/load-signal.ts";
+import { Requests } from "../../../src/replica/loop/requests.ts";
+import { ProgramCall } from "../../../src/server/calls/program-call.ts";
+import { Connection } from "../../../src/server/connection/connection.ts";
+import { BackupCalls } from "../../../src/services/backup/calls.ts";
+import { PeerLoad } from "../../../src/server/warm-up/peer-load.ts";
+import { Rehearsal } from "../../../src/server/warm-up/rehearsal.ts";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
+import { TestCluster } from "../../support/test-cluster.ts";
 
 it("a restarted node runs scripts and transactions before it settles, and no figure shows them", {
   tags: "slow",

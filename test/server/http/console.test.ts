@@ -9,15 +9,15 @@ import { bytes, duration, indented, keyName, latency, shortName, valueText } fro
 import { historyOf, loadBetween, quantile } from "../../../src/console/load.js";
 import { diskRows, memoryRows, repairRows } from "../../../src/console/node-tables.js";
 import { copiesText, summaryOf } from "../../../src/console/summary.js";
-import { PLOGDB_VERSION } from "../../../src/services/common/version.js";
-import { problemsOfCluster } from "../../../src/services/monitoring/problems.js";
-import type { ClusterReport, NodeReport } from "../../../src/services/monitoring/cluster-report.js";
+import { PLOGDB_VERSION } from "../../../src/services/common/version.ts";
+import { problemsOfCluster } from "../../../src/services/monitoring/problems.ts";
+import type { ClusterReport, NodeReport } from "../../../src/services/monitoring/cluster-report.ts";
 import { Browser, hasChromium, NO_CHROMIUM, type Page } from "../../support/browser.mjs";
 import { until } from "../../support/processes.mjs";
-import { userEntry } from "../harness.js";
-import { ask, startHttpNode } from "./http-harness.js";
-import { TestCluster } from "../../support/test-cluster.js";
-import { startNodes } from "../three-nodes.js";
+import { userEntry } from "../harness.ts";
+import { ask, startHttpNode } from "./http-harness.ts";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { startNodes } from "../three-nodes.ts";
 
 describe("load between two reports", () => {
   const durations = (count: number) => ({

@@ -1,11 +1,11 @@
 // Goal: any node reports the whole cluster over HTTP, as JSON for programs and as a page for browsers, to users who may see
 // it. Method: real nodes over stores in memory.
 import { describe, expect, it } from "vitest";
-import type { ClusterReport, HotKeysReport, PlogReport } from "../../../src/services/monitoring/cluster-report.js";
+import type { ClusterReport, HotKeysReport, PlogReport } from "../../../src/services/monitoring/cluster-report.ts";
 import { until } from "../../support/processes.mjs";
-import { userEntry } from "../harness.js";
-import { ask, basicAuth, startHttpNode } from "./http-harness.js";
-import { startNodes } from "../three-nodes.js";
+import { userEntry } from "../harness.ts";
+import { ask, basicAuth, startHttpNode } from "./http-harness.ts";
+import { startNodes } from "../three-nodes.ts";
 
 const BROWSER = { accept: "text/html,application/xhtml+xml,*/*;q=0.8" };
 

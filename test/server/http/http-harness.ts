@@ -1,11 +1,11 @@
 // A real node over a store in memory, with its HTTP and its Redis port, and ways to send requests to the former.
 import { connect } from "node:net";
-import type { ServerConfig } from "../../../src/config/index.js";
-import { type ServerLimits } from "../../../src/redis/limits.js";
-import { type RunningServer } from "../../../src/server/server.js";
+import type { ServerConfig } from "../../../src/config/index.ts";
+import { type ServerLimits } from "../../../src/redis/limits.ts";
+import { type RunningServer } from "../../../src/server/server.ts";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { testConfig } from "../harness.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { testConfig } from "../harness.ts";
 
 export interface HttpNode {
   /** URL of a key without its name. */

@@ -4,10 +4,10 @@
 import { request as httpRequest } from "node:http";
 import { connect } from "node:net";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { startTestServer, userEntry } from "../harness.js";
-import { ask, basicAuth, exchange, startHttpNode } from "./http-harness.js";
-import { Node } from "../../../src/node/node.js";
-import { KeyOperations } from "../../../src/server/http/key-operations.js";
+import { startTestServer, userEntry } from "../harness.ts";
+import { ask, basicAuth, exchange, startHttpNode } from "./http-harness.ts";
+import { Node } from "../../../src/node/node.ts";
+import { KeyOperations } from "../../../src/server/http/key-operations.ts";
 
 describe("a key over HTTP", () => {
   it("has the same value as on the Redis port, with its version as entity tag", async () => {

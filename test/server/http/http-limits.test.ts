@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { connect, type Socket } from "node:net";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { HttpError } from "../../../src/server/http/http-error.js";
-import { JsonValueReader } from "../../../src/server/http/json-value.js";
+import { HttpError } from "../../../src/server/http/http-error.ts";
+import { JsonValueReader } from "../../../src/server/http/json-value.ts";
 import { until } from "../../support/processes.mjs";
-import { ask, exchange, requestText, startHttpNode } from "./http-harness.js";
+import { ask, exchange, requestText, startHttpNode } from "./http-harness.ts";
 
 async function open(port: number, text: string): Promise<Socket> {
   const socket = connect(port, "127.0.0.1").on("error", () => undefined);

@@ -3,10 +3,10 @@
 // service for races.
 import { connect } from "node:net";
 import { describe, expect, it } from "vitest";
-import type { Condition } from "../../../src/values/operation.js";
-import { parseRange } from "../../../src/server/http/byte-range.js";
-import { startTestServer } from "../harness.js";
-import { ask, exchange, requestText, startHttpNode } from "./http-harness.js";
+import type { Condition } from "../../../src/values/operation.ts";
+import { parseRange } from "../../../src/server/http/byte-range.ts";
+import { startTestServer } from "../harness.ts";
+import { ask, exchange, requestText, startHttpNode } from "./http-harness.ts";
 
 describe("preconditions (RFC 9110 section 13)", () => {
   it("apply to PUT: lists, any version, and the strong comparison for If-Match", async () => {

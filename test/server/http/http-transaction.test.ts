@@ -1,7 +1,7 @@
 // Goal: POST /v1/transaction applies one of its two lists as a whole or refuses, and the routes show structures properly.
 import { expect, it, vi } from "vitest";
-import { Node } from "../../../src/node/node.js";
-import { ask, startHttpNode } from "./http-harness.js";
+import { Node } from "../../../src/node/node.ts";
+import { ask, startHttpNode } from "./http-harness.ts";
 
 async function start() {
   const node = await startHttpNode();

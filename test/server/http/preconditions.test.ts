@@ -2,7 +2,7 @@
 import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { expect, it } from "vitest";
-import { preconditionsOf } from "../../../src/server/http/preconditions.js";
+import { preconditionsOf } from "../../../src/server/http/preconditions.ts";
 
 it("ignores a tag above the largest version, which no message between nodes can carry", () => {
   const headers = { "if-match": `"9999999999999999", "${Number.MAX_SAFE_INTEGER}"` };

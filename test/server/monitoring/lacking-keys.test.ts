@@ -1,11 +1,11 @@
 // Goal: all checks agree that a node lacks keys for which it had no space, until it has fetched them (D37).
 import { expect, it, onTestFinished, vi } from "vitest";
-import { clusterRestart } from "../../../src/cli/admin/cluster-restart.js";
-import { clusterWait } from "../../../src/cli/admin/cluster-wait.js";
-import { MemoryStore } from "../../../src/sim/store/memory-store.js";
-import { UNLIMITED_MEMORY } from "../../../src/storage/memory-limit.js";
+import { clusterRestart } from "../../../src/cli/admin/cluster-restart.ts";
+import { clusterWait } from "../../../src/cli/admin/cluster-wait.ts";
+import { MemoryStore } from "../../../src/sim/store/memory-store.ts";
+import { UNLIMITED_MEMORY } from "../../../src/storage/memory-limit.ts";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
+import { TestCluster } from "../../support/test-cluster.ts";
 
 const SILENT = { json: false, event: () => undefined, line: () => undefined, bold: String, dim: String };
 

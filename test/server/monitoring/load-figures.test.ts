@@ -1,7 +1,7 @@
 // Goal: an operator finds failed requests and slow commands among the ordinary ones.
 import { expect, it } from "vitest";
-import { SlowLog } from "../../../src/server/state/slow-log.js";
-import { TestCluster } from "../../support/test-cluster.js";
+import { SlowLog } from "../../../src/server/state/slow-log.ts";
+import { TestCluster } from "../../support/test-cluster.ts";
 
 it("keeps the slowest run of each command for up to an hour, however many writes follow", () => {
   const log = new SlowLog();

@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { expect, it } from "vitest";
 import { runCommand } from "../../support/cluster.mjs";
 import { until } from "../../support/processes.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
+import { TestCluster } from "../../support/test-cluster.ts";
 
 /** The test's process is larger than this limit, so keys get only their least share of 16 MiB. */
 const STORAGE = { memory: "128MiB", size: "256MiB", durability: "none" };

@@ -1,13 +1,13 @@
 // The real executor and the real transactions, on single keys that a test provides. Pages are kept in a map.
-import type { Clock } from "../../../src/base/clock.js";
-import type { Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { Executor } from "../../../src/executor/executor.js";
-import type { PageStore } from "../../../src/executor/loads.js";
-import type { TransactionHost } from "../../../src/executor/transactions/host.js";
-import { DEFAULT_COMMITS } from "../../../src/executor/tuning.js";
-import { Transactions } from "../../../src/executor/transactions/transactions.js";
-import { PageCache, PageNames, treeLimits } from "../../../src/values/structures/tree.js";
+import type { Clock } from "../../../src/base/clock.ts";
+import type { Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { Executor } from "../../../src/executor/executor.ts";
+import type { PageStore } from "../../../src/executor/loads.ts";
+import type { TransactionHost } from "../../../src/executor/transactions/host.ts";
+import { DEFAULT_COMMITS } from "../../../src/executor/tuning.ts";
+import { Transactions } from "../../../src/executor/transactions/transactions.ts";
+import { PageCache, PageNames, treeLimits } from "../../../src/values/structures/tree.ts";
 
 const MAX_VALUE_BYTES = 1 << 20;
 

@@ -1,10 +1,10 @@
 // The real coordination of a flush, for a service whose keys are in a map and can be removed at once.
-import type { Clock } from "../../../src/base/clock.js";
-import { type FlushState, joinFlushes, NO_FLUSHES } from "../../../src/codec/flush.js";
-import { NodeFlushes } from "../../../src/executor/flushes/node-flushes.js";
-import type { Transactions } from "../../../src/executor/transactions/transactions.js";
-import type { FlushParticipant, FreezeOrder, FreezeResult } from "../../../src/replica/flush/participant.js";
-import type { Keys } from "../../../src/values/keys.js";
+import type { Clock } from "../../../src/base/clock.ts";
+import { type FlushState, joinFlushes, NO_FLUSHES } from "../../../src/codec/flush.ts";
+import { NodeFlushes } from "../../../src/executor/flushes/node-flushes.ts";
+import type { Transactions } from "../../../src/executor/transactions/transactions.ts";
+import type { FlushParticipant, FreezeOrder, FreezeResult } from "../../../src/replica/flush/participant.ts";
+import type { Keys } from "../../../src/values/keys.ts";
 
 export interface FlushedKeys extends Keys {
   readonly commits: Transactions;

@@ -2,16 +2,16 @@
 import { once } from "node:events";
 import { createConnection } from "node:net";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { PeerPort } from "../../../src/net/peer-port.js";
-import { slotOfName } from "../../../src/base/hash-slot.js";
-import { settingKey } from "../../../src/base/key.js";
-import { hashPassword } from "../../../src/config/index.js";
-import { readKey } from "../../../src/node/promises.js";
+import { PeerPort } from "../../../src/net/peer-port.ts";
+import { slotOfName } from "../../../src/base/hash-slot.ts";
+import { settingKey } from "../../../src/base/key.ts";
+import { hashPassword } from "../../../src/config/index.ts";
+import { readKey } from "../../../src/node/promises.ts";
 import { until } from "../../support/processes.mjs";
-import { TestCluster, WITH_SECRET } from "../../support/test-cluster.js";
-import { startTestServer, testConfig, userEntry } from "../harness.js";
-import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
-import { Lease } from "../../../src/services/common/lease.js";
+import { TestCluster, WITH_SECRET } from "../../support/test-cluster.ts";
+import { startTestServer, testConfig, userEntry } from "../harness.ts";
+import { connected, refuses, request, run, untilBlocked } from "./helpers.ts";
+import { Lease } from "../../../src/services/common/lease.ts";
 import { PATIENT_MS } from "../../support/patience.mjs";
 
 const [CREATE, LOGIN] = ["ACL SETUSER app on >secret ~a:* &a:* +@all", "AUTH app secret"];

@@ -1,13 +1,13 @@
 // Goal: a user with one prefix reads, lists and changes no key or channel outside of it. Method: every command of the table,
 // by every path, on two groups of real nodes. Each key of each example is once replaced by a foreign one.
 import { expect, it } from "vitest";
-import { type Command, CommandTable } from "../../../src/redis/plans/command-table.js";
-import { COMMANDS } from "../../../src/server/commands/commands.js";
+import { type Command, CommandTable } from "../../../src/redis/plans/command-table.ts";
+import { COMMANDS } from "../../../src/server/commands/commands.ts";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { DETOURS, EXAMPLES, seeds } from "./examples.js";
-import { connected, request, run } from "./helpers.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { DETOURS, EXAMPLES, seeds } from "./examples.ts";
+import { connected, request, run } from "./helpers.ts";
 
 type Words = readonly string[];
 

@@ -2,7 +2,7 @@
 import { expect } from "vitest";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
-import type { TestCluster } from "../../support/test-cluster.js";
+import type { TestCluster } from "../../support/test-cluster.ts";
 
 /** Sends commands that must succeed, and returns the last value. */
 export async function run(client: RespClient, ...commands: readonly string[]): Promise<unknown> {

@@ -2,9 +2,9 @@
 import { expect, it } from "vitest";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { startTestServer } from "../harness.js";
-import { connected, run, untilBlocked } from "./helpers.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { startTestServer } from "../harness.ts";
+import { connected, run, untilBlocked } from "./helpers.ts";
 
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, at) => String(at));
 

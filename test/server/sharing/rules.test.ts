@@ -1,12 +1,12 @@
 // Goal: the language of ACL SETUSER means what it means in Redis, and the text of rules gives the same rules again.
 import { expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { Rights } from "../../../src/redis/access/rights.js";
-import { applyRules, newRules, rulesText } from "../../../src/redis/access/rules.js";
-import { CommandTable } from "../../../src/redis/plans/command-table.js";
-import { TextArguments } from "../../../src/redis/resp/stored-arguments.js";
-import { COMMANDS } from "../../../src/server/commands/commands.js";
-import { configuredRules } from "../../../src/server/state/access/configured-rules.js";
+import { Random } from "../../../src/base/random.ts";
+import { Rights } from "../../../src/redis/access/rights.ts";
+import { applyRules, newRules, rulesText } from "../../../src/redis/access/rules.ts";
+import { CommandTable } from "../../../src/redis/plans/command-table.ts";
+import { TextArguments } from "../../../src/redis/resp/stored-arguments.ts";
+import { COMMANDS } from "../../../src/server/commands/commands.ts";
+import { configuredRules } from "../../../src/server/state/access/configured-rules.ts";
 
 const TABLE = new CommandTable(COMMANDS);
 const parse = (text: string) => applyRules(newRules(), text.split(" "), TABLE);

@@ -4,11 +4,11 @@ import { existsSync, linkSync, readFileSync, renameSync, writeFileSync } from "n
 import { connect } from "node:net";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { PasswordChecks } from "../../../src/server/state/access/password-checks.js";
-import { temporaryDirectory } from "../../support/temporary-directory.js";
-import { TestCluster } from "../../support/test-cluster.js";
-import { startTestServer, userEntry } from "../harness.js";
-import { connected, refuses, request, run, untilBlocked } from "./helpers.js";
+import { PasswordChecks } from "../../../src/server/state/access/password-checks.ts";
+import { temporaryDirectory } from "../../support/temporary-directory.ts";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { startTestServer, userEntry } from "../harness.ts";
+import { connected, refuses, request, run, untilBlocked } from "./helpers.ts";
 
 it("WAIT counts a replica only when it has the writes", async () => {
   const cluster = await TestCluster.start(3, { settings: { storage: { size: "64MiB", durability: "flush" } } });

@@ -1,11 +1,11 @@
 // Goal: each change of a cached key is followed by an invalidation, in each mode and through any node.
 import { expect, it } from "vitest";
-import { slotOfName } from "../../../src/base/hash-slot.js";
-import { userKey } from "../../../src/base/key.js";
+import { slotOfName } from "../../../src/base/hash-slot.ts";
+import { userKey } from "../../../src/base/key.ts";
 import { until } from "../../support/processes.mjs";
 import type { RespClient } from "../../support/resp-client.mjs";
-import { TestCluster } from "../../support/test-cluster.js";
-import { connected, refuses, run } from "./helpers.js";
+import { TestCluster } from "../../support/test-cluster.ts";
+import { connected, refuses, run } from "./helpers.ts";
 
 const tracking = (cluster: TestCluster, options = "") =>
   connected(cluster, 0, "HELLO 3", `CLIENT TRACKING ON ${options}`.trim());

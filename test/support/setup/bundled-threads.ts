@@ -1,18 +1,15 @@
-// Runs before each file of tests. Servers in this process then start their threads for scripts from the bundle of
-// scripts/bundles/command.mjs, and not from a hundred modules.
+// Runs before each file of tests. Servers in this process then start their threads for scripts from the bundle in dist/,
+// and not from a hundred modules. In watch mode that bundle can be stale.
 import { syncBuiltinESMExports } from "node:module";
-import { join } from "node:path";
 import threads from "node:worker_threads";
+import { workerFile } from "../../../src/redis/scripts/worker-file.ts";
 
-const ENTRY = "redis/scripts/worker.js";
-const command = process.env["PLOGDB_TEST_COMMAND"];
+const BUNDLED = new URL("../../../dist/redis/scripts/worker.js", import.meta.url);
 
-if (command !== undefined && threads.Worker.name !== "BundledWorker") {
-  const bundled = join(command, "../..", ENTRY);
-  const compiled = new URL(`../../../dist/${ENTRY}`, import.meta.url).href;
+if (process.env["VITEST_MODE"] === "RUN" && threads.Worker.name !== "BundledWorker") {
   threads.Worker = class BundledWorker extends threads.Worker {
     constructor(file: string | URL, options?: threads.WorkerOptions) {
-      super(String(file) === compiled ? bundled : file, options);
+      super(String(file) === workerFile().href ? BUNDLED : file, options);
     }
   };
   syncBuiltinESMExports();

@@ -1,7 +1,7 @@
 // Runs before each file of tests. Keeps the watchdog of its process informed, and cleans up after the file.
 import { relative } from "node:path";
 import { afterAll, beforeEach, expect } from "vitest";
-import { endFile } from "../end-of-file.js";
+import { endFile } from "../end-of-file.ts";
 import { killAll } from "../processes.mjs";
 import { startWatchdog } from "../watchdog.mjs";
 

@@ -1,13 +1,13 @@
 // Goal: the four data types keep their stored encodings, and behave as plain arrays and maps do. Method: pinned bytes, and
 // seeded operations beside a model.
 import { describe, expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { Hash } from "../../../src/values/structures/hash.js";
-import { List } from "../../../src/values/structures/list.js";
-import { HASH_BYTES, hashed } from "../../../src/values/structures/member-hash.js";
-import { MemberSet } from "../../../src/values/structures/set.js";
-import { SortedSet } from "../../../src/values/structures/sorted-set.js";
-import { Tree } from "../../../src/values/structures/tree.js";
+import { Random } from "../../../src/base/random.ts";
+import { Hash } from "../../../src/values/structures/hash.ts";
+import { List } from "../../../src/values/structures/list.ts";
+import { HASH_BYTES, hashed } from "../../../src/values/structures/member-hash.ts";
+import { MemberSet } from "../../../src/values/structures/set.ts";
+import { SortedSet } from "../../../src/values/structures/sorted-set.ts";
+import { Tree } from "../../../src/values/structures/tree.ts";
 
 const emptyTree = (): Tree => Tree.open(null, new Map());
 const hex = (bytes: string): string => Buffer.from(bytes, "latin1").toString("hex");

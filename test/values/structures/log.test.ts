@@ -1,13 +1,13 @@
 // Goal: a log appends each request once, never trims what its snapshot does not cover, and keeps its stored format.
 // Method: the calls of the library on keys in memory, with tiny pages. The test decides when each call runs.
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import type { CallOutcome } from "../../../src/executor/call.js";
-import { type Done, LogCalls, ok } from "../../../src/executor/logs/log-calls.js";
-import { type Append, Log, REQUEST_MEMORY_MS, UPLOAD_SILENCE_MS } from "../../../src/values/structures/log.js";
-import { Tree } from "../../../src/values/structures/tree.js";
-import { LocalCommands } from "../../support/local-commands.js";
-import { TINY } from "./stored-tree.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { CallOutcome } from "../../../src/executor/call.ts";
+import { type Done, LogCalls, ok } from "../../../src/executor/logs/log-calls.ts";
+import { type Append, Log, REQUEST_MEMORY_MS, UPLOAD_SILENCE_MS } from "../../../src/values/structures/log.ts";
+import { Tree } from "../../../src/values/structures/tree.ts";
+import { LocalCommands } from "../../support/local-commands.ts";
+import { TINY } from "./stored-tree.ts";
 
 const KEY = userKey("log");
 const PART_BYTES = 8;

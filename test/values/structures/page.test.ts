@@ -1,9 +1,9 @@
 /** The stored forms of roots and pages, their names, and the cache. */
 import { describe, expect, it } from "vitest";
-import { slotOfName } from "../../../src/base/hash-slot.js";
-import { isDataKey, isUserKey, pageKey, userKey } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { toByteString, toBytes, unlessDamaged } from "../../../src/values/structures/byte-string.js";
+import { slotOfName } from "../../../src/base/hash-slot.ts";
+import { isDataKey, isUserKey, pageKey, userKey } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { toByteString, toBytes, unlessDamaged } from "../../../src/values/structures/byte-string.ts";
 import {
   DamagedStructure,
   decodePage,
@@ -13,7 +13,7 @@ import {
   PageNames,
   Tree,
   treeLimits,
-} from "../../../src/values/structures/tree.js";
+} from "../../../src/values/structures/tree.ts";
 
 const OWNER = userKey("foo");
 const LIMITS = { ...treeLimits(1000), rootBytes: 70, pageBytes: 70, maxChildren: 4 };

@@ -1,7 +1,7 @@
 /** A tree with its pages in a map. It loads pages only after a miss, and frees garbage at once. */
 import assert from "node:assert/strict";
-import { type Key, userKey } from "../../../src/base/key.js";
-import { childIndexOf, decodeRoot, garbageBelow, type TreeNode } from "../../../src/values/structures/page.js";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { childIndexOf, decodeRoot, garbageBelow, type TreeNode } from "../../../src/values/structures/page.ts";
 import {
   decodePage,
   type Garbage,
@@ -11,7 +11,7 @@ import {
   Tree,
   treeLimits,
   type TreeLimits,
-} from "../../../src/values/structures/tree.js";
+} from "../../../src/values/structures/tree.ts";
 
 export const TINY: TreeLimits = { ...treeLimits(1 << 20), rootBytes: 96, pageBytes: 160, maxChildren: 4 };
 

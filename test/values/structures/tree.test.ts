@@ -1,10 +1,10 @@
 /** The tree against a sorted array, and what its operations cost in pages. */
 import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
-import { Random } from "../../../src/base/random.js";
-import { LimitError } from "../../../src/values/errors.js";
-import { garbageOf, type Tree } from "../../../src/values/structures/tree.js";
-import { StoredTree, TINY } from "./stored-tree.js";
+import { Random } from "../../../src/base/random.ts";
+import { LimitError } from "../../../src/values/errors.ts";
+import { garbageOf, type Tree } from "../../../src/values/structures/tree.ts";
+import { StoredTree, TINY } from "./stored-tree.ts";
 
 type Model = [string, string][];
 const SEEDS = Number(process.env.PLOGDB_TREE_SEEDS ?? 24);

@@ -3,15 +3,15 @@
  * scope, one complete scope, mutants, and steps on copied replicas.
  */
 import { describe, expect, it } from "vitest";
-import { TransitionCache, ACTIONS } from "./transition-cache.js";
-import { nameOf } from "./replica-copy.js";
-import { runScope } from "./run-scope.js";
-import type { Scope } from "./scope.js";
-import { SCOPES } from "./scopes.js";
-import { Search } from "./search.js";
-import { keyLedBy } from "../model/keys.js";
-import type { MutantHooks } from "../model/model-cluster.js";
-import { alwaysHandsOver } from "../model/mutant-hooks.js";
+import { TransitionCache, ACTIONS } from "./transition-cache.ts";
+import { nameOf } from "./replica-copy.ts";
+import { runScope } from "./run-scope.ts";
+import type { Scope } from "./scope.ts";
+import { SCOPES } from "./scopes.ts";
+import { Search } from "./search.ts";
+import { keyLedBy } from "../model/keys.ts";
+import type { MutantHooks } from "../model/model-cluster.ts";
+import { alwaysHandsOver } from "../model/mutant-hooks.ts";
 
 const SHARE = process.env["PLOGDB_LONG"] === "1" ? 3000 : 1000;
 

@@ -2,13 +2,13 @@
  * Derives the chosen entries from the votes on all disks, and compares them with the replicas' states and answers. This
  * file knows the rules of agreement, and nothing of the search.
  */
-import { hashKey } from "../../../src/base/hash.js";
-import { isFastBallot, sameBallot } from "../../../src/paxos/ballot.js";
-import { type Entry, GENESIS, requestsOf } from "../../../src/paxos/entry.js";
-import type { WriteOutcome } from "../../../src/values/operation.js";
-import { countVotes, majorityOf } from "../../../src/paxos/quorum.js";
-import { ballotName } from "../model/oracle.js";
-import { modelEvaluate, text } from "../model/value-model.js";
+import { hashKey } from "../../../src/base/hash.ts";
+import { isFastBallot, sameBallot } from "../../../src/paxos/ballot.ts";
+import { type Entry, GENESIS, requestsOf } from "../../../src/paxos/entry.ts";
+import type { WriteOutcome } from "../../../src/values/operation.ts";
+import { countVotes, majorityOf } from "../../../src/paxos/quorum.ts";
+import { ballotName } from "../model/oracle.ts";
+import { modelEvaluate, text } from "../model/value-model.ts";
 import {
   coreOperation,
   type TransitionCache,
@@ -16,7 +16,7 @@ import {
   REPLICAS,
   type Item,
   type Transition,
-} from "./transition-cache.js";
+} from "./transition-cache.ts";
 
 /** The state of an operation. */
 export const STATUSES = ["new", "running", "lost", "ok", "failed", "not-applied", "unknown", "refused"] as const;

@@ -3,16 +3,16 @@
  * Then a write and a read at each replica of the majority must end with OK, above all chosen and acknowledged entries.
  * The result depends only on the states of these replicas, so each pair of states is tried once.
  */
-import { Random } from "../../../src/base/random.js";
-import type { Effects } from "../../../src/paxos/effects.js";
-import type { Entry } from "../../../src/paxos/entry.js";
-import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Input } from "../../../src/paxos/step.js";
-import type { Observer, Replica, MutantHooks, ModelCluster } from "../model/model-cluster.js";
-import { set } from "../model/scenario.js";
-import { type TransitionCache, newCluster, RETRY_TIMEOUT, REPLICAS, RECOVER_TICKS } from "./transition-cache.js";
-import type { Chosen } from "./facts.js";
-import { copyReplica, BASE_TICK } from "./replica-copy.js";
+import { Random } from "../../../src/base/random.ts";
+import type { Effects } from "../../../src/paxos/effects.ts";
+import type { Entry } from "../../../src/paxos/entry.ts";
+import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import type { Observer, Replica, MutantHooks, ModelCluster } from "../model/model-cluster.ts";
+import { set } from "../model/scenario.ts";
+import { type TransitionCache, newCluster, RETRY_TIMEOUT, REPLICAS, RECOVER_TICKS } from "./transition-cache.ts";
+import type { Chosen } from "./facts.ts";
+import { copyReplica, BASE_TICK } from "./replica-copy.ts";
 
 /** Longest duration of an operation at a healed majority. */
 const BOUND_TICKS = RECOVER_TICKS * 4 + RETRY_TIMEOUT * 30;

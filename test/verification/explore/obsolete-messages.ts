@@ -3,10 +3,10 @@
  * equal. These are answers to ended rounds and queries, whose ballots and numbers are never used again, and messages
  * about positions that the receiver already knows as chosen.
  */
-import { isFastBallot, sameBallot } from "../../../src/paxos/ballot.js";
-import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Message } from "../../../src/paxos/message.js";
-import type { Replica } from "../model/model-cluster.js";
+import { isFastBallot, sameBallot } from "../../../src/paxos/ballot.ts";
+import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Message } from "../../../src/paxos/message.ts";
+import type { Replica } from "../model/model-cluster.ts";
 
 /** `mayLoseState`: the replica can crash, and then loses what it learned from a commit notice. */
 export function isObsolete(

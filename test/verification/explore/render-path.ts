@@ -2,9 +2,9 @@
  * The path to a violation as text: actions, messages, durable records and answers. The search stores only the actions,
  * so they are applied again here, with cached steps.
  */
-import { renderMessage, renderOperation, renderRead, renderRecord, renderWrite } from "../model/render.js";
-import { coreOperation, type TransitionCache, ACTIONS, type Item, type Transition } from "./transition-cache.js";
-import { readActionCode } from "./search.js";
+import { renderMessage, renderOperation, renderRead, renderRecord, renderWrite } from "../model/render.ts";
+import { coreOperation, type TransitionCache, ACTIONS, type Item, type Transition } from "./transition-cache.ts";
+import { readActionCode } from "./search.ts";
 
 export function renderPath(cache: TransitionCache, path: readonly number[]): string[] {
   const states = [...cache.first];

@@ -3,12 +3,12 @@
  * same name if they behave alike from then on. For that, ticks and sequence numbers are made relative first, because
  * the core only compares them.
  */
-import type { Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { HandoffLog } from "../../../src/paxos/handoffs.js";
-import type { KeyInstance, PendingOperation, PendingRead, ReadRound, Round } from "../../../src/paxos/key-instance.js";
-import type { Replica } from "../model/model-cluster.js";
+import type { Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import { HandoffLog } from "../../../src/paxos/handoffs.ts";
+import type { KeyInstance, PendingOperation, PendingRead, ReadRound, Round } from "../../../src/paxos/key-instance.ts";
+import type { Replica } from "../model/model-cluster.ts";
 
 /** The present tick of every normalised state. */
 export const BASE_TICK = 1000;

@@ -1,8 +1,8 @@
 /** Searches one scope and describes the result. */
-import { MUTANTS } from "../model/mutants.js";
-import { SCOPES } from "./scopes.js";
-import { Search, type SearchResult } from "./search.js";
-import { renderPath } from "./render-path.js";
+import { MUTANTS } from "../model/mutants.ts";
+import { SCOPES } from "./scopes.ts";
+import { Search, type SearchResult } from "./search.ts";
+import { renderPath } from "./render-path.ts";
 
 export interface ScopeReport extends Omit<SearchResult, "path"> {
   readonly scope: string;

@@ -2,7 +2,7 @@
  * A scope limits a search: it lists the operations of clients, and the kinds and numbers of faults. Each scope names
  * the rules that it tests.
  */
-import type { Message } from "../../../src/paxos/message.js";
+import type { Message } from "../../../src/paxos/message.ts";
 
 /** "create" is a set if the key is absent. */
 export type OperationKind = "set" | "create" | "read" | "add" | "delete";

@@ -2,7 +2,7 @@
  * The scopes of the explorer. Each tests one or a few rules, and the searches find the mutants of these rules
  * (swarm/mutants/mutant-suite.ts). Replica 0 is the leader of position 1 in all of them.
  */
-import type { Scope } from "./scope.js";
+import type { Scope } from "./scope.ts";
 
 /** Messages about chosen entries, which scopes about voting do not need. */
 const ABOUT_CHOSEN = ["chosen", "learn", "fetch", "behind"] as const;

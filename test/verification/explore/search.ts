@@ -4,13 +4,13 @@
  * it can be delivered at any time and any number of times. So loss, duplication and reordering need no actions of their
  * own.
  */
-import type { MutantHooks } from "../model/model-cluster.js";
-import { keyLedBy } from "../model/keys.js";
-import { ACTIONS, TransitionCache, REPLICAS, type Transition } from "./transition-cache.js";
-import { type Status, STATUSES, Facts, acknowledgedIndex } from "./facts.js";
-import { Healer } from "./healer.js";
-import { pairsOf, type Scope } from "./scope.js";
-import { grown, VisitedStates } from "./visited-states.js";
+import type { MutantHooks } from "../model/model-cluster.ts";
+import { keyLedBy } from "../model/keys.ts";
+import { ACTIONS, TransitionCache, REPLICAS, type Transition } from "./transition-cache.ts";
+import { type Status, STATUSES, Facts, acknowledgedIndex } from "./facts.ts";
+import { Healer } from "./healer.ts";
+import { pairsOf, type Scope } from "./scope.ts";
+import { grown, VisitedStates } from "./visited-states.ts";
 
 export interface SearchOptions {
   readonly scope: Scope;
@@ -133,7 +133,7 @@ export class Search {
   /** False: `maxStates` is reached. */
   #searchLevel(): boolean {
     const { maxStates } = this.#options;
-    for (let at = 0; at < this.#levelEnd; ) {
+    for (let at = 0; at < this.#levelEnd;) {
       const number = this.#level[at] ?? 0;
       const length = this.#level[at + 1] ?? 0;
       this.#expand(number, at + 2, length);

@@ -3,19 +3,19 @@
  * cluster is a few numbers. The result of a step depends only on the replica's state and the input, so it is computed
  * once. The model cluster runs the steps with the real core.
  */
-import { assert } from "../../../src/base/assert.js";
-import type { Key } from "../../../src/base/key.js";
-import { compareBallots, isBallot, NO_BALLOT, type Ballot } from "../../../src/paxos/ballot.js";
-import { type RecordWrite, SAME_WAKE } from "../../../src/paxos/effects.js";
-import type { Entry } from "../../../src/paxos/entry.js";
-import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Message } from "../../../src/paxos/message.js";
-import type { Operation as CoreOperation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import type { Input } from "../../../src/paxos/step.js";
-import type { Batch } from "../model/disk.js";
-import { bytes } from "../model/value-model.js";
-import { type Loss, type Observer, type Replica, type MutantHooks, ModelCluster } from "../model/model-cluster.js";
-import { isObsolete } from "./obsolete-messages.js";
+import { assert } from "../../../src/base/assert.ts";
+import type { Key } from "../../../src/base/key.ts";
+import { compareBallots, isBallot, NO_BALLOT, type Ballot } from "../../../src/paxos/ballot.ts";
+import { type RecordWrite, SAME_WAKE } from "../../../src/paxos/effects.ts";
+import type { Entry } from "../../../src/paxos/entry.ts";
+import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Message } from "../../../src/paxos/message.ts";
+import type { Operation as CoreOperation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import type { Batch } from "../model/disk.ts";
+import { bytes } from "../model/value-model.ts";
+import { type Loss, type Observer, type Replica, type MutantHooks, ModelCluster } from "../model/model-cluster.ts";
+import { isObsolete } from "./obsolete-messages.ts";
 import {
   CopiedHandoffs,
   copyReplica,
@@ -25,8 +25,8 @@ import {
   FIXED_RANDOM,
   normalise,
   BASE_TICK,
-} from "./replica-copy.js";
-import { type Operation, operationsOf, pairsOf, type Scope } from "./scope.js";
+} from "./replica-copy.ts";
+import { type Operation, operationsOf, pairsOf, type Scope } from "./scope.ts";
 
 export const REPLICAS = 3;
 export const RETRY_TIMEOUT = 6;

@@ -3,29 +3,29 @@
  * flight with `loadPLog`. A difference throws. Every simulated cluster turns the comparison on.
  */
 import { inspect } from "node:util";
-import { ByteWriter, joinPieces } from "../../../src/base/cursor.js";
-import { loadPLog, stateOf } from "../../../src/codec/key-records.js";
-import { decodeMessage, encodeMessage } from "../../../src/codec/message.js";
-import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.js";
-import { NO_BALLOT, type ReplicaId } from "../../../src/paxos/ballot.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { Effects, type Envelope, type RecordWrite } from "../../../src/paxos/effects.js";
-import { GENESIS } from "../../../src/paxos/entry.js";
-import { HandoffLog } from "../../../src/paxos/handoffs.js";
-import { countsAsLive, isIdle, type KeyInstance } from "../../../src/paxos/key-instance.js";
-import { onPersisted } from "../../../src/paxos/learner.js";
-import { type Notice, needsAnswer } from "../../../src/paxos/message.js";
-import { leaderOf } from "../../../src/paxos/plog.js";
-import { Space } from "../../../src/paxos/space/space.js";
-import { type Input, step } from "../../../src/paxos/step.js";
-import { type FastHost, FastPath } from "../../../src/replica/fast/fast-path.js";
-import type { Flight } from "../../../src/replica/fast/flight.js";
-import { type FastOutput, type FlightRecord, writeVote } from "../../../src/replica/fast/output.js";
-import { INPUT, Row } from "../../../src/replica/fast/row.js";
-import { FastSteps } from "../../../src/replica/fast/steps.js";
-import type { LoadedKey } from "../../../src/storage/store.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import { atEndOfFile } from "../../support/end-of-file.js";
+import { ByteWriter, joinPieces } from "../../../src/base/cursor.ts";
+import { loadPLog, stateOf } from "../../../src/codec/key-records.ts";
+import { decodeMessage, encodeMessage } from "../../../src/codec/message.ts";
+import { encodeHeader, RECORD_HEADER_BYTES } from "../../../src/codec/record.ts";
+import { NO_BALLOT, type ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import { Effects, type Envelope, type RecordWrite } from "../../../src/paxos/effects.ts";
+import { GENESIS } from "../../../src/paxos/entry.ts";
+import { HandoffLog } from "../../../src/paxos/handoffs.ts";
+import { countsAsLive, isIdle, type KeyInstance } from "../../../src/paxos/key-instance.ts";
+import { onPersisted } from "../../../src/paxos/learner.ts";
+import { type Notice, needsAnswer } from "../../../src/paxos/message.ts";
+import { leaderOf } from "../../../src/paxos/plog.ts";
+import { Space } from "../../../src/paxos/space/space.ts";
+import { type Input, step } from "../../../src/paxos/step.ts";
+import { type FastHost, FastPath } from "../../../src/replica/fast/fast-path.ts";
+import type { Flight } from "../../../src/replica/fast/flight.ts";
+import { type FastOutput, type FlightRecord, writeVote } from "../../../src/replica/fast/output.ts";
+import { INPUT, Row } from "../../../src/replica/fast/row.ts";
+import { FastSteps } from "../../../src/replica/fast/steps.ts";
+import type { LoadedKey } from "../../../src/storage/store.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import { atEndOfFile } from "../../support/end-of-file.ts";
 
 /** Node's own comparison would double the time of a simulation. */
 function isSame(a: unknown, b: unknown): boolean {

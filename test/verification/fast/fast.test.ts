@@ -1,13 +1,13 @@
 // Goal: the fast path takes most uncontended steps, equals `step`, and is safe against bad frames and colliding keys.
 import fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { ByteReader, ByteWriter } from "../../../src/base/cursor.js";
-import { type Key, userKey } from "../../../src/base/key.js";
-import { encodeMessage } from "../../../src/codec/message.js";
-import { fastBallot, ordinaryBallot } from "../../../src/paxos/ballot.js";
-import { makeEntry } from "../../../src/paxos/entry.js";
-import { Counters } from "../../../src/replica/common/counters.js";
-import { FlightTable } from "../../../src/replica/fast/flight-table.js";
+import { ByteReader, ByteWriter } from "../../../src/base/cursor.ts";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { encodeMessage } from "../../../src/codec/message.ts";
+import { fastBallot, ordinaryBallot } from "../../../src/paxos/ballot.ts";
+import { makeEntry } from "../../../src/paxos/entry.ts";
+import { Counters } from "../../../src/replica/common/counters.ts";
+import { FlightTable } from "../../../src/replica/fast/flight-table.ts";
 import {
   Row,
   ACCEPT,
@@ -19,16 +19,16 @@ import {
   STATE_QUERY,
   STATE_REPLY,
   SUBMIT,
-} from "../../../src/replica/fast/row.js";
-import { PeerInput } from "../../../src/replica/peer-input.js";
-import { IGNORE_REPLIES, type ReplySink } from "../../../src/values/keys.js";
-import { keysOf, read, runUntil, set, started, statsOf, write } from "../../replica/harness.js";
-import { FAULT_KINDS } from "../../../src/sim/fault-kinds.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import { drawPlan } from "../swarm/plan.js";
-import { runPlan } from "../swarm/run.js";
-import { compareFastSteps } from "./compare.js";
-import { suite } from "./mutants.js";
+} from "../../../src/replica/fast/row.ts";
+import { PeerInput } from "../../../src/replica/peer-input.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../../../src/values/keys.ts";
+import { keysOf, read, runUntil, set, started, statsOf, write } from "../../replica/harness.ts";
+import { FAULT_KINDS } from "../../../src/sim/fault-kinds.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import { drawPlan } from "../swarm/plan.ts";
+import { runPlan } from "../swarm/run.ts";
+import { compareFastSteps } from "./compare.ts";
+import { suite } from "./mutants.ts";
 
 it("takes more than 90 % of the steps with many keys and no faults", { tags: "slow" }, () => {
   const runs = [1, 2, 3].map((seed) =>

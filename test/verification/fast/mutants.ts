@@ -1,14 +1,14 @@
 /** Mutants of the fast path. Each leaves out one condition of a step, and a simulated group must notice that. */
-import { Flight } from "../../../src/replica/fast/flight.js";
-import { writeVote } from "../../../src/replica/fast/output.js";
-import { FastSteps } from "../../../src/replica/fast/steps.js";
-import { FastPath } from "../../../src/replica/fast/fast-path.js";
-import type { MutantSuite } from "../swarm/mutants/mutant-suite.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import { drawPlan } from "../swarm/plan.js";
-import { runPlan } from "../swarm/run.js";
-import type { Row } from "../../../src/replica/fast/row.js";
-import { bySeeds, type Kill } from "../swarm/mutants/seeds.js";
+import { Flight } from "../../../src/replica/fast/flight.ts";
+import { writeVote } from "../../../src/replica/fast/output.ts";
+import { FastSteps } from "../../../src/replica/fast/steps.ts";
+import { FastPath } from "../../../src/replica/fast/fast-path.ts";
+import type { MutantSuite } from "../swarm/mutants/mutant-suite.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import { drawPlan } from "../swarm/plan.ts";
+import { runPlan } from "../swarm/run.ts";
+import type { Row } from "../../../src/replica/fast/row.ts";
+import { bySeeds, type Kill } from "../swarm/mutants/seeds.ts";
 
 type Handler = "onPrepare" | "onSubmit" | "onAccept" | "onQuery" | "onState" | "onNotice";
 

@@ -1,15 +1,15 @@
 // Goal: values on both sides of each limit of size arrive whole, and stay so while flights reuse their buffers.
 import { crc32 } from "node:zlib";
 import { expect, it, onTestFinished } from "vitest";
-import { assert } from "../../../src/base/assert.js";
-import { endLoan } from "../../../src/base/byte-pool.js";
-import { userKey } from "../../../src/base/key.js";
-import { knownHashes } from "../../../src/base/known-hashes.js";
-import { MAX_FLIGHT_BYTES } from "../../../src/replica/fast/headers.js";
-import type { Operation, Result } from "../../../src/values/operation.js";
-import { codesOf, keysOf, memoryDisk, read, runUntil, set, started, statsOf, write } from "../../replica/harness.js";
-import { engineMedium } from "../swarm/engine-medium.js";
-import { replaced } from "../swarm/mutants/replaced.js";
+import { assert } from "../../../src/base/assert.ts";
+import { endLoan } from "../../../src/base/byte-pool.ts";
+import { userKey } from "../../../src/base/key.ts";
+import { knownHashes } from "../../../src/base/known-hashes.ts";
+import { MAX_FLIGHT_BYTES } from "../../../src/replica/fast/headers.ts";
+import type { Operation, Result } from "../../../src/values/operation.ts";
+import { codesOf, keysOf, memoryDisk, read, runUntil, set, started, statsOf, write } from "../../replica/harness.ts";
+import { engineMedium } from "../swarm/engine-medium.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
 
 const KEY = userKey("k");
 const LIMITS = [1 << 10, 16 << 10, 64 << 10, 256 << 10, MAX_FLIGHT_BYTES];

@@ -1,15 +1,15 @@
 /** Parameters of a simulated cluster, and the callbacks that observe it. */
-import type { CollectionOptions, RepairTuning } from "../../../src/replica/common/options.js";
-import type { KnownMap } from "../../../src/map/known-map.js";
-import type { Relay } from "../../../src/mesh/relay.js";
-import type { MoveParts } from "../../../src/replica/moves/parts.js";
-import type { NodeError } from "../../../src/replica/common/node-error.js";
-import type { KeyService } from "../../../src/replica/service.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import { HARDWARE, type Hardware } from "../../../src/sim/nodes.js";
-import type { StoreWatch } from "./tapped-store.js";
-import type { Renderer } from "../../../src/sim/trace.js";
-import type { VirtualTime } from "../../../src/sim/virtual-time.js";
+import type { CollectionOptions, RepairTuning } from "../../../src/replica/common/options.ts";
+import type { KnownMap } from "../../../src/map/known-map.ts";
+import type { Relay } from "../../../src/mesh/relay.ts";
+import type { MoveParts } from "../../../src/replica/moves/parts.ts";
+import type { NodeError } from "../../../src/replica/common/node-error.ts";
+import type { KeyService } from "../../../src/replica/service.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import { HARDWARE, type Hardware } from "../../../src/sim/nodes.ts";
+import type { StoreWatch } from "./tapped-store.ts";
+import type { Renderer } from "../../../src/sim/trace.ts";
+import type { VirtualTime } from "../../../src/sim/virtual-time.ts";
 
 export interface ClusterParameters extends Hardware {
   readonly seed: number;

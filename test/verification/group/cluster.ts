@@ -3,34 +3,34 @@
  * test can watch every record, and lose, repeat or change single frames. Callers inject faults into processes, clocks
  * and disks here, and into connections through `network`.
  */
-import { assert } from "../../../src/base/assert.js";
-import type { Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import type { Clock } from "../../../src/base/clock.js";
-import type { ClusterTime } from "../../../src/replica/common/cluster-time.js";
-import { SinkRelay, startReplica } from "../../../src/replica/open-replica.js";
-import type { NodeError } from "../../../src/replica/common/node-error.js";
-import type { Replica } from "../../../src/replica/replica.js";
-import { IGNORE_REPLIES } from "../../../src/values/keys.js";
-import type { PeerAddress } from "../../../src/net/options.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import { SharedStore } from "../../../src/storage/shared-store.js";
-import type { Store, StoreSink } from "../../../src/storage/store.js";
-import type { ClusterParameters, Service } from "./cluster-options.js";
-import { FaultHits } from "../../../src/sim/fault-kinds.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import type { Medium, SimulatedDisk, SimulatedStore } from "../../../src/sim/medium.js";
-import { memoryMedium } from "../../../src/sim/memory-medium.js";
-import { type FrameTamper, SimulatedNetwork } from "./network.js";
-import type { SimulatedTransport } from "./transport.js";
-import { type StoreTamper, TappedStore, tappedSink } from "./tapped-store.js";
-import { Trace } from "../../../src/sim/trace.js";
-import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.js";
-import { compareFastSteps } from "../fast/compare.js";
-import { WallClocks } from "./wall-clocks.js";
+import { assert } from "../../../src/base/assert.ts";
+import type { Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import type { Clock } from "../../../src/base/clock.ts";
+import type { ClusterTime } from "../../../src/replica/common/cluster-time.ts";
+import { SinkRelay, startReplica } from "../../../src/replica/open-replica.ts";
+import type { NodeError } from "../../../src/replica/common/node-error.ts";
+import type { Replica } from "../../../src/replica/replica.ts";
+import { IGNORE_REPLIES } from "../../../src/values/keys.ts";
+import type { PeerAddress } from "../../../src/net/options.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import { SharedStore } from "../../../src/storage/shared-store.ts";
+import type { Store, StoreSink } from "../../../src/storage/store.ts";
+import type { ClusterParameters, Service } from "./cluster-options.ts";
+import { FaultHits } from "../../../src/sim/fault-kinds.ts";
+import { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import type { Medium, SimulatedDisk, SimulatedStore } from "../../../src/sim/medium.ts";
+import { memoryMedium } from "../../../src/sim/memory-medium.ts";
+import { type FrameTamper, SimulatedNetwork } from "./network.ts";
+import type { SimulatedTransport } from "./transport.ts";
+import { type StoreTamper, TappedStore, tappedSink } from "./tapped-store.ts";
+import { Trace } from "../../../src/sim/trace.ts";
+import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
+import { compareFastSteps } from "../fast/compare.ts";
+import { WallClocks } from "./wall-clocks.ts";
 
-export { type ClusterWatch, QUIET } from "./cluster-options.js";
+export { type ClusterWatch, QUIET } from "./cluster-options.ts";
 
 export interface ClusterOptions extends ClusterParameters {
   readonly tamper?: ClusterTamper;

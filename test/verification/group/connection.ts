@@ -2,9 +2,9 @@
  * The state of one simulated connection between two processes: the frames in flight in each direction, and their order.
  * network.ts decides when a frame leaves, arrives or is lost.
  */
-import type { Random } from "../../../src/base/random.js";
-import { FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../../src/net/framing.js";
-import { encodeFrame } from "../../support/frames.js";
+import type { Random } from "../../../src/base/random.ts";
+import { FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../../src/net/framing.ts";
+import { encodeFrame } from "../../support/frames.ts";
 
 /** 0: from the first end to the second. 1: back. */
 export type Direction = 0 | 1;

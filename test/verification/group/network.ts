@@ -3,16 +3,16 @@
  * stay within the contract of a Transport. Frames about keys can be lost, duplicated and reordered. The frames with
  * which nodes identify themselves are lost only together with their connection.
  */
-import type { Random } from "../../../src/base/random.js";
-import { judgeHello, judgeVersion } from "../../../src/net/handshake.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { NetworkOptions } from "../../../src/sim/sockets.js";
-import { Connection, type Direction, flipAndParse, type Flight } from "./connection.js";
-import { FaultHits, type FaultKind } from "../../../src/sim/fault-kinds.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import { Trace } from "../../../src/sim/trace.js";
-import { type NetworkAccess, SimulatedTransport, type TransportConnection } from "./transport.js";
-import type { VirtualTime } from "../../../src/sim/virtual-time.js";
+import type { Random } from "../../../src/base/random.ts";
+import { judgeHello, judgeVersion } from "../../../src/net/handshake.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { NetworkOptions } from "../../../src/sim/sockets.ts";
+import { Connection, type Direction, flipAndParse, type Flight } from "./connection.ts";
+import { FaultHits, type FaultKind } from "../../../src/sim/fault-kinds.ts";
+import { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import { Trace } from "../../../src/sim/trace.ts";
+import { type NetworkAccess, SimulatedTransport, type TransportConnection } from "./transport.ts";
+import type { VirtualTime } from "../../../src/sim/virtual-time.ts";
 
 /** Chance of each fault, per frame. Can be changed at any time. */
 export interface FrameFaults {

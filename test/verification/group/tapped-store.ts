@@ -2,8 +2,8 @@
  * A Store that passes all calls to another one and reports them to a StoreWatch. So checkers see a replica's writes,
  * whichever kind of store it uses. Mutants, which are deliberately broken variants, can change the writes.
  */
-import { type Key, NODE_NAMESPACE } from "../../../src/base/key.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
+import { type Key, NODE_NAMESPACE } from "../../../src/base/key.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
 import type {
   Cursor,
   KeyVisitor,
@@ -15,8 +15,8 @@ import type {
   StoreSink,
   StoreStats,
   StoreStatus,
-} from "../../../src/storage/store.js";
-import type { Trace } from "../../../src/sim/trace.js";
+} from "../../../src/storage/store.ts";
+import type { Trace } from "../../../src/sim/trace.ts";
 
 export interface StoreWatch {
   onPut(replica: ReplicaId, key: Key, position: number, header: Uint8Array, value: Uint8Array): void;

@@ -2,15 +2,15 @@
  * The Transport of one simulated process. Its callbacks go through the switch of the process. The two ends of a
  * connection can disagree about whether it is open.
  */
-import { joinPieces, type Pieces } from "../../../src/base/cursor.js";
-import type { Hello, Transport, TransportSink } from "../../../src/net/transport.js";
-import { OLDEST_PROTOCOL_VERSION } from "../../../src/base/levels.js";
-import type { PeerAddress } from "../../../src/net/options.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { Connection } from "./connection.js";
-import type { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import type { Trace } from "../../../src/sim/trace.js";
-import type { VirtualTime } from "../../../src/sim/virtual-time.js";
+import { joinPieces, type Pieces } from "../../../src/base/cursor.ts";
+import type { Hello, Transport, TransportSink } from "../../../src/net/transport.ts";
+import { OLDEST_PROTOCOL_VERSION } from "../../../src/base/levels.ts";
+import type { PeerAddress } from "../../../src/net/options.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { Connection } from "./connection.ts";
+import type { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import type { Trace } from "../../../src/sim/trace.ts";
+import type { VirtualTime } from "../../../src/sim/virtual-time.ts";
 
 export type TransportConnection = Connection<SimulatedTransport>;
 

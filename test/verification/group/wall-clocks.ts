@@ -2,10 +2,10 @@
  * The errors of the wall clocks of a simulated cluster. The clocks of a minority, the `wrongClocks`, can show any time.
  * Checkers compare expiry times with the earliest and the latest time that the remaining clocks can show.
  */
-import type { Random } from "../../../src/base/random.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { ClusterParameters } from "./cluster-options.js";
-import { type VirtualTime, wallMsAt } from "../../../src/sim/virtual-time.js";
+import type { Random } from "../../../src/base/random.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { ClusterParameters } from "./cluster-options.ts";
+import { type VirtualTime, wallMsAt } from "../../../src/sim/virtual-time.ts";
 
 /** Largest error of a wrong clock at the start of its process. */
 const WRONG_MS = 864_000_000;

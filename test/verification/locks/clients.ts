@@ -1,5 +1,5 @@
 // Simulated clients, and the faults that meet only them.
-import { PlogError, type PlogClient, type Simulation } from "../../../src/api/simulation.js";
+import { PlogError, type PlogClient, type Simulation } from "../../../src/api/simulation.ts";
 
 /** The random faults can keep a client from all nodes for a while. */
 export async function connected(sim: Simulation): Promise<PlogClient> {

@@ -1,9 +1,9 @@
 // Clients repeat nothing that may have been applied, keep the order of their calls on a key, and read no stale value (R1 to R4).
 // Each write pushes a unique name or adds 1, so the final state shows how often it was applied. PLOGDB_SEED chooses other faults.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Connection } from "../../../src/api/client/connection.js";
-import { type PlogClient, PlogError, type Simulation, simulate } from "../../../src/api/simulation.js";
-import { connected, disturb } from "./clients.js";
+import { Connection } from "../../../src/api/client/connection.ts";
+import { type PlogClient, PlogError, type Simulation, simulate } from "../../../src/api/simulation.ts";
+import { connected, disturb } from "./clients.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const SEEDS = process.env.PLOGDB_LONG === "1" ? 200 : 2;

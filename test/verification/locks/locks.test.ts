@@ -1,8 +1,8 @@
 // Tokens only rise, and no write with an old token follows one with a newer (K1 to K3). PLOGDB_SEED chooses other faults.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Workspace } from "../../../src/executor/workspace.js";
-import { LastingService } from "../../../src/sim/lasting-service.js";
-import { runLocks } from "./run.js";
+import { Workspace } from "../../../src/executor/workspace.ts";
+import { LastingService } from "../../../src/sim/lasting-service.ts";
+import { runLocks } from "./run.ts";
 
 const SEED = Number(process.env.PLOGDB_SEED ?? 1);
 const SEEDS = process.env.PLOGDB_LONG === "1" ? 200 : 2;

@@ -10,8 +10,8 @@ import {
   type Simulation,
   simulate,
   type WeatherKind,
-} from "../../../src/api/simulation.js";
-import { connected, disturb } from "./clients.js";
+} from "../../../src/api/simulation.ts";
+import { connected, disturb } from "./clients.ts";
 
 const LOCKS = ["a", "b"];
 const TTL_MS = 200;

@@ -2,12 +2,12 @@
  * The disk of one replica in the tests of the core. It keeps the live records of each key (D5), and batches become
  * durable in order. A crash loses unflushed batches. Records are encoded and decoded with the codec of the product.
  */
-import { assert } from "../../../src/base/assert.js";
-import type { Key } from "../../../src/base/key.js";
-import { type LoadContext, loadPLog } from "../../../src/codec/key-records.js";
-import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.js";
-import type { RecordWrite } from "../../../src/paxos/effects.js";
-import type { PLog } from "../../../src/paxos/plog.js";
+import { assert } from "../../../src/base/assert.ts";
+import type { Key } from "../../../src/base/key.ts";
+import { type LoadContext, loadPLog } from "../../../src/codec/key-records.ts";
+import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.ts";
+import type { RecordWrite } from "../../../src/paxos/effects.ts";
+import type { PLog } from "../../../src/paxos/plog.ts";
 
 interface Slot {
   readonly position: number;

@@ -1,12 +1,12 @@
 /**
  * Mutants of the rules about the entry below a position, restarts, and replicas that lost their disk.
  */
-import { isBallot, isFastBallot, type ReplicaId } from "../../../src/paxos/ballot.js";
-import { decodeEntry, type Entry, makeEntry, requestsOf } from "../../../src/paxos/entry.js";
-import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Input } from "../../../src/paxos/step.js";
-import { type Mutant, onMessage, pendingOperations } from "./mutant-hooks.js";
-import type { Replica, MutantHooks } from "./model-cluster.js";
+import { isBallot, isFastBallot, type ReplicaId } from "../../../src/paxos/ballot.ts";
+import { decodeEntry, type Entry, makeEntry, requestsOf } from "../../../src/paxos/entry.ts";
+import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import { type Mutant, onMessage, pendingOperations } from "./mutant-hooks.ts";
+import type { Replica, MutantHooks } from "./model-cluster.ts";
 
 /** The entry with another leader of the next position. Its bytes stay the same. */
 function withLeader(entry: Entry, leader: ReplicaId): Entry {

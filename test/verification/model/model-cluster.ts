@@ -3,20 +3,20 @@
  * unflushed records. This host executes the effects of the core. Its driver, a random walk or a scenario, decides what
  * is delivered, flushed, lost or crashed. A mutant changes a rule through `MutantHooks`.
  */
-import { assert } from "../../../src/base/assert.js";
-import type { Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { PROTOCOL_VERSION } from "../../../src/base/levels.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { Context } from "../../../src/paxos/context.js";
-import { HandoffLog } from "../../../src/paxos/handoffs.js";
-import { Effects, SAME_WAKE, type Envelope } from "../../../src/paxos/effects.js";
-import { isIdle, type KeyInstance, newKeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Message } from "../../../src/paxos/message.js";
-import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import { type Input, step } from "../../../src/paxos/step.js";
-import { type Batch, Disk } from "./disk.js";
-import { Space } from "../../../src/paxos/space/space.js";
+import { assert } from "../../../src/base/assert.ts";
+import type { Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { PROTOCOL_VERSION } from "../../../src/base/levels.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { Context } from "../../../src/paxos/context.ts";
+import { HandoffLog } from "../../../src/paxos/handoffs.ts";
+import { Effects, SAME_WAKE, type Envelope } from "../../../src/paxos/effects.ts";
+import { isIdle, type KeyInstance, newKeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Message } from "../../../src/paxos/message.ts";
+import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import { type Input, step } from "../../../src/paxos/step.ts";
+import { type Batch, Disk } from "./disk.ts";
+import { Space } from "../../../src/paxos/space/space.ts";
 
 export interface SentMessage {
   readonly from: ReplicaId;

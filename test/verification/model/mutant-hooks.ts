@@ -2,12 +2,12 @@
  * Tools for mutants. The core has no switch that breaks a rule, so a mutant changes the host around it: it rewrites a
  * delivered message, changes a key instance as the missing rule would, or forges a vote.
  */
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import type { KeyInstance, PendingOperation } from "../../../src/paxos/key-instance.js";
-import type { Message, StateReplyMessage } from "../../../src/paxos/message.js";
-import { leaderOf } from "../../../src/paxos/plog.js";
-import type { Input } from "../../../src/paxos/step.js";
-import type { Replica, MutantHooks, ModelCluster } from "./model-cluster.js";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import type { KeyInstance, PendingOperation } from "../../../src/paxos/key-instance.ts";
+import type { Message, StateReplyMessage } from "../../../src/paxos/message.ts";
+import { leaderOf } from "../../../src/paxos/plog.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import type { Replica, MutantHooks, ModelCluster } from "./model-cluster.ts";
 
 export interface Mutant {
   readonly name: string;

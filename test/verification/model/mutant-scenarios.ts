@@ -1,7 +1,7 @@
 /** Scenarios for mutants that need many positions to do harm, so that walks and searches do not catch them. */
-import { Violation } from "./oracle.js";
-import { Scenario } from "./scenario.js";
-import type { MutantHooks } from "./model-cluster.js";
+import { Violation } from "./oracle.ts";
+import { Scenario } from "./scenario.ts";
+import type { MutantHooks } from "./model-cluster.ts";
 
 export const MUTANT_SCENARIOS: Readonly<Record<string, (scenario: Scenario) => void>> = {
   window_ignored: (scenario) => {

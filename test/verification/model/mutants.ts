@@ -2,12 +2,12 @@
  * Mutants of the rules about votes, the fast ballot, reads and requests. Those about bases, restarts and losses are in
  * loss-mutants.ts. Every mutant must be caught: a search that misses one proves nothing.
  */
-import { isBallot, isFastBallot, NO_BALLOT, sameBallot, fastBallot } from "../../../src/paxos/ballot.js";
-import { HandoffLog } from "../../../src/paxos/handoffs.js";
-import type { Message, StateReplyMessage } from "../../../src/paxos/message.js";
-import { leaderOf } from "../../../src/paxos/plog.js";
-import { countVotes, hasVote, majorityOf } from "../../../src/paxos/quorum.js";
-import { LOSS_MUTANTS } from "./loss-mutants.js";
+import { isBallot, isFastBallot, NO_BALLOT, sameBallot, fastBallot } from "../../../src/paxos/ballot.ts";
+import { HandoffLog } from "../../../src/paxos/handoffs.ts";
+import type { Message, StateReplyMessage } from "../../../src/paxos/message.ts";
+import { leaderOf } from "../../../src/paxos/plog.ts";
+import { countVotes, hasVote, majorityOf } from "../../../src/paxos/quorum.ts";
+import { LOSS_MUTANTS } from "./loss-mutants.ts";
 import {
   type Mutant,
   forgeVotes,
@@ -16,8 +16,8 @@ import {
   onMessage,
   ownState,
   pendingOperations,
-} from "./mutant-hooks.js";
-import { plainRead } from "../../support/read-outcome.js";
+} from "./mutant-hooks.ts";
+import { plainRead } from "../../support/read-outcome.ts";
 
 const votes: readonly Mutant[] = [
   {

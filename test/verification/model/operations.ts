@@ -1,5 +1,5 @@
 /** Draws writes of every kind, with every condition. All searches that send operations of clients take them from here. */
-import type { Random } from "../../../src/base/random.js";
+import type { Random } from "../../../src/base/random.ts";
 import {
   type Condition,
   EXPIRY_RULES,
@@ -7,10 +7,10 @@ import {
   NO_EXPIRY,
   type Operation,
   type Step,
-} from "../../../src/values/operation.js";
-import { xxh3 } from "../../../src/values/xxh3.js";
-import { oneOf } from "../draw.js";
-import { bytes } from "./value-model.js";
+} from "../../../src/values/operation.ts";
+import { xxh3 } from "../../../src/values/xxh3.ts";
+import { oneOf } from "../draw.ts";
+import { bytes } from "./value-model.ts";
 
 export interface WriteSource {
   readonly random: Random;

@@ -3,19 +3,19 @@
  * is broken. It decides by itself which entries are chosen: those that a majority of disks holds at one ballot. At the
  * fast ballot, the majority must include the leader (P9).
  */
-import type { Key } from "../../../src/base/key.js";
-import { hashKey } from "../../../src/base/hash.js";
-import { type Ballot, compareBallots, isBallot, isFastBallot, NO_BALLOT } from "../../../src/paxos/ballot.js";
-import type { Effects, Envelope } from "../../../src/paxos/effects.js";
-import { type Entry, GENESIS, type RequestId, requestsOf } from "../../../src/paxos/entry.js";
-import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import { countVotes, majorityOf } from "../../../src/paxos/quorum.js";
-import type { Input } from "../../../src/paxos/step.js";
-import type { CallOutcome, HistoryOperation } from "../swarm/history.js";
-import type { Batch } from "./disk.js";
-import { type ModelResult, type ModelValue, modelAt, modelEvaluate, resultText, text } from "./value-model.js";
-import type { Observer, Replica } from "./model-cluster.js";
+import type { Key } from "../../../src/base/key.ts";
+import { hashKey } from "../../../src/base/hash.ts";
+import { type Ballot, compareBallots, isBallot, isFastBallot, NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import type { Effects, Envelope } from "../../../src/paxos/effects.ts";
+import { type Entry, GENESIS, type RequestId, requestsOf } from "../../../src/paxos/entry.ts";
+import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import { countVotes, majorityOf } from "../../../src/paxos/quorum.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import type { CallOutcome, HistoryOperation } from "../swarm/history.ts";
+import type { Batch } from "./disk.ts";
+import { type ModelResult, type ModelValue, modelAt, modelEvaluate, resultText, text } from "./value-model.ts";
+import type { Observer, Replica } from "./model-cluster.ts";
 
 export class Violation extends Error {
   override readonly name = "Violation";

@@ -1,12 +1,12 @@
 /** Describes messages, records, inputs and answers as short lines, for logs. */
-import type { Entry } from "../../../src/paxos/entry.js";
-import { requestsOf } from "../../../src/paxos/entry.js";
-import type { RecordWrite } from "../../../src/paxos/effects.js";
-import type { Message } from "../../../src/paxos/message.js";
-import { isTransactional, type Operation, type ReadOutcome, type WriteOutcome } from "../../../src/values/operation.js";
-import type { Input } from "../../../src/paxos/step.js";
-import { ballotName, requestName } from "./oracle.js";
-import { plainResult, text } from "./value-model.js";
+import type { Entry } from "../../../src/paxos/entry.ts";
+import { requestsOf } from "../../../src/paxos/entry.ts";
+import type { RecordWrite } from "../../../src/paxos/effects.ts";
+import type { Message } from "../../../src/paxos/message.ts";
+import { isTransactional, type Operation, type ReadOutcome, type WriteOutcome } from "../../../src/values/operation.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import { ballotName, requestName } from "./oracle.ts";
+import { plainResult, text } from "./value-model.ts";
 
 export function renderEntry(entry: Entry | null): string {
   if (entry === null) return "nothing";

@@ -2,16 +2,16 @@
  * Scripted scenarios for tests of the core. The test controls every event. The log has one line for each message,
  * record and answer, in order. The oracle checks scenarios too.
  */
-import type { Key } from "../../../src/base/key.js";
-import type { KeyInstance } from "../../../src/paxos/key-instance.js";
-import type { Message } from "../../../src/paxos/message.js";
-import type { Condition, Operation } from "../../../src/values/operation.js";
-import type { Input } from "../../../src/paxos/step.js";
-import { keyLedBy } from "./keys.js";
-import { Oracle } from "./oracle.js";
-import { renderMessage, renderOperation, renderRead, renderRecord, renderWrite } from "./render.js";
-import { bytes } from "./value-model.js";
-import { type SentMessage, type Observer, type Replica, type MutantHooks, ModelCluster } from "./model-cluster.js";
+import type { Key } from "../../../src/base/key.ts";
+import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
+import type { Message } from "../../../src/paxos/message.ts";
+import type { Condition, Operation } from "../../../src/values/operation.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import { keyLedBy } from "./keys.ts";
+import { Oracle } from "./oracle.ts";
+import { renderMessage, renderOperation, renderRead, renderRecord, renderWrite } from "./render.ts";
+import { bytes } from "./value-model.ts";
+import { type SentMessage, type Observer, type Replica, type MutantHooks, ModelCluster } from "./model-cluster.ts";
 
 export const RETRY_TIMEOUT = 10;
 export const RECOVER_TICKS = 200;

@@ -1,7 +1,7 @@
 /** The model has no store that could fill up. So its scenarios and random runs set the state of space themselves. */
-import type { Context } from "../../../src/paxos/context.js";
-import { Space } from "../../../src/paxos/space/space.js";
-import { ENOUGH_SPACE, type SpaceState } from "../../../src/paxos/space/state.js";
+import type { Context } from "../../../src/paxos/context.ts";
+import { Space } from "../../../src/paxos/space/space.ts";
+import { ENOUGH_SPACE, type SpaceState } from "../../../src/paxos/space/state.ts";
 
 /** The store takes no value at all. */
 export const FULL = { own: "full", reserve: "used-up" } as const;

@@ -2,9 +2,9 @@
  * A second, simple implementation of all operations, with strings as values. The oracle compares every chosen entry
  * with it. This finds errors of evaluation that all replicas make alike.
  */
-import { xxh3 } from "../../../src/values/xxh3.js";
-import type { Condition, FailReason, Operation, Result, Step } from "../../../src/values/operation.js";
-import { readStepAnswers } from "../../../src/values/steps.js";
+import { xxh3 } from "../../../src/values/xxh3.ts";
+import type { Condition, FailReason, Operation, Result, Step } from "../../../src/values/operation.ts";
+import { readStepAnswers } from "../../../src/values/steps.ts";
 
 /** A value with its version; `text` null = absent. Bytes are latin1 characters. */
 export interface ModelValue {

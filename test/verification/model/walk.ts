@@ -3,19 +3,19 @@
  * every operation must end, every replica must serve, and every key instance must become idle. The seed also chooses
  * which faults occur and how often, so that walks differ. The oracle reports violations.
  */
-import { userKey, type Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { isIdle } from "../../../src/paxos/key-instance.js";
-import type { Operation } from "../../../src/values/operation.js";
-import type { Input } from "../../../src/paxos/step.js";
-import { oneOf } from "../draw.js";
-import { checkHistory, describeFailures } from "../swarm/linearizability.js";
-import { drawWrite, featuresOf } from "./operations.js";
-import { Oracle, Violation } from "./oracle.js";
-import { renderInput, renderOperation, renderRead, renderRecord, renderWrite, renderMessage } from "./render.js";
-import { bytes } from "./value-model.js";
-import { type SentMessage, type Observer, type Replica, type MutantHooks, ModelCluster } from "./model-cluster.js";
-import { ENOUGH, FULL, LOW, setSpace } from "./space.js";
+import { userKey, type Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { isIdle } from "../../../src/paxos/key-instance.ts";
+import type { Operation } from "../../../src/values/operation.ts";
+import type { Input } from "../../../src/paxos/step.ts";
+import { oneOf } from "../draw.ts";
+import { checkHistory, describeFailures } from "../swarm/linearizability.ts";
+import { drawWrite, featuresOf } from "./operations.ts";
+import { Oracle, Violation } from "./oracle.ts";
+import { renderInput, renderOperation, renderRead, renderRecord, renderWrite, renderMessage } from "./render.ts";
+import { bytes } from "./value-model.ts";
+import { type SentMessage, type Observer, type Replica, type MutantHooks, ModelCluster } from "./model-cluster.ts";
+import { ENOUGH, FULL, LOW, setSpace } from "./space.ts";
 
 export interface WalkOptions {
   readonly seed: number;
@@ -59,17 +59,7 @@ interface Profile {
 }
 
 type Action =
-  | "deliver"
-  | "flush"
-  | "tick"
-  | "invoke"
-  | "crash"
-  | "isolate"
-  | "suspect"
-  | "drop"
-  | "full"
-  | "learner"
-  | "skew";
+  "deliver" | "flush" | "tick" | "invoke" | "crash" | "isolate" | "suspect" | "drop" | "full" | "learner" | "skew";
 
 const RETRY_TIMEOUT = 6;
 const RECOVER_TICKS = 40;

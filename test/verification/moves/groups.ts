@@ -2,25 +2,25 @@
  * Several groups of real replicas on virtual time, whose slots move from each group to the next one, for scripted tests.
  * The test decides when each step is written, and which replica learns of it. ../nodes searches moves of whole nodes.
  */
-import { slotOfName } from "../../../src/base/hash-slot.js";
-import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.js";
-import type { Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import { decodeMove, encodeMove } from "../../../src/replica/moves/messages.js";
+import { slotOfName } from "../../../src/base/hash-slot.ts";
+import { ByteReader, ByteWriter, joinPieces } from "../../../src/base/cursor.ts";
+import type { Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import { decodeMove, encodeMove } from "../../../src/replica/moves/messages.ts";
 import {
   type MemberProgress,
   MoveAgreement,
   type MoveStep,
   type ProgressQuery,
-} from "../../../src/replica/moves/agreement.js";
-import type { Member, MoveMessage } from "../../../src/replica/moves/exchange.js";
-import { fixedMap, holderOf, rangeOfSlot, type ClusterMap, type SlotRange } from "../../../src/map/cluster-map.js";
-import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/map-changes.js";
-import { KnownMap } from "../../../src/map/known-map.js";
-import type { Replica } from "../../../src/replica/replica.js";
-import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../group/cluster.js";
-import { VirtualTime } from "../../../src/sim/virtual-time.js";
-import { encodeMap } from "../../../src/map/index.js";
+} from "../../../src/replica/moves/agreement.ts";
+import type { Member, MoveMessage } from "../../../src/replica/moves/exchange.ts";
+import { fixedMap, holderOf, rangeOfSlot, type ClusterMap, type SlotRange } from "../../../src/map/cluster-map.ts";
+import { beginCopy, close, complete, reopen, take, withGroup } from "../../../src/map/map-changes.ts";
+import { KnownMap } from "../../../src/map/known-map.ts";
+import type { Replica } from "../../../src/replica/replica.ts";
+import { type ClusterOptions, nameOf, QUIET, SimulatedCluster } from "../group/cluster.ts";
+import { VirtualTime } from "../../../src/sim/virtual-time.ts";
+import { encodeMap } from "../../../src/map/index.ts";
 
 const SLOTS = 16_384;
 /** A range that stays closed for longer is opened again. */

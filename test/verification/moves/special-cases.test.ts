@@ -1,13 +1,13 @@
 // Goal: moves of slots also end well in cases that random walks do not reach: a replica that was away all the time, large values,
 // new disks without space, and keys that the old group has forgotten. Method: two groups of real replicas on virtual time.
 import { expect, it, onTestFinished, vi } from "vitest";
-import { clusterKey, type Key, userKey } from "../../../src/base/key.js";
-import { SlotCopy } from "../../../src/replica/moves/slot-copy.js";
-import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
-import type { ClusterOptions, SimulatedCluster } from "../group/cluster.js";
-import { MemoryStore } from "../../../src/sim/store/memory-store.js";
-import { keysOf, memoryDisk, read, set, textOf, write } from "../../replica/harness.js";
-import { MovingGroups } from "./groups.js";
+import { clusterKey, type Key, userKey } from "../../../src/base/key.ts";
+import { SlotCopy } from "../../../src/replica/moves/slot-copy.ts";
+import type { Operation, WriteOutcome } from "../../../src/values/operation.ts";
+import type { ClusterOptions, SimulatedCluster } from "../group/cluster.ts";
+import { MemoryStore } from "../../../src/sim/store/memory-store.ts";
+import { keysOf, memoryDisk, read, set, textOf, write } from "../../replica/harness.ts";
+import { MovingGroups } from "./groups.ts";
 
 const STEP_MS = 20;
 const DELETE: Operation = { kind: "delete" };

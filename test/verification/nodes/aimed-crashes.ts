@@ -2,29 +2,29 @@
  * Kills one node, a majority or all nodes right behind a kind of record, or behind a step of a job. A random moment seldom
  * lies between two such steps. Each target that has occurred in a run is drawn equally often, however rare it is.
  */
-import { isDataKey, isPageKey, type Key } from "../../../src/base/key.js";
-import type { Random } from "../../../src/base/random.js";
-import { CLASS_DELETED, isPinned } from "../../../src/codec/record.js";
-import { Shares } from "../../../src/executor/transactions/shares.js";
-import { Collector } from "../../../src/replica/collection/collector.js";
-import { Participant } from "../../../src/replica/collection/participant.js";
-import { Registers } from "../../../src/replica/collection/registers.js";
-import { OldRecords } from "../../../src/replica/flush/old-records.js";
-import { FlushParticipant } from "../../../src/replica/flush/participant.js";
-import { Dropper } from "../../../src/replica/moves/dropper.js";
-import { ImportWriter } from "../../../src/replica/moves/import-writer.js";
-import { Holds } from "../../../src/replica/joint/holds.js";
-import { Ledger } from "../../../src/replica/joint/ledger.js";
-import { Recovery } from "../../../src/replica/joint/recovery.js";
-import { Verdicts } from "../../../src/replica/joint/verdicts.js";
-import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
-import { keyInNamespace } from "../../../src/storage/namespace.js";
-import { oneOf, shuffled } from "../draw.js";
-import { around } from "../swarm/mutants/replaced.js";
-import type { Recorded } from "./replicas/records.js";
-import { watchRunningProcess } from "./running-process.js";
+import { isDataKey, isPageKey, type Key } from "../../../src/base/key.ts";
+import type { Random } from "../../../src/base/random.ts";
+import { CLASS_DELETED, isPinned } from "../../../src/codec/record.ts";
+import { Shares } from "../../../src/executor/transactions/shares.ts";
+import { Collector } from "../../../src/replica/collection/collector.ts";
+import { Participant } from "../../../src/replica/collection/participant.ts";
+import { Registers } from "../../../src/replica/collection/registers.ts";
+import { OldRecords } from "../../../src/replica/flush/old-records.ts";
+import { FlushParticipant } from "../../../src/replica/flush/participant.ts";
+import { Dropper } from "../../../src/replica/moves/dropper.ts";
+import { ImportWriter } from "../../../src/replica/moves/import-writer.ts";
+import { Holds } from "../../../src/replica/joint/holds.ts";
+import { Ledger } from "../../../src/replica/joint/ledger.ts";
+import { Recovery } from "../../../src/replica/joint/recovery.ts";
+import { Verdicts } from "../../../src/replica/joint/verdicts.ts";
+import { CopiedKeys } from "../../../src/replica/loop/copied-keys.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import { keyInNamespace } from "../../../src/storage/namespace.ts";
+import { oneOf, shuffled } from "../draw.ts";
+import { around } from "../swarm/mutants/replaced.ts";
+import type { Recorded } from "./replicas/records.ts";
+import { watchRunningProcess } from "./running-process.ts";
 
 /** A target that has just occurred for the first time may never occur again. */
 const FIRST_TIME_CHANCE = 0.05;

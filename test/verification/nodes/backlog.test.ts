@@ -1,8 +1,8 @@
 // Goal: consumers get full nodes out, and a full node beside a dead one answers definitely (D12, D37).
 import { expect, it } from "vitest";
-import { FILLING } from "./filling.js";
-import { backlogIn, MEMORY } from "./memory.js";
-import { runNodes } from "./run.js";
+import { FILLING } from "./filling.ts";
+import { backlogIn, MEMORY } from "./memory.ts";
+import { runNodes } from "./run.ts";
 
 const CONSUMED = { "job taken beside a dead node": expect.any(Number) };
 

@@ -4,17 +4,17 @@
  * each deletion must then be applied or refused, expired keys must be absent or refused, and consumers must get jobs. At last
  * every node takes writes and has all keys, without an operator.
  */
-import { clientBytes, type Key } from "../../../src/base/key.js";
-import { runTask, type Task, waitFor, waitForAll } from "../../../src/base/task.js";
-import type { Host } from "../../../src/sim/nodes.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import { VirtualClock } from "../../../src/sim/virtual-time.js";
-import { SHORT_KEY_BYTES } from "../../../src/storage/memory-limit.js";
-import { keyInNamespace } from "../../../src/storage/namespace.js";
-import type { RespValue } from "../../support/reply.js";
-import { oneOf } from "../draw.js";
-import { SimulatedServer, type Words } from "./connections/server.js";
-import type { Client, Workload, World } from "./profile.js";
+import { clientBytes, type Key } from "../../../src/base/key.ts";
+import { runTask, type Task, waitFor, waitForAll } from "../../../src/base/task.ts";
+import type { Host } from "../../../src/sim/nodes.ts";
+import { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import { VirtualClock } from "../../../src/sim/virtual-time.ts";
+import { SHORT_KEY_BYTES } from "../../../src/storage/memory-limit.ts";
+import { keyInNamespace } from "../../../src/storage/namespace.ts";
+import type { RespValue } from "../../support/reply.ts";
+import { oneOf } from "../draw.ts";
+import { SimulatedServer, type Words } from "./connections/server.ts";
+import type { Client, Workload, World } from "./profile.ts";
 import { RespFailure } from "../../support/resp.mjs";
 
 interface Queue {
@@ -107,7 +107,7 @@ export class BacklogWorkload implements Workload {
     // The peers of a single full node refuse nothing, so further jobs would only fill their disks.
     const isUnequal = (): boolean =>
       roomy().length === hosts.length - 1 && hosts.some((host) => isFullHost(host) && lacksKeys(host));
-    for (let refusals = 0; refusals < 10 && !isUnequal(); )
+    for (let refusals = 0; refusals < 10 && !isUnequal();)
       refusals = (yield* this.#produce(roomy()[0])) ? 0 : refusals + 1;
     // Until the full node takes nothing more from its peers.
     const further = isUnequal() ? oneOf(this.#world.random, [0, 25]) : 0;
@@ -200,7 +200,7 @@ export class BacklogWorkload implements Workload {
 
   /** It takes whatever the first consumers free. */
   *#keepProducing(): Task<void> {
-    for (let added = 0; added < 60; ) {
+    for (let added = 0; added < 60;) {
       if (yield* this.#produce()) added++;
       else if (this.#hasDrained) yield* this.#makeUpForHorizons();
     }

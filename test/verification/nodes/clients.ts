@@ -2,11 +2,11 @@
  * The clients of a run. Each has one operation at a time, at any node that is open: members, spares, and nodes that
  * have left. The workload decides what an operation is.
  */
-import { assert } from "../../../src/base/assert.js";
-import type { TimerHandle } from "../../../src/base/clock.js";
-import { oneOf } from "../draw.js";
-import type { Host } from "../../../src/sim/nodes.js";
-import type { Client, Workload, World } from "./profile.js";
+import { assert } from "../../../src/base/assert.ts";
+import type { TimerHandle } from "../../../src/base/clock.ts";
+import { oneOf } from "../draw.ts";
+import type { Host } from "../../../src/sim/nodes.ts";
+import type { Client, Workload, World } from "./profile.ts";
 
 /** For this long after a step of a move, clients hardly pause. */
 const HURRY_US = 4000;

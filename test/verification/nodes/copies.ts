@@ -2,19 +2,19 @@
  * The profile `copies`: every repair is a stream (P37), however few keys it has. Clients write meanwhile, dead keys are
  * collected, disks are damaged and lost, and nodes die while they send a page.
  */
-import { NO_BALLOT } from "../../../src/paxos/ballot.js";
-import { type Entry, isAbsent } from "../../../src/paxos/entry.js";
-import { CopiedKeys } from "../../../src/replica/loop/copied-keys.js";
-import { PagePoll } from "../../../src/replica/repair/page-poll.js";
-import { Stream } from "../../../src/replica/repair/stream.js";
-import { oneOf } from "../draw.js";
-import type { ClusterTamper } from "../group/cluster.js";
-import { loseAcknowledged } from "../swarm/mutants/loss-mutants.js";
-import { around } from "../swarm/mutants/replaced.js";
-import { Scene, sceneKey, set } from "../swarm/mutants/scene.js";
-import { forge, rewritten, streamedIn } from "../swarm/mutants/tampered-frames.js";
-import { KeyWorkload } from "./keys.js";
-import type { Profile, World } from "./profile.js";
+import { NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import { type Entry, isAbsent } from "../../../src/paxos/entry.ts";
+import { CopiedKeys } from "../../../src/replica/loop/copied-keys.ts";
+import { PagePoll } from "../../../src/replica/repair/page-poll.ts";
+import { Stream } from "../../../src/replica/repair/stream.ts";
+import { oneOf } from "../draw.ts";
+import type { ClusterTamper } from "../group/cluster.ts";
+import { loseAcknowledged } from "../swarm/mutants/loss-mutants.ts";
+import { around } from "../swarm/mutants/replaced.ts";
+import { Scene, sceneKey, set } from "../swarm/mutants/scene.ts";
+import { forge, rewritten, streamedIn } from "../swarm/mutants/tampered-frames.ts";
+import { KeyWorkload } from "./keys.ts";
+import type { Profile, World } from "./profile.ts";
 
 const ALWAYS_STREAMS = { manyKeys: 0, verifySeconds: 1 } as const;
 

@@ -2,13 +2,13 @@
  * Lets the disk faults of the simulation of one group strike whole nodes. Any disk can report errors or lose its power. Only
  * that of one machine loses or damages data, so every group keeps a sound majority however its slots move (P31).
  */
-import { assert } from "../../../src/base/assert.js";
-import { NodeError } from "../../../src/replica/common/node-error.js";
-import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
-import { StoreOpenError } from "../../../src/storage/errors.js";
-import { type DiskArena, DiskStrikes, type StruckCluster } from "../swarm/disk-strikes.js";
-import type { NodesPlan } from "./profile.js";
+import { assert } from "../../../src/base/assert.ts";
+import { NodeError } from "../../../src/replica/common/node-error.ts";
+import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import { StoreOpenError } from "../../../src/storage/errors.ts";
+import { type DiskArena, DiskStrikes, type StruckCluster } from "../swarm/disk-strikes.ts";
+import type { NodesPlan } from "./profile.ts";
 
 export const DISK_FAULTS = [
   ...["read-error", "write-error", "flush-error", "short-write", "torn-write", "lost-unflushed", "reordered-writes"],

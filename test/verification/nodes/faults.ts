@@ -2,14 +2,14 @@
  * Injects faults into simulated nodes: at random times, just after a step of a move, and where aimed-crashes.ts aims. Each
  * fault ends after a while. A disk is lost only while all members vote for every key, as the protocol assumes (P31).
  */
-import type { Random } from "../../../src/base/random.js";
-import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import { oneOf, shuffled } from "../draw.js";
-import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.js";
-import type { WallClocks } from "../group/wall-clocks.js";
-import { AimedCrashes } from "./aimed-crashes.js";
-import { DISK_FAULTS, DiskFaults } from "./disk-faults.js";
-import type { NodesPlan, World } from "./profile.js";
+import type { Random } from "../../../src/base/random.ts";
+import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
+import { oneOf, shuffled } from "../draw.ts";
+import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.ts";
+import type { WallClocks } from "../group/wall-clocks.ts";
+import { AimedCrashes } from "./aimed-crashes.ts";
+import { DISK_FAULTS, DiskFaults } from "./disk-faults.ts";
+import type { NodesPlan, World } from "./profile.ts";
 
 export const NODE_FAULTS = [
   "kill",

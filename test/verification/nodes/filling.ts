@@ -3,16 +3,16 @@
  * begins late. A write gets OK or DISKFULL, and a read at another node agrees with that. Lists and deletions work, WAIT
  * counts only stored copies, and FLUSHALL brings the space back. Other seeds run backlog.ts.
  */
-import { SteadyCopies } from "../../../src/services/monitoring/steady-copies.js";
-import { REQUEST_MS } from "../../../src/sim/nodes.js";
-import { NativeStore } from "../../../src/storage/native/native-store.js";
-import { DEFAULT_MERGE } from "../../../src/storage/store.js";
-import type { RespValue } from "../../support/reply.js";
-import { oneOf } from "../draw.js";
-import { around } from "../swarm/mutants/replaced.js";
-import { SimulatedServer, type Words } from "./connections/server.js";
-import { type Client, HEALTHY, type Profile, type Workload, type World } from "./profile.js";
-import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.js";
+import { SteadyCopies } from "../../../src/services/monitoring/steady-copies.ts";
+import { REQUEST_MS } from "../../../src/sim/nodes.ts";
+import { NativeStore } from "../../../src/storage/native/native-store.ts";
+import { DEFAULT_MERGE } from "../../../src/storage/store.ts";
+import type { RespValue } from "../../support/reply.ts";
+import { oneOf } from "../draw.ts";
+import { around } from "../swarm/mutants/replaced.ts";
+import { SimulatedServer, type Words } from "./connections/server.ts";
+import { type Client, HEALTHY, type Profile, type Workload, type World } from "./profile.ts";
+import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.ts";
 
 /** SMALL is the least size that the manual gives for a node with peers. In a smaller store, merge can take all the headroom. */
 const [ALONE, SMALL, LARGE] = [16 << 20, 64 << 20, 80 << 20];

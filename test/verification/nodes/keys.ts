@@ -2,17 +2,17 @@
  * Clients that read and write single keys, with every kind of operation. Often they send several writes at once, as a
  * pipeline does, and they prefer keys whose slots are moving. Two independent checkers judge the answers.
  */
-import { slotOfName } from "../../../src/base/hash-slot.js";
-import { rangeOfSlot } from "../../../src/map/cluster-map.js";
-import { wallMsAt } from "../../../src/sim/virtual-time.js";
-import { oneOf } from "../draw.js";
-import { featuresOf } from "../model/operations.js";
-import type { HistoryOperation } from "../swarm/history.js";
-import { judgeHistory } from "../swarm/linearizability.js";
-import { type DrawnCall, generateOperation, ofCall } from "../swarm/operation-generator.js";
-import { callOutcomeOf, keysOf, renderOutcome, type WorkloadKey } from "../swarm/workload.js";
-import type { Client, Workload, World } from "./profile.js";
-import { type Answered, checkVersions } from "./versions.js";
+import { slotOfName } from "../../../src/base/hash-slot.ts";
+import { rangeOfSlot } from "../../../src/map/cluster-map.ts";
+import { wallMsAt } from "../../../src/sim/virtual-time.ts";
+import { oneOf } from "../draw.ts";
+import { featuresOf } from "../model/operations.ts";
+import type { HistoryOperation } from "../swarm/history.ts";
+import { judgeHistory } from "../swarm/linearizability.ts";
+import { type DrawnCall, generateOperation, ofCall } from "../swarm/operation-generator.ts";
+import { callOutcomeOf, keysOf, renderOutcome, type WorkloadKey } from "../swarm/workload.ts";
+import type { Client, Workload, World } from "./profile.ts";
+import { type Answered, checkVersions } from "./versions.ts";
 
 const MOST_PIPELINED = 4;
 /** For the first of 16 calls: around the limits of reused buffers, of the flights of 0.6.0, and of P8. */

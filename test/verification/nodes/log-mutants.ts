@@ -1,10 +1,10 @@
 /** The rules of logs and followers (decision 0015), each broken on purpose. */
-import { Delivery } from "../../../src/executor/logs/delivery.js";
-import { Follower } from "../../../src/executor/logs/follower.js";
-import { LogCalls, ok } from "../../../src/executor/logs/log-calls.js";
-import { type Append, Log } from "../../../src/values/structures/log.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import type { NodesMutant } from "./profile.js";
+import { Delivery } from "../../../src/executor/logs/delivery.ts";
+import { Follower } from "../../../src/executor/logs/follower.ts";
+import { LogCalls, ok } from "../../../src/executor/logs/log-calls.ts";
+import { type Append, Log } from "../../../src/values/structures/log.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "./profile.ts";
 
 function mutant(name: string, rule: string, apply: NodesMutant["apply"]): NodesMutant {
   return { name: `log-${name}`, rule, apply, plan: { nodes: 3, changes: [], thinkMs: 10 } };

@@ -3,17 +3,17 @@
  * node feeds a database, which loses its last changes or everything in a crash. Every sighting of an entry must agree
  * with all others, and in the end every database must catch up unasked.
  */
-import type { Clock } from "../../../src/base/clock.js";
-import { type Key, userKey } from "../../../src/base/key.js";
-import { PlogError } from "../../../src/base/plog-error.js";
-import type { Database } from "../../../src/executor/logs/delivery.js";
-import { Follower } from "../../../src/executor/logs/follower.js";
-import { LogCalls, ok, type Submit } from "../../../src/executor/logs/log-calls.js";
-import type { Keyspace } from "../../../src/values/keyspace.js";
-import type { Append } from "../../../src/values/structures/log.js";
-import { oneOf } from "../draw.js";
-import { LOG_MUTANTS } from "./log-mutants.js";
-import type { Client, Profile, Workload, World } from "./profile.js";
+import type { Clock } from "../../../src/base/clock.ts";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { PlogError } from "../../../src/base/plog-error.ts";
+import type { Database } from "../../../src/executor/logs/delivery.ts";
+import { Follower } from "../../../src/executor/logs/follower.ts";
+import { LogCalls, ok, type Submit } from "../../../src/executor/logs/log-calls.ts";
+import type { Keyspace } from "../../../src/values/keyspace.ts";
+import type { Append } from "../../../src/values/structures/log.ts";
+import { oneOf } from "../draw.ts";
+import { LOG_MUTANTS } from "./log-mutants.ts";
+import type { Client, Profile, Workload, World } from "./profile.ts";
 
 export const LOG_KEYS = ["a", "b", "c"].map((name) => userKey(`log:${name}`));
 const PART_BYTES = 96;

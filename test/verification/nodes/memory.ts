@@ -4,17 +4,17 @@
  * each write. At last all names are deleted, and every node must take writes again by itself (D37).
  * Other seeds run backlog.ts.
  */
-import { type Key, userKey } from "../../../src/base/key.js";
-import { Space } from "../../../src/paxos/space/space.js";
-import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
-import { usualKeyLimitBytes } from "../../../src/storage/memory-limit.js";
-import type { Operation, WriteOutcome } from "../../../src/values/operation.js";
-import { oneOf } from "../draw.js";
-import { around } from "../swarm/mutants/replaced.js";
-import { KeyWorkload } from "./keys.js";
-import { type Client, HEALTHY, type NodesPlan, type Profile, type Workload, type World } from "./profile.js";
-import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.js";
-import { REQUEST_MS } from "../../../src/sim/nodes.js";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import { Space } from "../../../src/paxos/space/space.ts";
+import { DEFAULT_REPAIR } from "../../../src/replica/common/options.ts";
+import { usualKeyLimitBytes } from "../../../src/storage/memory-limit.ts";
+import type { Operation, WriteOutcome } from "../../../src/values/operation.ts";
+import { oneOf } from "../draw.ts";
+import { around } from "../swarm/mutants/replaced.ts";
+import { KeyWorkload } from "./keys.ts";
+import { type Client, HEALTHY, type NodesPlan, type Profile, type Workload, type World } from "./profile.ts";
+import { BACKLOG_COUNTS, BacklogWorkload } from "./backlog.ts";
+import { REQUEST_MS } from "../../../src/sim/nodes.ts";
 
 const LIMIT_BYTES = 2 << 20;
 const NAME_BYTES = 3800;

@@ -1,15 +1,15 @@
 /** The profile "mixed" of `npm run sim`: each seed draws some of all faults, and workloads that run side by side. */
-import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
-import { oneOf, shuffled } from "../draw.js";
-import { before } from "./clients.js";
-import { CONNECTIONS } from "./connections/profile.js";
-import { ALL_FAULTS } from "./faults.js";
-import { KeyWorkload } from "./keys.js";
-import { LOG_KEYS, LOGS } from "./logs.js";
-import type { Client, Profile, Workload, World } from "./profile.js";
-import { STRUCTURES } from "./structures/profile.js";
-import { StructureWorkload } from "./structures/workload.js";
-import { TRANSACTIONS } from "./transactions/profile.js";
+import { DEFAULT_REPAIR } from "../../../src/replica/common/options.ts";
+import { oneOf, shuffled } from "../draw.ts";
+import { before } from "./clients.ts";
+import { CONNECTIONS } from "./connections/profile.ts";
+import { ALL_FAULTS } from "./faults.ts";
+import { KeyWorkload } from "./keys.ts";
+import { LOG_KEYS, LOGS } from "./logs.ts";
+import type { Client, Profile, Workload, World } from "./profile.ts";
+import { STRUCTURES } from "./structures/profile.ts";
+import { StructureWorkload } from "./structures/workload.ts";
+import { TRANSACTIONS } from "./transactions/profile.ts";
 
 /** Each has keys of its own. */
 const WORKLOADS: readonly Profile["workload"][] = [

@@ -2,15 +2,15 @@
  * Mutants of the rules for moving slots (M1 to M13 in docs/internals/moving-slots.md). Each replaces methods of the
  * real code.
  */
-import { type ClusterMap, heldRange } from "../../../src/map/cluster-map.js";
-import { ClusterMapService } from "../../../src/node/cluster-map-service.js";
-import { MoveAgreement } from "../../../src/replica/moves/agreement.js";
-import { SlotStates } from "../../../src/replica/gate/slot-states.js";
-import { HeldKeys } from "../../../src/replica/moves/held-keys.js";
-import { SlotNotes } from "../../../src/replica/gate/slot-notes.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import { lateCoordinator, replicaBehindAtClose, restartWithOldMap, undecidedAtClose } from "./move-scenarios.js";
-import type { NodesMutant, NodesPlan } from "./profile.js";
+import { type ClusterMap, heldRange } from "../../../src/map/cluster-map.ts";
+import { ClusterMapService } from "../../../src/node/cluster-map-service.ts";
+import { MoveAgreement } from "../../../src/replica/moves/agreement.ts";
+import { SlotStates } from "../../../src/replica/gate/slot-states.ts";
+import { HeldKeys } from "../../../src/replica/moves/held-keys.ts";
+import { SlotNotes } from "../../../src/replica/gate/slot-notes.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import { lateCoordinator, replicaBehindAtClose, restartWithOldMap, undecidedAtClose } from "./move-scenarios.ts";
+import type { NodesMutant, NodesPlan } from "./profile.ts";
 
 /** All slots move from one group to a few others, with many clients and faults. */
 const BUSY: Partial<NodesPlan> = {

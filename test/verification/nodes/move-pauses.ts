@@ -1,8 +1,8 @@
 /** An operator pauses and resumes the moves, again and again. A pause gives up the copy that is under way (M3). */
-import { type ClusterMap, mapHolders } from "../../../src/map/index.js";
-import { withPause } from "../../../src/map/move-orders.js";
-import { oneOf } from "../draw.js";
-import type { World } from "./profile.js";
+import { type ClusterMap, mapHolders } from "../../../src/map/index.ts";
+import { withPause } from "../../../src/map/move-orders.ts";
+import { oneOf } from "../draw.ts";
+import type { World } from "./profile.ts";
 
 const LOOK_US = 5000;
 /** Pause before an order without an answer is given again. */

@@ -1,12 +1,12 @@
 /** Moves with faults at exact moments. Each scenario returns a violation, or null. */
-import { SLOTS } from "../../../src/base/hash-slot.js";
-import { userKey } from "../../../src/base/key.js";
-import type { ClusterMap, Stage } from "../../../src/map/cluster-map.js";
-import { withAddedNodes, withoutNodes } from "../../../src/map/move-orders.js";
-import { ClusterMapService } from "../../../src/node/cluster-map-service.js";
-import { NodeNotes } from "../../../src/node/node-notes.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import { NodesScene } from "./scene.js";
+import { SLOTS } from "../../../src/base/hash-slot.ts";
+import { userKey } from "../../../src/base/key.ts";
+import type { ClusterMap, Stage } from "../../../src/map/cluster-map.ts";
+import { withAddedNodes, withoutNodes } from "../../../src/map/move-orders.ts";
+import { ClusterMapService } from "../../../src/node/cluster-map-service.ts";
+import { NodeNotes } from "../../../src/node/node-notes.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import { NodesScene } from "./scene.ts";
 
 const KEY = userKey("k");
 const OLD = ["n1", "n2", "n3"];

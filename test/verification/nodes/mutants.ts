@@ -1,10 +1,10 @@
 /** Hunts the mutants of all profiles of whole nodes, for `npm run mutants`. */
-import { UNDECIDED } from "../swarm/linearizability.js";
-import type { MutantSuite } from "../swarm/mutants/mutant-suite.js";
-import type { NodesMutant, Profile } from "./profile.js";
-import { NODE_PROFILES } from "./profiles.js";
-import { runNodes } from "./run.js";
-import { byScenario, bySeeds, type Kill } from "../swarm/mutants/seeds.js";
+import { UNDECIDED } from "../swarm/linearizability.ts";
+import type { MutantSuite } from "../swarm/mutants/mutant-suite.ts";
+import type { NodesMutant, Profile } from "./profile.ts";
+import { NODE_PROFILES } from "./profiles.ts";
+import { runNodes } from "./run.ts";
+import { byScenario, bySeeds, type Kill } from "../swarm/mutants/seeds.ts";
 
 const MOST_SEEDS = 200;
 

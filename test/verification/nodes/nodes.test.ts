@@ -1,14 +1,14 @@
 // Goal: whole nodes violate nothing, a seed repeats its run, and the checks can fail. Method: the first seed of each
 // profile of `npm run sim`, and the mutants that a scenario catches. `npm run mutants` hunts the others.
 import { describe, expect, it } from "vitest";
-import { plainRead } from "../../support/read-outcome.js";
-import { bytes } from "../model/value-model.js";
-import { KeyWorkload } from "./keys.js";
-import { huntNodesMutant } from "./mutants.js";
-import type { Client, Profile } from "./profile.js";
-import { NODE_PROFILES } from "./profiles.js";
-import { runNodes } from "./run.js";
-import { type Answered, checkVersions } from "./versions.js";
+import { plainRead } from "../../support/read-outcome.ts";
+import { bytes } from "../model/value-model.ts";
+import { KeyWorkload } from "./keys.ts";
+import { huntNodesMutant } from "./mutants.ts";
+import type { Client, Profile } from "./profile.ts";
+import { NODE_PROFILES } from "./profiles.ts";
+import { runNodes } from "./run.ts";
+import { type Answered, checkVersions } from "./versions.ts";
 
 /** Their own folders have a seed for each event. */
 const WITH_EVENTS = ["overload", "sickness"];

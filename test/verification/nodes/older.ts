@@ -1,9 +1,9 @@
 /** Nodes of the previous release in a simulated cluster. All begin with that release, and some are upgraded when they start again. */
 import { createRequire } from "node:module";
 import { resolve } from "node:path";
-import type { Random } from "../../../src/base/random.js";
-import type { openGroups } from "../../../src/node/open-groups.js";
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
+import type { Random } from "../../../src/base/random.ts";
+import type { openGroups } from "../../../src/node/open-groups.ts";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
 
 const UPGRADE_CHANCE = 0.3;
 

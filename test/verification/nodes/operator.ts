@@ -2,20 +2,20 @@
  * The operator of a simulated cluster orders one change after the other. An order goes to the map service of a node that
  * holds the map, and is repeated until that node confirms it. The nodes do the rest.
  */
-import type { Random } from "../../../src/base/random.js";
-import { type ClusterMap, mapHolders, withReplacement } from "../../../src/map/index.js";
+import type { Random } from "../../../src/base/random.ts";
+import { type ClusterMap, mapHolders, withReplacement } from "../../../src/map/index.ts";
 import {
   rebalanced,
   withAddedNodes,
   withCopies,
   withExchangedNode,
   withoutNodes,
-} from "../../../src/map/move-orders.js";
-import { moveProgress } from "../../../src/map/move-progress.js";
-import { oneOf, shuffled } from "../draw.js";
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
-import type { Change } from "./profile.js";
-import { machineOf, workerId, workerOf } from "../../../src/base/workers.js";
+} from "../../../src/map/move-orders.ts";
+import { moveProgress } from "../../../src/map/move-progress.ts";
+import { oneOf, shuffled } from "../draw.ts";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import type { Change } from "./profile.ts";
+import { machineOf, workerId, workerOf } from "../../../src/base/workers.ts";
 
 interface Order {
   /** New machines. They must be connected before the order is given. */

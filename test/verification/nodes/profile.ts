@@ -4,13 +4,13 @@
  *
  * A run has no real timers, and no promises but those of backups/realm.ts, and `World.random` is its only source of chance.
  */
-import type { WorkKind } from "../../../src/base/budget.js";
-import type { Random } from "../../../src/base/random.js";
-import type { Node } from "../../../src/node/node.js";
-import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import type { NodeTuning, SimulatedNodes } from "../../../src/sim/nodes.js";
-import type { WallClocks } from "../group/wall-clocks.js";
-import type { OlderRelease } from "./older.js";
+import type { WorkKind } from "../../../src/base/budget.ts";
+import type { Random } from "../../../src/base/random.ts";
+import type { Node } from "../../../src/node/node.ts";
+import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
+import type { NodeTuning, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import type { WallClocks } from "../group/wall-clocks.ts";
+import type { OlderRelease } from "./older.ts";
 
 export interface Profile {
   readonly name: string;

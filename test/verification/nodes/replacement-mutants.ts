@@ -1,10 +1,10 @@
 /** The mutant of the one rule that a replacement in place needs beyond those for lost disks (P33). */
-import { userKey } from "../../../src/base/key.js";
-import { FrameWriter } from "../../../src/codec/frame.js";
-import { Contacts } from "../../../src/mesh/contacts.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import type { NodesMutant } from "./profile.js";
-import { NodesScene } from "./scene.js";
+import { userKey } from "../../../src/base/key.ts";
+import { FrameWriter } from "../../../src/codec/frame.ts";
+import { Contacts } from "../../../src/mesh/contacts.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "./profile.ts";
+import { NodesScene } from "./scene.ts";
 
 /**
  * The nodes n1 and n4 alone hold a write. Then n1 loses its disk, and starts with a configuration that names n3, which n4

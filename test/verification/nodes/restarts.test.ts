@@ -1,11 +1,11 @@
 // Goal: replicas come to agree after interrupted work, and the check for that can fail. Method: scripted steps on simulated nodes.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { Participant } from "../../../src/replica/collection/participant.js";
-import type { OpenSlots } from "../../../src/replica/gate/open-slots.js";
-import { SlotStates } from "../../../src/replica/gate/slot-states.js";
-import { around } from "../swarm/mutants/replaced.js";
-import { A, inScene, type JointScene } from "./joint/scene.js";
-import { findDisagreement } from "./replicas/agreement.js";
+import { Participant } from "../../../src/replica/collection/participant.ts";
+import type { OpenSlots } from "../../../src/replica/gate/open-slots.ts";
+import { SlotStates } from "../../../src/replica/gate/slot-states.ts";
+import { around } from "../swarm/mutants/replaced.ts";
+import { A, inScene, type JointScene } from "./joint/scene.ts";
+import { findDisagreement } from "./replicas/agreement.ts";
 
 function expectAgreement(scene: JointScene): void {
   scene.runUntil(() => findDisagreement(scene) === null, 20_000, 100);

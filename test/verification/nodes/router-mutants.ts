@@ -1,12 +1,12 @@
 /** Mutants of the router, which carries operations to the nodes that hold their keys. */
-import { userKey } from "../../../src/base/key.js";
-import { KeyHost } from "../../../src/router/key-host.js";
-import { RemoteKeys } from "../../../src/router/remote-keys.js";
-import { IGNORE_REPLIES } from "../../../src/values/keys.js";
-import { bytes } from "../model/value-model.js";
-import { replaced } from "../swarm/mutants/replaced.js";
-import type { NodesMutant } from "./profile.js";
-import { NodesScene } from "./scene.js";
+import { userKey } from "../../../src/base/key.ts";
+import { KeyHost } from "../../../src/router/key-host.ts";
+import { RemoteKeys } from "../../../src/router/remote-keys.ts";
+import { IGNORE_REPLIES } from "../../../src/values/keys.ts";
+import { bytes } from "../model/value-model.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "./profile.ts";
+import { NodesScene } from "./scene.ts";
 
 /** n1 is to be replaced, so it sends a write to n2. The order is withdrawn while that write is on its way (P15). */
 function writeAfterReturn(): string | null {

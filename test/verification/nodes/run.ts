@@ -2,30 +2,30 @@
  * Runs one seed of a profile. Clients work while the operator changes the cluster and faults occur. Then the faults end:
  * all changes must complete, all operations end, and all members vote, serve and agree. At last the workload judges its answers.
  */
-import { SLOTS } from "../../../src/base/hash-slot.js";
-import { Random } from "../../../src/base/random.js";
-import { type ClusterMap, mapText } from "../../../src/map/index.js";
-import { DEFAULT_REPAIR } from "../../../src/replica/common/options.js";
-import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import { memoryMedium } from "../../../src/sim/memory-medium.js";
-import { VirtualTime } from "../../../src/sim/virtual-time.js";
-import { oneOf } from "../draw.js";
-import { WallClocks } from "../group/wall-clocks.js";
-import { engineMedium } from "../swarm/engine-medium.js";
-import type { EngineName } from "../swarm/plan.js";
-import { RENDERER } from "../swarm/render.js";
-import type { SeedResult } from "../swarm/run.js";
-import type { Target } from "./aimed-crashes.js";
-import { Clients } from "./clients.js";
-import { type Host, type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.js";
-import { compareFastSteps } from "../fast/compare.js";
-import { Faults, NODE_FAULTS } from "./faults.js";
-import { MovePauses } from "./move-pauses.js";
-import { OlderRelease } from "./older.js";
-import { Operator } from "./operator.js";
-import type { Client, NodesPlan, Profile, Workload, World } from "./profile.js";
-import { findDisagreement } from "./replicas/agreement.js";
-import { checkedMedium } from "./replicas/checked-medium.js";
+import { SLOTS } from "../../../src/base/hash-slot.ts";
+import { Random } from "../../../src/base/random.ts";
+import { type ClusterMap, mapText } from "../../../src/map/index.ts";
+import { DEFAULT_REPAIR } from "../../../src/replica/common/options.ts";
+import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
+import { memoryMedium } from "../../../src/sim/memory-medium.ts";
+import { VirtualTime } from "../../../src/sim/virtual-time.ts";
+import { oneOf } from "../draw.ts";
+import { WallClocks } from "../group/wall-clocks.ts";
+import { engineMedium } from "../swarm/engine-medium.ts";
+import type { EngineName } from "../swarm/plan.ts";
+import { RENDERER } from "../swarm/render.ts";
+import type { SeedResult } from "../swarm/run.ts";
+import type { Target } from "./aimed-crashes.ts";
+import { Clients } from "./clients.ts";
+import { type Host, type NodesOptions, type NodesWatch, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import { compareFastSteps } from "../fast/compare.ts";
+import { Faults, NODE_FAULTS } from "./faults.ts";
+import { MovePauses } from "./move-pauses.ts";
+import { OlderRelease } from "./older.ts";
+import { Operator } from "./operator.ts";
+import type { Client, NodesPlan, Profile, Workload, World } from "./profile.ts";
+import { findDisagreement } from "./replicas/agreement.ts";
+import { checkedMedium } from "./replicas/checked-medium.ts";
 
 export interface NodesRunOptions extends Partial<NodesPlan> {
   readonly engine?: EngineName;

@@ -1,7 +1,7 @@
 /** Tells a probe which simulated process is handling an event. */
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.js";
-import { ProcessSwitch } from "../../../src/sim/process-switch.js";
-import { around } from "../swarm/mutants/replaced.js";
+import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import { ProcessSwitch } from "../../../src/sim/process-switch.ts";
+import { around } from "../swarm/mutants/replaced.ts";
 
 export interface RunningProcess {
   /** Undefined outside of any process. */

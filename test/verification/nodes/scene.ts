@@ -1,12 +1,12 @@
 /** Scripted steps on simulated nodes, for cases that a search seldom reaches. */
-import type { Key } from "../../../src/base/key.js";
-import { Random } from "../../../src/base/random.js";
-import type { Node } from "../../../src/node/node.js";
-import { type NodesOptions, SimulatedNodes } from "../../../src/sim/nodes.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import { compareFastSteps } from "../fast/compare.js";
-import { bytes, text } from "../model/value-model.js";
-import { Operator } from "./operator.js";
+import type { Key } from "../../../src/base/key.ts";
+import { Random } from "../../../src/base/random.ts";
+import type { Node } from "../../../src/node/node.ts";
+import { type NodesOptions, SimulatedNodes } from "../../../src/sim/nodes.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import { compareFastSteps } from "../fast/compare.ts";
+import { bytes, text } from "../model/value-model.ts";
+import { Operator } from "./operator.ts";
 
 const PATIENCE_MS = 60_000;
 

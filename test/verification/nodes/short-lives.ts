@@ -2,12 +2,12 @@
  * Like a job queue: one commit creates two keys, and plain writes delete them at once. So a collection can remove a key while
  * its commit is still remembered. No such key may come back. They lie in a database that no other workload reads.
  */
-import { databaseKey, type Key } from "../../../src/base/key.js";
-import type { Keyspace } from "../../../src/values/keyspace.js";
-import { IGNORE_REPLIES, type ReplySink } from "../../../src/values/keys.js";
-import { oneOf } from "../draw.js";
-import { before } from "./clients.js";
-import type { Client, Workload, World } from "./profile.js";
+import { databaseKey, type Key } from "../../../src/base/key.ts";
+import type { Keyspace } from "../../../src/values/keyspace.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../../../src/values/keys.ts";
+import { oneOf } from "../draw.ts";
+import { before } from "./clients.ts";
+import type { Client, Workload, World } from "./profile.ts";
 
 const DATABASE = 9;
 /** These bound the cost of a seed. */

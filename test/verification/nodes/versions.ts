@@ -3,10 +3,10 @@
  * - Order: versions follow real time, and the writes through one node follow the order of their calls (P15).
  * - Effects: a write turns the version below it into what the value model says, and reads return that.
  */
-import { wallMsAt } from "../../../src/sim/virtual-time.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import { modelCertain, type ModelValue, resultText, text } from "../model/value-model.js";
-import type { World } from "./profile.js";
+import { wallMsAt } from "../../../src/sim/virtual-time.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import { modelCertain, type ModelValue, resultText, text } from "../model/value-model.ts";
+import type { World } from "./profile.ts";
 
 export interface Answered {
   readonly key: string;

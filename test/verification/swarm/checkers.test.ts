@@ -3,16 +3,16 @@
  * where it matters the valid case too.
  */
 import { describe, expect, it } from "vitest";
-import { userKey } from "../../../src/base/key.js";
-import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.js";
-import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../../src/paxos/ballot.js";
-import type { RecordWrite } from "../../../src/paxos/effects.js";
-import { type AppliedRequest, type Entry, makeEntry } from "../../../src/paxos/entry.js";
-import type { Operation } from "../../../src/values/operation.js";
-import { set } from "../../replica/harness.js";
-import { type ClientOperation, Ledger } from "./ledger.js";
-import { Oracle } from "./oracle.js";
-import { plainRead } from "../../support/read-outcome.js";
+import { userKey } from "../../../src/base/key.ts";
+import { encodeHeader, RECORD_HEADER_BYTES, recordValue } from "../../../src/codec/record.ts";
+import { type Ballot, NO_BALLOT, ordinaryBallot, fastBallot } from "../../../src/paxos/ballot.ts";
+import type { RecordWrite } from "../../../src/paxos/effects.ts";
+import { type AppliedRequest, type Entry, makeEntry } from "../../../src/paxos/entry.ts";
+import type { Operation } from "../../../src/values/operation.ts";
+import { set } from "../../replica/harness.ts";
+import { type ClientOperation, Ledger } from "./ledger.ts";
+import { Oracle } from "./oracle.ts";
+import { plainRead } from "../../support/read-outcome.ts";
 
 const KEY = userKey("k");
 const B1 = ordinaryBallot(1, 0, 1);

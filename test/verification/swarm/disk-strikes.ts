@@ -3,21 +3,21 @@
  * loss and damage affect only expendable replicas. Some losses are detectable only by what the peers remember (P29).
  * They happen while no other fault is active.
  */
-import type { Key } from "../../../src/base/key.js";
-import type { Random } from "../../../src/base/random.js";
-import type { NodeError } from "../../../src/replica/common/node-error.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { NodeStats } from "../../../src/replica/service.js";
-import type { SimulatedDisk } from "../../../src/sim/medium.js";
-import { MemoryDisk } from "../../../src/sim/store/memory-disk.js";
-import type { MemoryFaults } from "../../../src/sim/store/memory-store.js";
-import type { Store } from "../../../src/storage/store.js";
-import type { StoreOpenError } from "../../../src/storage/errors.js";
-import { nameOf, type SimulatedCluster } from "../group/cluster.js";
-import type { Report } from "./oracle.js";
-import { type DiskFaultKind, EngineDisk } from "./engine-disk.js";
-import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import type { Plan } from "./plan.js";
+import type { Key } from "../../../src/base/key.ts";
+import type { Random } from "../../../src/base/random.ts";
+import type { NodeError } from "../../../src/replica/common/node-error.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { NodeStats } from "../../../src/replica/service.ts";
+import type { SimulatedDisk } from "../../../src/sim/medium.ts";
+import { MemoryDisk } from "../../../src/sim/store/memory-disk.ts";
+import type { MemoryFaults } from "../../../src/sim/store/memory-store.ts";
+import type { Store } from "../../../src/storage/store.ts";
+import type { StoreOpenError } from "../../../src/storage/errors.ts";
+import { nameOf, type SimulatedCluster } from "../group/cluster.ts";
+import type { Report } from "./oracle.ts";
+import { type DiskFaultKind, EngineDisk } from "./engine-disk.ts";
+import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
+import type { Plan } from "./plan.ts";
 
 interface StruckNode {
   stats(): Pick<NodeStats, "mode" | "restoring" | "corruptKeys" | "loss" | "lossAll" | "incarnation">;

@@ -1,13 +1,13 @@
 /** Loads and types the simulator's addon (native/sim): the engine on simulated disks. The product does not use it. */
 import { join } from "node:path";
-import { PACKAGE_ROOT } from "../../../src/storage/package-root.js";
+import { PACKAGE_ROOT } from "../../../src/storage/package-root.ts";
 import {
   type AddonFacts,
   type AddonFailure,
   type AddonOptions,
   requireAddon,
   type StoreCalls,
-} from "../../../src/storage/native/addon.js";
+} from "../../../src/storage/native/addon.ts";
 
 /** native/sim/disk_object.h describes the methods. */
 export interface DiskHandle {

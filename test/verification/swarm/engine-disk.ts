@@ -2,9 +2,9 @@
  * The simulated disk of one replica for the native engine: one or two volumes in memory, with the faults of real disks
  * and power failures. It outlives the processes that use it.
  */
-import { assert } from "../../../src/base/assert.js";
-import type { SimulatedDisk } from "../../../src/sim/medium.js";
-import { type DiskHandle, loadSimAddon } from "./engine-addon.js";
+import { assert } from "../../../src/base/assert.ts";
+import type { SimulatedDisk } from "../../../src/sim/medium.ts";
+import { type DiskHandle, loadSimAddon } from "./engine-addon.ts";
 
 export const DISK_FAULTS = [
   "read-error",

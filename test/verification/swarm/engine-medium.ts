@@ -1,12 +1,12 @@
 /** The native engine on simulated devices, as a medium of simulated clusters. */
-import { assert } from "../../../src/base/assert.js";
-import { RECORD_HASH_OFFSET } from "../../../src/codec/record.js";
-import type { Medium } from "../../../src/sim/medium.js";
-import { memoryMedium } from "../../../src/sim/memory-medium.js";
-import { StoreOpenError } from "../../../src/storage/errors.js";
-import { LARGE_VALUE_BYTES } from "../../../src/storage/store.js";
-import { EngineDisk } from "./engine-disk.js";
-import { openEngineStore } from "./engine-store.js";
+import { assert } from "../../../src/base/assert.ts";
+import { RECORD_HASH_OFFSET } from "../../../src/codec/record.ts";
+import type { Medium } from "../../../src/sim/medium.ts";
+import { memoryMedium } from "../../../src/sim/memory-medium.ts";
+import { StoreOpenError } from "../../../src/storage/errors.ts";
+import { LARGE_VALUE_BYTES } from "../../../src/storage/store.ts";
+import { EngineDisk } from "./engine-disk.ts";
+import { openEngineStore } from "./engine-store.ts";
 
 export interface EngineMediumOptions {
   /** Volumes of each disk, which share its capacity. Default 1. */

@@ -3,12 +3,12 @@
  * of the engine is one call of the injected scheduler. So the scheduler decides when a write, a flush or a read ends,
  * and the same calls give the same results and the same bytes on the disk.
  */
-import { assert } from "../../../src/base/assert.js";
-import { DURABILITY, toError, toFacts } from "../../../src/storage/native/addon-answer.js";
-import { type AddonOptions, isFailure, type OpenHandle } from "../../../src/storage/native/addon.js";
-import { LAYOUT } from "../../../src/storage/native/layout.js";
-import { NativeStore, type StoreHost } from "../../../src/storage/native/native-store.js";
-import { StoreOpenError } from "../../../src/storage/errors.js";
+import { assert } from "../../../src/base/assert.ts";
+import { DURABILITY, toError, toFacts } from "../../../src/storage/native/addon-answer.ts";
+import { type AddonOptions, isFailure, type OpenHandle } from "../../../src/storage/native/addon.ts";
+import { LAYOUT } from "../../../src/storage/native/layout.ts";
+import { NativeStore, type StoreHost } from "../../../src/storage/native/native-store.ts";
+import { StoreOpenError } from "../../../src/storage/errors.ts";
 import {
   DEFAULT_MERGE,
   LARGE_VALUE_BYTES,
@@ -17,10 +17,10 @@ import {
   type ScrubOptions,
   type StoreFacts,
   type StoreSink,
-} from "../../../src/storage/store.js";
-import type { SimulatedStore } from "../../../src/sim/medium.js";
-import { loadSimAddon, type SteppedHandle } from "./engine-addon.js";
-import type { EngineDisk } from "./engine-disk.js";
+} from "../../../src/storage/store.ts";
+import type { SimulatedStore } from "../../../src/sim/medium.ts";
+import { loadSimAddon, type SteppedHandle } from "./engine-addon.ts";
+import type { EngineDisk } from "./engine-disk.ts";
 
 export interface EngineStoreOptions {
   readonly disk: EngineDisk;

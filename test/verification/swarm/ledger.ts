@@ -7,18 +7,18 @@
  * The ledger evaluates operations with the value model, not with the code of the proposer. The search in linearizability.ts
  * does not use positions and checks the same answers independently.
  */
-import { isUserKey, type Key } from "../../../src/base/key.js";
-import { type AppliedRequest, type Entry, isAbsent, requestsOf } from "../../../src/paxos/entry.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
+import { isUserKey, type Key } from "../../../src/base/key.ts";
+import { type AppliedRequest, type Entry, isAbsent, requestsOf } from "../../../src/paxos/entry.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
 import {
   KEEP_EXPIRY,
   type Operation,
   type ReadOutcome,
   type Result,
   type WriteOutcome,
-} from "../../../src/values/operation.js";
-import { modelCertain, type ModelValue, resultText } from "../model/value-model.js";
-import type { KeyFacts, Oracle, Report } from "./oracle.js";
+} from "../../../src/values/operation.ts";
+import { modelCertain, type ModelValue, resultText } from "../model/value-model.ts";
+import type { KeyFacts, Oracle, Report } from "./oracle.ts";
 
 /** One operation of one client, from its call to its answer. */
 export interface ClientOperation {

@@ -3,9 +3,9 @@
  * expects versions that rise by one, so this file removes the gaps from a history. The ledger has already checked the
  * versions.
  */
-import { userKey } from "../../../src/base/key.js";
-import type { HistoryOperation } from "./history.js";
-import type { KeyFacts, Oracle } from "./oracle.js";
+import { userKey } from "../../../src/base/key.ts";
+import type { HistoryOperation } from "./history.ts";
+import type { KeyFacts, Oracle } from "./oracle.ts";
 
 /** Versions above `from` and up to `to` were skipped. */
 interface Gap {

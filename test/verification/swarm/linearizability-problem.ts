@@ -3,7 +3,7 @@
  * order from those that may have one. It also derives facts from the replies once for the whole key, so that the search
  * need not try them in each configuration.
  */
-import { assert } from "../../../src/base/assert.js";
+import { assert } from "../../../src/base/assert.ts";
 import {
   safeInteger,
   type Call,
@@ -11,7 +11,7 @@ import {
   type KeyState,
   type Reply,
   VERSIONS_PER_POSITION,
-} from "./history.js";
+} from "./history.ts";
 
 /** An operation that must have a place in the order. */
 export interface Required {

@@ -11,9 +11,9 @@ import {
   type HistoryOperation,
   type KeyState,
   type Reply,
-} from "./history.js";
-import { checkHistory, checkKey, describeFailures, MAX_CONFIGURATIONS } from "./linearizability.js";
-import { mutateHistory, registerHistory } from "./register-history.js";
+} from "./history.ts";
+import { checkHistory, checkKey, describeFailures, MAX_CONFIGURATIONS } from "./linearizability.ts";
+import { mutateHistory, registerHistory } from "./register-history.ts";
 
 const SEED = Number(process.env["PLOGDB_SEED"] ?? 20260101);
 const ALL: readonly Call["kind"][] = ["read", "set", "set-absent", "delete", "add", "read-version", "set-version"];

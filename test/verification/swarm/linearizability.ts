@@ -21,7 +21,7 @@
  * an absent key at or after that time, which makes its version jump (F1). No client sees this step or its horizon, so the
  * search tries it like an UNKNOWN write.
  */
-import { assert } from "../../../src/base/assert.js";
+import { assert } from "../../../src/base/assert.ts";
 import {
   applyCall,
   describeOperation,
@@ -32,8 +32,8 @@ import {
   type Call,
   type HistoryOperation,
   type KeyState,
-} from "./history.js";
-import { horizonsToTry, prepare, versionBefore, type Problem, type Required } from "./linearizability-problem.js";
+} from "./history.ts";
+import { horizonsToTry, prepare, versionBefore, type Problem, type Required } from "./linearizability-problem.ts";
 
 /** Configurations of one key until the search gives up with the verdict "undecided". */
 export const MAX_CONFIGURATIONS = 2_000_000;

@@ -2,9 +2,9 @@
  * Names of keys in a certain hash range. A collection compares all keys of a hash range, so a cluster with few keys
  * tests it only when they share one.
  */
-import { userKey } from "../../../src/base/key.js";
-import { rangeOfBucket } from "../../../src/replica/gate/survey.js";
-import { bucketOf } from "../../../src/sim/store/memory-scan.js";
+import { userKey } from "../../../src/base/key.ts";
+import { rangeOfBucket } from "../../../src/replica/gate/survey.ts";
+import { bucketOf } from "../../../src/sim/store/memory-scan.ts";
 
 const known = new Map<string, string>();
 

@@ -4,16 +4,16 @@
  * disk loses state silently, no other fault is active, because nodes detect such a loss only with the help of their
  * peers (P29).
  */
-import type { Random } from "../../../src/base/random.js";
-import type { NodeError } from "../../../src/replica/common/node-error.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { SimulatedCluster } from "../group/cluster.js";
-import { DiskStrikes } from "./disk-strikes.js";
-import { FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.js";
-import { strikeNetwork } from "./network-strikes.js";
-import type { Oracle, Report } from "./oracle.js";
-import type { Plan } from "./plan.js";
-import { StoreOpenError } from "../../../src/storage/errors.js";
+import type { Random } from "../../../src/base/random.ts";
+import type { NodeError } from "../../../src/replica/common/node-error.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { SimulatedCluster } from "../group/cluster.ts";
+import { DiskStrikes } from "./disk-strikes.ts";
+import { FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.ts";
+import { strikeNetwork } from "./network-strikes.ts";
+import type { Oracle, Report } from "./oracle.ts";
+import type { Plan } from "./plan.ts";
+import { StoreOpenError } from "../../../src/storage/errors.ts";
 
 /** After this many failed starts in sequence, a damaged machine is replaced. */
 const MOST_FAILED_STARTS = 4;

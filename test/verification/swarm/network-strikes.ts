@@ -1,8 +1,8 @@
 /** Injects network faults: partitions, blocked and half-open connections, slow readers. Each fault ends after a while. */
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { FaultKind } from "../../../src/sim/fault-kinds.js";
-import type { Arena } from "./nemesis.js";
-import type { CutMode } from "../group/network.js";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { FaultKind } from "../../../src/sim/fault-kinds.ts";
+import type { Arena } from "./nemesis.ts";
+import type { CutMode } from "../group/network.ts";
 
 type Direction = readonly [from: ReplicaId, to: ReplicaId];
 

@@ -4,10 +4,10 @@
  * - mixed: several writes use the same small numbers.
  * - rich: reads, and every write of model/operations.ts. The ledger checks these keys by their versions.
  */
-import type { Random } from "../../../src/base/random.js";
-import { NO_EXPIRY, type Operation } from "../../../src/values/operation.js";
-import { drawWrite } from "../model/operations.js";
-import type { Call } from "./history.js";
+import type { Random } from "../../../src/base/random.ts";
+import { NO_EXPIRY, type Operation } from "../../../src/values/operation.ts";
+import { drawWrite } from "../model/operations.ts";
+import type { Call } from "./history.ts";
 
 export type KeySort = "counter" | "register" | "mixed" | "rich";
 

@@ -5,15 +5,15 @@
  * - A position never has two chosen entries (P6).
  * - A replica never goes back behind its durable state (P1, P4).
  */
-import type { Key } from "../../../src/base/key.js";
-import { NODE_NAMESPACE } from "../../../src/base/key.js";
-import { type Head, headOf } from "../../../src/codec/record.js";
-import { type Ballot, isBallot, isFastBallot, sameBallot, type ReplicaId } from "../../../src/paxos/ballot.js";
-import { absentEntry, decodeEntry, type Entry, GENESIS } from "../../../src/paxos/entry.js";
-import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
-import type { LoadedKey, Store, StoreStatus } from "../../../src/storage/store.js";
-import { describe, isAtLeast, NOTHING, type Standing, standingOf } from "./standing.js";
-import type { StoreWatch } from "../group/tapped-store.js";
+import type { Key } from "../../../src/base/key.ts";
+import { NODE_NAMESPACE } from "../../../src/base/key.ts";
+import { type Head, headOf } from "../../../src/codec/record.ts";
+import { type Ballot, isBallot, isFastBallot, sameBallot, type ReplicaId } from "../../../src/paxos/ballot.ts";
+import { absentEntry, decodeEntry, type Entry, GENESIS } from "../../../src/paxos/entry.ts";
+import { emptyLoadedKey } from "../../../src/storage/loaded-key.ts";
+import type { LoadedKey, Store, StoreStatus } from "../../../src/storage/store.ts";
+import { describe, isAtLeast, NOTHING, type Standing, standingOf } from "./standing.ts";
+import type { StoreWatch } from "../group/tapped-store.ts";
 
 /** Reports a violation. */
 export type Report = (checker: string, text: string) => void;

@@ -3,11 +3,11 @@
  * clients and speeds of disks, so that many seeds cover rare combinations (swarm testing). An option of the command
  * line replaces one parameter and does not change the others.
  */
-import { Random } from "../../../src/base/random.js";
-import type { CollectionOptions } from "../../../src/replica/common/options.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import { LARGE_VALUE_BYTES } from "../../../src/storage/store.js";
-import { ENGINE_KINDS, FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.js";
+import { Random } from "../../../src/base/random.ts";
+import type { CollectionOptions } from "../../../src/replica/common/options.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import { LARGE_VALUE_BYTES } from "../../../src/storage/store.ts";
+import { ENGINE_KINDS, FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.ts";
 
 export type EngineName = "native" | "memory";
 

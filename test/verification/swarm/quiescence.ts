@@ -4,17 +4,17 @@
  * - All key instances become idle, and all replicas have the same entries.
  * - Replicas that lost state vote again for every key, unless two replicas had lost the same key at once (P31).
  */
-import type { Key } from "../../../src/base/key.js";
-import { headOf } from "../../../src/codec/record.js";
-import { needsDecision } from "../../../src/node/index.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import { emptyLoadedKey } from "../../../src/storage/loaded-key.js";
-import { nameOf, type SimulatedCluster } from "../group/cluster.js";
-import { EngineDisk } from "./engine-disk.js";
-import { type DrawnCall, ofCall } from "./operation-generator.js";
-import type { Oracle, Report } from "./oracle.js";
-import type { Plan } from "./plan.js";
-import type { Workload, WorkloadKey } from "./workload.js";
+import type { Key } from "../../../src/base/key.ts";
+import { headOf } from "../../../src/codec/record.ts";
+import { needsDecision } from "../../../src/node/index.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import { emptyLoadedKey } from "../../../src/storage/loaded-key.ts";
+import { nameOf, type SimulatedCluster } from "../group/cluster.ts";
+import { EngineDisk } from "./engine-disk.ts";
+import { type DrawnCall, ofCall } from "./operation-generator.ts";
+import type { Oracle, Report } from "./oracle.ts";
+import type { Plan } from "./plan.ts";
+import type { Workload, WorkloadKey } from "./workload.ts";
 
 export interface QuiescenceHost {
   readonly cluster: SimulatedCluster;

@@ -1,7 +1,7 @@
 // Makes histories of an atomic register, and mutates them, to test the checker. Each operation takes effect at one
 // instant between its start and its end. UNKNOWN ones take effect at any later instant, or never. So the history is
 // linearizable by construction.
-import { Random } from "../../../src/base/random.js";
+import { Random } from "../../../src/base/random.ts";
 import {
   applyCall,
   forget,
@@ -11,7 +11,7 @@ import {
   type HistoryOperation,
   type Reply,
   type CallOutcome,
-} from "./history.js";
+} from "./history.ts";
 
 export interface RegisterOptions {
   readonly seed: number;

@@ -1,12 +1,12 @@
 /** Describes messages, records and frames as short lines, for the log of a simulated run. */
-import { type FrameVisitor, readFrame } from "../../../src/codec/frame.js";
-import { headOf } from "../../../src/codec/record.js";
-import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.js";
-import type { Ballot } from "../../../src/paxos/ballot.js";
-import { type Entry, type RequestId, requestsOf } from "../../../src/paxos/entry.js";
-import type { Message } from "../../../src/paxos/message.js";
-import type { WriteOutcome } from "../../../src/values/operation.js";
-import type { Renderer } from "../../../src/sim/trace.js";
+import { type FrameVisitor, readFrame } from "../../../src/codec/frame.ts";
+import { headOf } from "../../../src/codec/record.ts";
+import type { AntiEntropyMessage } from "../../../src/codec/anti-entropy.ts";
+import type { Ballot } from "../../../src/paxos/ballot.ts";
+import { type Entry, type RequestId, requestsOf } from "../../../src/paxos/entry.ts";
+import type { Message } from "../../../src/paxos/message.ts";
+import type { WriteOutcome } from "../../../src/values/operation.ts";
+import type { Renderer } from "../../../src/sim/trace.ts";
 
 const decoder = new TextDecoder();
 const SHOWN_BYTES = 12;

@@ -3,22 +3,22 @@
  * checks that the cluster recovers. At last the history of every key must be linearizable. The result lists all
  * violations.
  */
-import { Random } from "../../../src/base/random.js";
-import { Expiry } from "../../../src/replica/expiry/expiry.js";
-import { type ClusterTamper, SimulatedCluster } from "../group/cluster.js";
-import { QuiescenceChecks } from "./quiescence.js";
-import { memoryMedium } from "../../../src/sim/memory-medium.js";
-import { engineMedium } from "./engine-medium.js";
-import { RENDERER } from "./render.js";
-import type { FaultHits } from "../../../src/sim/fault-kinds.js";
-import { withoutGaps } from "./lifetimes.js";
-import { Ledger } from "./ledger.js";
-import { judgeHistory, UNDECIDED } from "./linearizability.js";
-import { replaced } from "./mutants/replaced.js";
-import { Nemesis } from "./nemesis.js";
-import { type KeyFacts, Oracle } from "./oracle.js";
-import type { Plan } from "./plan.js";
-import { Workload } from "./workload.js";
+import { Random } from "../../../src/base/random.ts";
+import { Expiry } from "../../../src/replica/expiry/expiry.ts";
+import { type ClusterTamper, SimulatedCluster } from "../group/cluster.ts";
+import { QuiescenceChecks } from "./quiescence.ts";
+import { memoryMedium } from "../../../src/sim/memory-medium.ts";
+import { engineMedium } from "./engine-medium.ts";
+import { RENDERER } from "./render.ts";
+import type { FaultHits } from "../../../src/sim/fault-kinds.ts";
+import { withoutGaps } from "./lifetimes.ts";
+import { Ledger } from "./ledger.ts";
+import { judgeHistory, UNDECIDED } from "./linearizability.ts";
+import { replaced } from "./mutants/replaced.ts";
+import { Nemesis } from "./nemesis.ts";
+import { type KeyFacts, Oracle } from "./oracle.ts";
+import type { Plan } from "./plan.ts";
+import { Workload } from "./workload.ts";
 
 export interface RunOptions {
   readonly tamper?: ClusterTamper;

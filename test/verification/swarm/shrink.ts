@@ -2,9 +2,9 @@
  * Looks for a smaller run of a failed seed that still fails, with fewer kinds of faults, operations, clients and keys,
  * and less time. It changes only options of the command line, so a short command repeats the result.
  */
-import { ENGINE_KINDS, FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.js";
-import { drawPlan, type PlanOptions, planWords } from "./plan.js";
-import { type RunOptions, runPlan } from "./run.js";
+import { ENGINE_KINDS, FAULT_KINDS, type FaultKind } from "../../../src/sim/fault-kinds.ts";
+import { drawPlan, type PlanOptions, planWords } from "./plan.ts";
+import { type RunOptions, runPlan } from "./run.ts";
 
 /** Most runs that are tried. */
 const MOST_TRIES = 200;
@@ -41,7 +41,7 @@ export function shrink(
 function leaveOut(kinds: FaultKind[], improve: (without: readonly FaultKind[]) => boolean): void {
   let left = kinds;
   for (let size = Math.ceil(left.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let at = 0; at < left.length; ) {
+    for (let at = 0; at < left.length;) {
       const some = left.slice(at, at + size);
       if (improve(some)) left = left.filter((kind) => !some.includes(kind));
       else at += size;

@@ -1,7 +1,7 @@
 /** What one replica has chosen, promised and accepted of one key, by its highest record. None of it may ever fall (P1). */
-import type { Head } from "../../../src/codec/record.js";
-import { type Ballot, compareBallots, NO_BALLOT } from "../../../src/paxos/ballot.js";
-import { renderBallot } from "./render.js";
+import type { Head } from "../../../src/codec/record.ts";
+import { type Ballot, compareBallots, NO_BALLOT } from "../../../src/paxos/ballot.ts";
+import { renderBallot } from "./render.ts";
 
 export interface Standing {
   readonly chosenPosition: number;

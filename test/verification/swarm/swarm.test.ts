@@ -3,11 +3,11 @@
  * and several seeds run twice. Each failure prints the command that replays it.
  */
 import { describe, expect, it } from "vitest";
-import { drawPlan, type Plan, planWords } from "./plan.js";
-import { runPlan } from "./run.js";
-import { loseAcknowledged } from "./mutants/loss-mutants.js";
-import { CLUSTER_MUTANTS, huntMutant, runMutant } from "./mutants/mutants.js";
-import { shrink } from "./shrink.js";
+import { drawPlan, type Plan, planWords } from "./plan.ts";
+import { runPlan } from "./run.ts";
+import { loseAcknowledged } from "./mutants/loss-mutants.ts";
+import { CLUSTER_MUTANTS, huntMutant, runMutant } from "./mutants/mutants.ts";
+import { shrink } from "./shrink.ts";
 
 const LONG = process.env["PLOGDB_LONG"] === "1";
 const SEEDS = Number(process.env["PLOGDB_SEEDS"] ?? (LONG ? 40 : 8));

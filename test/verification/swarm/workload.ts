@@ -2,18 +2,18 @@
  * The clients of a simulated cluster. Each runs one random operation at a time, through any replica, and records the
  * outcome. If the process dies or the client gives up waiting, the outcome is UNKNOWN.
  */
-import { type Key, userKey } from "../../../src/base/key.js";
-import type { Random } from "../../../src/base/random.js";
-import type { ReplicaId } from "../../../src/paxos/ballot.js";
-import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.js";
-import type { SimulatedCluster } from "../group/cluster.js";
-import { featuresOf } from "../model/operations.js";
-import { generateOperation, ofCall, type DrawnCall, type KeySort, tagOf } from "./operation-generator.js";
-import type { Call, HistoryOperation, Reply, CallOutcome } from "./history.js";
-import { type ClientOperation, describe, type Ledger } from "./ledger.js";
-import { nameInRange } from "./names.js";
-import type { Plan } from "./plan.js";
-import { wallMsAt } from "../../../src/sim/virtual-time.js";
+import { type Key, userKey } from "../../../src/base/key.ts";
+import type { Random } from "../../../src/base/random.ts";
+import type { ReplicaId } from "../../../src/paxos/ballot.ts";
+import type { ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
+import type { SimulatedCluster } from "../group/cluster.ts";
+import { featuresOf } from "../model/operations.ts";
+import { generateOperation, ofCall, type DrawnCall, type KeySort, tagOf } from "./operation-generator.ts";
+import type { Call, HistoryOperation, Reply, CallOutcome } from "./history.ts";
+import { type ClientOperation, describe, type Ledger } from "./ledger.ts";
+import { nameInRange } from "./names.ts";
+import type { Plan } from "./plan.ts";
+import { wallMsAt } from "../../../src/sim/virtual-time.ts";
 
 interface WorkloadKey {
   readonly name: string;

@@ -1,15 +1,15 @@
 /** What the calls on all types share. They run alike on a node and in a transaction. */
-import { sliceOf } from "../../../values/write-batch.js";
-import type { Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import type { StructureKind } from "../../../values/content.js";
-import { toByteString, writeByteString } from "../../../values/structures/byte-string.js";
-import type { Tree } from "../../../values/structures/tree.js";
-import type { ScanStep } from "../../../values/structures/member-hash.js";
-import { type Bytes, bytesOf } from "../../../kv/bytes.js";
-import { signalOf } from "../arguments.js";
-import { PURPOSE } from "../../../values/purpose.js";
-import { isOptions } from "../../../config/known-options.js";
+import { sliceOf } from "../../../values/write-batch.ts";
+import type { Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import type { StructureKind } from "../../../values/content.ts";
+import { toByteString, writeByteString } from "../../../values/structures/byte-string.ts";
+import type { Tree } from "../../../values/structures/tree.ts";
+import type { ScanStep } from "../../../values/structures/member-hash.ts";
+import { type Bytes, bytesOf } from "../../../kv/bytes.ts";
+import { signalOf } from "../arguments.ts";
+import { PURPOSE } from "../../../values/purpose.ts";
+import { isOptions } from "../../../config/known-options.ts";
 
 type Access = "read" | "write";
 

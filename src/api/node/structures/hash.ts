@@ -1,9 +1,9 @@
 /** The calls of the library on a hash. */
-import type { ScanStep } from "../../../values/structures/member-hash.js";
-import type { Key } from "../../../base/key.js";
-import { Hash } from "../../../values/structures/hash.js";
-import type { Bytes } from "../../../kv/bytes.js";
-import { refuseSurplusArguments } from "../../../kv/no-options.js";
+import type { ScanStep } from "../../../values/structures/member-hash.ts";
+import type { Key } from "../../../base/key.ts";
+import { Hash } from "../../../values/structures/hash.ts";
+import type { Bytes } from "../../../kv/bytes.ts";
+import { refuseSurplusArguments } from "../../../kv/no-options.ts";
 import {
   bufferOf,
   countEach,
@@ -19,10 +19,10 @@ import {
   scanStep,
   type Use,
   useOf,
-} from "./common.js";
-import { addToField } from "../../../values/write-batch.js";
-import { deltaOf } from "../arguments.js";
-import { type Listing, listingOf } from "../../../kv/listing.js";
+} from "./common.ts";
+import { addToField } from "../../../values/write-batch.ts";
+import { deltaOf } from "../arguments.ts";
+import { type Listing, listingOf } from "../../../kv/listing.ts";
 
 /** Fields with values, under one key. The key exists while it has a field. */
 export class NodeHash {

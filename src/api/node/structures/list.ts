@@ -1,7 +1,7 @@
 /** The calls of the library on a list. */
-import type { Key } from "../../../base/key.js";
-import { type End, List } from "../../../values/structures/list.js";
-import type { Bytes } from "../../../kv/bytes.js";
+import type { Key } from "../../../base/key.ts";
+import { type End, List } from "../../../values/structures/list.ts";
+import type { Bytes } from "../../../kv/bytes.ts";
 import {
   bufferOf,
   type RunOnKey,
@@ -16,8 +16,8 @@ import {
   WAIT_NAMES,
   waitingOf,
   type WaitOptions,
-} from "./common.js";
-import { refuseUnknownOptions } from "../../../config/known-options.js";
+} from "./common.ts";
+import { refuseUnknownOptions } from "../../../config/known-options.ts";
 
 /** A sequence of elements under one key. The key exists while it has an element. */
 export class NodeList {

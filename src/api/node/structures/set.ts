@@ -1,9 +1,9 @@
 /** The calls of the library on a set. */
-import type { ScanStep } from "../../../values/structures/member-hash.js";
-import type { Key } from "../../../base/key.js";
-import { MemberSet } from "../../../values/structures/set.js";
-import type { Bytes } from "../../../kv/bytes.js";
-import { refuseSurplusArguments } from "../../../kv/no-options.js";
+import type { ScanStep } from "../../../values/structures/member-hash.ts";
+import type { Key } from "../../../base/key.ts";
+import { MemberSet } from "../../../values/structures/set.ts";
+import type { Bytes } from "../../../kv/bytes.ts";
+import { refuseSurplusArguments } from "../../../kv/no-options.ts";
 import {
   bufferOf,
   countEach,
@@ -17,8 +17,8 @@ import {
   scanStep,
   type Use,
   useOf,
-} from "./common.js";
-import { type Listing, listingOf } from "../../../kv/listing.js";
+} from "./common.ts";
+import { type Listing, listingOf } from "../../../kv/listing.ts";
 
 /** Members without an order, under one key. The key exists while it has a member. */
 export class NodeSet {

@@ -1,7 +1,7 @@
 /** The calls of the library on a sorted set. */
-import type { Key } from "../../../base/key.js";
-import { type Scored, SortedSet } from "../../../values/structures/sorted-set.js";
-import type { Bytes } from "../../../kv/bytes.js";
+import type { Key } from "../../../base/key.ts";
+import { type Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
+import type { Bytes } from "../../../kv/bytes.ts";
 import {
   bufferOf,
   type RunOnKey,
@@ -13,8 +13,8 @@ import {
   type StructureCalls,
   type Use,
   useOf,
-} from "./common.js";
-import { checkOptions, flagOf, limitOf } from "../arguments.js";
+} from "./common.ts";
+import { checkOptions, flagOf, limitOf } from "../arguments.ts";
 
 export interface ScoredMember {
   readonly member: Uint8Array;

@@ -1,11 +1,11 @@
 /** The calls of the library on a stream and its consumer groups. */
-import type { Key } from "../../../base/key.js";
-import { PlogError } from "../../../base/plog-error.js";
-import type { Bytes } from "../../../kv/bytes.js";
-import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
-import { idText, MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.js";
-import { Stream, type StreamEntry } from "../../../values/structures/stream.js";
-import { checkOptions, flagOf, invalid, limitOf } from "../arguments.js";
+import type { Key } from "../../../base/key.ts";
+import { PlogError } from "../../../base/plog-error.ts";
+import type { Bytes } from "../../../kv/bytes.ts";
+import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.ts";
+import { idText, MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.ts";
+import { Stream, type StreamEntry } from "../../../values/structures/stream.ts";
+import { checkOptions, flagOf, invalid, limitOf } from "../arguments.ts";
 import {
   bufferOf,
   type Fields,
@@ -21,7 +21,7 @@ import {
   WAIT_NAMES,
   waitingOf,
   type WaitOptions,
-} from "./common.js";
+} from "./common.ts";
 
 export interface NodeStreamEntry {
   /** Milliseconds and a sequence number, as in "1700000000000-0". */
@@ -103,7 +103,7 @@ function deliver(
 
 function pendingSince(group: ConsumerGroup, latestMs: number, limit: number): PendingEntry[] {
   const found: PendingEntry[] = [];
-  for (let first = 0n; found.length < limit && first <= MAX_ID; ) {
+  for (let first = 0n; found.length < limit && first <= MAX_ID;) {
     const step = group.pending(first, MAX_ID, PENDING_PER_STEP);
     found.push(...step.filter(({ deliveredMs }) => deliveredMs <= latestMs));
     first = (step.at(-1)?.id ?? MAX_ID) + 1n;

@@ -1,7 +1,7 @@
 /** A string as a sequence of bits. Bit 0 is the highest bit of the first byte, and all bits behind the end are 0. */
-import { isInt64 } from "../../../values/int64.js";
-import { refuse } from "../../plans/words.js";
-import type { ByteRanges } from "../../../values/structures/paged-string.js";
+import { isInt64 } from "../../../values/int64.ts";
+import { refuse } from "../../plans/words.ts";
+import type { ByteRanges } from "../../../values/structures/paged-string.ts";
 
 export const NO_BYTES = new Uint8Array(0);
 

@@ -1,8 +1,8 @@
 /** BITFIELD and BITFIELD_RO: integers of any width at any bit of a string. */
-import type { DataHandler } from "../../plans/data-plan.js";
-import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
-import { bitAt, bitOffset, bytesAround, NO_BYTES, setBit } from "./bit-string.js";
-import { readEach } from "../../../values/structures/elements.js";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.ts";
+import { bitAt, bitOffset, bytesAround, NO_BYTES, setBit } from "./bit-string.ts";
+import { readEach } from "../../../values/structures/elements.ts";
 
 const OVERFLOWS = ["wrap", "sat", "fail"] as const;
 const ARGUMENTS = { get: 2, set: 3, incrby: 3, overflow: 1 };

@@ -1,14 +1,14 @@
 /** Commands on the bits of strings. */
-import { NO_EXPIRY } from "../../../values/operation.js";
-import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
-import * as is from "../../plans/traits.js";
-import type { DataPlan } from "../../plans/data-plan.js";
-import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.js";
-import { bitAt, bitOffset, bytesAround, setBit } from "./bit-string.js";
-import { bitfield } from "./bitfield.js";
-import { measureBits, OPERATORS, storeCombined } from "./long-bitmaps.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import type { ByteRanges } from "../../../values/structures/paged-string.js";
+import { NO_EXPIRY } from "../../../values/operation.ts";
+import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.ts";
+import * as is from "../../plans/traits.ts";
+import type { DataPlan } from "../../plans/data-plan.ts";
+import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.ts";
+import { bitAt, bitOffset, bytesAround, setBit } from "./bit-string.ts";
+import { bitfield } from "./bitfield.ts";
+import { measureBits, OPERATORS, storeCombined } from "./long-bitmaps.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import type { ByteRanges } from "../../../values/structures/paged-string.ts";
 
 function measuring(
   words: Words,

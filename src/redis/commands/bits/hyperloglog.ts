@@ -1,10 +1,10 @@
 /** PFADD, PFCOUNT and PFMERGE. PFCOUNT only reads: storing its result, as Redis does, would cost more than counting. */
-import type { Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.js";
-import * as is from "../../plans/traits.js";
-import { command, refuse, run } from "../../plans/words.js";
-import { addedToDense, estimateOfDense, isDense, Sketch } from "./sketch.js";
+import type { Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { allKeys, entries, keysAt, oneKey } from "../../plans/command-entry.ts";
+import * as is from "../../plans/traits.ts";
+import { command, refuse, run } from "../../plans/words.ts";
+import { addedToDense, estimateOfDense, isDense, Sketch } from "./sketch.ts";
 
 function unionOf(keyspace: Keyspace, keys: readonly Key[]): Sketch {
   const sketch = new Sketch();

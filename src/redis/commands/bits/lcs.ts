@@ -1,12 +1,12 @@
 /** LCS: the longest common subsequence of two strings, by dynamic programming (Wagner and Fischer, 1974). */
-import type { Key } from "../../../base/key.js";
-import { LimitError } from "../../../values/errors.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { entries, keysAt } from "../../plans/command-entry.js";
-import { writeData } from "../../plans/reply-data.js";
-import * as is from "../../plans/traits.js";
-import { command, refuse, run } from "../../plans/words.js";
-import { NO_BYTES } from "./bit-string.js";
+import type { Key } from "../../../base/key.ts";
+import { LimitError } from "../../../values/errors.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { entries, keysAt } from "../../plans/command-entry.ts";
+import { writeData } from "../../plans/reply-data.ts";
+import * as is from "../../plans/traits.ts";
+import { command, refuse, run } from "../../plans/words.ts";
+import { NO_BYTES } from "./bit-string.ts";
 
 /** Of the two lengths. So the shorter string has at most 4,096 bytes, and a cell of the table needs 16 bits. */
 const MAX_PRODUCT = 2 ** 24;
@@ -37,7 +37,7 @@ function tableOf(a: Uint8Array, b: Uint8Array): (inA: number, inB: number) => nu
 function matchesOf(a: Uint8Array, b: Uint8Array): Match[] {
   const lengthAt = tableOf(a, b);
   const matches: Match[] = [];
-  for (let i = a.length - 1, j = b.length - 1; i >= 0 && j >= 0; ) {
+  for (let i = a.length - 1, j = b.length - 1; i >= 0 && j >= 0;) {
     const end = i;
     for (; i >= 0 && a[i] === b[j]; i--) j--;
     if (i < end) matches.push({ inA: i + 1, inB: j + 1, length: end - i });

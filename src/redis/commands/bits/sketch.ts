@@ -6,7 +6,7 @@
  *     dense    16,384 registers of 6 bits, packed from the lowest bit on
  *     sparse   runs of equal registers: 00nnnnnn and 01nnnnnn nnnnnnnn for n + 1 zeros, 1vvvvvnn for n + 1 times v + 1
  */
-import { toByteString, toBytes } from "../../../values/structures/byte-string.js";
+import { toByteString, toBytes } from "../../../values/structures/byte-string.ts";
 
 const INDEX_BITS = 14;
 const REGISTERS = 2 ** INDEX_BITS;

@@ -1,9 +1,9 @@
 /** The arguments of GEOSEARCH and of its older forms, as one query. */
-import type { Key } from "../../../base/key.js";
-import type { SortedSet } from "../../../values/structures/sorted-set.js";
-import { refuse, SYNTAX, type Words } from "../../plans/words.js";
-import { pointAt, unitAt } from "./geo-text.js";
-import { type Point, pointOf, type Shape } from "./geometry.js";
+import type { Key } from "../../../base/key.ts";
+import type { SortedSet } from "../../../values/structures/sorted-set.ts";
+import { refuse, SYNTAX, type Words } from "../../plans/words.ts";
+import { pointAt, unitAt } from "./geo-text.ts";
+import { type Point, pointOf, type Shape } from "./geometry.ts";
 
 export interface Form {
   /** The kind of centre that follows the key, before a radius. Null: options give centre and shape. */

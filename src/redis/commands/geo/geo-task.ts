@@ -1,14 +1,14 @@
 /** Stores the result of a search of places, at any size. */
-import { uint48 } from "../../../values/structures/big-endian.js";
-import { hashed } from "../../../values/structures/member-hash.js";
-import { memberElement, scoredOf, scoreText, twinOf } from "../../../values/structures/sorted-set.js";
-import type { Element } from "../../../values/structures/tree-range.js";
-import { filtered, mapped, sliced, sorted, Sorter } from "../../../values/tasks/flows.js";
-import { readRanks } from "../../../values/tasks/ranges.js";
-import { defineTask } from "../../../values/tasks/task.js";
-import type { Span } from "../../plans/words.js";
-import type { Query } from "./geo-query.js";
-import { contains, distance, pointOf } from "./geometry.js";
+import { uint48 } from "../../../values/structures/big-endian.ts";
+import { hashed } from "../../../values/structures/member-hash.ts";
+import { memberElement, scoredOf, scoreText, twinOf } from "../../../values/structures/sorted-set.ts";
+import type { Element } from "../../../values/structures/tree-range.ts";
+import { filtered, mapped, sliced, sorted, Sorter } from "../../../values/tasks/flows.ts";
+import { readRanks } from "../../../values/tasks/ranges.ts";
+import { defineTask } from "../../../values/tasks/task.ts";
+import type { Span } from "../../plans/words.ts";
+import type { Query } from "./geo-query.ts";
+import { contains, distance, pointOf } from "./geometry.ts";
 
 export interface Search extends Query {
   /** The ranks of the members near the area. */

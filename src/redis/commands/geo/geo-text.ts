@@ -1,7 +1,7 @@
 /** Points, units and distances in arguments and replies. */
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { refuse, type Words } from "../../plans/words.js";
-import { MAX_LATITUDE, MAX_LONGITUDE, type Point } from "./geometry.js";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import { refuse, type Words } from "../../plans/words.ts";
+import { MAX_LATITUDE, MAX_LONGITUDE, type Point } from "./geometry.ts";
 
 const METRES = new Map(Object.entries({ m: 1, km: 1000, ft: 0.3048, mi: 1609.34 }));
 

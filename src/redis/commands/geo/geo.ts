@@ -1,21 +1,21 @@
 /** Commands on places. They work on sorted sets whose scores are geohashes (geometry.ts). */
-import type { Key } from "../../../base/key.js";
-import { chunksOf, readEach } from "../../../values/structures/elements.js";
-import type { Scored, SortedSet } from "../../../values/structures/sorted-set.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { allKeys, entries, flags, keysBehind } from "../../plans/command-entry.js";
-import { ZSET } from "../structures/data-types.js";
-import { writeItem, writeItems } from "../structures/shapes.js";
-import { addOptions, addPlan, scoresOf, storeScored } from "../structures/sorted-sets.js";
-import * as is from "../../plans/traits.js";
-import { command, refuse, run, type Span, SYNTAX, type Words } from "../../plans/words.js";
-import { checkElements } from "../../plans/work-limits.js";
-import { detailsOf, firstOption, type Form, type Query, queryOf } from "./geo-query.js";
-import { distanceText, pointAt, unitAt, writePoint } from "./geo-text.js";
-import { contains, coverOf, distance, geohashOf, type Point, pointOf, scoreOf } from "./geometry.js";
-import { LimitError } from "../../../values/errors.js";
-import { STORE_PLACES } from "./geo-task.js";
+import type { Key } from "../../../base/key.ts";
+import { chunksOf, readEach } from "../../../values/structures/elements.ts";
+import type { Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import { allKeys, entries, flags, keysBehind } from "../../plans/command-entry.ts";
+import { ZSET } from "../structures/data-types.ts";
+import { writeItem, writeItems } from "../structures/shapes.ts";
+import { addOptions, addPlan, scoresOf, storeScored } from "../structures/sorted-sets.ts";
+import * as is from "../../plans/traits.ts";
+import { command, refuse, run, type Span, SYNTAX, type Words } from "../../plans/words.ts";
+import { checkElements } from "../../plans/work-limits.ts";
+import { detailsOf, firstOption, type Form, type Query, queryOf } from "./geo-query.ts";
+import { distanceText, pointAt, unitAt, writePoint } from "./geo-text.ts";
+import { contains, coverOf, distance, geohashOf, type Point, pointOf, scoreOf } from "./geometry.ts";
+import { LimitError } from "../../../values/errors.ts";
+import { STORE_PLACES } from "./geo-task.ts";
 
 const geoadd = command((words) => {
   const { options, first } = addOptions(words, ["nx", "xx", "ch"]);

@@ -1,10 +1,10 @@
 /** Commands on the entries of one stream: XADD, XTRIM, XDEL, XRANGE, XREVRANGE and XSETID. */
-import type { Stream } from "../../../values/structures/stream.js";
-import { idText, MAX_ID, msOf, type StreamId } from "../../../values/structures/stream-id.js";
-import { wrongArity } from "../../plans/arguments.js";
-import { refuse, integerOf, type Options, readAllOptions, readOptions, refuseSyntax } from "../../plans/words.js";
-import { DONE, entryReply, NULL_ARRAY, type StreamCommand, type StreamKey } from "./stream-call.js";
-import { amountOf, firstOf, idOf, lastOf } from "./words.js";
+import type { Stream } from "../../../values/structures/stream.ts";
+import { idText, MAX_ID, msOf, type StreamId } from "../../../values/structures/stream-id.ts";
+import { wrongArity } from "../../plans/arguments.ts";
+import { refuse, integerOf, type Options, readAllOptions, readOptions, refuseSyntax } from "../../plans/words.ts";
+import { DONE, entryReply, NULL_ARRAY, type StreamCommand, type StreamKey } from "./stream-call.ts";
+import { amountOf, firstOf, idOf, lastOf } from "./words.ts";
 
 /** With "~", entries are trimmed in blocks, so most appends leave the oldest page alone. */
 const BLOCK_ENTRIES = 100;

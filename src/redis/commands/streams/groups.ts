@@ -1,9 +1,9 @@
 /** The subcommands of XGROUP. */
-import type { Stream } from "../../../values/structures/stream.js";
-import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
-import { refuse, integerOf, type Options, readOptions } from "../../plans/words.js";
-import { DONE, type StreamCommand, type StreamKey } from "./stream-call.js";
-import { boundOf, idOf, refuseGroup, refuseSubcommand } from "./words.js";
+import type { Stream } from "../../../values/structures/stream.ts";
+import type { ConsumerGroup } from "../../../values/structures/stream-group.ts";
+import { refuse, integerOf, type Options, readOptions } from "../../plans/words.ts";
+import { DONE, type StreamCommand, type StreamKey } from "./stream-call.ts";
+import { boundOf, idOf, refuseGroup, refuseSubcommand } from "./words.ts";
 
 function existingStream(at: StreamKey): Stream {
   const stream = at.open();

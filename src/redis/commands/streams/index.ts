@@ -1,11 +1,11 @@
 /** The commands on streams, as in Redis 7.2. */
-import { ANY_TIME, entries, flags, help, keysBehind, oneKey, VARYING } from "../../plans/command-entry.js";
-import { xadd, xdel, xlen, xrange, xsetid, xtrim } from "./entries.js";
-import { create, createConsumer, deleteConsumer, destroy, setid } from "./groups.js";
-import { describeConsumers, describeGroups, describeStream } from "./info.js";
-import { xack, xautoclaim, xclaim, xpending } from "./pending.js";
-import { reading } from "./read.js";
-import { onStream } from "./stream-call.js";
+import { ANY_TIME, entries, flags, help, keysBehind, oneKey, VARYING } from "../../plans/command-entry.ts";
+import { xadd, xdel, xlen, xrange, xsetid, xtrim } from "./entries.ts";
+import { create, createConsumer, deleteConsumer, destroy, setid } from "./groups.ts";
+import { describeConsumers, describeGroups, describeStream } from "./info.ts";
+import { xack, xautoclaim, xclaim, xpending } from "./pending.ts";
+import { reading } from "./read.ts";
+import { onStream } from "./stream-call.ts";
 
 const READ = oneKey("RO access");
 const UPDATED = oneKey("RW update");

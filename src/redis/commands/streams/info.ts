@@ -1,11 +1,11 @@
 /** The subcommands of XINFO. */
-import type { Stream } from "../../../values/structures/stream.js";
-import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
-import { idText, MAX_ID } from "../../../values/structures/stream-id.js";
-import type { ReplyData } from "../../plans/reply-data.js";
-import { integerOf } from "../../plans/words.js";
-import { entryReply, type StreamCommand } from "./stream-call.js";
-import { refuseGroup, refuseSubcommand } from "./words.js";
+import type { Stream } from "../../../values/structures/stream.ts";
+import type { ConsumerGroup } from "../../../values/structures/stream-group.ts";
+import { idText, MAX_ID } from "../../../values/structures/stream-id.ts";
+import type { ReplyData } from "../../plans/reply-data.ts";
+import { integerOf } from "../../plans/words.ts";
+import { entryReply, type StreamCommand } from "./stream-call.ts";
+import { refuseGroup, refuseSubcommand } from "./words.ts";
 
 const DEFAULT_COUNT = 10;
 

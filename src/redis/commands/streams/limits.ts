@@ -1,6 +1,6 @@
 /** Limits for the stream commands whose work can be a multiple of both their request and their stream. */
-import type { ReplyData } from "../../plans/reply-data.js";
-import { byteBudget, checkChanges, checkElements } from "../../plans/work-limits.js";
+import type { ReplyData } from "../../plans/reply-data.ts";
+import { byteBudget, checkChanges, checkElements } from "../../plans/work-limits.ts";
 
 const INSTEAD = "a smaller COUNT, or fewer ids";
 /** The least that the protocol adds to a part of a reply. */

@@ -1,12 +1,12 @@
 /** Commands on the pending entries of a consumer group: XACK, XPENDING, XCLAIM and XAUTOCLAIM. */
-import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.js";
-import { idText, MAX_ID, parseId, type StreamId } from "../../../values/structures/stream-id.js";
-import { cString } from "../../plans/arguments.js";
-import type { ReplyData } from "../../plans/reply-data.js";
-import { refuse, integerOf, readAllOptions, readOptions, refuseSyntax } from "../../plans/words.js";
-import { checkPending } from "./limits.js";
-import { entryReply, NULL_ARRAY, type StreamCommand, type StreamKey } from "./stream-call.js";
-import { amountOf, firstOf, groupOf, idOf, lastOf } from "./words.js";
+import type { ConsumerGroup, PendingEntry } from "../../../values/structures/stream-group.ts";
+import { idText, MAX_ID, parseId, type StreamId } from "../../../values/structures/stream-id.ts";
+import { cString } from "../../plans/arguments.ts";
+import type { ReplyData } from "../../plans/reply-data.ts";
+import { refuse, integerOf, readAllOptions, readOptions, refuseSyntax } from "../../plans/words.ts";
+import { checkPending } from "./limits.ts";
+import { entryReply, NULL_ARRAY, type StreamCommand, type StreamKey } from "./stream-call.ts";
+import { amountOf, firstOf, groupOf, idOf, lastOf } from "./words.ts";
 
 export const xack: StreamCommand = (at, [name = "", ...ids]) => {
   const group = at.open().group(name);

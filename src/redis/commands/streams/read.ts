@@ -2,17 +2,17 @@
  * XREAD and XREADGROUP. A blocked call runs again at each change of its streams. Such a run changes nothing unless it
  * delivers entries, or waiting consumers would wake each other without end.
  */
-import { clientBytes, databaseKey, type Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
-import { ID_BYTES, idAt, idBytes, idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.js";
-import { blockingCall, call, type DataHandler, type DataPlan } from "../../plans/data-plan.js";
-import { type ReplyData, writeData } from "../../plans/reply-data.js";
-import { textOfRefusal, refuse, integerOf, readOptions, refuseSyntax, command } from "../../plans/words.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { checkPending, ReplySize } from "./limits.js";
-import { entryReply, NULL_ARRAY, StreamKey } from "./stream-call.js";
-import { amountOf, groupOf, idOf } from "./words.js";
+import { clientBytes, databaseKey, type Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import type { ConsumerGroup } from "../../../values/structures/stream-group.ts";
+import { ID_BYTES, idAt, idBytes, idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.ts";
+import { blockingCall, call, type DataHandler, type DataPlan } from "../../plans/data-plan.ts";
+import { type ReplyData, writeData } from "../../plans/reply-data.ts";
+import { textOfRefusal, refuse, integerOf, readOptions, refuseSyntax, command } from "../../plans/words.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import { checkPending, ReplySize } from "./limits.ts";
+import { entryReply, NULL_ARRAY, StreamKey } from "./stream-call.ts";
+import { amountOf, groupOf, idOf } from "./words.ts";
 
 type Name = "xread" | "xreadgroup";
 

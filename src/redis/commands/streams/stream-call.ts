@@ -3,15 +3,15 @@
  * first error is the reply. So these commands parse within their run: a command returns its reply as data, or refuses
  * before its first change. Its strings have one character per byte.
  */
-import type { Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { Stream, type StreamEntry } from "../../../values/structures/stream.js";
-import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
-import { idText } from "../../../values/structures/stream-id.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import { type ReplyData, writeData } from "../../plans/reply-data.js";
-import { command, refuse, run } from "../../plans/words.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
+import type { Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { Stream, type StreamEntry } from "../../../values/structures/stream.ts";
+import type { ConsumerGroup } from "../../../values/structures/stream-group.ts";
+import { idText } from "../../../values/structures/stream-id.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import { type ReplyData, writeData } from "../../plans/reply-data.ts";
+import { command, refuse, run } from "../../plans/words.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
 
 export const DONE = (out: ReplyWriter): void => out.simple("OK");
 export const NULL_ARRAY = (out: ReplyWriter): void => out.nullArray();

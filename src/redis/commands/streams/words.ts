@@ -1,10 +1,10 @@
 /** Reads the ids, amounts and groups in stream commands. Each function refuses with the text of Redis. */
-import { clientBytes } from "../../../base/key.js";
-import type { ConsumerGroup } from "../../../values/structures/stream-group.js";
-import { MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.js";
-import { cString } from "../../plans/arguments.js";
-import { refuse, integerOf } from "../../plans/words.js";
-import type { StreamKey } from "./stream-call.js";
+import { clientBytes } from "../../../base/key.ts";
+import type { ConsumerGroup } from "../../../values/structures/stream-group.ts";
+import { MAX_ID, MAX_ID_PART, parseId, type StreamId } from "../../../values/structures/stream-id.ts";
+import { cString } from "../../plans/arguments.ts";
+import { refuse, integerOf } from "../../plans/words.ts";
+import type { StreamKey } from "./stream-call.ts";
 
 export function refuseSubcommand(container: string, name: string): never {
   return refuse(`ERR unknown subcommand or wrong number of arguments for '${name}'. Try ${container} HELP.`);

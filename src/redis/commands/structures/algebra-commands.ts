@@ -1,9 +1,9 @@
 /** Commands that combine sets or sorted sets. */
-import type { Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { inShownOrder } from "../../../values/structures/set.js";
-import { allKeys, countedKeys, entries, flags, keysAt } from "../../plans/command-entry.js";
-import type { DataHandler } from "../../plans/data-plan.js";
+import type { Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { inShownOrder } from "../../../values/structures/set.ts";
+import { allKeys, countedKeys, entries, flags, keysAt } from "../../plans/command-entry.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
 import {
   AGGREGATES,
   type Combination,
@@ -13,14 +13,14 @@ import {
   type Operand,
   sourceOfSet,
   union,
-} from "./algebra.js";
-import { SET, ZSET } from "./data-types.js";
-import { byScore, writePairs, writeSet } from "./shapes.js";
-import { storeScored } from "./sorted-sets.js";
-import * as is from "../../plans/traits.js";
-import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
-import { COUNT_COMMON, type Formula, type Operator, STORE_COMBINATION, workOf } from "./algebra-task.js";
-import { SortedSet } from "../../../values/structures/sorted-set.js";
+} from "./algebra.ts";
+import { SET, ZSET } from "./data-types.ts";
+import { byScore, writePairs, writeSet } from "./shapes.ts";
+import { storeScored } from "./sorted-sets.ts";
+import * as is from "../../plans/traits.ts";
+import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.ts";
+import { COUNT_COMMON, type Formula, type Operator, STORE_COMBINATION, workOf } from "./algebra-task.ts";
+import { SortedSet } from "../../../values/structures/sorted-set.ts";
 
 type Result = "reply" | "store";
 

@@ -2,13 +2,13 @@
  * Stores or counts a union, an intersection or a difference of any size, with the same result as algebra.ts. Sets and sorted sets
  * have their members in the order of the same hash, so the operands are merged as they are read.
  */
-import { Hash } from "../../../values/structures/hash.js";
-import { type Hashed, hashedOf, memberElement, twinOf } from "../../../values/structures/sorted-set.js";
-import type { Tree } from "../../../values/structures/tree.js";
-import { filtered, mapped, merged, Sorter } from "../../../values/tasks/flows.js";
-import { defineTask } from "../../../values/tasks/task.js";
-import { type Flow, PAUSE, type Steps, type TreeWriter, type Work } from "../../../values/tasks/work.js";
-import { type Aggregate, AGGREGATES, defined } from "./algebra.js";
+import { Hash } from "../../../values/structures/hash.ts";
+import { type Hashed, hashedOf, memberElement, twinOf } from "../../../values/structures/sorted-set.ts";
+import type { Tree } from "../../../values/structures/tree.ts";
+import { filtered, mapped, merged, Sorter } from "../../../values/tasks/flows.ts";
+import { defineTask } from "../../../values/tasks/task.ts";
+import { type Flow, PAUSE, type Steps, type TreeWriter, type Work } from "../../../values/tasks/work.ts";
+import { type Aggregate, AGGREGATES, defined } from "./algebra.ts";
 
 export type Operator = "union" | "intersection" | "difference";
 

@@ -2,10 +2,10 @@
  * Union, intersection and difference of sets and sorted sets. A member of a set has the score 1. An intersection reads
  * only its smallest operand in full, and a difference no operand that is larger than its first.
  */
-import { chunksOf, type Ranked, readEach } from "../../../values/structures/elements.js";
-import type { MemberSet } from "../../../values/structures/set.js";
-import type { Scored, SortedSet } from "../../../values/structures/sorted-set.js";
-import { byteBudget, checkElements } from "../../plans/work-limits.js";
+import { chunksOf, type Ranked, readEach } from "../../../values/structures/elements.ts";
+import type { MemberSet } from "../../../values/structures/set.ts";
+import type { Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
+import { byteBudget, checkElements } from "../../plans/work-limits.ts";
 
 export type Source = Ranked<Scored> & Pick<SortedSet, "need" | "score">;
 

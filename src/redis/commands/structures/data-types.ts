@@ -1,17 +1,17 @@
 /** The four data types as commands reach them: how a key is opened, stored into, and how its changes are announced. */
-import type { Key } from "../../../base/key.js";
-import type { StructureKind } from "../../../values/content.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { Hash } from "../../../values/structures/hash.js";
-import { List } from "../../../values/structures/list.js";
-import { MemberSet } from "../../../values/structures/set.js";
-import { SortedSet } from "../../../values/structures/sorted-set.js";
-import type { Tree } from "../../../values/structures/tree.js";
-import type { DataPlan } from "../../plans/data-plan.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { refuse, run, type Words } from "../../plans/words.js";
-import { NO_EXPIRY } from "../../../values/operation.js";
-import type { Task } from "../../../values/tasks/task.js";
+import type { Key } from "../../../base/key.ts";
+import type { StructureKind } from "../../../values/content.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { Hash } from "../../../values/structures/hash.ts";
+import { List } from "../../../values/structures/list.ts";
+import { MemberSet } from "../../../values/structures/set.ts";
+import { SortedSet } from "../../../values/structures/sorted-set.ts";
+import type { Tree } from "../../../values/structures/tree.ts";
+import type { DataPlan } from "../../plans/data-plan.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import { refuse, run, type Words } from "../../plans/words.ts";
+import { NO_EXPIRY } from "../../../values/operation.ts";
+import type { Task } from "../../../values/tasks/task.ts";
 
 export type Notify = (event: string) => void;
 

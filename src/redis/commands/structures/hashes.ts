@@ -1,18 +1,18 @@
 /** Commands on hashes. */
-import { addInt64, isInt64 } from "../../../values/int64.js";
-import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.js";
-import type { Field, Hash } from "../../../values/structures/hash.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { NOT_INTEGER, wrongArity } from "../../plans/arguments.js";
-import { entries } from "../../plans/command-entry.js";
-import { HASH } from "./data-types.js";
-import { randomPairs } from "./sampling.js";
-import { scanning } from "./scanning.js";
-import { writeItem, writeItems } from "./shapes.js";
-import * as is from "../../plans/traits.js";
-import { command, NOT_A_FLOAT, refuse } from "../../plans/words.js";
-import { checkElements } from "../../plans/work-limits.js";
+import { addInt64, isInt64 } from "../../../values/int64.ts";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../values/long-double.ts";
+import type { Field, Hash } from "../../../values/structures/hash.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import { NOT_INTEGER, wrongArity } from "../../plans/arguments.ts";
+import { entries } from "../../plans/command-entry.ts";
+import { HASH } from "./data-types.ts";
+import { randomPairs } from "./sampling.ts";
+import { scanning } from "./scanning.ts";
+import { writeItem, writeItems } from "./shapes.ts";
+import * as is from "../../plans/traits.ts";
+import { command, NOT_A_FLOAT, refuse } from "../../plans/words.ts";
+import { checkElements } from "../../plans/work-limits.ts";
 
 function setting(answer: (out: ReplyWriter, added: number) => void): DataHandler {
   return command((words) => {

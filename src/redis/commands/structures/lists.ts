@@ -1,15 +1,15 @@
 /** Commands on lists. */
-import type { End, List } from "../../../values/structures/list.js";
-import { wrongArity } from "../../plans/arguments.js";
-import { countedKeys, entries, flags } from "../../plans/command-entry.js";
-import type { DataHandler, DataPlan } from "../../plans/data-plan.js";
-import { LIST, type Notify } from "./data-types.js";
-import { blockingPop, fromFirst, multiplePop, type Popping, popPlan, timeoutMsAt } from "./popping.js";
-import { writeIntegers, writeItem, writeItems } from "./shapes.js";
-import * as is from "../../plans/traits.js";
-import { command, NOT_POSITIVE, refuse, spanOf, type Words } from "../../plans/words.js";
-import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
-import { removeOccurrences } from "../../../values/tasks/ranges.js";
+import type { End, List } from "../../../values/structures/list.ts";
+import { wrongArity } from "../../plans/arguments.ts";
+import { countedKeys, entries, flags } from "../../plans/command-entry.ts";
+import type { DataHandler, DataPlan } from "../../plans/data-plan.ts";
+import { LIST, type Notify } from "./data-types.ts";
+import { blockingPop, fromFirst, multiplePop, type Popping, popPlan, timeoutMsAt } from "./popping.ts";
+import { writeIntegers, writeItem, writeItems } from "./shapes.ts";
+import * as is from "../../plans/traits.ts";
+import { command, NOT_POSITIVE, refuse, spanOf, type Words } from "../../plans/words.ts";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.ts";
+import { removeOccurrences } from "../../../values/tasks/ranges.ts";
 
 const ENDS: readonly End[] = ["left", "right"];
 const PUSH_EVENTS = { left: "lpush", right: "rpush" };

@@ -2,18 +2,18 @@
  * OBJECT and MEMORY USAGE. Tools use them to tell small values from large ones. So an encoding has the name that Redis
  * would give a new value with this content, although every structure here is a tree.
  */
-import type { Key } from "../../../base/key.js";
-import type { ShownKind } from "../../../values/content.js";
-import { isInt64 } from "../../../values/int64.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { toByteString } from "../../../values/structures/byte-string.js";
-import { areFewAnd, readEach } from "../../../values/structures/elements.js";
-import type { DataPlan } from "../../plans/data-plan.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import { ANY_TIME, entries, flags, help, oneKey, VARYING } from "../../plans/command-entry.js";
-import { HASH, LIST, SET, ZSET } from "./data-types.js";
-import * as is from "../../plans/traits.js";
-import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
+import type { Key } from "../../../base/key.ts";
+import type { ShownKind } from "../../../values/content.ts";
+import { isInt64 } from "../../../values/int64.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { toByteString } from "../../../values/structures/byte-string.ts";
+import { areFewAnd, readEach } from "../../../values/structures/elements.ts";
+import type { DataPlan } from "../../plans/data-plan.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import { ANY_TIME, entries, flags, help, oneKey, VARYING } from "../../plans/command-entry.ts";
+import { HASH, LIST, SET, ZSET } from "./data-types.ts";
+import * as is from "../../plans/traits.ts";
+import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.ts";
 
 const EMBEDDED_BYTES = 44;
 const COMPACT_LIST_BYTES = 8192;

@@ -1,11 +1,11 @@
 /** Pops from the first of several keys that has elements, at once or blocking (C21). For lists and sorted sets. */
-import { clientBytes, type Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { blockingCall, type DataHandler, type DataPlan } from "../../plans/data-plan.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
-import type { DataType, Notify } from "./data-types.js";
-import { type Item, writeItems } from "./shapes.js";
-import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
+import { clientBytes, type Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { blockingCall, type DataHandler, type DataPlan } from "../../plans/data-plan.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
+import type { DataType, Notify } from "./data-types.ts";
+import { type Item, writeItems } from "./shapes.ts";
+import { command, NO_NUMKEYS, refuse, run, SYNTAX, type Words } from "../../plans/words.ts";
 
 /** Returns false, and writes no reply, if there is nothing to pop. */
 export type Attempt = (keyspace: Keyspace, out: ReplyWriter, hasWaited: boolean) => boolean;

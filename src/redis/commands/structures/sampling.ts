@@ -1,11 +1,11 @@
 /** Random elements of a structure. They are drawn by rank, so all are equally likely and only their pages are read. */
-import type { Keyspace } from "../../../values/keyspace.js";
-import { type Ranked, readEach } from "../../../values/structures/elements.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import type { DataType } from "./data-types.js";
-import { type Pair, writeItem, writePairs } from "./shapes.js";
-import { command, refuse } from "../../plans/words.js";
-import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { type Ranked, readEach } from "../../../values/structures/elements.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import type { DataType } from "./data-types.ts";
+import { type Pair, writeItem, writePairs } from "./shapes.ts";
+import { command, refuse } from "../../plans/words.ts";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.ts";
 
 /** One descent costs about as much as reading this many elements in sequence. */
 const DESCENT_COST = 16;

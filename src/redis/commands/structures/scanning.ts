@@ -2,12 +2,12 @@
  * HSCAN, SSCAN and ZSCAN. A cursor is a hash of a name, so it is valid at every node and across any changes. As in
  * Redis, a compact structure is returned in one step.
  */
-import type { ScanStep } from "../../../values/structures/member-hash.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import type { DataType } from "./data-types.js";
-import { writeItems } from "./shapes.js";
-import { command, refuse, SYNTAX, type Words } from "../../plans/words.js";
-import { matchesWithin, MAX_MATCH_STEPS } from "../../../values/key-lists.js";
+import type { ScanStep } from "../../../values/structures/member-hash.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import type { DataType } from "./data-types.ts";
+import { writeItems } from "./shapes.ts";
+import { command, refuse, SYNTAX, type Words } from "../../plans/words.ts";
+import { matchesWithin, MAX_MATCH_STEPS } from "../../../values/key-lists.ts";
 
 const USUAL = { pattern: "*", count: 10 };
 /** A larger COUNT is reduced to this. */

@@ -1,14 +1,14 @@
 /** Commands on sets, except those that combine sets (algebra-commands.ts). */
-import type { MemberSet } from "../../../values/structures/set.js";
-import { entries, VARYING } from "../../plans/command-entry.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import { SET } from "./data-types.js";
-import { sample } from "./sampling.js";
-import { scanning } from "./scanning.js";
-import { writeIntegers, writeItem, writeItems, writeSet } from "./shapes.js";
-import * as is from "../../plans/traits.js";
-import { command, NOT_POSITIVE, refuse, run, SYNTAX } from "../../plans/words.js";
-import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
+import type { MemberSet } from "../../../values/structures/set.ts";
+import { entries, VARYING } from "../../plans/command-entry.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import { SET } from "./data-types.ts";
+import { sample } from "./sampling.ts";
+import { scanning } from "./scanning.ts";
+import { writeIntegers, writeItem, writeItems, writeSet } from "./shapes.ts";
+import * as is from "../../plans/traits.ts";
+import { command, NOT_POSITIVE, refuse, run, SYNTAX } from "../../plans/words.ts";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.ts";
 
 function changing(change: "add" | "delete", event: string): DataHandler {
   return command((words) =>

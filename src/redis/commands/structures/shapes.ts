@@ -1,6 +1,6 @@
 /** Shapes of replies that the data types share. */
-import type { Scored } from "../../../values/structures/sorted-set.js";
-import type { ReplyWriter } from "../../resp/reply-writer.js";
+import type { Scored } from "../../../values/structures/sorted-set.ts";
+import type { ReplyWriter } from "../../resp/reply-writer.ts";
 
 /** A byte string, a score, or nothing. */
 export type Item = string | number | undefined;

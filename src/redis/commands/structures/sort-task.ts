@@ -1,15 +1,15 @@
 /** SORT with STORE and without patterns, at any size. */
-import type { ShownKind } from "../../../values/content.js";
-import { uint48 } from "../../../values/structures/big-endian.js";
-import { List } from "../../../values/structures/list.js";
-import { HASH_BYTES } from "../../../values/structures/member-hash.js";
-import { scoredOf, scoreText } from "../../../values/structures/sorted-set.js";
-import { mapped, sliced, sorted } from "../../../values/tasks/flows.js";
-import { readRanks } from "../../../values/tasks/ranges.js";
-import { defineTask } from "../../../values/tasks/task.js";
-import type { Flow, Work } from "../../../values/tasks/work.js";
-import { leniently, parseDouble } from "../../plans/doubles.js";
-import { refuse, textOfRefusal } from "../../plans/words.js";
+import type { ShownKind } from "../../../values/content.ts";
+import { uint48 } from "../../../values/structures/big-endian.ts";
+import { List } from "../../../values/structures/list.ts";
+import { HASH_BYTES } from "../../../values/structures/member-hash.ts";
+import { scoredOf, scoreText } from "../../../values/structures/sorted-set.ts";
+import { mapped, sliced, sorted } from "../../../values/tasks/flows.ts";
+import { readRanks } from "../../../values/tasks/ranges.ts";
+import { defineTask } from "../../../values/tasks/task.ts";
+import type { Flow, Work } from "../../../values/tasks/work.ts";
+import { leniently, parseDouble } from "../../plans/doubles.ts";
+import { refuse, textOfRefusal } from "../../plans/words.ts";
 
 export interface Order {
   /** False: a pattern of BY has no star, so the elements keep their order. */

@@ -1,19 +1,19 @@
 /** SORT and SORT_RO. The keys that patterns name are read in the same call, so the result is that of one moment. */
-import { databaseKey, type Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import { toByteString } from "../../../values/structures/byte-string.js";
-import { type Ranked, readEach } from "../../../values/structures/elements.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import type { Arguments } from "../../resp/stored-arguments.js";
-import { cString } from "../../plans/arguments.js";
-import { entries, flags } from "../../plans/command-entry.js";
-import type { KeyPlaces } from "../../plans/key-places.js";
-import { HASH, LIST, SET, ZSET } from "./data-types.js";
-import { compare, writeItems } from "./shapes.js";
-import * as is from "../../plans/traits.js";
-import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.js";
-import { checkBytes, checkElements } from "../../plans/work-limits.js";
-import { type Order, STORE_SORTED, weightOf } from "./sort-task.js";
+import { databaseKey, type Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import { toByteString } from "../../../values/structures/byte-string.ts";
+import { type Ranked, readEach } from "../../../values/structures/elements.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import type { Arguments } from "../../resp/stored-arguments.ts";
+import { cString } from "../../plans/arguments.ts";
+import { entries, flags } from "../../plans/command-entry.ts";
+import type { KeyPlaces } from "../../plans/key-places.ts";
+import { HASH, LIST, SET, ZSET } from "./data-types.ts";
+import { compare, writeItems } from "./shapes.ts";
+import * as is from "../../plans/traits.ts";
+import { command, refuse, run, SYNTAX, type Words } from "../../plans/words.ts";
+import { checkBytes, checkElements } from "../../plans/work-limits.ts";
+import { type Order, STORE_SORTED, weightOf } from "./sort-task.ts";
 
 const INSTEAD = "a sorted set and ZRANGE";
 

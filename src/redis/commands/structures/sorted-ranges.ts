@@ -2,18 +2,18 @@
  * Commands on ranges of a sorted set. Every range, by rank, score or name, becomes two ranks before any member is read.
  * So counting, and the offset of LIMIT, take logarithmic time.
  */
-import type { Direction } from "../../../values/structures/elements.js";
-import type { Side, SortedSet } from "../../../values/structures/sorted-set.js";
-import { entries } from "../../plans/command-entry.js";
-import type { DataHandler } from "../../plans/data-plan.js";
-import { ZSET } from "./data-types.js";
-import { parseBound } from "../../plans/doubles.js";
-import { writePairs } from "./shapes.js";
-import { storeScored } from "./sorted-sets.js";
-import * as is from "../../plans/traits.js";
-import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.js";
-import { checkElements } from "../../plans/work-limits.js";
-import { KEEP_RANKS, removeRanks } from "../../../values/tasks/ranges.js";
+import type { Direction } from "../../../values/structures/elements.ts";
+import type { Side, SortedSet } from "../../../values/structures/sorted-set.ts";
+import { entries } from "../../plans/command-entry.ts";
+import type { DataHandler } from "../../plans/data-plan.ts";
+import { ZSET } from "./data-types.ts";
+import { parseBound } from "../../plans/doubles.ts";
+import { writePairs } from "./shapes.ts";
+import { storeScored } from "./sorted-sets.ts";
+import * as is from "../../plans/traits.ts";
+import { command, refuse, run, type Span, spanOf, SYNTAX, type Words } from "../../plans/words.ts";
+import { checkElements } from "../../plans/work-limits.ts";
+import { KEEP_RANKS, removeRanks } from "../../../values/tasks/ranges.ts";
 
 type By = "rank" | "score" | "lex";
 /** `including` is the side on which the range ends if it includes the bound. */

@@ -1,20 +1,20 @@
 /** Commands on single members of sorted sets, and their pops. Ranges are in sorted-ranges.ts. */
-import type { Key } from "../../../base/key.js";
-import type { Keyspace } from "../../../values/keyspace.js";
-import type { Direction } from "../../../values/structures/elements.js";
-import type { Scored, SortedSet } from "../../../values/structures/sorted-set.js";
-import type { DataHandler, DataPlan } from "../../plans/data-plan.js";
-import { doubleText } from "../../resp/double-text.js";
-import { wrongArity } from "../../plans/arguments.js";
-import { countedKeys, entries, flags } from "../../plans/command-entry.js";
-import { type Notify, ZSET } from "./data-types.js";
-import { blockingPop, multiplePop, type Popping } from "./popping.js";
-import { randomPairs } from "./sampling.js";
-import { scanning } from "./scanning.js";
-import { writeItem, writeItems, writePairs } from "./shapes.js";
-import * as is from "../../plans/traits.js";
-import { command, NOT_POSITIVE, refuse, SYNTAX, type Words } from "../../plans/words.js";
-import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.js";
+import type { Key } from "../../../base/key.ts";
+import type { Keyspace } from "../../../values/keyspace.ts";
+import type { Direction } from "../../../values/structures/elements.ts";
+import type { Scored, SortedSet } from "../../../values/structures/sorted-set.ts";
+import type { DataHandler, DataPlan } from "../../plans/data-plan.ts";
+import { doubleText } from "../../resp/double-text.ts";
+import { wrongArity } from "../../plans/arguments.ts";
+import { countedKeys, entries, flags } from "../../plans/command-entry.ts";
+import { type Notify, ZSET } from "./data-types.ts";
+import { blockingPop, multiplePop, type Popping } from "./popping.ts";
+import { randomPairs } from "./sampling.ts";
+import { scanning } from "./scanning.ts";
+import { writeItem, writeItems, writePairs } from "./shapes.ts";
+import * as is from "../../plans/traits.ts";
+import { command, NOT_POSITIVE, refuse, SYNTAX, type Words } from "../../plans/words.ts";
+import { checkElements, SMALLER_COUNT } from "../../plans/work-limits.ts";
 
 export function storeScored(keyspace: Keyspace, key: Key, event: string, members: readonly Scored[]): number {
   return ZSET.store(keyspace, key, event, members, (set, [member, score]) => set.set(member, score));

@@ -1,5 +1,5 @@
 /** The library `bit`: operations on the low 32 bits of numbers, with signed results. */
-import type { Library, LuaFunction, LuaStack } from "./stack.js";
+import type { Library, LuaFunction, LuaStack } from "./stack.ts";
 
 const HEX_DIGITS = 8;
 /** A sum with this number has the nearest integer in its low bits. Redis rounds so, also beyond 2^51. */

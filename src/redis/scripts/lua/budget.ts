@@ -3,7 +3,7 @@
  * memory. It cannot interrupt a function of a library, so only those remain whose time is bounded by that little memory.
  * Once the budget is exceeded, every instruction fails, so `pcall` gains nothing. The result of such a script is worthless.
  */
-import { GLOBALS, type LuaStack } from "./stack.js";
+import { GLOBALS, type LuaStack } from "./stack.ts";
 
 /** What one script may allocate. It bounds the size of every string and table. */
 const SCRIPT_KIB = 48;
@@ -101,7 +101,7 @@ export class Budget {
 /** The names of the functions in the table on top, and for the globals also of those in their libraries. */
 function functionsIn(lua: LuaStack, prefix: string): string[] {
   const paths: string[] = [];
-  for (lua.pushNil(); lua.next(); ) {
+  for (lua.pushNil(); lua.next();) {
     const name = lua.toText(-2);
     if (lua.typeOf(-1) === "function") paths.push(prefix + name);
     else if (lua.typeOf(-1) === "table" && prefix === "" && name !== "_G") paths.push(...functionsIn(lua, `${name}.`));

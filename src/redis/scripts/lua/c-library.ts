@@ -2,8 +2,8 @@
  * The module contains the C library musl, and most Redis servers use glibc. This file hides their differences. It also
  * converts ordinary numbers from and to text, because musl does that slowly, with 128 bits in software.
  */
-import { generalText, LUA_DIGITS } from "./c-numbers.js";
-import type { LuaStack } from "./stack.js";
+import { generalText, LUA_DIGITS } from "./c-numbers.ts";
+import type { LuaStack } from "./stack.ts";
 
 const PLAIN_NUMBER = /^-?\d+(\.\d+)?$/;
 const ONLY_HEX_PREFIX = /^\s*[+-]?0x\s*$/i;

@@ -1,8 +1,8 @@
 /** The library `cjson` and its settings. `cjson.new` makes a copy of the library with settings of its own. */
-import { LUA_DIGITS } from "./c-numbers.js";
-import { JsonDecoder } from "./json-decoder.js";
-import { JsonEncoder } from "./json-encoder.js";
-import { type LuaFunction, type LuaStack, UPVALUE } from "./stack.js";
+import { LUA_DIGITS } from "./c-numbers.ts";
+import { JsonDecoder } from "./json-decoder.ts";
+import { JsonEncoder } from "./json-encoder.ts";
+import { type LuaFunction, type LuaStack, UPVALUE } from "./stack.ts";
 
 const MAX_INT = 2 ** 31 - 1;
 

@@ -1,7 +1,7 @@
 /** The library `cmsgpack`: MessagePack without the types bin and ext, which Redis 7.2 does not know either. */
-import { toLong } from "./c-numbers.js";
-import type { Library, LuaStack } from "./stack.js";
-import { StringBuilder } from "./string-builder.js";
+import { toLong } from "./c-numbers.ts";
+import type { Library, LuaStack } from "./stack.ts";
+import { StringBuilder } from "./string-builder.ts";
 
 /** Deeper tables are packed as nil, as in Redis. This also ends a table that contains itself. */
 const MAX_DEPTH = 16;

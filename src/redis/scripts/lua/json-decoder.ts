@@ -2,8 +2,8 @@
  * `cjson.decode`. As in Redis, it accepts more than JSON: any byte but zero in strings, and every number that C's strtod
  * reads. A zero byte ends the text. Values are built directly in Lua's memory, which is their only limit.
  */
-import type { LuaStack } from "./stack.js";
-import { StringBuilder } from "./string-builder.js";
+import type { LuaStack } from "./stack.ts";
+import { StringBuilder } from "./string-builder.ts";
 
 interface DecoderSettings {
   readonly decodeDepth: number;

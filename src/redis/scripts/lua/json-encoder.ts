@@ -1,7 +1,7 @@
 /** `cjson.encode`. Bytes above 127 are copied, so every string can be encoded, and UTF-8 stays as it is. */
-import { generalText } from "./c-numbers.js";
-import type { LuaStack } from "./stack.js";
-import { StringBuilder } from "./string-builder.js";
+import { generalText } from "./c-numbers.ts";
+import type { LuaStack } from "./stack.ts";
+import { StringBuilder } from "./string-builder.ts";
 
 interface EncoderSettings {
   /** An array is sparse if it is longer than `sparseFrom`, and than `sparseRatio` times its items. Ratio 0: never. */

@@ -5,7 +5,7 @@
  * Lua has no barrier for writes to tables, and a walk over a large one would cost as much as making it. So tables are
  * compared as bytes, by the layout of Lua 5.1 in WebAssembly. Bytes that differ without a change cost a new run, which shows that.
  */
-import type { LuaStack } from "./stack.js";
+import type { LuaStack } from "./stack.ts";
 
 /**
  * Returns a function of a callback. Its results are a function that compares all variables, and the list of all tables. It has

@@ -2,7 +2,7 @@
  * `math.random` and `math.randomseed`. The generator is lrand48 of POSIX, so a seed gives the same numbers as in Redis.
  * A script that sets no seed gets a random one.
  */
-import type { Library, LuaStack } from "./stack.js";
+import type { Library, LuaStack } from "./stack.ts";
 
 const MULTIPLIER = 0x5_deec_e66dn;
 const INCREMENT = 0xbn;

@@ -3,8 +3,8 @@
  * scripts get *views*: empty tables whose metatable reads from the real table and refuses writes. The functions that
  * ignore metatables are replaced by ones that know the views.
  */
-import { assert } from "../../../base/assert.js";
-import { GLOBALS, type LuaFunction, type LuaStack, REGISTRY } from "./stack.js";
+import { assert } from "../../../base/assert.ts";
+import { GLOBALS, type LuaFunction, type LuaStack, REGISTRY } from "./stack.ts";
 
 const READ_ONLY = "Attempt to modify a readonly table";
 

@@ -2,7 +2,7 @@
  * Runs the code of a library, which registers its functions. That happens anew after a call may have changed its state, so that
  * no variable of the library carries anything from one run to the next (C6).
  */
-import { BAD_NAME } from "../../rdb/libraries.js";
+import { BAD_NAME } from "../../rdb/libraries.ts";
 
 /** In the order of FUNCTION LIST. */
 const FLAGS = "no-writes allow-oom allow-stale no-cluster allow-cross-slot-keys";

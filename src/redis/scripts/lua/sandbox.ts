@@ -3,18 +3,18 @@
  * compiled code. Still no script affects a later one: everything that it can reach is read-only, or is reset after it.
  * This folder knows neither commands nor keys.
  */
-import { BIT } from "./bit.js";
-import type { Budget } from "./budget.js";
-import { matchCLibrary } from "./c-library.js";
-import { Cjson } from "./cjson.js";
-import { CMSGPACK } from "./cmsgpack.js";
-import { RandomNumbers } from "./random.js";
-import { makeReadOnly, pushRealGlobals } from "./read-only.js";
-import { GLOBALS, type Library, type LuaFunction, LuaStack } from "./stack.js";
-import { STRUCT } from "./struct.js";
-import { widenIntegers } from "./wide-integers.js";
-import { COMPARE_STATE, TableImages, WATCH_STATE } from "./library-state.js";
-import { REGISTRATION } from "./registration.js";
+import { BIT } from "./bit.ts";
+import type { Budget } from "./budget.ts";
+import { matchCLibrary } from "./c-library.ts";
+import { Cjson } from "./cjson.ts";
+import { CMSGPACK } from "./cmsgpack.ts";
+import { RandomNumbers } from "./random.ts";
+import { makeReadOnly, pushRealGlobals } from "./read-only.ts";
+import { GLOBALS, type Library, type LuaFunction, LuaStack } from "./stack.ts";
+import { STRUCT } from "./struct.ts";
+import { widenIntegers } from "./wide-integers.ts";
+import { COMPARE_STATE, TableImages, WATCH_STATE } from "./library-state.ts";
+import { REGISTRATION } from "./registration.ts";
 
 /** The name of every script in errors, as in Redis. */
 const SCRIPT_NAME = "@user_script";

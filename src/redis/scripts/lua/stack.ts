@@ -2,9 +2,9 @@
  * The stack of one Lua coroutine: Lua's C API in the types of TypeScript. Texts have one character per byte. Positive
  * indexes count from the first argument of the running function, negative ones from the top.
  */
-import { shortText } from "../../../base/cursor.js";
-import { toLong } from "./c-numbers.js";
-import { LuaBroken, type LuaExports, LuaRuntime, type LuaState } from "./runtime.js";
+import { shortText } from "../../../base/cursor.ts";
+import { toLong } from "./c-numbers.ts";
+import { LuaBroken, type LuaExports, LuaRuntime, type LuaState } from "./runtime.ts";
 
 /** Finds its arguments on the stack, pushes its results, and returns their number. */
 export type LuaFunction = (lua: LuaStack) => number;

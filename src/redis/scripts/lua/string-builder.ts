@@ -1,6 +1,6 @@
 /** Collects the bytes of a string for Lua. It cannot grow beyond Lua's own memory. */
-import { LuaBroken } from "./runtime.js";
-import type { LuaStack } from "./stack.js";
+import { LuaBroken } from "./runtime.ts";
+import type { LuaStack } from "./stack.ts";
 
 /** All builders begin in this buffer. No code of a script runs while a builder is in use, so they never overlap. */
 const FIRST = Buffer.allocUnsafeSlow(64 * 1024);

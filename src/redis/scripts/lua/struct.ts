@@ -1,7 +1,7 @@
 /** The library `struct`: binary records, with the sizes and the default byte order of x86-64. */
-import { toLong, toUnsignedLong } from "./c-numbers.js";
-import type { Library, LuaStack } from "./stack.js";
-import { StringBuilder } from "./string-builder.js";
+import { toLong, toUnsignedLong } from "./c-numbers.ts";
+import type { Library, LuaStack } from "./stack.ts";
+import { StringBuilder } from "./string-builder.ts";
 
 /** Bytes of each field, unless a number follows its letter. "s" ends with a zero byte, and "x" is padding. */
 const SIZES: Readonly<Record<string, number>> = {
@@ -79,7 +79,7 @@ function pack(lua: LuaStack): number {
   const field = new Fields(lua);
   const out = new StringBuilder(lua);
   lua.pushNil(); // Redis reports a missing value as nil
-  for (let index = 2; field.next(); ) {
+  for (let index = 2; field.next();) {
     out.zeros(field.paddingAt(out.length));
     if (field.letter === "x") out.byte(0);
     else if (field.isString) {

@@ -2,8 +2,8 @@
  * In WebAssembly, `long` and `ptrdiff_t` have 32 bits; in Redis they have 64. This file corrects each function of Lua's
  * library that converts a number to one of these types. Arithmetic needs no correction: all numbers are doubles.
  */
-import { toInt, toLong, toUnsignedLong, wholeText } from "./c-numbers.js";
-import type { LuaFunction, LuaStack } from "./stack.js";
+import { toInt, toLong, toUnsignedLong, wholeText } from "./c-numbers.ts";
+import type { LuaFunction, LuaStack } from "./stack.ts";
 
 const MAX_INT = 2 ** 31 - 1;
 /** Beyond the end of every string. */

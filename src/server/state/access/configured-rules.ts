@@ -2,11 +2,11 @@
  * The rules of a user of the configuration. Unlike a user of ACL SETUSER, it begins with the commands of its role. So words
  * that are right in Redis can restrict nothing here, and those are refused.
  */
-import type { Role, UserEntry } from "../../../config/index.js";
-import { Rights } from "../../../redis/access/rights.js";
-import { applyRules, newRules, type UserRules } from "../../../redis/access/rules.js";
-import type { CommandTable } from "../../../redis/plans/command-table.js";
-import { OpenError } from "../../../services/common/open-error.js";
+import type { Role, UserEntry } from "../../../config/index.ts";
+import { Rights } from "../../../redis/access/rights.ts";
+import { applyRules, newRules, type UserRules } from "../../../redis/access/rules.ts";
+import type { CommandTable } from "../../../redis/plans/command-table.ts";
+import { OpenError } from "../../../services/common/open-error.ts";
 
 /** After one of these words, the commands of the role no longer count. */
 const NEW_START = /^([+-]@all|allcommands|nocommands|reset)$/i;

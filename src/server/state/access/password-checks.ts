@@ -1,6 +1,6 @@
 /** Checks passwords against the scrypt hashes of the configuration, within bounds on the time that this takes. */
 import { createHmac, randomBytes } from "node:crypto";
-import { type PasswordHash, verifyPassword } from "../../../config/password.js";
+import { type PasswordHash, verifyPassword } from "../../../config/password.ts";
 
 /** This many checks run at once, and MAX_WAITING more wait. Further ones are rejected. Equal logins share one check. */
 const MAX_RUNNING = 2;

@@ -2,9 +2,9 @@
  * A peer may read and change every key. So a cluster that demands logins must not take peers that prove nothing. The schema
  * checks the users of a file. This file covers stored users, reloads, and clusters that have grown beyond their file.
  */
-import type { ServerConfig } from "../../../config/index.js";
-import { SECRET_ADVICE } from "../../../config/secret.js";
-import type { KnownMap } from "../../../node/index.js";
+import type { ServerConfig } from "../../../config/index.ts";
+import { SECRET_ADVICE } from "../../../config/secret.ts";
+import type { KnownMap } from "../../../node/index.ts";
 
 export const OPEN_PEER_PORT = `the cluster would demand logins, but its peers prove nothing, so any program on this machine could read all keys; ${SECRET_ADVICE}`;
 

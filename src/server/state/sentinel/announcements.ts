@@ -1,9 +1,9 @@
 /** Tells the Sentinel clients of this node that a master has another address: the message `+switch-master`. */
-import { globMatches } from "../../../base/glob.js";
-import { SWITCH_CHANNEL } from "../../../base/sentinel-channels.js";
-import type { ChangeFeed } from "../../../services/notifications/change-feed.js";
-import type { Client } from "../client.js";
-import { addressOf, type Machine } from "./masters.js";
+import { globMatches } from "../../../base/glob.ts";
+import { SWITCH_CHANNEL } from "../../../base/sentinel-channels.ts";
+import type { ChangeFeed } from "../../../services/notifications/change-feed.ts";
+import type { Client } from "../client.ts";
+import { addressOf, type Machine } from "./masters.ts";
 
 interface Server {
   readonly clients: ReadonlySet<Client>;

@@ -4,11 +4,11 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
-import type { NodeStats } from "../../../replica/service.js";
-import { hasMajority, type PeerView } from "../../../replica/stats/peer-view.js";
-import { decodeMessage, encodeMessage } from "../../../services/common/node-message.js";
-import { settledCheck } from "../../../services/monitoring/readiness.js";
-import type { Services } from "../../../services/services.js";
+import type { NodeStats } from "../../../replica/service.ts";
+import { hasMajority, type PeerView } from "../../../replica/stats/peer-view.ts";
+import { decodeMessage, encodeMessage } from "../../../services/common/node-message.ts";
+import { settledCheck } from "../../../services/monitoring/readiness.ts";
+import type { Services } from "../../../services/services.ts";
 
 /**
  * From the best to the worst. The names are part of the wire format.

@@ -2,10 +2,10 @@
  * A planned change of a master, at the machine that gives it up. Some clients follow an announcement by closing connections in
  * use, and send the unanswered commands again. So no node may learn of the change while a command runs here.
  */
-import type { Clock } from "../../../base/clock.js";
-import { nextTurn, sleep, waitUntil } from "../../../services/common/timers.js";
-import type { Client } from "../client.js";
-import type { CommandGate } from "../command-gate.js";
+import type { Clock } from "../../../base/clock.ts";
+import { nextTurn, sleep, waitUntil } from "../../../services/common/timers.ts";
+import type { Client } from "../client.ts";
+import type { CommandGate } from "../command-gate.ts";
 
 /** The time in which clients read their last replies, and that in which they follow an announcement. */
 const [READ_MS, FOLLOW_MS] = [50, 200];

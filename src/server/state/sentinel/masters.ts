@@ -2,8 +2,8 @@
  * Which machine each name of a master stands for. Nodes exchange these appointments, and the higher epoch wins, as with the
  * configuration epoch of Redis Sentinel. An appointment exists only after a client has asked for it.
  */
-import type { Address } from "../../../config/index.js";
-import { type Appointment, type Availability, compareAvailability } from "./availability.js";
+import type { Address } from "../../../config/index.ts";
+import { type Appointment, type Availability, compareAvailability } from "./availability.ts";
 
 /** The `home` of the cluster's own name. Each further name has a machine as its home, and returns there. */
 export const NO_HOME = "";

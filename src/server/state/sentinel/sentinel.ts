@@ -3,13 +3,13 @@
  * every key, so a wrong choice costs time, but never data. docs/internals/decisions/0016-every-node-is-a-sentinel.md
  * lists what the clients check.
  */
-import type { Clock, TimerHandle } from "../../../base/clock.js";
-import { machineOf, workerOf } from "../../../base/workers.js";
-import { hasClientPort, type ServerConfig } from "../../../config/index.js";
-import type { KnownMap, PeerView } from "../../../node/index.js";
-import { waitUntil } from "../../../services/common/timers.js";
-import type { ChangeFeed } from "../../../services/notifications/change-feed.js";
-import type { Services } from "../../../services/services.js";
+import type { Clock, TimerHandle } from "../../../base/clock.ts";
+import { machineOf, workerOf } from "../../../base/workers.ts";
+import { hasClientPort, type ServerConfig } from "../../../config/index.ts";
+import type { KnownMap, PeerView } from "../../../node/index.ts";
+import { waitUntil } from "../../../services/common/timers.ts";
+import type { ChangeFeed } from "../../../services/notifications/change-feed.ts";
+import type { Services } from "../../../services/services.ts";
 import {
   type Availability,
   type AvailabilityReport,
@@ -17,13 +17,13 @@ import {
   isUsable,
   judgeAvailability,
   PeerAvailability,
-} from "./availability.js";
-import type { Client } from "../client.js";
-import { announce, hasListeners } from "./announcements.js";
-import { type CommandGate, dropsCommands } from "../command-gate.js";
-import { type Handover, handOver } from "./handover.js";
-import { bestFor, type Machine, masterName, Masters, NO_HOME } from "./masters.js";
-import { SickLeave } from "./sick-leave.js";
+} from "./availability.ts";
+import type { Client } from "../client.ts";
+import { announce, hasListeners } from "./announcements.ts";
+import { type CommandGate, dropsCommands } from "../command-gate.ts";
+import { type Handover, handOver } from "./handover.ts";
+import { bestFor, type Machine, masterName, Masters, NO_HOME } from "./masters.ts";
+import { SickLeave } from "./sick-leave.ts";
 
 const CHECK_MS = 500;
 /** While Sentinel clients use the cluster. */

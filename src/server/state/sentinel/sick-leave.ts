@@ -2,7 +2,7 @@
  * Decides when a sick node sends its clients to the others, and when it takes them back (S4). A node without clients often
  * looks healthy. So it stays away for a while after its recovery, and longer after each relapse.
  */
-import type { Verdict } from "../../../base/health.js";
+import type { Verdict } from "../../../base/health.ts";
 
 const REST_MS = { first: 3000, factor: 3, most: 600_000 } as const;
 /** A node that falls sick again within this time after its return has a relapse. */

@@ -12,11 +12,11 @@ import {
 } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { formatSize } from "../../../config/index.js";
-import { loadAddon } from "../../../storage/native/addon.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { Progress } from "../progress.js";
-import { hasCode, isBlockDevice, openDirect, usage } from "../target.js";
+import { formatSize } from "../../../config/index.ts";
+import { loadAddon } from "../../../storage/native/addon.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { Progress } from "../progress.ts";
+import { hasCode, isBlockDevice, openDirect, usage } from "../target.ts";
 import {
   BLOCK_BYTES,
   blockWriter,
@@ -26,8 +26,8 @@ import {
   MAX_SLOTS,
   readLabel,
   surveyInSteps,
-} from "./blocks.js";
-import type { Place, Survey, Writer, WriterOptions } from "./rounds.js";
+} from "./blocks.ts";
+import type { Place, Survey, Writer, WriterOptions } from "./rounds.ts";
 
 declare const WebAssembly: { Memory: new (pages: { initial: number }) => { readonly buffer: ArrayBuffer } };
 
@@ -67,7 +67,7 @@ class BlockFile implements Disk {
 
   write(offset: number, data: Buffer): void {
     data.copy(this.#buffer);
-    for (let at = 0; at < data.length; ) at += writeSync(this.fd, this.#buffer, at, data.length - at, offset + at);
+    for (let at = 0; at < data.length;) at += writeSync(this.fd, this.#buffer, at, data.length - at, offset + at);
   }
 
   flush(): void {

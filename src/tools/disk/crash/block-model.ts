@@ -2,8 +2,8 @@
  * Decides which blocks of a survey break an acknowledgement, and names each fault. docs/operate/disks.md defines the
  * names.
  */
-import { GROUP, Layout, offsetOf } from "./blocks.js";
-import type { Fault, FaultKind, OddBlock, Round, Survey } from "./rounds.js";
+import { GROUP, Layout, offsetOf } from "./blocks.ts";
+import type { Fault, FaultKind, OddBlock, Round, Survey } from "./rounds.ts";
 
 /** A missing write with this many intact ones directly after it was not waiting in a cache: the disk has dropped it. */
 const INTACT_WRITES = 256;

@@ -6,8 +6,8 @@
  * bytes follow from these. So every sector can be recognized alone, wherever it is found.
  */
 import { randomInt } from "node:crypto";
-import { Random } from "../../../base/random.js";
-import type { OddBlock, Survey, Writer } from "./rounds.js";
+import { Random } from "../../../base/random.ts";
+import type { OddBlock, Survey, Writer } from "./rounds.ts";
 
 export const BLOCK_BYTES = 4096;
 export const SECTOR_BYTES = 512;

@@ -1,10 +1,10 @@
 /** What a verdict depends on besides the data: whether this is the disk of the writes, and whether the machine has restarted. */
 import { existsSync, readFileSync, statSync } from "node:fs";
-import { attributeOf, diskAt, partitionOf } from "../../../storage/places/disks.js";
-import { mountOf, realPlaceOf } from "../../../storage/places/mounts.js";
-import { contentOf, mistakeAt } from "../../../storage/places/place.js";
-import { isBlockDevice } from "../target.js";
-import type { WrittenPlace } from "./rounds.js";
+import { attributeOf, diskAt, partitionOf } from "../../../storage/places/disks.ts";
+import { mountOf, realPlaceOf } from "../../../storage/places/mounts.ts";
+import { contentOf, mistakeAt } from "../../../storage/places/place.ts";
+import { isBlockDevice } from "../target.ts";
+import type { WrittenPlace } from "./rounds.ts";
 
 const IDENTIFIERS = ["wwid", "device/wwid", "serial", "device/serial", "dm/uuid", "md/uuid", "loop/backing_file"];
 

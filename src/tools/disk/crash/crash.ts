@@ -4,25 +4,25 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { createInterface } from "node:readline";
 import { setTimeout } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
-import { Random } from "../../../base/random.js";
-import { formatSize } from "../../../config/index.js";
-import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
-import { counted, type Output } from "../../common/output.js";
-import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
-import { Progress } from "../progress.js";
-import { checkResultFile, checkTarget, isBlockDevice, temporaryIn, usage } from "../target.js";
-import { releaseAll, UsedDevice } from "../used-device.js";
-import { withProgress } from "../zeros.js";
-import { checkBlocksSize } from "./block-file.js";
-import { BLOCK_BYTES, GROUP } from "./blocks.js";
-import { type Crasher, killer, powerCutter } from "./crashers.js";
-import { JUNIT_START, junitOf, type TestCase } from "./junit.js";
-import { addLine, type DataKind, type Round, type WriterOptions } from "./rounds.js";
-import { Verdict } from "./verdict.js";
-import { inspect } from "./verify.js";
-import type { Defect } from "./volatile-disk.js";
-import { isInMemory, mountOf, realPlaceOf } from "../../../storage/places/mounts.js";
+import { Random } from "../../../base/random.ts";
+import { formatSize } from "../../../config/index.ts";
+import { CommandError, EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted, type Output } from "../../common/output.ts";
+import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.ts";
+import { Progress } from "../progress.ts";
+import { checkResultFile, checkTarget, isBlockDevice, temporaryIn, usage } from "../target.ts";
+import { releaseAll, UsedDevice } from "../used-device.ts";
+import { withProgress } from "../zeros.ts";
+import { checkBlocksSize } from "./block-file.ts";
+import { BLOCK_BYTES, GROUP } from "./blocks.ts";
+import { type Crasher, killer, powerCutter } from "./crashers.ts";
+import { JUNIT_START, junitOf, type TestCase } from "./junit.ts";
+import { addLine, type DataKind, type Round, type WriterOptions } from "./rounds.ts";
+import { Verdict } from "./verdict.ts";
+import { inspect } from "./verify.ts";
+import type { Defect } from "./volatile-disk.ts";
+import { isInMemory, mountOf, realPlaceOf } from "../../../storage/places/mounts.ts";
+import { ownProgram } from "../../../storage/package-root.ts";
 
 type Mode = "kill" | "power";
 
@@ -38,7 +38,7 @@ export interface CrashOptions extends WriterOptions {
   readonly junit?: string;
 }
 
-const MAIN = fileURLToPath(new URL("../../../cli/main.js", import.meta.url));
+const MAIN = ownProgram("cli/main");
 /** A round ends after a random number of acknowledgements, or on a slow disk after this time. */
 const MAX_ACKNOWLEDGEMENTS = 200;
 const MAX_ROUND_MS = 2000;

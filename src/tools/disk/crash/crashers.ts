@@ -1,8 +1,9 @@
 /** The two ways in which `plogdb bench disk crash` ends a writer: SIGKILL, and a simulated power cut. */
 import { fork } from "node:child_process";
 import { once } from "node:events";
-import { CommandError, EXIT } from "../../common/exit.js";
-import type { PowerOptions, PowerReply, PowerRequest } from "./power-process.js";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import type { PowerOptions, PowerReply, PowerRequest } from "./power-process.ts";
+import { ownProgram } from "../../../storage/package-root.ts";
 
 export interface Crasher {
   /** The directory or device to test. */
@@ -28,7 +29,7 @@ export function killer(dir: string): Crasher {
 export async function powerCutter(options: PowerOptions): Promise<Crasher> {
   if (process.getuid?.() !== 0) throw new CommandError(EXIT.usage, "simulated power cuts need root");
   // Detached, so that Ctrl-C does not end it before it has removed its device.
-  const child = fork(new URL("./power-process.js", import.meta.url), {
+  const child = fork(ownProgram("tools/disk/crash/power-process"), {
     // Other programs must not inherit the mounts. Their copy would keep the file system alive through a power cut.
     execPath: "unshare",
     execArgv: ["--mount", "--propagation", "slave", process.execPath, ...process.execArgv],

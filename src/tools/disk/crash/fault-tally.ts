@@ -1,5 +1,5 @@
 /** Counts the faults of a check by their kinds, and puts them in words. It keeps only a few examples. */
-import { FAULT_KINDS, type Fault, type FaultKind } from "./rounds.js";
+import { FAULT_KINDS, type Fault, type FaultKind } from "./rounds.ts";
 
 const EXAMPLES_PER_KIND = 3;
 

@@ -5,8 +5,8 @@
 import { constants as files, read, writeSync } from "node:fs";
 import { constants } from "node:os";
 import { promisify } from "node:util";
-import { hasCode } from "../target.js";
-import type { Disk } from "./blocks.js";
+import { hasCode } from "../target.ts";
+import type { Disk } from "./blocks.ts";
 
 const OP = {
   forget: 2,

@@ -1,5 +1,5 @@
 /** The rounds of `plogdb bench disk crash` as JUnit XML. */
-import { escapeMarkup } from "../units.js";
+import { escapeMarkup } from "../units.ts";
 
 export const JUNIT_START = /<testsuites name="plogdb bench disk crash"/;
 

@@ -8,10 +8,10 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, openSync, realpathSync, rmdirSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ignoreDebugSignal } from "../../common/stop-signal.js";
-import { hasCode } from "../target.js";
-import { serveFile } from "./fuse-file.js";
-import { type Defect, VolatileDisk } from "./volatile-disk.js";
+import { ignoreDebugSignal } from "../../common/stop-signal.ts";
+import { hasCode } from "../target.ts";
+import { serveFile } from "./fuse-file.ts";
+import { type Defect, VolatileDisk } from "./volatile-disk.ts";
 
 ignoreDebugSignal();
 
@@ -145,5 +145,5 @@ process.on("message", (request: PowerRequest) => {
 });
 process.once("disconnect", () => void work.then(() => machine?.remove()));
 process.on("SIGTERM", () => {
-  if (process.connected) process.disconnect();
+  if (process.connected) process.disconnect?.();
 });

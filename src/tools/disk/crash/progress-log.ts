@@ -12,9 +12,9 @@ import {
 import { dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import { checkResultFile, isBlockDevice, usage } from "../target.js";
-import { addLine, type LogLine, type Round } from "./rounds.js";
-import { diskAt, lowestDisks } from "../../../storage/places/disks.js";
+import { checkResultFile, isBlockDevice, usage } from "../target.ts";
+import { addLine, type LogLine, type Round } from "./rounds.ts";
+import { diskAt, lowestDisks } from "../../../storage/places/disks.ts";
 
 const STATE_FILE = "verify.jsonl";
 const FLUSH_EVERY_MS = 100;

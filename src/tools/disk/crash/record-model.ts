@@ -1,6 +1,6 @@
 /** What a store must contain after each round of the crash test, and how a survey differs from that. */
-import { addHash, type FullSurvey, hashOf, type HeldRecord, IN_FLIGHT, keyOf, valueOf } from "./records.js";
-import type { Fault, Plan, Round, Survey } from "./rounds.js";
+import { addHash, type FullSurvey, hashOf, type HeldRecord, IN_FLIGHT, keyOf, valueOf } from "./records.ts";
+import type { Fault, Plan, Round, Survey } from "./rounds.ts";
 
 export class RecordModel {
   readonly #expected = new Map<string, HeldRecord & { readonly round: number }>();

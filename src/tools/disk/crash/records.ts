@@ -2,14 +2,14 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type KvStore, openStore, StoreError } from "../../../kv/storage.js";
-import { type Key, userKey } from "../../../base/key.js";
-import { Random } from "../../../base/random.js";
-import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
-import { VOLUME_FILE } from "../../../storage/native/open-native.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { isBlockDevice } from "../target.js";
-import type { Place, Plan, Survey, Writer, WriterOptions } from "./rounds.js";
+import { type KvStore, openStore, StoreError } from "../../../kv/storage.ts";
+import { type Key, userKey } from "../../../base/key.ts";
+import { Random } from "../../../base/random.ts";
+import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.ts";
+import { VOLUME_FILE } from "../../../storage/native/open-native.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { isBlockDevice } from "../target.ts";
+import type { Place, Plan, Survey, Writer, WriterOptions } from "./rounds.ts";
 
 const BATCH = 32;
 const DEPTH = 4;

@@ -1,13 +1,13 @@
 /** The verdict of the crash test. It passes a disk only if the log and the surveys prove that nothing is lost. */
-import { EXIT, type ExitCode } from "../../common/exit.js";
-import { counted } from "../../common/output.js";
-import { BlockModel } from "./block-model.js";
-import { GROUP } from "./blocks.js";
-import { RecordModel } from "./record-model.js";
-import { type FullSurvey, IN_FLIGHT } from "./records.js";
-import { type DataKind, type Fault, type FaultKind, type Round } from "./rounds.js";
-import { FaultTally } from "./fault-tally.js";
-import { differenceOf } from "./circumstances.js";
+import { EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted } from "../../common/output.ts";
+import { BlockModel } from "./block-model.ts";
+import { GROUP } from "./blocks.ts";
+import { RecordModel } from "./record-model.ts";
+import { type FullSurvey, IN_FLIGHT } from "./records.ts";
+import { type DataKind, type Fault, type FaultKind, type Round } from "./rounds.ts";
+import { FaultTally } from "./fault-tally.ts";
+import { differenceOf } from "./circumstances.ts";
 
 /** A log in a pipe loses its last lines in a power cut. If it lacks more than this, it proves too little. */
 const MAX_LOG_LAG_MS = 250;

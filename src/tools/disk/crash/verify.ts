@@ -2,12 +2,12 @@
 import { randomInt } from "node:crypto";
 import { existsSync } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import { makeDirectory } from "../../../storage/make-directory.js";
-import { EXIT, type ExitCode } from "../../common/exit.js";
-import type { Output } from "../../common/output.js";
-import { exitNow, watchStopSignals } from "../../common/stop-signal.js";
-import { checkTarget, usage } from "../target.js";
-import { inspectBlocks, openBlockWriter } from "./block-file.js";
+import { makeDirectory } from "../../../storage/make-directory.ts";
+import { EXIT, type ExitCode } from "../../common/exit.ts";
+import type { Output } from "../../common/output.ts";
+import { exitNow, watchStopSignals } from "../../common/stop-signal.ts";
+import { checkTarget, usage } from "../target.ts";
+import { inspectBlocks, openBlockWriter } from "./block-file.ts";
 import {
   isOnTestedDisk,
   isRemote,
@@ -16,12 +16,12 @@ import {
   type ProgressLog,
   readLocalLog,
   stateOf,
-} from "./progress-log.js";
-import { type FullSurvey, inspectRecords, openRecordWriter } from "./records.js";
-import { openRemoteLog, readRemoteLog } from "./remote-log.js";
-import { type DataKind, FAULT_KINDS, type Place, type Plan, type Writer, type WriterOptions } from "./rounds.js";
-import { judgeLog, Verdict } from "./verdict.js";
-import { bootId, otherPlace, placeOf, scopeOf } from "./circumstances.js";
+} from "./progress-log.ts";
+import { type FullSurvey, inspectRecords, openRecordWriter } from "./records.ts";
+import { openRemoteLog, readRemoteLog } from "./remote-log.ts";
+import { type DataKind, FAULT_KINDS, type Place, type Plan, type Writer, type WriterOptions } from "./rounds.ts";
+import { judgeLog, Verdict } from "./verdict.ts";
+import { bootId, otherPlace, placeOf, scopeOf } from "./circumstances.ts";
 
 export interface VerifyOptions extends WriterOptions {
   readonly data?: DataKind;

@@ -1,6 +1,6 @@
 /** A disk in memory with a write cache and a power switch. On request it breaks its promises in one way. */
-import { Random } from "../../../base/random.js";
-import { BLOCK_BYTES, type Disk, SECTOR_BYTES } from "./blocks.js";
+import { Random } from "../../../base/random.ts";
+import { BLOCK_BYTES, type Disk, SECTOR_BYTES } from "./blocks.ts";
 
 export const DEFECTS = ["lost", "torn", "reordered", "misplaced", "stale", "ignores-flushes"] as const;
 export type Defect = (typeof DEFECTS)[number];

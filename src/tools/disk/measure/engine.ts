@@ -1,12 +1,12 @@
 /** Runs jobs on a store. Every write is a durable put, and without a cache every read comes from the disk. */
 import { randomBytes } from "node:crypto";
 import { setImmediate, setTimeout } from "node:timers/promises";
-import type { KvStore } from "../../../kv/storage.js";
-import { Random } from "../../../base/random.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { type Control, OVERTIME, type TimedJob } from "./jobs.js";
-import { Recorder } from "./recorder.js";
-import type { Job, Timings } from "./results.js";
+import type { KvStore } from "../../../kv/storage.ts";
+import { Random } from "../../../base/random.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { type Control, OVERTIME, type TimedJob } from "./jobs.ts";
+import { Recorder } from "./recorder.ts";
+import type { Job, Timings } from "./results.ts";
 
 /** About what key and header add to a value on the disk. */
 export const RECORD_BYTES = 100;
@@ -77,7 +77,7 @@ export class EngineLoad {
   async rewindMerge(control: Control): Promise<void> {
     const store = this.#store;
     const hasPlenty = (): boolean => store.stats().space.level === "plenty";
-    for (let read = -1; !hasPlenty() && read < store.stats().merge.bytesRead && !control.isStopped(); ) {
+    for (let read = -1; !hasPlenty() && read < store.stats().merge.bytesRead && !control.isStopped();) {
       read = store.stats().merge.bytesRead;
       await setTimeout(MERGE_IDLE_MS);
     }
@@ -131,7 +131,7 @@ export class EngineLoad {
   ): Promise<void> {
     let open = 0;
     const onDone = (): number => open--;
-    for (let next = 0; next < rate * seconds && !isOver(); ) {
+    for (let next = 0; next < rate * seconds && !isOver();) {
       const [now, due] = [performance.now(), start + (next * 1000) / rate];
       if (now < due || open >= this.#window) await setTimeout(1);
       else {

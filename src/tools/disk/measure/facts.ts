@@ -1,10 +1,10 @@
 /** What Linux reports about a disk and its file system. */
 import { statfsSync, statSync } from "node:fs";
 import { basename } from "node:path";
-import { attributeOf, diskAt, lowestDisks, zonesOf } from "../../../storage/places/disks.js";
-import { isInMemory, mountOf, realPlaceOf } from "../../../storage/places/mounts.js";
-import { byteSize } from "../units.js";
-import type { Facts } from "./results.js";
+import { attributeOf, diskAt, lowestDisks, zonesOf } from "../../../storage/places/disks.ts";
+import { isInMemory, mountOf, realPlaceOf } from "../../../storage/places/mounts.ts";
+import { byteSize } from "../units.ts";
+import type { Facts } from "./results.ts";
 
 /** Such disks claim to rotate, whatever is behind them. */
 const VIRTUAL = /^(vd|xvd|loop|nbd|rbd)|virtual|qemu|vmware|vbox|persistentdisk|elastic block/i;

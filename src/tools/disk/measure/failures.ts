@@ -1,8 +1,8 @@
 /** The system calls of jobs that have failed, with their addresses. */
 import { getSystemErrorMap } from "node:util";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { BadBlocks } from "../bad-blocks.js";
-import type { BadRange, Operation } from "./results.js";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { BadBlocks } from "../bad-blocks.ts";
+import type { BadRange, Operation } from "./results.ts";
 
 type Place = Pick<BadRange, "offset" | "bytes">;
 

@@ -1,9 +1,9 @@
 /** Turns the options of one section into a job, and refuses those that do not go together. */
 import { constants } from "node:fs";
-import { parsePattern } from "../verify/pattern.js";
-import { bytesOf, directionsOf, isTimeBased, rateOf, secondsOf, sizesOf, SYNCHRONOUS } from "./fio-options.js";
-import { type Section, sharesOf, type Surroundings } from "./fio-regions.js";
-import { endOf, type Options, parseZipf, type PlainJob, regionsOf, type Verifying } from "./jobs.js";
+import { parsePattern } from "../verify/pattern.ts";
+import { bytesOf, directionsOf, isTimeBased, rateOf, secondsOf, sizesOf, SYNCHRONOUS } from "./fio-options.ts";
+import { type Section, sharesOf, type Surroundings } from "./fio-regions.ts";
+import { endOf, type Options, parseZipf, type PlainJob, regionsOf, type Verifying } from "./jobs.ts";
 
 function owedOf(options: Options): Verifying["owed"] {
   if (options.verify_policy !== undefined) return options.verify_policy === "fsynced" ? "flushed" : "completed";

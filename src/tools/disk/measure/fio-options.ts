@@ -1,8 +1,8 @@
 /** The options of fio and their values: which are honoured, which have no effect here, and what replaces the others. */
-import { nearest } from "../../../config/units.js";
-import { parsePattern } from "../verify/pattern.js";
-import { type Options, parseZipf } from "./jobs.js";
-import { parseErrorLists } from "./ignored-errors.js";
+import { nearest } from "../../../config/units.ts";
+import { parsePattern } from "../verify/pattern.ts";
+import { type Options, parseZipf } from "./jobs.ts";
+import { parseErrorLists } from "./ignored-errors.ts";
 
 const FLAG = /^[01]$/;
 const COUNT = /^\d{1,9}$/;

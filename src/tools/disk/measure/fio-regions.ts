@@ -1,9 +1,9 @@
 /** The files that fio gives to a section, the part of each on which it works, and its amounts. Nothing is opened here. */
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
-import { Random } from "../../../base/random.js";
-import { bytesOf, isTimeBased, pathsOf, sizesOf } from "./fio-options.js";
-import { MAX_CALLERS, type Options, type Region, type Share } from "./jobs.js";
+import { Random } from "../../../base/random.ts";
+import { bytesOf, isTimeBased, pathsOf, sizesOf } from "./fio-options.ts";
+import { MAX_CALLERS, type Options, type Region, type Share } from "./jobs.ts";
 
 export interface Section {
   readonly title: string;

@@ -6,10 +6,10 @@ import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { text } from "node:stream/consumers";
 import { z } from "zod";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { type Control, mainOperationOf, patternOf, type PlainJob, regionsOf, type Share, writes } from "./jobs.js";
-import { intervalFor } from "./recorder.js";
-import { BUCKETS, type Job, type Latency, type Point, type Timings } from "./results.js";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { type Control, mainOperationOf, patternOf, type PlainJob, regionsOf, type Share, writes } from "./jobs.ts";
+import { intervalFor } from "./recorder.ts";
+import { BUCKETS, type Job, type Latency, type Point, type Timings } from "./results.ts";
 
 export const FIO_MISSING = "fio is not installed; get it with: apt-get install fio";
 const POLL_MS = 100;

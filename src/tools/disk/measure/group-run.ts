@@ -1,12 +1,12 @@
 /** Runs the jobs of one group at the same time, and gives each disk its results. A failed disk takes no further jobs. */
 import { setTimeout } from "node:timers/promises";
-import { runVerifying } from "../verify/run.js";
-import { runFio } from "./fio.js";
-import { type Control, type PlainJob, regionsOf, withRegions } from "./jobs.js";
-import { emptyShareOf } from "./layout.js";
-import { type Outcome, runPlain } from "./plain.js";
-import { measurementOf, type Verification } from "./results.js";
-import type { TestedDisk } from "./tested-disk.js";
+import { runVerifying } from "../verify/run.ts";
+import { runFio } from "./fio.ts";
+import { type Control, type PlainJob, regionsOf, withRegions } from "./jobs.ts";
+import { emptyShareOf } from "./layout.ts";
+import { type Outcome, runPlain } from "./plain.ts";
+import { measurementOf, type Verification } from "./results.ts";
+import type { TestedDisk } from "./tested-disk.ts";
 
 /** Connects a step with the user. */
 export interface StepControl {

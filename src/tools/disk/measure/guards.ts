@@ -1,15 +1,15 @@
 /** Checks every place of a run of jobs before anything is written: other data, other users, and free space. */
 import { accessSync, closeSync, constants, existsSync, statfsSync, statSync } from "node:fs";
-import { groupedBy } from "../../../base/lists.js";
-import { formatSize } from "../../../config/index.js";
-import { loadAddon } from "../../../storage/native/addon.js";
-import { existingAbove } from "../../../storage/places/mounts.js";
-import { contentOf, mistakeAt } from "../../../storage/places/place.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { checkTarget, type Consent, isBlockDevice, openTarget, usage } from "../target.js";
-import { holdsTestData } from "../verify/streams.js";
-import { endOf, writes } from "./jobs.js";
-import { bytesAt, type JobFile, type Target } from "./places.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { formatSize } from "../../../config/index.ts";
+import { loadAddon } from "../../../storage/native/addon.ts";
+import { existingAbove } from "../../../storage/places/mounts.ts";
+import { contentOf, mistakeAt } from "../../../storage/places/place.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { checkTarget, type Consent, isBlockDevice, openTarget, usage } from "../target.ts";
+import { holdsTestData } from "../verify/streams.ts";
+import { endOf, writes } from "./jobs.ts";
+import { bytesAt, type JobFile, type Target } from "./places.ts";
 
 /** Of the free space of a file system, for temporary files. */
 export const MAX_SPACE_SHARE = 0.4;

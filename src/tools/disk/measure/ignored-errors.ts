@@ -1,6 +1,6 @@
 /** fio's options `continue_on_error` and `ignore_error`: the failures after which a job continues. */
 import { constants } from "node:os";
-import type { Options } from "./jobs.js";
+import type { Options } from "./jobs.ts";
 
 const NUMBERS: Readonly<Record<string, number>> = { ...constants.errno };
 const { EILSEQ, EIO, ENODATA } = constants.errno;

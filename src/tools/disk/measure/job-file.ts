@@ -2,13 +2,13 @@
 import { existsSync, readFileSync, readSync, statSync } from "node:fs";
 import { cpus, totalmem } from "node:os";
 import { dirname, resolve } from "node:path";
-import { formatSize } from "../../../config/index.js";
-import { hasCode, usage } from "../target.js";
-import { jobOf } from "./fio-job.js";
-import { LOG_OPTION, nameOf, refusalOf } from "./fio-options.js";
-import type { Section, Surroundings } from "./fio-regions.js";
-import { type Options, type PlainJob, regionsOf, writes } from "./jobs.js";
-import type { Job } from "./results.js";
+import { formatSize } from "../../../config/index.ts";
+import { hasCode, usage } from "../target.ts";
+import { jobOf } from "./fio-job.ts";
+import { LOG_OPTION, nameOf, refusalOf } from "./fio-options.ts";
+import type { Section, Surroundings } from "./fio-regions.ts";
+import { type Options, type PlainJob, regionsOf, writes } from "./jobs.ts";
+import type { Job } from "./results.ts";
 
 /** An option, or the title of a section. */
 type Line = { readonly where: string } & (

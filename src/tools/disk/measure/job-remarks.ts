@@ -1,12 +1,12 @@
 /** Fits the jobs of fio to the limits of this tool, and says where they do not run exactly as in fio. */
 import { isAbsolute } from "node:path";
-import { groupedBy } from "../../../base/lists.js";
-import { byteSize } from "../units.js";
-import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.js";
-import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.js";
-import { bytesAt, type JobFile, type Target } from "./places.js";
-import { contentOf, opensAsItGoes, overlapOf } from "./plain-options.js";
-import type { Remark } from "./results.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { byteSize } from "../units.ts";
+import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.ts";
+import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.ts";
+import { bytesAt, type JobFile, type Target } from "./places.ts";
+import { contentOf, opensAsItGoes, overlapOf } from "./plain-options.ts";
+import type { Remark } from "./results.ts";
 
 /** A sentence that follows the name of a job, and whether it applies. */
 type Note = readonly [applies: boolean, text: string];

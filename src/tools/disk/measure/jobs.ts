@@ -1,9 +1,9 @@
 /** Jobs as the three tools run them: fio, plain system calls, and the engine. */
-import type { Content } from "../verify/sectors.js";
-import type { Failures } from "./failures.js";
-import type { Job, Operation } from "./results.js";
-import type { StreamLogs } from "./stream-logs.js";
-import type { Tally } from "./tally.js";
+import type { Content } from "../verify/sectors.ts";
+import type { Failures } from "./failures.ts";
+import type { Job, Operation } from "./results.ts";
+import type { StreamLogs } from "./stream-logs.ts";
+import type { Tally } from "./tally.ts";
 
 /** Threads. */
 export const MAX_CALLERS = 1024;

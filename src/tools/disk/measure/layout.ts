@@ -3,12 +3,12 @@ import { randomFillSync } from "node:crypto";
 import { constants } from "node:fs";
 import { type FileHandle, open } from "node:fs/promises";
 import { dirname } from "node:path";
-import { Random } from "../../../base/random.js";
-import { makeDirectory } from "../../../storage/make-directory.js";
-import { loadAddon } from "../../../storage/native/addon.js";
-import type { Control, Options, Region } from "./jobs.js";
-import type { JobFile } from "./places.js";
-import { CHUNK_BYTES, contentOf } from "./plain-options.js";
+import { Random } from "../../../base/random.ts";
+import { makeDirectory } from "../../../storage/make-directory.ts";
+import { loadAddon } from "../../../storage/native/addon.ts";
+import type { Control, Options, Region } from "./jobs.ts";
+import type { JobFile } from "./places.ts";
+import { CHUNK_BYTES, contentOf } from "./plain-options.ts";
 
 const SAMPLES = 100;
 const SAMPLE_BYTES = 4096;

@@ -1,9 +1,9 @@
 /** The log files of a run: which stream has which, whether they may be written, and whether they are complete. */
 import { writeFileSync } from "node:fs";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { checkResultFile, type Consent, usage } from "../target.js";
-import { type PlainJob, regionsOf } from "./jobs.js";
-import { KINDS, type LogFile, StreamLogs } from "./stream-logs.js";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { checkResultFile, type Consent, usage } from "../target.ts";
+import { type PlainJob, regionsOf } from "./jobs.ts";
+import { KINDS, type LogFile, StreamLogs } from "./stream-logs.ts";
 
 const LOG_START = /^\d+, \d+, \d/;
 

@@ -4,12 +4,12 @@
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { groupedBy } from "../../../base/lists.js";
-import { deviceBytesOf } from "../../../storage/places/disks.js";
-import { isWithin, realPlaceOf } from "../../../storage/places/mounts.js";
-import { isBlockDevice } from "../target.js";
-import { pathsOf } from "./fio-options.js";
-import { endOf, type PlainJob, type Region, regionsOf, withRegions, writes } from "./jobs.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { deviceBytesOf } from "../../../storage/places/disks.ts";
+import { isWithin, realPlaceOf } from "../../../storage/places/mounts.ts";
+import { isBlockDevice } from "../target.ts";
+import { pathsOf } from "./fio-options.ts";
+import { endOf, type PlainJob, type Region, regionsOf, withRegions, writes } from "./jobs.ts";
 
 export type Groups = readonly (readonly PlainJob[])[];
 

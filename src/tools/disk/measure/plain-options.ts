@@ -1,10 +1,10 @@
 /** Translates a job into the settings of the addon's plain I/O. What the job does not say has fio's default. */
 import { constants } from "node:fs";
-import type { PlainIoOptions, PlainPattern } from "../../../storage/native/disk-tools.js";
-import { parsePattern } from "../verify/pattern.js";
-import { bytesOf, type Direction, directionsOf, rateOf, secondsOf, sizesOf, valueFor } from "./fio-options.js";
-import { ignoredErrors } from "./ignored-errors.js";
-import { type Options, OVERTIME, type PlainJob, regionsOf } from "./jobs.js";
+import type { PlainIoOptions, PlainPattern } from "../../../storage/native/disk-tools.ts";
+import { parsePattern } from "../verify/pattern.ts";
+import { bytesOf, type Direction, directionsOf, rateOf, secondsOf, sizesOf, valueFor } from "./fio-options.ts";
+import { ignoredErrors } from "./ignored-errors.ts";
+import { type Options, OVERTIME, type PlainJob, regionsOf } from "./jobs.ts";
 
 /** Of posix_fadvise. */
 const ADVICE: Readonly<Record<string, number>> = { 0: -1, random: 1, sequential: 2 };

@@ -1,6 +1,6 @@
 /** The rows of numbers that the addon's plain I/O returns, and how they reach the tallies and logs of a job's streams. */
-import type { PlainJob } from "./jobs.js";
-import { OPERATIONS } from "./results.js";
+import type { PlainJob } from "./jobs.ts";
+import { OPERATIONS } from "./results.ts";
 
 /** The columns of Sample and Usage in native/device/plain_io.h. */
 export const SAMPLE = {

@@ -1,14 +1,14 @@
 /** Runs a job with plain system calls, in threads of the addon. */
 import { closeSync, openSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
-import { loadAddon } from "../../../storage/native/addon.js";
-import { type PlainIo, type PlainStream, QUEUES } from "../../../storage/native/disk-tools.js";
-import { failureOf, textOfErrno } from "./failures.js";
-import { type Control, mainOperationOf, type PlainJob, queueOf, type Region, regionsOf } from "./jobs.js";
-import { openFlagsOf, opensAsItGoes, plainOptionsOf } from "./plain-options.js";
-import { SAMPLE, StreamTallies } from "./plain-samples.js";
-import { Recorder } from "./recorder.js";
-import { type Operation, OPERATIONS, type Timings } from "./results.js";
+import { loadAddon } from "../../../storage/native/addon.ts";
+import { type PlainIo, type PlainStream, QUEUES } from "../../../storage/native/disk-tools.ts";
+import { failureOf, textOfErrno } from "./failures.ts";
+import { type Control, mainOperationOf, type PlainJob, queueOf, type Region, regionsOf } from "./jobs.ts";
+import { openFlagsOf, opensAsItGoes, plainOptionsOf } from "./plain-options.ts";
+import { SAMPLE, StreamTallies } from "./plain-samples.ts";
+import { Recorder } from "./recorder.ts";
+import { type Operation, OPERATIONS, type Timings } from "./results.ts";
 
 const POLL_MS = 50;
 
@@ -87,7 +87,7 @@ async function collect(io: PlainIo, job: PlainJob, diskOf: DiskOf, control: Cont
   );
   const places = shares.map(({ regions }) => regions.map((region) => ({ region, disk: disks[diskOf(region.path)] })));
   const tallies = new StreamTallies(job);
-  for (const begun = performance.now(); ; ) {
+  for (const begun = performance.now(); ;) {
     await setTimeout(POLL_MS);
     if (control.isStopped() || control.isEnded?.() === true) io.stop();
     const { running, hasFailed, samples, usages } = io.take();

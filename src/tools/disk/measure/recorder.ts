@@ -1,6 +1,6 @@
 /** Collects the latencies of one measurement in Node's HDR histograms, as a whole and for each interval. */
 import { createHistogram, type Histogram } from "node:perf_hooks";
-import { BUCKETS, type Latency, type Operation, OPERATIONS, PERCENTILES, type Point, type Timings } from "./results.js";
+import { BUCKETS, type Latency, type Operation, OPERATIONS, PERCENTILES, type Point, type Timings } from "./results.ts";
 
 const LEAST_INTERVAL_SECONDS = 0.1;
 /** Intervals in the expected time. If a measurement takes longer, they grow. */

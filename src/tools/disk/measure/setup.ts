@@ -1,17 +1,17 @@
 /** Decides what a run measures, where, and with which tools. It refuses all that it can before anything is written. */
-import { groupedBy } from "../../../base/lists.js";
-import { formatSize } from "../../../config/index.js";
-import { LAYOUT } from "../../../storage/native/layout.js";
-import { realPlaceOf } from "../../../storage/places/mounts.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { checkTarget, type Consent, isBlockDevice, spelledOut, usage } from "../target.js";
-import { withStreams } from "../verify/streams.js";
-import { FIO_MISSING, fioVersion } from "./fio.js";
-import { LOG_OPTION } from "./fio-options.js";
-import { checkPlaces, fileSystemOf, freeBytesAt, MAX_SPACE_SHARE, tooLittleSpace } from "./guards.js";
-import { type FioOption, parseJobFiles, readJobFile } from "./job-file.js";
-import { largestOf, notesOnJobs, withinLimits } from "./job-remarks.js";
-import { endOf, inFile, MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, queueOf, regionsOf } from "./jobs.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { formatSize } from "../../../config/index.ts";
+import { LAYOUT } from "../../../storage/native/layout.ts";
+import { realPlaceOf } from "../../../storage/places/mounts.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { checkTarget, type Consent, isBlockDevice, spelledOut, usage } from "../target.ts";
+import { withStreams } from "../verify/streams.ts";
+import { FIO_MISSING, fioVersion } from "./fio.ts";
+import { LOG_OPTION } from "./fio-options.ts";
+import { checkPlaces, fileSystemOf, freeBytesAt, MAX_SPACE_SHARE, tooLittleSpace } from "./guards.ts";
+import { type FioOption, parseJobFiles, readJobFile } from "./job-file.ts";
+import { largestOf, notesOnJobs, withinLimits } from "./job-remarks.ts";
+import { endOf, inFile, MAX_BUFFER_BYTES, MAX_CALLERS, type PlainJob, queueOf, regionsOf } from "./jobs.ts";
 import {
   bytesAt,
   filesOf,
@@ -22,9 +22,9 @@ import {
   targetsOf,
   usesOf,
   withUniqueNames,
-} from "./places.js";
-import { type Remark, type Tool, TOOLS } from "./results.js";
-import { type Workload, type WorkloadFlags, workloadOf } from "./workloads.js";
+} from "./places.ts";
+import { type Remark, type Tool, TOOLS } from "./results.ts";
+import { type Workload, type WorkloadFlags, workloadOf } from "./workloads.ts";
 
 export interface SetupFlags extends WorkloadFlags, Consent {
   readonly dir?: readonly string[];

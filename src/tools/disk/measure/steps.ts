@@ -1,12 +1,12 @@
 /** The steps of a run, in their order. All disks take each step at the same time. */
-import { DEFAULT_MERGE } from "../../../storage/store.js";
-import { byteSize, percent } from "../units.js";
-import { RECORD_BYTES } from "./engine.js";
-import { runGroup, type StepControl } from "./group-run.js";
-import { type Control, endOf, type PlainJob, regionsOf, type TimedJob } from "./jobs.js";
-import { measurementOf, titleOf, type Tool } from "./results.js";
-import type { TestedDisk } from "./tested-disk.js";
-import type { Workload } from "./workloads.js";
+import { DEFAULT_MERGE } from "../../../storage/store.ts";
+import { byteSize, percent } from "../units.ts";
+import { RECORD_BYTES } from "./engine.ts";
+import { runGroup, type StepControl } from "./group-run.ts";
+import { type Control, endOf, type PlainJob, regionsOf, type TimedJob } from "./jobs.ts";
+import { measurementOf, titleOf, type Tool } from "./results.ts";
+import type { TestedDisk } from "./tested-disk.ts";
+import type { Workload } from "./workloads.ts";
 
 export interface Step {
   readonly label: string;

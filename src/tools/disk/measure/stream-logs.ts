@@ -4,8 +4,8 @@
  */
 import { appendFileSync } from "node:fs";
 import { resolve } from "node:path";
-import { binOf, BINS } from "./latency-bins.js";
-import type { Transfer } from "./tally.js";
+import { binOf, BINS } from "./latency-bins.ts";
+import type { Transfer } from "./tally.ts";
 
 export const KINDS = [
   ["bw", "write_bw_log"],

@@ -1,8 +1,8 @@
 /** Counts the operations of one result of fio's report as fio does: those of one stream, or with group_reporting of several. */
 import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
-import { binOf, BINS, middleOf } from "./latency-bins.js";
-import { latencyOf } from "./recorder.js";
-import { BUCKETS, type Latency, type Operation, type Timings } from "./results.js";
+import { binOf, BINS, middleOf } from "./latency-bins.ts";
+import { latencyOf } from "./recorder.ts";
+import { BUCKETS, type Latency, type Operation, type Timings } from "./results.ts";
 
 type Direction = Exclude<Operation, "flush">;
 

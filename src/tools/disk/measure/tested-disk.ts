@@ -1,18 +1,18 @@
 /** One disk during a run: its files, its store, and its results. */
 import { closeSync, constants, existsSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
-import { type KvStore, openStore } from "../../../kv/storage.js";
-import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.js";
-import { openDirect, temporaryIn } from "../target.js";
-import { UsedDevice } from "../used-device.js";
-import { EngineLoad } from "./engine.js";
-import { factsOf, SIMULATED_FACTS } from "./facts.js";
-import { Failures } from "./failures.js";
-import { type Control, MAX_BUFFER_BYTES } from "./jobs.js";
-import { layOut } from "./layout.js";
-import type { JobFile, Target } from "./places.js";
-import type { DiskResult, Job, Measurement } from "./results.js";
-import { makeDirectory } from "../../../storage/make-directory.js";
+import { type KvStore, openStore } from "../../../kv/storage.ts";
+import { MEDIUM, QUIET } from "../../../storage/native/disk-tools.ts";
+import { openDirect, temporaryIn } from "../target.ts";
+import { UsedDevice } from "../used-device.ts";
+import { EngineLoad } from "./engine.ts";
+import { factsOf, SIMULATED_FACTS } from "./facts.ts";
+import { Failures } from "./failures.ts";
+import { type Control, MAX_BUFFER_BYTES } from "./jobs.ts";
+import { layOut } from "./layout.ts";
+import type { JobFile, Target } from "./places.ts";
+import type { DiskResult, Job, Measurement } from "./results.ts";
+import { makeDirectory } from "../../../storage/make-directory.ts";
 
 const MAX_READERS = 64;
 

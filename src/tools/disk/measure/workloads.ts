@@ -1,10 +1,10 @@
 /** Turns flags and presets into jobs. */
-import { formatSize } from "../../../config/index.js";
-import { usage } from "../target.js";
-import { RECORD_BYTES } from "./engine.js";
-import { parseJobFiles } from "./job-file.js";
-import { inFile, type PlainJob, type TimedJob } from "./jobs.js";
-import type { Job } from "./results.js";
+import { formatSize } from "../../../config/index.ts";
+import { usage } from "../target.ts";
+import { RECORD_BYTES } from "./engine.ts";
+import { parseJobFiles } from "./job-file.ts";
+import { inFile, type PlainJob, type TimedJob } from "./jobs.ts";
+import type { Job } from "./results.ts";
 
 export interface WorkloadFlags {
   readonly seconds?: number;

@@ -1,6 +1,6 @@
 /** Says when the figures of a measurement come from something else than the disk. */
-import { type Facts, type Measurement, titleOf } from "../measure/results.js";
-import { byteSize, percent } from "../units.js";
+import { type Facts, type Measurement, titleOf } from "../measure/results.ts";
+import { byteSize, percent } from "../units.ts";
 
 export interface Caveat {
   readonly level: "warning" | "note";

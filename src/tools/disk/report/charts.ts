@@ -6,10 +6,10 @@ import {
   OPERATIONS,
   PERCENTILES,
   percentileOf,
-} from "../measure/results.js";
-import { byteSize } from "../units.js";
-import { mergeSeries } from "./findings.js";
-import { operationName } from "./tables.js";
+} from "../measure/results.ts";
+import { byteSize } from "../units.ts";
+import { mergeSeries } from "./findings.ts";
+import { operationName } from "./tables.ts";
 
 export interface Chart {
   readonly title: string;

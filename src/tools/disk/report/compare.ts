@@ -1,16 +1,16 @@
 /** `plogdb bench disk compare`: which differences between two saved runs exceed the noise. */
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { z } from "zod";
-import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
-import { type Output, table } from "../../common/output.js";
-import { type Measurement, type Run, runShape, titleOf } from "../measure/results.js";
-import { usage } from "../target.js";
-import { byteSize, duration, figure, percent } from "../units.js";
-import { SAVED_IN_PAGE } from "./page.js";
-import { differenceOf, valueOf } from "./statistics.js";
-import { describe, operationName } from "./tables.js";
-import { FROM_FIO, runOfFio } from "./fio-run.js";
-import { caveatsOf } from "./caveats.js";
+import { CommandError, EXIT, type ExitCode } from "../../common/exit.ts";
+import { type Output, table } from "../../common/output.ts";
+import { type Measurement, type Run, runShape, titleOf } from "../measure/results.ts";
+import { usage } from "../target.ts";
+import { byteSize, duration, figure, percent } from "../units.ts";
+import { SAVED_IN_PAGE } from "./page.ts";
+import { differenceOf, valueOf } from "./statistics.ts";
+import { describe, operationName } from "./tables.ts";
+import { FROM_FIO, runOfFio } from "./fio-run.ts";
+import { caveatsOf } from "./caveats.ts";
 
 const MAX_FILE_BYTES = 256 << 20;
 const savedShape = z.object({ plogdb: runShape });

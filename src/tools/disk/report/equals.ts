@@ -1,6 +1,6 @@
 /** Finds the measurements in which different disks have done the same work, also under different names. */
-import { groupedBy } from "../../../base/lists.js";
-import { type DiskResult, type Measurement, titleOf } from "../measure/results.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { type DiskResult, type Measurement, titleOf } from "../measure/results.ts";
 
 export interface Entry {
   readonly disk: DiskResult;

@@ -1,9 +1,9 @@
 /** The lines of --json. Programs rely on the events "row" and "summary", and on the names of the standard rows. */
-import type { Output } from "../../common/output.js";
-import type { Run, Tool } from "../measure/results.js";
-import { STANDARD } from "../measure/workloads.js";
-import { findingsOf } from "./findings.js";
-import { byJob } from "./tables.js";
+import type { Output } from "../../common/output.ts";
+import type { Run, Tool } from "../measure/results.ts";
+import { STANDARD } from "../measure/workloads.ts";
+import { findingsOf } from "./findings.ts";
+import { byJob } from "./tables.ts";
 
 const ROWS = new Map([
   [STANDARD.single, "4 KiB write + flush; durable put, 1 caller"],

@@ -1,11 +1,11 @@
 /** The verdict on a run, in plain words. Each rule looks at the figures of one disk, or compares the disks. */
-import { describeBad } from "../bad-blocks.js";
-import { type DiskResult, meanBytesOf, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.js";
-import { ETCD } from "../measure/workloads.js";
-import { byteSize, duration, figure, percent } from "../units.js";
-import { CLIFF, cliffOf, type Difference, differenceOf, valueOf } from "./statistics.js";
-import { caveatsOf } from "./caveats.js";
-import { type Entry, equalsOf } from "./equals.js";
+import { describeBad } from "../bad-blocks.ts";
+import { type DiskResult, meanBytesOf, type Measurement, percentileOf, type Run, titleOf } from "../measure/results.ts";
+import { ETCD } from "../measure/workloads.ts";
+import { byteSize, duration, figure, percent } from "../units.ts";
+import { CLIFF, cliffOf, type Difference, differenceOf, valueOf } from "./statistics.ts";
+import { caveatsOf } from "./caveats.ts";
+import { type Entry, equalsOf } from "./equals.ts";
 
 const LEVELS = ["problem", "warning", "good", "note"] as const;
 

@@ -1,8 +1,8 @@
 /** A run in the shape of fio's `--output-format=json`. The additional field "plogdb" has the whole run. */
-import type { Idleness } from "../measure/idleness.js";
-import { BUCKETS, type Run } from "../measure/results.js";
-import { BATCHES, type BinnedLatency, DEPTHS, type SideFigures } from "../measure/tally.js";
-import { findingsOf } from "./findings.js";
+import type { Idleness } from "../measure/idleness.ts";
+import { BUCKETS, type Run } from "../measure/results.ts";
+import { BATCHES, type BinnedLatency, DEPTHS, type SideFigures } from "../measure/tally.ts";
+import { findingsOf } from "./findings.ts";
 import {
   continuesOnError,
   FIO_VERSION,
@@ -12,7 +12,7 @@ import {
   ratesOf,
   sidesOfGroup,
   timeOf,
-} from "./fio-results.js";
+} from "./fio-results.ts";
 
 export const FIO_JSON_START = /^\s*"plogdb version":/m;
 const NO_LATENCY = { min: 0, max: 0, mean: 0, stddev: 0, N: 0 };

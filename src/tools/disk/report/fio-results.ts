@@ -1,11 +1,11 @@
 /** The results of a run as fio lists them, for all its formats. */
 import { constants } from "node:os";
-import { groupedBy } from "../../../base/lists.js";
-import type { Direction } from "../measure/fio-options.js";
-import { type Options, patternOf, type PlainJob, type Share } from "../measure/jobs.js";
-import { type Job, type Measurement, PERCENTILES, type Run, titleOf } from "../measure/results.js";
-import { type Figures, type SideFigures, Tally } from "../measure/tally.js";
-import { deviation, mean } from "./statistics.js";
+import { groupedBy } from "../../../base/lists.ts";
+import type { Direction } from "../measure/fio-options.ts";
+import { type Options, patternOf, type PlainJob, type Share } from "../measure/jobs.ts";
+import { type Job, type Measurement, PERCENTILES, type Run, titleOf } from "../measure/results.ts";
+import { type Figures, type SideFigures, Tally } from "../measure/tally.ts";
+import { deviation, mean } from "./statistics.ts";
 
 /** The version whose formats these are. Tools choose their parser by it. */
 export const FIO_VERSION = "fio-3.33";

@@ -1,9 +1,9 @@
 /** Turns the JSON of fio itself into a run, so that `compare` can read it. */
-import { groupedBy } from "../../../base/lists.js";
-import { type FioJob, parseFioReport, timingsOf } from "../measure/fio.js";
-import { jobOfFio } from "../measure/job-file.js";
-import { type Measurement, measurementOf, percentileOf, type Run } from "../measure/results.js";
-import { usage } from "../target.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { type FioJob, parseFioReport, timingsOf } from "../measure/fio.ts";
+import { jobOfFio } from "../measure/job-file.ts";
+import { type Measurement, measurementOf, percentileOf, type Run } from "../measure/results.ts";
+import { usage } from "../target.ts";
 
 /** In place of the version of plogdb. */
 export const FROM_FIO = "none";

@@ -1,6 +1,6 @@
 /** Versions 2 to 5 of fio's terse format: one line for each result, with latencies in microseconds. It omits the kernel's disk counters. */
-import { BUCKETS, type Latency } from "../measure/results.js";
-import { DEPTHS, type SideFigures } from "../measure/tally.js";
+import { BUCKETS, type Latency } from "../measure/results.ts";
+import { DEPTHS, type SideFigures } from "../measure/tally.ts";
 import {
   continuesOnError,
   FIO_VERSION,
@@ -9,7 +9,7 @@ import {
   rankedLatencies,
   ratesOf,
   sidesOfGroup,
-} from "./fio-results.js";
+} from "./fio-results.ts";
 
 export const FIO_TERSE_START = /^([345];fio-|2;[^;]*;\d+;\d+;)/;
 const PERCENTILE_FIELDS = 20;

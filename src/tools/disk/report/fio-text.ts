@@ -1,12 +1,12 @@
 /** fio's `normal` format, in which scripts search for words such as `IOPS=`. It omits the kernel's disk counters. */
-import { groupedBy } from "../../../base/lists.js";
-import { visible } from "../../common/output.js";
-import { textOfErrno } from "../measure/failures.js";
-import type { Direction } from "../measure/fio-options.js";
-import type { Idleness } from "../measure/idleness.js";
-import { BUCKETS, type Latency } from "../measure/results.js";
-import { BATCHES, DEPTHS } from "../measure/tally.js";
-import { continuesOnError, type FioResult, ratesOf, sidesOfGroup, timeOf } from "./fio-results.js";
+import { groupedBy } from "../../../base/lists.ts";
+import { visible } from "../../common/output.ts";
+import { textOfErrno } from "../measure/failures.ts";
+import type { Direction } from "../measure/fio-options.ts";
+import type { Idleness } from "../measure/idleness.ts";
+import { BUCKETS, type Latency } from "../measure/results.ts";
+import { BATCHES, DEPTHS } from "../measure/tally.ts";
+import { continuesOnError, type FioResult, ratesOf, sidesOfGroup, timeOf } from "./fio-results.ts";
 
 export const FIO_TEXT_START = /^.*: \(groupid=\d+, jobs=\d+\): err=/m;
 const DIRECTIONS = ["read", "write"] as const;

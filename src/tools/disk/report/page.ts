@@ -9,11 +9,11 @@ import {
   type Run,
   titleOf,
   TOOLS,
-} from "../measure/results.js";
-import { byteSize, duration, escapeMarkup, figure, percent } from "../units.js";
-import { type Chart, chartsOf, mergeChartsOf } from "./charts.js";
-import { equalsOf, titleOfEquals } from "./equals.js";
-import { findingsOf, headlineOf, mergeSeries } from "./findings.js";
+} from "../measure/results.ts";
+import { byteSize, duration, escapeMarkup, figure, percent } from "../units.ts";
+import { type Chart, chartsOf, mergeChartsOf } from "./charts.ts";
+import { equalsOf, titleOfEquals } from "./equals.ts";
+import { findingsOf, headlineOf, mergeSeries } from "./findings.ts";
 import {
   byJob,
   describe,
@@ -24,7 +24,8 @@ import {
   MERGE_HEAD,
   mergeRows,
   operationName,
-} from "./tables.js";
+} from "./tables.ts";
+import { ownFile } from "../../../storage/package-root.ts";
 
 export const PAGE_START = /<meta name="generator" content="plogdb bench disk">/;
 export const SAVED_IN_PAGE = /<script type="application\/json" id="run">([^<]*)</;
@@ -120,7 +121,7 @@ export function pageOf(run: Run): string {
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <meta http-equiv="Content-Security-Policy" content="default-src 'none'; script-src 'unsafe-inline'; style-src 'unsafe-inline'">
 ${text("title", `Disk report: ${run.disks.map(({ path }) => path).join(", ")}`)}
-<style>${asset("uplot/dist/uPlot.min.css")}${asset("../../../console/disk-report/report.css")}</style>
+<style>${asset("uplot/dist/uPlot.min.css")}${asset(ownFile("console/disk-report/report.css"))}</style>
 </head>
 <body>
 <header><h1>Disk report</h1>${text("p", about.join(" · "), "about")}${text("code", run.command)}</header>
@@ -135,7 +136,7 @@ ${text("footer", CHARTS_HELP, "about")}
 <script type="application/json" id="run">${json({ plogdb: run })}</script>
 <script>/* ${asset("uplot/LICENSE")} */
 ${asset("uplot/dist/uPlot.iife.min.js")}</script>
-<script type="module">${asset("../../../console/disk-report/draw.js")}</script>
+<script type="module">${asset(ownFile("console/disk-report/draw.js"))}</script>
 </body>
 </html>
 `;

@@ -1,19 +1,19 @@
 /** Decides which forms of a run's results go to stdout, to stderr and to files, at the end and as a status before it. */
 import { writeFileSync } from "node:fs";
-import { type Output, visible } from "../../common/output.js";
-import { describeBad } from "../bad-blocks.js";
-import { type Idleness, watchIdleness } from "../measure/idleness.js";
-import type { PlainJob } from "../measure/jobs.js";
-import type { Run } from "../measure/results.js";
-import { checkResultFile, type Consent } from "../target.js";
-import { printEvents } from "./events.js";
-import { findingsOf } from "./findings.js";
-import { FIO_JSON_START, fioJsonOf } from "./fio-json.js";
-import { type FioResult, fioResultsOf } from "./fio-results.js";
-import { FIO_TERSE_START, fioTerseOf } from "./fio-terse.js";
-import { FIO_TEXT_START, fioTextOf } from "./fio-text.js";
-import { PAGE_START, pageOf } from "./page.js";
-import { printRun } from "./terminal.js";
+import { type Output, visible } from "../../common/output.ts";
+import { describeBad } from "../bad-blocks.ts";
+import { type Idleness, watchIdleness } from "../measure/idleness.ts";
+import type { PlainJob } from "../measure/jobs.ts";
+import type { Run } from "../measure/results.ts";
+import { checkResultFile, type Consent } from "../target.ts";
+import { printEvents } from "./events.ts";
+import { findingsOf } from "./findings.ts";
+import { FIO_JSON_START, fioJsonOf } from "./fio-json.ts";
+import { type FioResult, fioResultsOf } from "./fio-results.ts";
+import { FIO_TERSE_START, fioTerseOf } from "./fio-terse.ts";
+import { FIO_TEXT_START, fioTextOf } from "./fio-text.ts";
+import { PAGE_START, pageOf } from "./page.ts";
+import { printRun } from "./terminal.ts";
 
 export type Format = "normal" | "terse" | "json" | "json+";
 

@@ -1,5 +1,5 @@
 /** What the timeline of a measurement says about its noise, and about a lasting drop of its speed. */
-import { percentileOf, type Point, type Timings } from "../measure/results.js";
+import { percentileOf, type Point, type Timings } from "../measure/results.ts";
 
 export type Metric = "rate" | "p50" | "p99";
 

@@ -8,11 +8,11 @@ import {
   type Run,
   type Tool,
   TOOLS,
-} from "../measure/results.js";
-import { STANDARD } from "../measure/workloads.js";
-import { byteSize, duration, figure, percent } from "../units.js";
-import type { Entry } from "./equals.js";
-import { mergeSeries } from "./findings.js";
+} from "../measure/results.ts";
+import { STANDARD } from "../measure/workloads.ts";
+import { byteSize, duration, figure, percent } from "../units.ts";
+import type { Entry } from "./equals.ts";
+import { mergeSeries } from "./findings.ts";
 
 const SHOWN = [50, 99, 99.9, 99.99];
 const LATENCY_HEAD = [...SHOWN.map((one) => `p${one}`), "max"];

@@ -1,10 +1,10 @@
 /** The short form of the report. */
-import { type Output, table } from "../../common/output.js";
-import type { Measurement, Run } from "../measure/results.js";
-import { equalsOf, titleOfEquals } from "./equals.js";
-import { findingsOf, headlineOf } from "./findings.js";
-import { meanOf, type Metric, partsOf } from "./statistics.js";
-import { byJob, diskRows, FIGURES_HEAD, figureRows, legendOf, MERGE_HEAD, mergeRows } from "./tables.js";
+import { type Output, table } from "../../common/output.ts";
+import type { Measurement, Run } from "../measure/results.ts";
+import { equalsOf, titleOfEquals } from "./equals.ts";
+import { findingsOf, headlineOf } from "./findings.ts";
+import { meanOf, type Metric, partsOf } from "./statistics.ts";
+import { byJob, diskRows, FIGURES_HEAD, figureRows, legendOf, MERGE_HEAD, mergeRows } from "./tables.ts";
 
 const BARS = "▁▂▃▄▅▆▇█";
 const SPARK_COLUMNS = 10;

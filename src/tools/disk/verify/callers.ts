@@ -1,8 +1,8 @@
 /** The threads that make the system calls of one stream of a verifying job, and the queue before them. */
-import { loadAddon } from "../../../storage/native/addon.js";
-import { SECTOR_CALLS, type SectorThreads } from "../../../storage/native/disk-tools.js";
-import type { Content, Version } from "./sectors.js";
-import type { Block } from "./sequence.js";
+import { loadAddon } from "../../../storage/native/addon.ts";
+import { SECTOR_CALLS, type SectorThreads } from "../../../storage/native/disk-tools.ts";
+import type { Content, Version } from "./sectors.ts";
+import type { Block } from "./sequence.ts";
 
 /** The columns of the addon's rows. */
 const ROW = {

@@ -1,15 +1,15 @@
 /** Judges the blocks that one stream of a verifying job reads, with the faults and verdicts of the crash test. */
-import { counted } from "../../common/output.js";
-import { BadBlocks, describeBad } from "../bad-blocks.js";
-import { SECTOR_BYTES } from "../crash/blocks.js";
-import { differenceOf, hasRestarted, otherPlace, placeOf, scopeOf } from "../crash/circumstances.js";
-import type { FaultKind } from "../crash/rounds.js";
-import { FaultTally } from "../crash/fault-tally.js";
-import type { Stream, Verifying } from "../measure/jobs.js";
-import type { Verification } from "../measure/results.js";
-import { type Content, examine, type Found, type Reading, TORN, type Version } from "./sectors.js";
-import { type Block, Sequence } from "./sequence.js";
-import type { State } from "./state.js";
+import { counted } from "../../common/output.ts";
+import { BadBlocks, describeBad } from "../bad-blocks.ts";
+import { SECTOR_BYTES } from "../crash/blocks.ts";
+import { differenceOf, hasRestarted, otherPlace, placeOf, scopeOf } from "../crash/circumstances.ts";
+import type { FaultKind } from "../crash/rounds.ts";
+import { FaultTally } from "../crash/fault-tally.ts";
+import type { Stream, Verifying } from "../measure/jobs.ts";
+import type { Verification } from "../measure/results.ts";
+import { type Content, examine, type Found, type Reading, TORN, type Version } from "./sectors.ts";
+import { type Block, Sequence } from "./sequence.ts";
+import type { State } from "./state.ts";
 
 /** What is known of the writes. */
 export type Knowledge =

@@ -1,15 +1,15 @@
 /** The file of one stream of a verifying job: timed reads, writes and flushes, several at a time. */
 import { closeSync, constants, fstatSync, openSync } from "node:fs";
 import { constants as system } from "node:os";
-import { failureOf } from "../measure/failures.js";
-import { ignoredErrors } from "../measure/ignored-errors.js";
-import type { PlainJob } from "../measure/jobs.js";
-import type { Operation } from "../measure/results.js";
-import { hasCode } from "../target.js";
-import { Callers, type Ended } from "./callers.js";
-import type { Content, Reading, Version } from "./sectors.js";
-import type { Block, Sequence } from "./sequence.js";
-import { flushFolderOf } from "./state.js";
+import { failureOf } from "../measure/failures.ts";
+import { ignoredErrors } from "../measure/ignored-errors.ts";
+import type { PlainJob } from "../measure/jobs.ts";
+import type { Operation } from "../measure/results.ts";
+import { hasCode } from "../target.ts";
+import { Callers, type Ended } from "./callers.ts";
+import type { Content, Reading, Version } from "./sectors.ts";
+import type { Block, Sequence } from "./sequence.ts";
+import { flushFolderOf } from "./state.ts";
 
 export type OnCall = (operation: Operation, block: Block, ended: Ended) => void;
 

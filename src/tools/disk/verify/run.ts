@@ -1,9 +1,9 @@
 /** Runs a job of fio that verifies. Each stream writes and reads back, or only checks what an earlier run has written. */
 import { constants } from "node:os";
 import { setTimeout } from "node:timers/promises";
-import { Random } from "../../../base/random.js";
-import { placeOf } from "../crash/circumstances.js";
-import { isOnTestedDisk } from "../crash/progress-log.js";
+import { Random } from "../../../base/random.ts";
+import { placeOf } from "../crash/circumstances.ts";
+import { isOnTestedDisk } from "../crash/progress-log.ts";
 import {
   type Control,
   mainOperationOf,
@@ -11,16 +11,16 @@ import {
   type Share,
   type Stream,
   type Verifying,
-} from "../measure/jobs.js";
-import { Recorder } from "../measure/recorder.js";
-import type { Outcome } from "../measure/plain.js";
-import type { Verification } from "../measure/results.js";
-import { Check, type Knowledge, unchecked } from "./check.js";
-import { JobIo, type OnCall, type Visit } from "./job-io.js";
-import { type Block, Sequence } from "./sequence.js";
-import { loadState, saveState, type State } from "./state.js";
-import { geometryOf } from "./streams.js";
-import { hasCode } from "../target.js";
+} from "../measure/jobs.ts";
+import { Recorder } from "../measure/recorder.ts";
+import type { Outcome } from "../measure/plain.ts";
+import type { Verification } from "../measure/results.ts";
+import { Check, type Knowledge, unchecked } from "./check.ts";
+import { JobIo, type OnCall, type Visit } from "./job-io.ts";
+import { type Block, Sequence } from "./sequence.ts";
+import { loadState, saveState, type State } from "./state.ts";
+import { geometryOf } from "./streams.ts";
+import { hasCode } from "../target.ts";
 
 const SAVE_EVERY_MS = 100;
 /** The CPU time of a stream is not measured. */
@@ -254,7 +254,7 @@ class StreamRun {
       wake();
     });
     try {
-      for (let isSaved = false; !isSaved; ) {
+      for (let isSaved = false; !isSaved;) {
         if (!state.isFinal) await new Promise<void>((resolve) => void setTimeout(SAVE_EVERY_MS).then((wake = resolve)));
         isSaved = state.isFinal;
         await saveState(stateFile, state);

@@ -5,10 +5,10 @@
  * A sector begins with: checksum (u32), pass (u32), its offset plus FIRST and LAST (f64), and run (f64).
  * native/device/test_sectors.cc writes the blocks, and recognizes the intact ones. This file explains the others.
  */
-import { SECTOR_BYTES, viewOf } from "../crash/blocks.js";
-import type { FaultKind } from "../crash/rounds.js";
-import { fillWithPattern, type Pattern } from "./pattern.js";
-import type { Block } from "./sequence.js";
+import { SECTOR_BYTES, viewOf } from "../crash/blocks.ts";
+import type { FaultKind } from "../crash/rounds.ts";
+import { fillWithPattern, type Pattern } from "./pattern.ts";
+import type { Block } from "./sequence.ts";
 
 /** `run`: when the writer began, in ms since 1970. */
 export interface Version {

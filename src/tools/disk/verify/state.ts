@@ -2,10 +2,10 @@
 import { open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
 import { z } from "zod";
-import { readText } from "../../../storage/places/read-text.js";
-import { placeShape } from "../crash/rounds.js";
-import { usage } from "../target.js";
-import { geometryShape } from "./sequence.js";
+import { readText } from "../../../storage/places/read-text.ts";
+import { placeShape } from "../crash/rounds.ts";
+import { usage } from "../target.ts";
+import { geometryShape } from "./sequence.ts";
 
 const stateShape = z.object({
   run: z.number(),

@@ -1,12 +1,12 @@
 /** Gives verifying jobs their streams and states, and recognizes the data of earlier runs in their files. */
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
 import { resolve } from "node:path";
-import { SECTOR_BYTES } from "../crash/blocks.js";
-import { type PlainJob, type Region, regionsOf, type Stream, writes } from "../measure/jobs.js";
-import { hasCode, usage } from "../target.js";
-import { type Content, examine } from "./sectors.js";
-import { type Block, type Geometry, Sequence } from "./sequence.js";
-import { loadState } from "./state.js";
+import { SECTOR_BYTES } from "../crash/blocks.ts";
+import { type PlainJob, type Region, regionsOf, type Stream, writes } from "../measure/jobs.ts";
+import { hasCode, usage } from "../target.ts";
+import { type Content, examine } from "./sectors.ts";
+import { type Block, type Geometry, Sequence } from "./sequence.ts";
+import { loadState } from "./state.ts";
 
 /** So many blocks show whether a file has headers. */
 const SAMPLED_BLOCKS = 64;

@@ -1,9 +1,9 @@
 /** fio's trigger: a file or a time stops the jobs. When their states are saved, the user's command cuts the power. */
 import { spawnSync } from "node:child_process";
 import { existsSync, rmSync } from "node:fs";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { secondsOf } from "../measure/fio-options.js";
-import type { FioOption } from "../measure/job-file.js";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { secondsOf } from "../measure/fio-options.ts";
+import type { FioOption } from "../measure/job-file.ts";
 
 const POLL_MS = 20;
 

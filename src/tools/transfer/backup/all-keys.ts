@@ -3,15 +3,15 @@
  * about 2 MiB. A step that fails is repeated, so nodes may stop and return.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { type KeyValue, readKeyValues } from "../../../codec/key-value.js";
-import { DIGEST_BUCKETS } from "../../../storage/store.js";
-import { type BucketRange, workerCount, StepSize } from "../../../backup/cluster/bucket-ranges.js";
-import { GroupReader } from "../../../backup/cluster/group-reader.js";
-import { planReading } from "../../../backup/cluster/read-plan.js";
-import { KeySet } from "./key-set.js";
-import type { Nodes } from "./nodes.js";
-import { shareWork } from "../../../backup/cluster/share-work.js";
-import { NotNow, unexpected } from "../../../backup/cluster/members.js";
+import { type KeyValue, readKeyValues } from "../../../codec/key-value.ts";
+import { DIGEST_BUCKETS } from "../../../storage/store.ts";
+import { type BucketRange, workerCount, StepSize } from "../../../backup/cluster/bucket-ranges.ts";
+import { GroupReader } from "../../../backup/cluster/group-reader.ts";
+import { planReading } from "../../../backup/cluster/read-plan.ts";
+import { KeySet } from "./key-set.ts";
+import type { Nodes } from "./nodes.ts";
+import { shareWork } from "../../../backup/cluster/share-work.ts";
+import { NotNow, unexpected } from "../../../backup/cluster/members.ts";
 
 /** Intended size of a step. Each worker keeps all keys and values of one step in memory. */
 const STEP_BYTES = 2 << 20;
@@ -65,7 +65,7 @@ async function readRange(
   onRead: (buckets: number) => void,
 ): Promise<void> {
   const size = new StepSize(STEP_BYTES);
-  for (let from = first; from < end; ) {
+  for (let from = first; from < end;) {
     const until = Math.min(end, from + size.buckets);
     const pages: Buffer[] = [];
     await readStep(reader, { first: from, end: until, worker }, taker, () => {

@@ -1,9 +1,9 @@
 /** `plogdb backup --check`: reads a backup, or all of a rotation, without a cluster. */
-import { BackupError } from "../../../backup/backup-error.js";
-import { openBackup, verifyBackup } from "../../../backup/directory.js";
-import { backupsIn } from "../../../backup/rotation.js";
-import { EXIT, type ExitCode } from "../../common/exit.js";
-import { counted, type Output } from "../../common/output.js";
+import { BackupError } from "../../../backup/backup-error.ts";
+import { openBackup, verifyBackup } from "../../../backup/directory.ts";
+import { backupsIn } from "../../../backup/rotation.ts";
+import { EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted, type Output } from "../../common/output.ts";
 
 /** Throws a BackupError that names all damaged backups. */
 export async function checkBackups(folder: string, output: Output): Promise<ExitCode> {

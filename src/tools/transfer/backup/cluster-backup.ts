@@ -1,19 +1,19 @@
 /** `plogdb backup`: reads a running cluster through its Redis ports, and shows the progress and the result. */
-import { formatSize } from "../../../config/units.js";
-import { workerCount } from "../../../backup/cluster/bucket-ranges.js";
-import { ClusterBackup } from "../../../backup/cluster/cluster-backup.js";
-import { reportCompletion } from "../../../backup/cluster/completion.js";
-import { type HoldOptions, withMovesHeld } from "../../../backup/cluster/move-hold.js";
-import { rotate, type Rotated } from "../../../backup/rotation.js";
-import { isWhole, type Manifest } from "../../../backup/manifest.js";
-import type { BackupWriter } from "../../../backup/writer.js";
-import { DIGEST_BUCKETS } from "../../../storage/store.js";
-import type { AdminOptions } from "../../common/access.js";
-import { SlotsMoved } from "../../common/cluster-nodes.js";
-import { EXIT, type ExitCode } from "../../common/exit.js";
-import { counted, type Output } from "../../common/output.js";
-import { askNode, Nodes } from "./nodes.js";
-import { Progress } from "./progress.js";
+import { formatSize } from "../../../config/units.ts";
+import { workerCount } from "../../../backup/cluster/bucket-ranges.ts";
+import { ClusterBackup } from "../../../backup/cluster/cluster-backup.ts";
+import { reportCompletion } from "../../../backup/cluster/completion.ts";
+import { type HoldOptions, withMovesHeld } from "../../../backup/cluster/move-hold.ts";
+import { rotate, type Rotated } from "../../../backup/rotation.ts";
+import { isWhole, type Manifest } from "../../../backup/manifest.ts";
+import type { BackupWriter } from "../../../backup/writer.ts";
+import { DIGEST_BUCKETS } from "../../../storage/store.ts";
+import type { AdminOptions } from "../../common/access.ts";
+import { SlotsMoved } from "../../common/cluster-nodes.ts";
+import { EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted, type Output } from "../../common/output.ts";
+import { askNode, Nodes } from "./nodes.ts";
+import { Progress } from "./progress.ts";
 
 export interface BackupOptions extends AdminOptions {
   readonly to: string;

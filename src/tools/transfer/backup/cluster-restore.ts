@@ -1,21 +1,21 @@
 /** `plogdb restore`: runs a restore through the Redis ports of a cluster, and shows its progress and its result. */
-import type { RestoreAnswer } from "../../../backup/cluster/restore-calls.js";
-import { NO_REQUEST } from "../../../backup/restore/access.js";
-import type { Place } from "../../../backup/restore/key-writer.js";
+import type { RestoreAnswer } from "../../../backup/cluster/restore-calls.ts";
+import { NO_REQUEST } from "../../../backup/restore/access.ts";
+import type { Place } from "../../../backup/restore/key-writer.ts";
 import {
   type Finding,
   Restore,
   type RestoreObserver,
   type RestoreOptions as Settings,
   type RestoreOutcome,
-} from "../../../backup/restore/restore.js";
-import { textOf } from "../../../backup/restore/selection.js";
-import type { AdminOptions } from "../../common/access.js";
-import { EXIT, type ExitCode } from "../../common/exit.js";
-import { counted, type Output } from "../../common/output.js";
-import { Nodes } from "./nodes.js";
-import { PortsTarget } from "./ports-target.js";
-import { Progress } from "./progress.js";
+} from "../../../backup/restore/restore.ts";
+import { textOf } from "../../../backup/restore/selection.ts";
+import type { AdminOptions } from "../../common/access.ts";
+import { EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted, type Output } from "../../common/output.ts";
+import { Nodes } from "./nodes.ts";
+import { PortsTarget } from "./ports-target.ts";
+import { Progress } from "./progress.ts";
 
 /** So many keys that differ are named. With --json, all are. */
 const MOST_NAMED = 100;

@@ -1,13 +1,13 @@
 /** The subcommands `backup` and `restore`, and their options. */
 import { availableParallelism, constants, getPriority, loadavg, setPriority } from "node:os";
 import type { Command } from "commander";
-import { MOST_KEPT } from "../../../backup/rotation.js";
-import { DATABASES } from "../../../base/key.js";
-import { parseSize } from "../../../config/index.js";
-import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.js";
-import { CommandError, EXIT, type ExitCode, finish } from "../../common/exit.js";
-import { makeOutput } from "../../common/output.js";
-import type { Policy } from "../../../backup/restore/key-writer.js";
+import { MOST_KEPT } from "../../../backup/rotation.ts";
+import { DATABASES } from "../../../base/key.ts";
+import { parseSize } from "../../../config/index.ts";
+import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.ts";
+import { CommandError, EXIT, type ExitCode, finish } from "../../common/exit.ts";
+import { makeOutput } from "../../common/output.ts";
+import type { Policy } from "../../../backup/restore/key-writer.ts";
 
 /** Waiting processes for each processor. */
 const OVERLOAD = 2;
@@ -88,11 +88,11 @@ async function backup({ to, check, ...flags }: BackupFlags): Promise<ExitCode> {
   exclude({ check, to });
   exclude({ check, keep: flags.keep, since: flags.since });
   exclude({ check, full: flags.full, since: flags.since });
-  if (check !== undefined) return (await import("./check.js")).checkBackups(check, makeOutput(flags));
+  if (check !== undefined) return (await import("./check.ts")).checkBackups(check, makeOutput(flags));
   if (to === undefined) throw new CommandError(EXIT.usage, "required option '--to <directory>' not specified");
   const options = { ...flags, to, keep: numberOf("keep", flags.keep, 1, MOST_KEPT), rate: rateOf(flags) };
   yieldProcessor();
-  return (await import("./cluster-backup.js")).backupCluster(options, makeOutput(flags));
+  return (await import("./cluster-backup.ts")).backupCluster(options, makeOutput(flags));
 }
 
 /** At most one of these options may be given. */
@@ -111,7 +111,7 @@ async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promis
   exclude({ from, end });
   exclude({ "dry-run": flags.dryRun, end });
   exclude({ key: keys, prefix: flags.prefix });
-  if (end === true) return (await import("./cluster-restore.js")).letClientsIn(flags, makeOutput(flags));
+  if (end === true) return (await import("./cluster-restore.ts")).letClientsIn(flags, makeOutput(flags));
   if (from === undefined) throw new CommandError(EXIT.usage, "required option '--from <directory>' not specified");
   refuseAddresses(from);
   const selection = {
@@ -127,7 +127,7 @@ async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promis
     policy: policyOf(flags),
     rate: rateOf(flags),
   };
-  const { restoreCluster } = await import("./cluster-restore.js");
+  const { restoreCluster } = await import("./cluster-restore.ts");
   return restoreCluster(options, makeOutput(flags));
 }
 

@@ -1,11 +1,11 @@
 /** Copies libraries of functions to a cluster or a Redis server, and reads them back. Code has one character per byte. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { RetryLimit } from "../../../backup/cluster/retry-limit.js";
-import { libraryNameOf } from "../../../redis/rdb/libraries.js";
-import type { Output } from "../../common/output.js";
-import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
-import type { Policy } from "../../../backup/restore/key-writer.js";
-import { type Nodes, transientProblem } from "./nodes.js";
+import { RetryLimit } from "../../../backup/cluster/retry-limit.ts";
+import { libraryNameOf } from "../../../redis/rdb/libraries.ts";
+import type { Output } from "../../common/output.ts";
+import { listOf, type Reply, ReplyError } from "../../common/reply-parser.ts";
+import type { Policy } from "../../../backup/restore/key-writer.ts";
+import { type Nodes, transientProblem } from "./nodes.ts";
 
 const RETRY_MS = 100;
 const REFUSALS: ReadonlySet<string> = new Set(["ERR", "NOPERM", "OOM", "DISKFULL"]);
@@ -81,7 +81,7 @@ export async function copyLibraries(
   if (libraries.size === 0) return true;
   const refusals = new Map<string, string | null>();
   // A function can have moved to an earlier library, which loads only when the later one is replaced.
-  for (let [left, before] = [[...libraries], Infinity]; left.length < before; ) {
+  for (let [left, before] = [[...libraries], Infinity]; left.length < before;) {
     for (const [name, code] of left)
       refusals.set(name, await tryCall(call, "LOAD", ...(policy === "replace" ? ["REPLACE"] : []), code));
     [left, before] = [left.filter(([name]) => refusals.get(name) !== null), left.length];

@@ -4,15 +4,15 @@ import {
   type RestoreAnswer,
   restoreAnswerShape,
   type RestoreRequest,
-} from "../../../backup/cluster/restore-calls.js";
-import type { RestoreOptions, RestoreTarget } from "../../../backup/restore/restore.js";
-import { type SlotSums, summedOfRead } from "../../../backup/restore/slot-sums.js";
-import type { Output } from "../../common/output.js";
-import { readAllKeys } from "./all-keys.js";
-import { KeyClient } from "./key-client.js";
-import { copyLibraries, subcommandsOf, librariesOf } from "./libraries.js";
-import { askPort, insist, type Nodes, transientProblem } from "./nodes.js";
-import type { Progress } from "./progress.js";
+} from "../../../backup/cluster/restore-calls.ts";
+import type { RestoreOptions, RestoreTarget } from "../../../backup/restore/restore.ts";
+import { type SlotSums, summedOfRead } from "../../../backup/restore/slot-sums.ts";
+import type { Output } from "../../common/output.ts";
+import { readAllKeys } from "./all-keys.ts";
+import { KeyClient } from "./key-client.ts";
+import { copyLibraries, subcommandsOf, librariesOf } from "./libraries.ts";
+import { askPort, insist, type Nodes, transientProblem } from "./nodes.ts";
+import type { Progress } from "./progress.ts";
 
 /** If the cluster has more than this many times the keys of the backup, the verification reads only those of the backup. */
 const MOST_OTHERS = 4;

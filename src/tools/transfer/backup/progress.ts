@@ -1,6 +1,6 @@
 /** Shows how far a long command is: one changing line on a terminal, an event every few seconds with --json. */
-import { formatSize } from "../../../config/index.js";
-import { counted, type Output, visible } from "../../common/output.js";
+import { formatSize } from "../../../config/index.ts";
+import { counted, type Output, visible } from "../../common/output.ts";
 
 const LINE_MS = 500;
 const EVENT_MS = 5000;

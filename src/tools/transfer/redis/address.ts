@@ -5,10 +5,10 @@
 import { statSync } from "node:fs";
 import { connect, isIP, type Socket } from "node:net";
 import { connect as connectTls, type SecureContext } from "node:tls";
-import { Connection, ConnectionLost } from "../../common/connection.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { ReplyError } from "../../common/reply-parser.js";
-import { readPasswordFile, readSecretFile, secureContextOf } from "../../common/secrets.js";
+import { Connection, ConnectionLost } from "../../common/connection.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { ReplyError } from "../../common/reply-parser.ts";
+import { readPasswordFile, readSecretFile, secureContextOf } from "../../common/secrets.ts";
 
 /** The options of `import` and `export` for the connection to Redis. Those for TLS have the names of redis-cli. */
 export interface RedisFlags {

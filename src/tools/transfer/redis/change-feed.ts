@@ -4,12 +4,12 @@
  * without data, and reads only the selected database from it.
  */
 import type { Socket } from "node:net";
-import { CommandWriter } from "../../common/command-writer.js";
-import { loginRefusal } from "../../common/connection.js";
-import { listOf, type Reply, ReplyParser } from "../../common/reply-parser.js";
-import { dialRedis, nameOf, type RedisAddress } from "./address.js";
-import { type KeyFinder, textOf } from "./key-finder.js";
-import { streamDatabaseOf } from "./rdb-file.js";
+import { CommandWriter } from "../../common/command-writer.ts";
+import { loginRefusal } from "../../common/connection.ts";
+import { listOf, type Reply, ReplyParser } from "../../common/reply-parser.ts";
+import { dialRedis, nameOf, type RedisAddress } from "./address.ts";
+import { type KeyFinder, textOf } from "./key-finder.ts";
+import { streamDatabaseOf } from "./rdb-file.ts";
 
 const ACK_MS = 1000;
 /** The fields about replication are within this many bytes at the beginning of a snapshot. */
@@ -73,7 +73,7 @@ export class ChangeFeed {
     this.#socket = dialRedis(address);
     this.#socket.on("error", (error) => this.#end(error.message));
     this.#socket.on("close", () => this.#end("the connection was closed"));
-    this.#socket.on("data", (chunk) => this.#receive(chunk));
+    this.#socket.on("data", (chunk: Buffer) => this.#receive(chunk));
   }
 
   /** Resolves when every later change will be reported, or when the feed has ended. */

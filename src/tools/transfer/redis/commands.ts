@@ -1,9 +1,9 @@
 /** The subcommands `import` and `export`, and their options. */
 import type { Command } from "commander";
-import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.js";
-import { finish } from "../../common/exit.js";
-import { makeOutput } from "../../common/output.js";
-import { isRedisAddress, type RedisFlags } from "./address.js";
+import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.ts";
+import { finish } from "../../common/exit.ts";
+import { makeOutput } from "../../common/output.ts";
+import { isRedisAddress, type RedisFlags } from "./address.ts";
 
 interface CopyFlags extends ClusterFlags, RedisFlags {
   readonly replace?: boolean;
@@ -30,10 +30,10 @@ export function addRedis(program: Command): void {
       const options = { ...flags, from, isOnce: flags.once === true, isVerified: flags.verify === true };
       const output = makeOutput(flags);
       if (isRedisAddress(from)) {
-        const { importFromRedis } = await import("./redis-import.js");
+        const { importFromRedis } = await import("./redis-import.ts");
         finish(await importFromRedis(options, output));
       } else {
-        const { importFromFile } = await import("./file-import.js");
+        const { importFromFile } = await import("./file-import.ts");
         finish(await importFromFile(options, output));
       }
     });
@@ -43,7 +43,7 @@ export function addRedis(program: Command): void {
     )
     .requiredOption("--to <target>", "redis://HOST:PORT, or a new file; an RDB file if its name ends in .rdb")
     .action(async (flags: ExportFlags) => {
-      const { exportCluster } = await import("./redis-export.js");
+      const { exportCluster } = await import("./redis-export.ts");
       finish(await exportCluster(flags, makeOutput(flags)));
     });
 }

@@ -2,17 +2,17 @@
  * Compares all keys of Redis servers with all keys of the cluster, in both directions. Both sides may change
  * meanwhile: keys that change or differ are noted, and compared again after all writers have stopped.
  */
-import { DATABASES } from "../../../base/key.js";
-import type { KeyValue } from "../../../codec/key-value.js";
-import { readAllKeys } from "../backup/all-keys.js";
-import type { KeyClient } from "../backup/key-client.js";
-import { CLOCK_MS, compareKey, isExpired, isSameExpiry } from "../../../backup/restore/key-writer.js";
-import type { Nodes } from "../backup/nodes.js";
-import type { Difference, Differences } from "./differences.js";
-import { whyNoPlace } from "./import-target.js";
-import { keyOfName, nameOfKey } from "./key-name.js";
-import type { RedisServers } from "./redis-servers.js";
-import { itemOf } from "./source-key.js";
+import { DATABASES } from "../../../base/key.ts";
+import type { KeyValue } from "../../../codec/key-value.ts";
+import { readAllKeys } from "../backup/all-keys.ts";
+import type { KeyClient } from "../backup/key-client.ts";
+import { CLOCK_MS, compareKey, isExpired, isSameExpiry } from "../../../backup/restore/key-writer.ts";
+import type { Nodes } from "../backup/nodes.ts";
+import type { Difference, Differences } from "./differences.ts";
+import { whyNoPlace } from "./import-target.ts";
+import { keyOfName, nameOfKey } from "./key-name.ts";
+import type { RedisServers } from "./redis-servers.ts";
+import { itemOf } from "./source-key.ts";
 
 /** Most noted keys. If more keys change while clients still write, the comparison in progress is abandoned. */
 const MOST_NOTED = 100_000;

@@ -1,7 +1,7 @@
 /** The result of `import --verify`, and its report. */
-import { counted, type Output } from "../../common/output.js";
-import type { KeySet } from "../backup/key-set.js";
-import { type KeyPlace, Tally } from "./tally.js";
+import { counted, type Output } from "../../common/output.ts";
+import type { KeySet } from "../backup/key-set.ts";
+import { type KeyPlace, Tally } from "./tally.ts";
 
 /** missing: only in the source. additional: only in the cluster. */
 export type Difference = "different" | "missing" | "additional";

@@ -1,14 +1,14 @@
 /** The forms in which an export writes keys: as commands, or as an RDB file. */
-import { Checksum } from "../../../redis/rdb/checksum.js";
-import { rdbLength, rdbString } from "../../../redis/rdb/payload.js";
-import type { RedisKind } from "../../../redis/rdb/source-structure.js";
-import { hasDisputedSize, littleEndian, rdbStructure, rdbType, VERSIONS } from "../../../redis/rdb/writer.js";
-import { CommandWriter, type Word } from "../../common/command-writer.js";
-import type { WholeKey } from "../../../backup/restore/key-writer.js";
-import { structureCommands } from "./key-commands.js";
-import { END, EXPIRY_MS, SELECT } from "./rdb-file.js";
-import { Tally } from "./tally.js";
-import { libraryEntry } from "../../../redis/rdb/libraries.js";
+import { Checksum } from "../../../redis/rdb/checksum.ts";
+import { rdbLength, rdbString } from "../../../redis/rdb/payload.ts";
+import type { RedisKind } from "../../../redis/rdb/source-structure.ts";
+import { hasDisputedSize, littleEndian, rdbStructure, rdbType, VERSIONS } from "../../../redis/rdb/writer.ts";
+import { CommandWriter, type Word } from "../../common/command-writer.ts";
+import type { WholeKey } from "../../../backup/restore/key-writer.ts";
+import { structureCommands } from "./key-commands.ts";
+import { END, EXPIRY_MS, SELECT } from "./rdb-file.ts";
+import { Tally } from "./tally.ts";
+import { libraryEntry } from "../../../redis/rdb/libraries.ts";
 
 export type ExportedKey = WholeKey & { readonly kind: RedisKind | "string" };
 

@@ -4,21 +4,21 @@
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { resolve } from "node:path";
-import { readAllKeys } from "../backup/all-keys.js";
-import { KeyClient } from "../backup/key-client.js";
-import { compareKey, isExpired } from "../../../backup/restore/key-writer.js";
-import { Nodes } from "../backup/nodes.js";
-import { Progress } from "../backup/progress.js";
-import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
-import { counted, type Output } from "../../common/output.js";
-import { Differences } from "./differences.js";
-import { ImportMark } from "./import-mark.js";
-import { acceptsOmissions, type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.js";
-import { SourceFiles } from "./source-files.js";
-import { itemOf, sizeOf, type SourceKey } from "./source-key.js";
-import { type KeyPlace, Tally } from "./tally.js";
-import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
-import { copyLibraries, subcommandsOf } from "../backup/libraries.js";
+import { readAllKeys } from "../backup/all-keys.ts";
+import { KeyClient } from "../backup/key-client.ts";
+import { compareKey, isExpired } from "../../../backup/restore/key-writer.ts";
+import { Nodes } from "../backup/nodes.ts";
+import { Progress } from "../backup/progress.ts";
+import { CommandError, EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted, type Output } from "../../common/output.ts";
+import { Differences } from "./differences.ts";
+import { ImportMark } from "./import-mark.ts";
+import { acceptsOmissions, type ImportOptions, ImportTarget, TOO_LARGE, whyNoPlace } from "./import-target.ts";
+import { SourceFiles } from "./source-files.ts";
+import { itemOf, sizeOf, type SourceKey } from "./source-key.ts";
+import { type KeyPlace, Tally } from "./tally.ts";
+import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.ts";
+import { copyLibraries, subcommandsOf } from "../backup/libraries.ts";
 
 const GROUP_KEYS = 1000;
 const GROUP_BYTES = 4 << 20;

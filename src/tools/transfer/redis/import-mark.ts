@@ -2,13 +2,13 @@
  * Decides whether an import may write. A cluster with keys is refused, unless all of them stem from an unfinished import of the
  * same source. A mark in the cluster says so, and the nodes remove it when anybody else writes.
  */
-import { IMPORT_CLIENT, restoreAnswerShape, type RestoreRequest } from "../../../backup/cluster/restore-calls.js";
-import { NO_REQUEST } from "../../../backup/restore/access.js";
-import { DATABASES } from "../../../base/key.js";
-import type { Connection } from "../../common/connection.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import type { Output } from "../../common/output.js";
-import { askPort, insist, type Nodes } from "../backup/nodes.js";
+import { IMPORT_CLIENT, restoreAnswerShape, type RestoreRequest } from "../../../backup/cluster/restore-calls.ts";
+import { NO_REQUEST } from "../../../backup/restore/access.ts";
+import { DATABASES } from "../../../base/key.ts";
+import type { Connection } from "../../common/connection.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import type { Output } from "../../common/output.ts";
+import { askPort, insist, type Nodes } from "../backup/nodes.ts";
 
 export class ImportMark {
   /** The cluster may have keys of an earlier run that the source has deleted since. */

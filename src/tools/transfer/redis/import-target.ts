@@ -1,17 +1,17 @@
 /** The cluster as the target of an import: which keys it can hold, and what has become of the keys written to it. */
-import { readKey } from "../../../backup/cluster/key-copies.js";
-import { isUnfinished } from "../../../values/structures/page.js";
-import { databaseKey, DATABASES } from "../../../base/key.js";
-import type { AdminOptions } from "../../common/access.js";
-import type { KeyClient } from "../backup/key-client.js";
-import { KeyRefused, pagedItemOf, type StringItem, writeStructure } from "../../../backup/restore/key-writer.js";
-import type { Output } from "../../common/output.js";
-import type { RedisFlags } from "./address.js";
-import { KeySet } from "../backup/key-set.js";
-import { sizeOf, type SourceKey, structureItemOf, type StructureKey } from "./source-key.js";
-import { type KeyPlace, Tally } from "./tally.js";
-import { LimitError } from "../../../values/errors.js";
-import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
+import { readKey } from "../../../backup/cluster/key-copies.ts";
+import { isUnfinished } from "../../../values/structures/page.ts";
+import { databaseKey, DATABASES } from "../../../base/key.ts";
+import type { AdminOptions } from "../../common/access.ts";
+import type { KeyClient } from "../backup/key-client.ts";
+import { KeyRefused, pagedItemOf, type StringItem, writeStructure } from "../../../backup/restore/key-writer.ts";
+import type { Output } from "../../common/output.ts";
+import type { RedisFlags } from "./address.ts";
+import { KeySet } from "../backup/key-set.ts";
+import { sizeOf, type SourceKey, structureItemOf, type StructureKey } from "./source-key.ts";
+import { type KeyPlace, Tally } from "./tally.ts";
+import { LimitError } from "../../../values/errors.ts";
+import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.ts";
 
 export interface ImportOptions extends AdminOptions, RedisFlags {
   readonly from: string;

@@ -3,14 +3,14 @@
  * commands are, however they are stored.
  */
 import { createHash } from "node:crypto";
-import type { StructureKind } from "../../../values/content.js";
-import { Hash } from "../../../values/structures/hash.js";
-import { List } from "../../../values/structures/list.js";
-import { SortedSet } from "../../../values/structures/sorted-set.js";
-import { idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.js";
-import { Stream } from "../../../values/structures/stream.js";
-import type { Tree } from "../../../values/structures/tree.js";
-import { fieldsOf, inSlices, pendingOf } from "../../../redis/rdb/slices.js";
+import type { StructureKind } from "../../../values/content.ts";
+import { Hash } from "../../../values/structures/hash.ts";
+import { List } from "../../../values/structures/list.ts";
+import { SortedSet } from "../../../values/structures/sorted-set.ts";
+import { idText, MAX_ID, type StreamId } from "../../../values/structures/stream-id.ts";
+import { Stream } from "../../../values/structures/stream.ts";
+import type { Tree } from "../../../values/structures/tree.ts";
+import { fieldsOf, inSlices, pendingOf } from "../../../redis/rdb/slices.ts";
 
 type Command = readonly string[];
 type Kind = Exclude<StructureKind, "log" | "paged">;

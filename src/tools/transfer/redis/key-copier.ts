@@ -2,13 +2,13 @@
  * Copies keys from Redis servers to the cluster. It reads each key when its turn comes, and again if the key is
  * requested again meanwhile. So both sides are equal at the end, in whatever order the requests came.
  */
-import { groupedBy } from "../../../base/lists.js";
-import type { ImportTarget } from "./import-target.js";
-import { nameOfKey } from "./key-name.js";
-import type { RedisKeys } from "./redis-keys.js";
-import type { RedisServers } from "./redis-servers.js";
-import { sizeOf, type SourceKey } from "./source-key.js";
-import { type KeyPlace, Tally } from "./tally.js";
+import { groupedBy } from "../../../base/lists.ts";
+import type { ImportTarget } from "./import-target.ts";
+import { nameOfKey } from "./key-name.ts";
+import type { RedisKeys } from "./redis-keys.ts";
+import type { RedisServers } from "./redis-servers.ts";
+import { sizeOf, type SourceKey } from "./source-key.ts";
+import { type KeyPlace, Tally } from "./tally.ts";
 
 /** Keys in progress at once, fewer while their values are large. */
 const WINDOW = 4096;

@@ -2,8 +2,8 @@
  * Finds the keys that a command may change, by the table that the server itself returns (COMMAND). So it also knows the
  * commands of modules and of later releases. Where the table leaves a doubt, it reports that any key may have changed.
  */
-import type { Connection } from "../../common/connection.js";
-import { listOf, type Reply } from "../../common/reply-parser.js";
+import type { Connection } from "../../common/connection.ts";
+import { listOf, type Reply } from "../../common/reply-parser.ts";
 
 /** Returns keys among the words of a command, which begin with its name. */
 type Rule = (words: readonly Buffer[]) => readonly Buffer[];

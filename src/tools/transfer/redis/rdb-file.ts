@@ -2,8 +2,8 @@
  * Reads the keys of an RDB file, with their databases and expiry times. Types that a cluster lacks are skipped and
  * counted. Unknown types end the reading, because nothing says how long they are.
  */
-import { expiryTimeOf } from "./import-target.js";
-import { type ByteSource, DamagedRdb, RdbBytes, sourceOfBytes } from "../../../redis/rdb/bytes.js";
+import { expiryTimeOf } from "./import-target.ts";
+import { type ByteSource, DamagedRdb, RdbBytes, sourceOfBytes } from "../../../redis/rdb/bytes.ts";
 import {
   type Dialect,
   dialectOf,
@@ -12,11 +12,11 @@ import {
   skipModuleParts,
   type StructureType,
   TYPES,
-} from "../../../redis/rdb/types.js";
-import { type SourceKey, sourceKeyOf } from "./source-key.js";
-import { type KeyPlace, Tally } from "./tally.js";
-import { SourceStructure } from "../../../redis/rdb/source-structure.js";
-import { LIBRARY_OPCODE } from "../../../redis/rdb/libraries.js";
+} from "../../../redis/rdb/types.ts";
+import { type SourceKey, sourceKeyOf } from "./source-key.ts";
+import { type KeyPlace, Tally } from "./tally.ts";
+import { SourceStructure } from "../../../redis/rdb/source-structure.ts";
+import { LIBRARY_OPCODE } from "../../../redis/rdb/libraries.ts";
 
 /** A key that is left out. `why` is usually the name of its type. */
 export interface LeftKey extends KeyPlace {

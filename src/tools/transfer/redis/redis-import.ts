@@ -3,30 +3,30 @@
  * follows its changes until the application has switched over (docs/operate/import.md). A Redis Cluster is copied from
  * all of its masters at once; masters that join it meanwhile are copied too.
  */
-import { formatSize } from "../../../config/units.js";
+import { formatSize } from "../../../config/units.ts";
 import { setTimeout as sleep } from "node:timers/promises";
-import { readAllKeys } from "../backup/all-keys.js";
-import { KeyClient } from "../backup/key-client.js";
-import { Nodes } from "../backup/nodes.js";
-import { Progress } from "../backup/progress.js";
-import { CommandError, EXIT, type ExitCode } from "../../common/exit.js";
-import { counted, type Output } from "../../common/output.js";
-import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.js";
-import { nameOf, parseRedisAddress, userOf } from "./address.js";
-import { ChangeFeed, type FeedSink } from "./change-feed.js";
-import { SideComparison } from "./compare-sides.js";
-import { Differences } from "./differences.js";
-import { ImportMark } from "./import-mark.js";
-import { acceptsOmissions, type ImportOptions, ImportTarget } from "./import-target.js";
-import { KeyCopier, type Reason } from "./key-copier.js";
-import { KeyFinder } from "./key-finder.js";
-import type { RedisKeys } from "./redis-keys.js";
-import { type Master, RedisServers } from "./redis-servers.js";
-import type { KeyPlace } from "./tally.js";
-import { hasAllUsers, listUsers, usersOfMasters } from "./users.js";
-import { currentState, MasterUnknown } from "./server-state.js";
-import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.js";
-import { copyLibraries, subcommandsOf, type Libraries, listLibraries } from "../backup/libraries.js";
+import { readAllKeys } from "../backup/all-keys.ts";
+import { KeyClient } from "../backup/key-client.ts";
+import { Nodes } from "../backup/nodes.ts";
+import { Progress } from "../backup/progress.ts";
+import { CommandError, EXIT, type ExitCode } from "../../common/exit.ts";
+import { counted, type Output } from "../../common/output.ts";
+import { exitNow, type StopSignal, watchStopSignals } from "../../common/stop-signal.ts";
+import { nameOf, parseRedisAddress, userOf } from "./address.ts";
+import { ChangeFeed, type FeedSink } from "./change-feed.ts";
+import { SideComparison } from "./compare-sides.ts";
+import { Differences } from "./differences.ts";
+import { ImportMark } from "./import-mark.ts";
+import { acceptsOmissions, type ImportOptions, ImportTarget } from "./import-target.ts";
+import { KeyCopier, type Reason } from "./key-copier.ts";
+import { KeyFinder } from "./key-finder.ts";
+import type { RedisKeys } from "./redis-keys.ts";
+import { type Master, RedisServers } from "./redis-servers.ts";
+import type { KeyPlace } from "./tally.ts";
+import { hasAllUsers, listUsers, usersOfMasters } from "./users.ts";
+import { currentState, MasterUnknown } from "./server-state.ts";
+import { MAX_STRING_BYTES } from "../../../values/structures/paged-string.ts";
+import { copyLibraries, subcommandsOf, type Libraries, listLibraries } from "../backup/libraries.ts";
 
 const POLL_MS = 100;
 /** How often the servers are checked, and new masters are looked for. */
@@ -374,7 +374,7 @@ class RedisImport {
   async #readFeeds(): Promise<void> {
     const finished = [...this.#sources.values()].map(async ({ keys, feed }) => {
       const { offset: end } = await currentState(keys);
-      for (let movedMs = performance.now(); feed !== null && !(feed.offset >= end); ) {
+      for (let movedMs = performance.now(); feed !== null && !(feed.offset >= end);) {
         if (performance.now() - movedMs > STALLED_MS)
           this.#lost ??= `${nameOf(keys.address)}: its changes do not arrive`;
         this.#check();

@@ -1,16 +1,16 @@
 /** Reads keys of a Redis server with their expiry times, and says why one cannot be copied. */
-import { DATABASES } from "../../../base/key.js";
-import type { StringItem } from "../../../backup/restore/key-writer.js";
-import type { Word } from "../../common/command-writer.js";
-import { type Connection, ConnectionPool } from "../../common/connection.js";
-import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { connectRedis, nameOf, type RedisAddress } from "./address.js";
-import { expiryTimeOf, TOO_LARGE, whyNoPlace } from "./import-target.js";
-import { itemOfDump } from "./rdb-file.js";
-import { type SourceKey, sourceKeyOf } from "./source-key.js";
-import { type ServerState, stateOf } from "./server-state.js";
-import { isRedisKind, readWithCommands } from "./structure-replies.js";
+import { DATABASES } from "../../../base/key.ts";
+import type { StringItem } from "../../../backup/restore/key-writer.ts";
+import type { Word } from "../../common/command-writer.ts";
+import { type Connection, ConnectionPool } from "../../common/connection.ts";
+import { listOf, type Reply, ReplyError } from "../../common/reply-parser.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { connectRedis, nameOf, type RedisAddress } from "./address.ts";
+import { expiryTimeOf, TOO_LARGE, whyNoPlace } from "./import-target.ts";
+import { itemOfDump } from "./rdb-file.ts";
+import { type SourceKey, sourceKeyOf } from "./source-key.ts";
+import { type ServerState, stateOf } from "./server-state.ts";
+import { isRedisKind, readWithCommands } from "./structure-replies.ts";
 
 /** A key can get another type between two commands. */
 const TRIES = 3;

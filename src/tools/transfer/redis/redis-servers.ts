@@ -3,12 +3,12 @@
  * present, also while its slot moves from one master to another.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { slotOfName } from "../../../base/hash-slot.js";
-import { userKey } from "../../../base/key.js";
-import type { Word } from "../../common/command-writer.js";
-import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
-import { nameOf, type RedisAddress } from "./address.js";
-import { type Found, RedisKeys } from "./redis-keys.js";
+import { slotOfName } from "../../../base/hash-slot.ts";
+import { userKey } from "../../../base/key.ts";
+import type { Word } from "../../common/command-writer.ts";
+import { listOf, type Reply, ReplyError } from "../../common/reply-parser.ts";
+import { nameOf, type RedisAddress } from "./address.ts";
+import { type Found, RedisKeys } from "./redis-keys.ts";
 
 /** Most attempts to read one key. Redirections and refusals end when the key's slot has a master again. */
 const MOST_REDIRECTIONS = 100;

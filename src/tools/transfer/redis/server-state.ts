@@ -1,8 +1,8 @@
 /** Finds out whether a Redis server has current data: a Sentinel has none, and a replica can be behind its master. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Connection } from "../../common/connection.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { connectRedis, nameOf, type RedisAddress } from "./address.js";
+import type { Connection } from "../../common/connection.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { connectRedis, nameOf, type RedisAddress } from "./address.ts";
 
 const POLL_MS = 10;
 /** A replica that is behind and receives nothing for this long counts as cut off. */
@@ -84,7 +84,7 @@ export async function currentState(server: Server): Promise<ServerState> {
       `${text}: the newest changes can be missing, unless you import from the master`,
     );
   });
-  for (let movedMs = performance.now(); state.streamId !== origin.streamId || state.offset < origin.offset; ) {
+  for (let movedMs = performance.now(); state.streamId !== origin.streamId || state.offset < origin.offset;) {
     if (performance.now() - movedMs > STALLED_MS) throw staleReplica(server.address, master);
     await sleep(POLL_MS);
     const { offset } = state;

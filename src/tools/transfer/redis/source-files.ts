@@ -5,18 +5,18 @@
  */
 import { closeSync, fstatSync, openSync, readSync } from "node:fs";
 import { getHeapStatistics } from "node:v8";
-import { Hash } from "../../../values/structures/hash.js";
-import { CommandError, EXIT } from "../../common/exit.js";
-import { BadCommand, commandsOf, CutOff, type LoggedCommand } from "./aof/command-reader.js";
-import { ReplayedKeys } from "./aof/keyspace.js";
-import { filesOfSource } from "./aof/manifest.js";
-import { possibleKeys, replay } from "./aof/replay.js";
-import { KeySet } from "../backup/key-set.js";
-import { type ByteSource, RdbBytes } from "../../../redis/rdb/bytes.js";
-import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb-file.js";
-import { Tally } from "./tally.js";
-import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.js";
-import { type Libraries, librariesOf } from "../backup/libraries.js";
+import { Hash } from "../../../values/structures/hash.ts";
+import { CommandError, EXIT } from "../../common/exit.ts";
+import { BadCommand, commandsOf, CutOff, type LoggedCommand } from "./aof/command-reader.ts";
+import { ReplayedKeys } from "./aof/keyspace.ts";
+import { filesOfSource } from "./aof/manifest.ts";
+import { possibleKeys, replay } from "./aof/replay.ts";
+import { KeySet } from "../backup/key-set.ts";
+import { type ByteSource, RdbBytes } from "../../../redis/rdb/bytes.ts";
+import { beginsWithSnapshot, type FileItem, itemsOfRdb } from "./rdb-file.ts";
+import { Tally } from "./tally.ts";
+import { STRUCTURE_TOO_LARGE } from "../../../redis/rdb/source-structure.ts";
+import { type Libraries, librariesOf } from "../backup/libraries.ts";
 
 /** The share of the JavaScript heap that the touched keys may fill. */
 const MOST_HEAP = 0.7;

@@ -1,9 +1,9 @@
 /** A key of Redis on its way into a cluster. */
-import { partsOf } from "../../../backup/structure-parts.js";
-import type { Tree } from "../../../values/structures/tree.js";
-import type { Item, StringItem, StructureItem } from "../../../backup/restore/key-writer.js";
-import { digestOfStructure } from "./key-commands.js";
-import type { RedisKind, SourceStructure } from "../../../redis/rdb/source-structure.js";
+import { partsOf } from "../../../backup/structure-parts.ts";
+import type { Tree } from "../../../values/structures/tree.ts";
+import type { Item, StringItem, StructureItem } from "../../../backup/restore/key-writer.ts";
+import { digestOfStructure } from "./key-commands.ts";
+import type { RedisKind, SourceStructure } from "../../../redis/rdb/source-structure.ts";
 
 type Placed = Omit<StringItem, "kind" | "value">;
 

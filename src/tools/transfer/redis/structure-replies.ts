@@ -2,12 +2,12 @@
  * Reads a structure of a Redis server with ordinary commands, where DUMP is forbidden or has an unknown encoding. One
  * command returns all elements, so they are those of one moment.
  */
-import { parseId, type StreamId } from "../../../values/structures/stream-id.js";
-import { Stream } from "../../../values/structures/stream.js";
-import { listOf, type Reply, ReplyError } from "../../common/reply-parser.js";
-import { PRODUCERS_LOST } from "../../../redis/rdb/stream.js";
-import { addElement } from "../../../redis/rdb/types.js";
-import { type RedisKind, SourceStructure } from "../../../redis/rdb/source-structure.js";
+import { parseId, type StreamId } from "../../../values/structures/stream-id.ts";
+import { Stream } from "../../../values/structures/stream.ts";
+import { listOf, type Reply, ReplyError } from "../../common/reply-parser.ts";
+import { PRODUCERS_LOST } from "../../../redis/rdb/stream.ts";
+import { addElement } from "../../../redis/rdb/types.ts";
+import { type RedisKind, SourceStructure } from "../../../redis/rdb/source-structure.ts";
 
 type Call = (...words: readonly string[]) => Promise<Reply>;
 type Fields = Readonly<Record<string, Reply>>;

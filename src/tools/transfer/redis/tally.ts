@@ -1,6 +1,6 @@
 /** Counts what a transfer has not copied as it was, by reason, and remembers some keys of each reason for the report. */
-import type { KeyValue } from "../../../codec/key-value.js";
-import { counted, type Output } from "../../common/output.js";
+import type { KeyValue } from "../../../codec/key-value.ts";
+import { counted, type Output } from "../../common/output.ts";
 
 /** Errors of servers can differ for each key. Further reasons are counted together. */
 const MOST_REASONS = 50;

@@ -2,10 +2,10 @@
  * Finds the users that an import or export leaves out. It copies none, so the target must have a user of each name.
  * Every server has `default`, and the command's own login is known to its operator.
  */
-import { counted, type Output } from "../../common/output.js";
-import { listOf } from "../../common/reply-parser.js";
-import { isRefusal, type SubcommandCall } from "../backup/libraries.js";
-import type { RedisServers } from "./redis-servers.js";
+import { counted, type Output } from "../../common/output.ts";
+import { listOf } from "../../common/reply-parser.ts";
+import { isRefusal, type SubcommandCall } from "../backup/libraries.ts";
+import type { RedisServers } from "./redis-servers.ts";
 
 const SHOWN_NAMES = 20;
 

@@ -20,7 +20,7 @@ step("100 concurrent transfers; every snapshot adds up");
 const expected = [100, 100, 100, 100];
 async function teller(number) {
   const connection = await nodeRedis(number % 2 ? port2 : port);
-  for (let count = 0; count < 25; ) {
+  for (let count = 0; count < 25;) {
     const [from, to, amount] = [(number + count) % 4, (number + count + 1 + (count % 3)) % 4, 1 + ((count * 7) % 30)];
     await connection.watch([accounts[from], accounts[to]]);
     const [source, target] = (await connection.mGet([accounts[from], accounts[to]])).map(Number);

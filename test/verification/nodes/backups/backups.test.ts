@@ -1,11 +1,11 @@
 // Goal: a run with backups repeats itself, and their checker can fail. Method: one short seed, and small histories.
 import { expect, it } from "vitest";
-import type { KeyValue } from "../../../../src/codec/key-value.js";
-import type { Append, Flush, History } from "../flushes/history.js";
-import { HEALTHY } from "../profile.js";
-import { runNodes } from "../run.js";
-import { judgeBackup } from "./history.js";
-import { BACKUPS } from "./profile.js";
+import type { KeyValue } from "../../../../src/codec/key-value.ts";
+import type { Append, Flush, History } from "../flushes/history.ts";
+import { HEALTHY } from "../profile.ts";
+import { runNodes } from "../run.ts";
+import { judgeBackup } from "./history.ts";
+import { BACKUPS } from "./profile.ts";
 
 it("has the same trace for the same seed", { tags: "slow" }, () => {
   const run = () => runNodes(BACKUPS, 2, { ...HEALTHY, nodes: 3, thinkMs: 10, faultyMs: 300 });

@@ -9,15 +9,15 @@
  * Half of them build on the one before. A backup may fail for lack of nodes or time, unless the run is healthy.
  */
 import { join, resolve } from "node:path";
-import type * as Directory from "../../../../src/backup/directory.js";
-import { assert } from "../../../../src/base/assert.js";
-import { DATABASES } from "../../../../src/base/key.js";
-import { PlogError } from "../../../../src/base/plog-error.js";
-import { type KeyValue, readKeyValues } from "../../../../src/codec/key-value.js";
-import type { SimulatedServer } from "../connections/server.js";
-import type { Span } from "../lists/history.js";
-import type { Client, World } from "../profile.js";
-import { realm } from "./realm.js";
+import type * as Directory from "../../../../src/backup/directory.ts";
+import { assert } from "../../../../src/base/assert.ts";
+import { DATABASES } from "../../../../src/base/key.ts";
+import { PlogError } from "../../../../src/base/plog-error.ts";
+import { type KeyValue, readKeyValues } from "../../../../src/codec/key-value.ts";
+import type { SimulatedServer } from "../connections/server.ts";
+import type { Span } from "../lists/history.ts";
+import type { Client, World } from "../profile.ts";
+import { realm } from "./realm.ts";
 
 export interface TakenBackup extends Span {
   /** By database and name, what a restore would write. The value of a structure is its last part. */
@@ -77,7 +77,7 @@ export class Backups {
 
   /** Follows docs/internals/backup-format.md. */
   #read(directory: string): Map<string, KeyValue>[] {
-    const { manifest, table } = (realm.load("backup/directory.js") as typeof Directory).openBackup(directory);
+    const { manifest, table } = (realm.load("backup/directory.ts") as typeof Directory).openBackup(directory);
     const itemsOf = (name: string): readonly KeyValue[] => {
       const items = readKeyValues(realm.files.read(join(directory, name)));
       assert(items !== null, "a data file consists of items");

@@ -3,8 +3,8 @@
  * such that it has all writes and flushes before that moment, and nothing from after it. Then it is a prefix of a serial order
  * of all writes. A write lies before the moment if its client had the reply by then, or if a read had returned it.
  */
-import { type Append, type History, lastChanceOf } from "../flushes/history.js";
-import type { TakenBackup } from "./backups.js";
+import { type Append, type History, lastChanceOf } from "../flushes/history.ts";
+import type { TakenBackup } from "./backups.ts";
 
 /** What the backup has of one database. */
 interface Saved {

@@ -1,17 +1,17 @@
 /** The part of a simulated server in backups: the product's code that answers them, and that of `node.backup`. */
-import type * as Library from "../../../../src/api/node/backup.js";
-import { type BackupRequest, requestShape } from "../../../../src/backup/cluster/calls.js";
-import type { Account } from "../../../../src/base/budget.js";
-import { Random } from "../../../../src/base/random.js";
-import { waitFor } from "../../../../src/base/task.js";
-import type * as Calls from "../../../../src/services/backup/calls.js";
-import type { Admission } from "../../../../src/services/common/admission.js";
-import type { Services } from "../../../../src/services/services.js";
-import type { NodeProcess } from "../../../../src/sim/nodes.js";
-import type * as Timers from "../../../../src/storage/real-timers.js";
-import { oneOf } from "../../draw.js";
-import type { World } from "../profile.js";
-import { type Owner, realm } from "./realm.js";
+import type * as Library from "../../../../src/api/node/backup.ts";
+import { type BackupRequest, requestShape } from "../../../../src/backup/cluster/calls.ts";
+import type { Account } from "../../../../src/base/budget.ts";
+import { Random } from "../../../../src/base/random.ts";
+import { waitFor } from "../../../../src/base/task.ts";
+import type * as Calls from "../../../../src/services/backup/calls.ts";
+import type { Admission } from "../../../../src/services/common/admission.ts";
+import type { Services } from "../../../../src/services/services.ts";
+import type { NodeProcess } from "../../../../src/sim/nodes.ts";
+import type * as Timers from "../../../../src/storage/real-timers.ts";
+import { oneOf } from "../../draw.ts";
+import type { World } from "../profile.ts";
+import { type Owner, realm } from "./realm.ts";
 
 /** Each backup draws how many of its requests leave late, as on a busy machine. So clients get between any two of its steps. */
 const DELAY_CHANCES = [0, 0.2, 0.5] as const;
@@ -42,9 +42,9 @@ export class NodeBackups {
     fail: (error: unknown) => void,
   ): void {
     const { owner, backups } = this.#open();
-    const { backUp } = realm.load("api/node/backup.js") as typeof Library;
+    const { backUp } = realm.load("api/node/backup.ts") as typeof Library;
     const { signal } = new AbortController();
-    const { sleep } = realm.load("storage/real-timers.js") as typeof Timers;
+    const { sleep } = realm.load("storage/real-timers.ts") as typeof Timers;
     const { random } = owner;
     const delayChance = oneOf(random, DELAY_CHANCES);
     const ask: Calls.BackupCalls["ask"] = (member, request) =>
@@ -65,7 +65,7 @@ export class NodeBackups {
     if (this.#parts !== null) return this.#parts;
     const { cluster, random } = this.#world;
     const services = this.#services;
-    const { BackupCalls } = realm.load("services/backup/calls.js") as typeof Calls;
+    const { BackupCalls } = realm.load("services/backup/calls.ts") as typeof Calls;
     const owner = { process: this.#process, time: cluster.time, random: new Random(random.next32()) };
     // The budget and the admission call code that makes promises.
     const account = services.service.budget.account("backup");

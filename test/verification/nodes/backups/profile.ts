@@ -1,18 +1,18 @@
 /** The profile "backups" of `npm run sim`: the workload of "flushes" with backups, and mutants of C28 and E7. */
-import type * as Module from "../../../../src/backup/cluster/corrections.js";
-import { ChangingKeys } from "../../../../src/replica/loop/changing-keys.js";
-import { hasPin } from "../../../../src/replica/loop/pinned-keys.js";
-import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { FlushWorkload } from "../flushes/workload.js";
-import { HEALTHY, type NodesMutant, type Profile } from "../profile.js";
-import { realm } from "./realm.js";
+import type * as Module from "../../../../src/backup/cluster/corrections.ts";
+import { ChangingKeys } from "../../../../src/replica/loop/changing-keys.ts";
+import { hasPin } from "../../../../src/replica/loop/pinned-keys.ts";
+import { oneOf } from "../../draw.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { FlushWorkload } from "../flushes/workload.ts";
+import { HEALTHY, type NodesMutant, type Profile } from "../profile.ts";
+import { realm } from "./realm.ts";
 
 const BACKUP_CHANCE = 0.03;
 
 const BUSY = { nodes: 3, changes: [], thinkMs: 15, faultyMs: 4000, faults: ["pause"], faultEveryMs: 1000 } as const;
 
-const corrections = () => (realm.load("backup/cluster/corrections.js") as typeof Module).Corrections;
+const corrections = () => (realm.load("backup/cluster/corrections.ts") as typeof Module).Corrections;
 
 export const BACKUP_MUTANTS: readonly NodesMutant[] = [
   {

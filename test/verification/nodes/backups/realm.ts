@@ -1,5 +1,5 @@
 /**
- * Runs the product's backup, which uses promises, within a seed. Its compiled modules are loaded once more, unchanged, into a
+ * Runs the product's backup, which uses promises, within a seed. Its modules are loaded once more, unchanged, into a
  * second JavaScript realm. That realm has its own queue of microtasks, which runs only when this file says so.
  *
  * Each piece of work belongs to a simulated process. It gets the timers of that process, stops and dies with it, and writes
@@ -7,21 +7,22 @@
  * main realm, the backup never ends, and the run fails.
  */
 import * as crypto from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { compileFunction, createContext, runInContext, Script } from "node:vm";
-import { assert } from "../../../../src/base/assert.js";
-import type { TimerHandle } from "../../../../src/base/clock.js";
-import type { Random } from "../../../../src/base/random.js";
-import type { NodeProcess } from "../../../../src/sim/nodes.js";
-import type { VirtualTime } from "../../../../src/sim/virtual-time.js";
-import { MemoryFiles, type Promising } from "./memory-files.js";
+import { transformSync } from "rolldown/utils";
+import { assert } from "../../../../src/base/assert.ts";
+import type { TimerHandle } from "../../../../src/base/clock.ts";
+import type { Random } from "../../../../src/base/random.ts";
+import type { NodeProcess } from "../../../../src/sim/nodes.ts";
+import type { VirtualTime } from "../../../../src/sim/virtual-time.ts";
+import { MemoryFiles, type Promising } from "./memory-files.ts";
 
 /** The modules with promises, timers or files. */
 const INSIDE =
-  /^(backup\/|services\/backup\/|(api\/node\/backup|node\/promises|services\/common\/(run-admitted|shared-setting))\.js$)/;
+  /^(backup\/|services\/backup\/|(api\/node\/backup|node\/promises|services\/common\/(run-admitted|shared-setting))\.ts$)/;
 
 export interface Owner {
   readonly process: NodeProcess;
@@ -34,14 +35,13 @@ type Adopt = <In, Out>(run: (value: In) => Out) => (value: In) => Out;
 type Settle = (value: unknown) => void;
 type Executor = (resolve: Settle, reject: Settle) => void;
 
-/** The searches compile src/ beside this file. */
-const BESIDE = fileURLToPath(new URL("../../../../src", import.meta.url));
-const COMPILED = existsSync(join(BESIDE, "index.ts")) ? join(BESIDE, "../dist") : BESIDE;
+const SOURCES = fileURLToPath(new URL("../../../../src", import.meta.url));
 
-/** Turns the imports and exports that the compiler writes into the body of a function. */
-function asFunctionBody(source: string): string {
+/** Removes the types of a module, and turns its imports and exports into the body of a function. */
+function asFunctionBody(path: string): string {
+  const { code } = transformSync(path, readFileSync(path, "utf8"));
   const names: string[] = [];
-  const body = source
+  const body = code
     .replaceAll(/^import (\{[^}]*\}) from ("[^"]+");/gm, (_, list: string, from: string) => {
       return `const ${list.replaceAll(" as ", ": ")} = require(${from});`;
     })
@@ -72,25 +72,25 @@ class Realm {
       randomBytes: (length: number) => this.#randomBytes(length),
       randomUUID: () => this.#randomBytes(18).toString("hex"),
     },
-    "storage/make-directory.js": { makeDirectory: () => undefined },
-    "storage/real-timers.js": this.#timers(),
+    "storage/make-directory.ts": { makeDirectory: () => undefined },
+    "storage/real-timers.ts": this.#timers(),
   };
   #running: Owner | null = null;
 
-  /** `name`: a path below src/, such as "backup/writer.js". */
+  /** `name`: a path below src/, such as "backup/writer.ts". */
   load(name: string): unknown {
     const known = this.#replacements[name] ?? this.#modules.get(name);
     if (known !== undefined) return known;
-    const path = join(COMPILED, name);
+    const path = join(SOURCES, name);
     const outside = createRequire(path);
     if (!INSIDE.test(name)) return outside(path);
     const require = (id: string): unknown =>
       id.startsWith(".")
-        ? this.load(relative(COMPILED, join(dirname(path), id)).replaceAll(sep, "/"))
+        ? this.load(relative(SOURCES, join(dirname(path), id)).replaceAll(sep, "/"))
         : (this.#replacements[id] ?? outside(id));
     const given = { ...this.#globals, require };
     const options = { filename: path, parsingContext: this.#context };
-    const define = compileFunction(asFunctionBody(readFileSync(path, "utf8")), Object.keys(given), options);
+    const define = compileFunction(asFunctionBody(path), Object.keys(given), options);
     const exports = (define as (...all: unknown[]) => Exports)(...Object.values(given));
     this.#modules.set(name, exports);
     return exports;

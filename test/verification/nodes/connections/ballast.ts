@@ -1,9 +1,9 @@
 /** Fills the disks with large values, and deletes these after a while. */
-import { userKey } from "../../../../src/base/key.js";
-import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
-import { NO_EXPIRY, type Operation } from "../../../../src/values/operation.js";
-import { oneOf } from "../../draw.js";
-import type { World } from "../profile.js";
+import { userKey } from "../../../../src/base/key.ts";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
+import { NO_EXPIRY, type Operation } from "../../../../src/values/operation.ts";
+import { oneOf } from "../../draw.ts";
+import type { World } from "../profile.ts";
 
 /** The ballast fills stores of this size. */
 export const SMALL_STORES = { capacityBytes: 6 << 20, extentBytes: 256 << 10 } as const;

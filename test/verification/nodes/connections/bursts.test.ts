@@ -1,13 +1,13 @@
 // Goal: the claims about time that `npm run diff:redis` leaves out, because it must pass on a busy machine. A long MULTI costs
 // in proportion to its length, and only a node that lags causes gaps (C35). Method: simulated nodes whose work takes time.
 import { expect, it } from "vitest";
-import { Random } from "../../../../src/base/random.js";
-import type { RespValue } from "../../../support/reply.js";
-import { Processor } from "../overload/processor.js";
-import { startServers } from "./healthy-servers.js";
-import { isError } from "./history.js";
-import { multi } from "./requests.js";
-import type { Words } from "./server.js";
+import { Random } from "../../../../src/base/random.ts";
+import type { RespValue } from "../../../support/reply.ts";
+import { Processor } from "../overload/processor.ts";
+import { startServers } from "./healthy-servers.ts";
+import { isError } from "./history.ts";
+import { multi } from "./requests.ts";
+import type { Words } from "./server.ts";
 
 const appends = (count: number): Words[] => Array.from({ length: count }, (_, at) => ["APPEND", `${count}:${at}`, "x"]);
 

@@ -2,10 +2,10 @@
  * Clients with a cache (CLIENT TRACKING), and subscribers. Counters only rise, so a cache is outdated if it has less than an
  * acknowledged INCR has returned.
  */
-import type { RespValue } from "../../../support/reply.js";
-import { oneOf } from "../../draw.js";
-import type { World } from "../profile.js";
-import type { Line, SimulatedServer, Words } from "./server.js";
+import type { RespValue } from "../../../support/reply.ts";
+import { oneOf } from "../../draw.ts";
+import type { World } from "../profile.ts";
+import type { Line, SimulatedServer, Words } from "./server.ts";
 
 export const COUNTERS = ["cached:1", "cached:2", "cached:3"];
 /** Its messages name a counter and a value that it has reached. */

@@ -1,11 +1,11 @@
 // Goal: the entries and flushes that a request of an application costs do not creep. Method: processes with popular
 // keys, on three simulated nodes with slow disks. Computing takes no time there, so a request waits only for flushes.
 import { expect, it } from "vitest";
-import { Random } from "../../../../src/base/random.js";
-import type { RespValue } from "../../../support/reply.js";
-import { startServers } from "./healthy-servers.js";
-import { isError } from "./history.js";
-import type { Words } from "./server.js";
+import { Random } from "../../../../src/base/random.ts";
+import type { RespValue } from "../../../support/reply.ts";
+import { startServers } from "./healthy-servers.ts";
+import { isError } from "./history.ts";
+import type { Words } from "./server.ts";
 
 const [CALLERS, KEYS] = [96, 10_000];
 const [WARM_REQUESTS, REQUESTS] = [500, 1000];

@@ -1,11 +1,11 @@
 /** Turns pipelines and their replies into a history, and judges it. It sees only what clients see. */
-import { REPLACED } from "../../../../src/replica/change-members.js";
-import type { RespValue } from "../../../support/reply.js";
+import { REPLACED } from "../../../../src/replica/change-members.ts";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { UNDECIDED } from "../../swarm/linearizability.js";
-import type { World } from "../profile.js";
-import { type HistoryCall, judgeSerializability } from "../transactions/serializability.js";
-import type { Request } from "./requests.js";
+import { UNDECIDED } from "../../swarm/linearizability.ts";
+import type { World } from "../profile.ts";
+import { type HistoryCall, judgeSerializability } from "../transactions/serializability.ts";
+import type { Request } from "./requests.ts";
 
 /** By this much the time of two nodes can differ, unless clocks jump or drift. */
 const SKEW_MS = 120;

@@ -1,11 +1,11 @@
 /** Counts the ways of a command that no reply shows, so that a search fails if it never takes one of them. */
-import { NodeWork } from "../../../../src/server/connection/node-work.js";
-import { Pipeline } from "../../../../src/server/connection/pipeline.js";
-import { type Route, routeOf } from "../../../../src/server/connection/routes.js";
-import { Flow } from "../../../../src/services/common/flow.js";
-import { PagedString } from "../../../../src/values/structures/paged-string.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { World } from "../profile.js";
+import { NodeWork } from "../../../../src/server/connection/node-work.ts";
+import { Pipeline } from "../../../../src/server/connection/pipeline.ts";
+import { type Route, routeOf } from "../../../../src/server/connection/routes.ts";
+import { Flow } from "../../../../src/services/common/flow.ts";
+import { PagedString } from "../../../../src/values/structures/paged-string.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { World } from "../profile.ts";
 
 const ROUTES: Readonly<Record<Route["kind"], string>> = {
   request: "route request",

@@ -1,13 +1,13 @@
 /** The profile "connections" of `npm run sim`: pipelines pass through the parser, the dispatcher and Lua. */
-import { CONNECTION_STATES } from "../../../../src/server/connection/connection-state.js";
-import { oneOf } from "../../draw.js";
-import { HEALTHY, type Profile } from "../profile.js";
-import { SMALL_STORES } from "./ballast.js";
-import { COMMIT_KINDS } from "../transactions/disturbance.js";
-import { drawCommits } from "../transactions/tuning.js";
-import { CONNECTION_MUTANTS } from "./mutants.js";
-import { connectionProbes, PROBED } from "./probes.js";
-import { ConnectionWorkload, EXTENT_FOR_LONG_STRINGS } from "./workload.js";
+import { CONNECTION_STATES } from "../../../../src/server/connection/connection-state.ts";
+import { oneOf } from "../../draw.ts";
+import { HEALTHY, type Profile } from "../profile.ts";
+import { SMALL_STORES } from "./ballast.ts";
+import { COMMIT_KINDS } from "../transactions/disturbance.ts";
+import { drawCommits } from "../transactions/tuning.ts";
+import { CONNECTION_MUTANTS } from "./mutants.ts";
+import { connectionProbes, PROBED } from "./probes.ts";
+import { ConnectionWorkload, EXTENT_FOR_LONG_STRINGS } from "./workload.ts";
 
 export const CONNECTIONS: Profile = {
   name: "connections",

@@ -1,9 +1,9 @@
 /** What clients ask for: commands, transactions and scripts, each with what its reply says about the keys. */
-import type { Random } from "../../../../src/base/random.js";
-import { PLAIN_BYTES } from "../../../../src/values/structures/tree-split.js";
-import type { RespValue } from "../../../support/reply.js";
-import { oneOf, shuffled } from "../../draw.js";
-import { MAX_VALUE_BYTES, type Words } from "./server.js";
+import type { Random } from "../../../../src/base/random.ts";
+import { PLAIN_BYTES } from "../../../../src/values/structures/tree-split.ts";
+import type { RespValue } from "../../../support/reply.ts";
+import { oneOf, shuffled } from "../../draw.ts";
+import { MAX_VALUE_BYTES, type Words } from "./server.ts";
 
 /** One atomic step. The reply of its last command is its reply. */
 export interface Request {

@@ -1,10 +1,10 @@
 /** Cases that a search of the profile "connections" seldom reaches. Each scenario returns a violation, or null. */
-import { Random } from "../../../../src/base/random.js";
-import type { NodeTuning } from "../../../../src/sim/nodes.js";
-import type { RespValue } from "../../../support/reply.js";
-import { NodesScene } from "../scene.js";
-import { attachServers, type SimulatedServer, type Words } from "./server.js";
-import { INTENTS } from "../transactions/tuning.js";
+import { Random } from "../../../../src/base/random.ts";
+import type { NodeTuning } from "../../../../src/sim/nodes.ts";
+import type { RespValue } from "../../../support/reply.ts";
+import { NodesScene } from "../scene.ts";
+import { attachServers, type SimulatedServer, type Words } from "./server.ts";
+import { INTENTS } from "../transactions/tuning.ts";
 
 export function threeServers(
   tuning: NodeTuning = {},

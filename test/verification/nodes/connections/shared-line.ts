@@ -1,7 +1,7 @@
 /** A connection that several callers share, as in an application. None of them waits for the replies of the others. */
-import type { RespValue } from "../../../support/reply.js";
-import type { SentPipeline } from "./history.js";
-import type { Line, SimulatedServer } from "./server.js";
+import type { RespValue } from "../../../support/reply.ts";
+import type { SentPipeline } from "./history.ts";
+import type { Line, SimulatedServer } from "./server.ts";
 
 export class SharedLine {
   /** The pipeline of the latest caller. */

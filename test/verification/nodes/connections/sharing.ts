@@ -1,13 +1,13 @@
 /** What applications do besides pipelines: caches, bursts of messages, access rules, functions and WAIT. */
-import { userKey } from "../../../../src/base/key.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import type { RespValue } from "../../../support/reply.js";
-import { oneOf } from "../../draw.js";
-import type { Client, World } from "../profile.js";
-import { CachingClient, CHANGED, COUNTERS, NUMBERS, type SentMessage } from "./caches.js";
-import { isError } from "./history.js";
-import { multi } from "./requests.js";
-import { hostsForClients, type SimulatedServer, type Words } from "./server.js";
+import { userKey } from "../../../../src/base/key.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import type { RespValue } from "../../../support/reply.ts";
+import { oneOf } from "../../draw.ts";
+import type { Client, World } from "../profile.ts";
+import { CachingClient, CHANGED, COUNTERS, NUMBERS, type SentMessage } from "./caches.ts";
+import { isError } from "./history.ts";
+import { multi } from "./requests.ts";
+import { hostsForClients, type SimulatedServer, type Words } from "./server.ts";
 
 const ANNOUNCE = `for i = ARGV[1], ARGV[2] do redis.call('PUBLISH', '${NUMBERS}', ARGV[1] .. ' ' .. i) end return 0`;
 const STEAL = "return redis.call('INCR', ARGV[1])";

@@ -1,17 +1,17 @@
 /** Redis clients that send pipelines on a few keys. A subscriber at each node reads these keys when it gets a message. */
-import { MOST_TIMEOUTS } from "../../../../src/executor/tuning.js";
-import { userKey } from "../../../../src/base/key.js";
-import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.js";
-import type { RespValue } from "../../../support/reply.js";
-import { oneOf, shuffled } from "../../draw.js";
-import type { Client, Workload, World } from "../profile.js";
-import { fillDisks } from "./ballast.js";
-import { isError, judgePipelines, type SentPipeline } from "./history.js";
-import { CHANNEL, get, multi, type Request, Requests } from "./requests.js";
-import { ENDINGS, hostsForClients, type Line, SimulatedServer } from "./server.js";
-import { SharedLine } from "./shared-line.js";
-import { Sharing } from "./sharing.js";
-import { Disturbance } from "../transactions/disturbance.js";
+import { MOST_TIMEOUTS } from "../../../../src/executor/tuning.ts";
+import { userKey } from "../../../../src/base/key.ts";
+import { type Host, type NodeProcess, REQUEST_MS } from "../../../../src/sim/nodes.ts";
+import type { RespValue } from "../../../support/reply.ts";
+import { oneOf, shuffled } from "../../draw.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { fillDisks } from "./ballast.ts";
+import { isError, judgePipelines, type SentPipeline } from "./history.ts";
+import { CHANNEL, get, multi, type Request, Requests } from "./requests.ts";
+import { ENDINGS, hostsForClients, type Line, SimulatedServer } from "./server.ts";
+import { SharedLine } from "./shared-line.ts";
+import { Sharing } from "./sharing.ts";
+import { Disturbance } from "../transactions/disturbance.ts";
 
 /** Then clients turn to new keys, so that the calls of unknown outcome in one history stay few. */
 const PIPELINES_PER_HISTORY = 12;

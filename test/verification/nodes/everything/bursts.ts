@@ -2,14 +2,14 @@
  * Clients write, delete, let expire and read many keys at once, in the databases of a FlushWorkload. Each value is the number of
  * its write. A read must return what a change has left that no other change has certainly replaced.
  */
-import type { RespValue } from "../../../support/reply.js";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { oneOf } from "../../draw.js";
-import type { Words } from "../connections/server.js";
-import { type Change, lastChanceOf } from "../flushes/history.js";
-import { DATABASES, type Database, type FlushWorkload } from "../flushes/workload.js";
-import type { Span } from "../lists/history.js";
-import type { Client, World } from "../profile.js";
+import { oneOf } from "../../draw.ts";
+import type { Words } from "../connections/server.ts";
+import { type Change, lastChanceOf } from "../flushes/history.ts";
+import { DATABASES, type Database, type FlushWorkload } from "../flushes/workload.ts";
+import type { Span } from "../lists/history.ts";
+import type { Client, World } from "../profile.ts";
 
 export type BurstKind = "writes" | "deletions" | "expiring";
 

@@ -2,13 +2,13 @@
  * Compares the index of slots with the records, now and then (M16). A stale index loses keys only if its replica then misses a
  * whole copy, during which nobody writes. This check needs neither.
  */
-import { SLOTS } from "../../../../src/base/hash-slot.js";
-import { FIRST_PAGE } from "../../../../src/replica/moves/exchange.js";
-import { HeldKeys } from "../../../../src/replica/moves/held-keys.js";
-import { UNUSABLE_HASH } from "../../../../src/replica/moves/parts.js";
-import { SlotIndex } from "../../../../src/replica/moves/slot-index.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { World } from "../profile.js";
+import { SLOTS } from "../../../../src/base/hash-slot.ts";
+import { FIRST_PAGE } from "../../../../src/replica/moves/exchange.ts";
+import { HeldKeys } from "../../../../src/replica/moves/held-keys.ts";
+import { UNUSABLE_HASH } from "../../../../src/replica/moves/parts.ts";
+import { SlotIndex } from "../../../../src/replica/moves/slot-index.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { World } from "../profile.ts";
 
 type Checker = Pick<World, "random" | "count" | "report">;
 

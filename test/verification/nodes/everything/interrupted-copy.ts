@@ -1,19 +1,19 @@
 /** Scripted scenes in which the receiving node dies during a copy, under the simulator's check of replicas (M16, D41). */
-import { SLOTS } from "../../../../src/base/hash-slot.js";
-import { type Key, userKey } from "../../../../src/base/key.js";
-import { Random } from "../../../../src/base/random.js";
-import { type Sizes, USUAL_SIZES } from "../../../../src/base/sizes.js";
-import { CLASS_LIVE } from "../../../../src/codec/record.js";
-import { OldRecords } from "../../../../src/replica/flush/old-records.js";
-import { ImportWriter } from "../../../../src/replica/moves/import-writer.js";
-import { SlotCopy } from "../../../../src/replica/moves/slot-copy.js";
-import { memoryMedium } from "../../../../src/sim/memory-medium.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import { all, around } from "../../swarm/mutants/replaced.js";
-import { attachServers } from "../connections/server.js";
-import { checkedMedium } from "../replicas/checked-medium.js";
-import { inStore } from "../replicas/records.js";
-import { NodesScene } from "../scene.js";
+import { SLOTS } from "../../../../src/base/hash-slot.ts";
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import { Random } from "../../../../src/base/random.ts";
+import { type Sizes, USUAL_SIZES } from "../../../../src/base/sizes.ts";
+import { CLASS_LIVE } from "../../../../src/codec/record.ts";
+import { OldRecords } from "../../../../src/replica/flush/old-records.ts";
+import { ImportWriter } from "../../../../src/replica/moves/import-writer.ts";
+import { SlotCopy } from "../../../../src/replica/moves/slot-copy.ts";
+import { memoryMedium } from "../../../../src/sim/memory-medium.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import { all, around } from "../../swarm/mutants/replaced.ts";
+import { attachServers } from "../connections/server.ts";
+import { checkedMedium } from "../replicas/checked-medium.ts";
+import { inStore } from "../replicas/records.ts";
+import { NodesScene } from "../scene.ts";
 
 export const KEYS: readonly Key[] = Array.from({ length: 100 }, (_, at) => userKey(`key:${at}`));
 

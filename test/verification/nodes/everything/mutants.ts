@@ -2,14 +2,14 @@
  * The faults of writers beside Paxos. Random seeds hunt those without a scenario. A plan only fixes some of the profile's
  * draws, which few seeds have together. The operations, the sizes and the moments of all faults are still drawn.
  */
-import { OldRecords } from "../../../../src/replica/flush/old-records.js";
-import { RecordWriter } from "../../../../src/replica/loop/record-writer.js";
-import { TurnLoop } from "../../../../src/replica/loop/turn.js";
-import { Dropper } from "../../../../src/replica/moves/dropper.js";
-import { SlotIndex } from "../../../../src/replica/moves/slot-index.js";
-import { all, around } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant } from "../profile.js";
-import { importBesideFlush } from "./interrupted-copy.js";
+import { OldRecords } from "../../../../src/replica/flush/old-records.ts";
+import { RecordWriter } from "../../../../src/replica/loop/record-writer.ts";
+import { TurnLoop } from "../../../../src/replica/loop/turn.ts";
+import { Dropper } from "../../../../src/replica/moves/dropper.ts";
+import { SlotIndex } from "../../../../src/replica/moves/slot-index.ts";
+import { all, around } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "../profile.ts";
+import { importBesideFlush } from "./interrupted-copy.ts";
 
 type Patch = NodesMutant["apply"];
 

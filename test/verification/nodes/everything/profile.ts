@@ -2,21 +2,21 @@
  * The profile "everything" of `npm run sim`: all work that writes or deletes records beside key instances, side by side. Each
  * seed draws a subset of it (swarm testing, Groce et al., 2012), and the sizes of its steps.
  */
-import type { Random } from "../../../../src/base/random.js";
-import { type Sizes, USUAL_SIZES } from "../../../../src/base/sizes.js";
-import { DEFAULT_REPAIR } from "../../../../src/replica/common/options.js";
-import { Participant } from "../../../../src/replica/collection/participant.js";
-import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { AIMED_COUNTS } from "../aimed-crashes.js";
-import { SMALL_STORES } from "../connections/ballast.js";
-import { NODE_FAULTS } from "../faults.js";
-import type { NodesPlan, Profile, World } from "../profile.js";
-import { ShortLives } from "../short-lives.js";
-import { checkSlotIndexes } from "./index-check.js";
-import { EVERYTHING_MUTANTS } from "./mutants.js";
-import { starveWork } from "./starvation.js";
-import { EverythingWorkload } from "./workload.js";
+import type { Random } from "../../../../src/base/random.ts";
+import { type Sizes, USUAL_SIZES } from "../../../../src/base/sizes.ts";
+import { DEFAULT_REPAIR } from "../../../../src/replica/common/options.ts";
+import { Participant } from "../../../../src/replica/collection/participant.ts";
+import { oneOf } from "../../draw.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { AIMED_COUNTS } from "../aimed-crashes.ts";
+import { SMALL_STORES } from "../connections/ballast.ts";
+import { NODE_FAULTS } from "../faults.ts";
+import type { NodesPlan, Profile, World } from "../profile.ts";
+import { ShortLives } from "../short-lives.ts";
+import { checkSlotIndexes } from "./index-check.ts";
+import { EVERYTHING_MUTANTS } from "./mutants.ts";
+import { starveWork } from "./starvation.ts";
+import { EverythingWorkload } from "./workload.ts";
 
 /** A fault that needs a walk of several steps can also need steps of several keys. So the range is wide. */
 function drawSizes(random: Random): Sizes {

@@ -2,10 +2,10 @@
  * Simulated work takes no time, so the budget hardly ever holds any back. Here one kind of work starves for some seconds, as
  * beside busy clients, and has its turn when a copy writes. So it is still under way when other work meets its keys.
  */
-import { Account } from "../../../../src/base/budget.js";
-import { ImportWriter } from "../../../../src/replica/moves/import-writer.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { World } from "../profile.js";
+import { Account } from "../../../../src/base/budget.ts";
+import { ImportWriter } from "../../../../src/replica/moves/import-writer.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { World } from "../profile.ts";
 
 const STARVES_US = 7_000_000;
 const TURN_US = 5000;

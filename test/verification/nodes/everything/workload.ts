@@ -1,10 +1,10 @@
 /** Each seed draws which operations occur, and how often. Some are left out, so that the others follow each other closely. */
-import { oneOf } from "../../draw.js";
-import { before } from "../clients.js";
-import { fillDisks } from "../connections/ballast.js";
-import { DATABASES, type Database, FlushWorkload } from "../flushes/workload.js";
-import type { Client, Workload, World } from "../profile.js";
-import { Bursts } from "./bursts.js";
+import { oneOf } from "../../draw.ts";
+import { before } from "../clients.ts";
+import { fillDisks } from "../connections/ballast.ts";
+import { DATABASES, type Database, FlushWorkload } from "../flushes/workload.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { Bursts } from "./bursts.ts";
 
 type Operation = (client: Client, database: Database) => void;
 

@@ -1,5 +1,5 @@
 /** Judges the history of one database. Each write appends its number to its keys, so a value shows which writes have survived. */
-import type { Span } from "../lists/history.js";
+import type { Span } from "../lists/history.ts";
 
 export interface Change extends Span {
   isRefused: boolean;

@@ -1,15 +1,15 @@
 /** The profile "flushes" of `npm run sim`, and mutants that each break one rule of docs/internals/flush.md. */
-import { FlushRegister } from "../../../../src/executor/flushes/register.js";
-import { Participant } from "../../../../src/replica/collection/participant.js";
-import { OldRecords } from "../../../../src/replica/flush/old-records.js";
-import { FlushParticipant } from "../../../../src/replica/flush/participant.js";
-import { FlushAttempt } from "../../../../src/services/keys/flush-attempt.js";
-import { oneOf } from "../../draw.js";
-import { all, around } from "../../swarm/mutants/replaced.js";
-import { writesWhileFrozen } from "../../swarm/mutants/unasserted.js";
-import { ALL_FAULTS } from "../faults.js";
-import { HEALTHY, type NodesMutant, type Profile, type World } from "../profile.js";
-import { FlushWorkload } from "./workload.js";
+import { FlushRegister } from "../../../../src/executor/flushes/register.ts";
+import { Participant } from "../../../../src/replica/collection/participant.ts";
+import { OldRecords } from "../../../../src/replica/flush/old-records.ts";
+import { FlushParticipant } from "../../../../src/replica/flush/participant.ts";
+import { FlushAttempt } from "../../../../src/services/keys/flush-attempt.ts";
+import { oneOf } from "../../draw.ts";
+import { all, around } from "../../swarm/mutants/replaced.ts";
+import { writesWhileFrozen } from "../../swarm/mutants/unasserted.ts";
+import { ALL_FAULTS } from "../faults.ts";
+import { HEALTHY, type NodesMutant, type Profile, type World } from "../profile.ts";
+import { FlushWorkload } from "./workload.ts";
 
 const BUSY = {
   nodes: 3,

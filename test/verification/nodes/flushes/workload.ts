@@ -1,14 +1,14 @@
 /** Clients append to keys of three databases, alone and in transactions, and flush two of them in all ways. */
-import { runTask } from "../../../../src/base/task.js";
-import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
-import type { RespValue } from "../../../support/reply.js";
+import { runTask } from "../../../../src/base/task.ts";
+import type { Host, NodeProcess } from "../../../../src/sim/nodes.ts";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { oneOf } from "../../draw.js";
-import { Backups } from "../backups/backups.js";
-import { judgeBackup } from "../backups/history.js";
-import { SimulatedServer, type Words } from "../connections/server.js";
-import type { Client, Workload, World } from "../profile.js";
-import { type Append, type Change, type Flush, type History, judgeFlushes } from "./history.js";
+import { oneOf } from "../../draw.ts";
+import { Backups } from "../backups/backups.ts";
+import { judgeBackup } from "../backups/history.ts";
+import { SimulatedServer, type Words } from "../connections/server.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { type Append, type Change, type Flush, type History, judgeFlushes } from "./history.ts";
 
 const WATCH_US = 5000;
 const DEATH_US = 10;

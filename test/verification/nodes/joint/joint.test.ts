@@ -2,22 +2,22 @@
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
 import { setImmediate as afterPromises } from "node:timers/promises";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { clusterKey, type Key, nodeKey, userKey } from "../../../../src/base/key.js";
-import { Random } from "../../../../src/base/random.js";
-import type { CommitId } from "../../../../src/codec/joint.js";
-import type { Branch } from "../../../../src/executor/transactions/commits.js";
-import { isSmallOfCluster } from "../../../../src/paxos/learner.js";
-import { SLOTS } from "../../../../src/replica/joint/ledger.js";
-import { ExpectedCommits } from "../../../../src/replica/joint/expected-commits.js";
-import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
-import { Responder } from "../../../../src/replica/repair/responder.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import { visitLoaded } from "../../../../src/storage/loaded-key.js";
-import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { Words } from "../connections/server.js";
-import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf, writes } from "./scene.js";
-import { msetOf, Stream } from "./stream.js";
+import { clusterKey, type Key, nodeKey, userKey } from "../../../../src/base/key.ts";
+import { Random } from "../../../../src/base/random.ts";
+import type { CommitId } from "../../../../src/codec/joint.ts";
+import type { Branch } from "../../../../src/executor/transactions/commits.ts";
+import { isSmallOfCluster } from "../../../../src/paxos/learner.ts";
+import { SLOTS } from "../../../../src/replica/joint/ledger.ts";
+import { ExpectedCommits } from "../../../../src/replica/joint/expected-commits.ts";
+import { Verdicts } from "../../../../src/replica/joint/verdicts.ts";
+import { Responder } from "../../../../src/replica/repair/responder.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import { visitLoaded } from "../../../../src/storage/loaded-key.ts";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { Words } from "../connections/server.ts";
+import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf, writes } from "./scene.ts";
+import { msetOf, Stream } from "./stream.ts";
 
 function withServers(play: (scene: JointScene) => void, nodes = 3): void {
   inScene((scene) => {

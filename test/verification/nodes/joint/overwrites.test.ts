@@ -1,9 +1,9 @@
 // Goal: calls that only overwrite need no load and no run, and still do what a run would have done (C54, C55).
 // Method: whole nodes with Redis servers on virtual time.
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Loads } from "../../../../src/executor/loads.js";
-import type { Words } from "../connections/server.js";
-import { inScene, type JointScene, textOf } from "./scene.js";
+import { Loads } from "../../../../src/executor/loads.ts";
+import type { Words } from "../connections/server.ts";
+import { inScene, type JointScene, textOf } from "./scene.ts";
 
 function withServers(nodes: number, play: (scene: JointScene) => void): void {
   inScene((scene) => {

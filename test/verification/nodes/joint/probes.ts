@@ -1,14 +1,14 @@
 /** Watches all joint commits of a run, and disturbs their messages: connections alone neither repeat nor reorder any. */
-import type { Commit, Verdict } from "../../../../src/codec/joint.js";
-import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
-import { Holds } from "../../../../src/replica/joint/holds.js";
-import { JointCommits } from "../../../../src/replica/joint/joint-commits.js";
-import { nameOf } from "../../../../src/replica/joint/ledger.js";
-import { Recovery } from "../../../../src/replica/joint/recovery.js";
-import { TurnLoop } from "../../../../src/replica/loop/turn.js";
-import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { World } from "../profile.js";
+import type { Commit, Verdict } from "../../../../src/codec/joint.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { Holds } from "../../../../src/replica/joint/holds.ts";
+import { JointCommits } from "../../../../src/replica/joint/joint-commits.ts";
+import { nameOf } from "../../../../src/replica/joint/ledger.ts";
+import { Recovery } from "../../../../src/replica/joint/recovery.ts";
+import { TurnLoop } from "../../../../src/replica/loop/turn.ts";
+import { oneOf } from "../../draw.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { World } from "../profile.ts";
 
 const DELAYS_MS = [1, 10, 10, 100, 300, 1500];
 const CRASH_CHANCE = 0.0005;

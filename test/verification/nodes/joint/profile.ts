@@ -1,14 +1,14 @@
 /** The profile "joint" of `npm run sim`: the clients of "transactions", on groups that commit in one round. */
-import type { Random } from "../../../../src/base/random.js";
-import { oneOf } from "../../draw.js";
-import { AIMED_COUNTS } from "../aimed-crashes.js";
-import { ALL_FAULTS, NODE_FAULTS } from "../faults.js";
-import { HEALTHY, type NodesPlan, type Profile } from "../profile.js";
-import { ShortLives } from "../short-lives.js";
-import { drawCommits } from "../transactions/tuning.js";
-import { TransactionWorkload } from "../transactions/workload.js";
-import { JOINT_MUTANTS } from "./mutants.js";
-import { checkVerdicts, disturbMessages, JOINT_COUNTS } from "./probes.js";
+import type { Random } from "../../../../src/base/random.ts";
+import { oneOf } from "../../draw.ts";
+import { AIMED_COUNTS } from "../aimed-crashes.ts";
+import { ALL_FAULTS, NODE_FAULTS } from "../faults.ts";
+import { HEALTHY, type NodesPlan, type Profile } from "../profile.ts";
+import { ShortLives } from "../short-lives.ts";
+import { drawCommits } from "../transactions/tuning.ts";
+import { TransactionWorkload } from "../transactions/workload.ts";
+import { JOINT_MUTANTS } from "./mutants.ts";
+import { checkVerdicts, disturbMessages, JOINT_COUNTS } from "./probes.ts";
 
 const ACTIONS = ["read", "read", "write", "write", "overwrite", "overwrite", "delete"] as const;
 

@@ -1,14 +1,14 @@
 /** Scenes of joint commits, each with the result that the rules demand. Unless a comment says otherwise, n1 writes a and b. */
-import { SLOTS, slotOfName } from "../../../../src/base/hash-slot.js";
-import type { Key } from "../../../../src/base/key.js";
-import { Random } from "../../../../src/base/random.js";
-import type { Branch } from "../../../../src/executor/transactions/commits.js";
-import { type ClusterMap, rangeOfSlot } from "../../../../src/map/cluster-map.js";
-import { Collector } from "../../../../src/replica/collection/collector.js";
-import type { NodeTuning } from "../../../../src/sim/nodes.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { Operator } from "../operator.js";
-import { A, AMPLE_MS, type Answer, B, C, D, inScene, type JointScene, overwrites, reads, writes } from "./scene.js";
+import { SLOTS, slotOfName } from "../../../../src/base/hash-slot.ts";
+import type { Key } from "../../../../src/base/key.ts";
+import { Random } from "../../../../src/base/random.ts";
+import type { Branch } from "../../../../src/executor/transactions/commits.ts";
+import { type ClusterMap, rangeOfSlot } from "../../../../src/map/cluster-map.ts";
+import { Collector } from "../../../../src/replica/collection/collector.ts";
+import type { NodeTuning } from "../../../../src/sim/nodes.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { Operator } from "../operator.ts";
+import { A, AMPLE_MS, type Answer, B, C, D, inScene, type JointScene, overwrites, reads, writes } from "./scene.ts";
 
 /** Marks are stored and reported twice within this time (J6). */
 const SETTLED_MS = 700;

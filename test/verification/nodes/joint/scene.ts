@@ -1,20 +1,20 @@
 /** Scripted joint commits in one group. The scene sees each of their messages between nodes, and can stop it. */
-import { type Key, userKey } from "../../../../src/base/key.js";
-import { Random } from "../../../../src/base/random.js";
-import type { JointMessage } from "../../../../src/codec/joint.js";
-import { type Branch, DECLINED, NO_TERMS } from "../../../../src/executor/transactions/commits.js";
-import { TurnLoop } from "../../../../src/replica/loop/turn.js";
-import type { NodesOptions } from "../../../../src/sim/nodes.js";
-import { loadKey } from "../../../../src/storage/loaded-key.js";
-import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
-import type { Condition } from "../../../../src/values/operation.js";
-import type { RespValue } from "../../../support/reply.js";
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import { Random } from "../../../../src/base/random.ts";
+import type { JointMessage } from "../../../../src/codec/joint.ts";
+import { type Branch, DECLINED, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
+import { TurnLoop } from "../../../../src/replica/loop/turn.ts";
+import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import { loadKey } from "../../../../src/storage/loaded-key.ts";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
+import type { Condition } from "../../../../src/values/operation.ts";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { bytes, text } from "../../model/value-model.js";
-import { all, around } from "../../swarm/mutants/replaced.js";
-import { attachServers, type SimulatedServer, type Words } from "../connections/server.js";
-import { NodesScene } from "../scene.js";
-import { checkVerdicts } from "./probes.js";
+import { bytes, text } from "../../model/value-model.ts";
+import { all, around } from "../../swarm/mutants/replaced.ts";
+import { attachServers, type SimulatedServer, type Words } from "../connections/server.ts";
+import { NodesScene } from "../scene.ts";
+import { checkVerdicts } from "./probes.ts";
 
 export const [A, B, C, D] = [userKey("a"), userKey("b"), userKey("c"), userKey("d")];
 const UNWRITTEN = { content: null, stamp: 0, position: 0 };

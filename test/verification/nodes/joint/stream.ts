@@ -1,8 +1,8 @@
 /** Clients that keep a scene busy. */
-import type { RespValue } from "../../../support/reply.js";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import type { Words } from "../connections/server.js";
-import type { JointScene } from "./scene.js";
+import type { Words } from "../connections/server.ts";
+import type { JointScene } from "./scene.ts";
 
 /** A connection that sends its next command `pauseMs` after each reply, as long as the scene runs. */
 export class Stream {

@@ -1,9 +1,9 @@
 // Goal: scripts that list and create the same keys take turns, and keep no other writer out (L11). Method: servers on virtual time.
 import { expect, it } from "vitest";
-import { Random } from "../../../../src/base/random.js";
+import { Random } from "../../../../src/base/random.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { startServers } from "../connections/healthy-servers.js";
-import type { Words } from "../connections/server.js";
+import { startServers } from "../connections/healthy-servers.ts";
+import type { Words } from "../connections/server.ts";
 
 const SEAT = "local n = #redis.call('KEYS', 'seat:*') redis.call('SET', 'seat:' .. ARGV[1], n) return n";
 

@@ -1,8 +1,8 @@
 /** Cases that a search of the profile "guarantees" seldom reaches. Each scenario returns a violation, or null. */
-import { Random } from "../../../../src/base/random.js";
-import { wallMsAt } from "../../../../src/sim/virtual-time.js";
-import { ask, threeServers } from "../connections/scenarios.js";
-import { attachServers } from "../connections/server.js";
+import { Random } from "../../../../src/base/random.ts";
+import { wallMsAt } from "../../../../src/sim/virtual-time.ts";
+import { ask, threeServers } from "../connections/scenarios.ts";
+import { attachServers } from "../connections/server.ts";
 
 /** A user is deleted while a node is cut off, and tries that node at once (C53). */
 export function userDeletedDuringPartition(): string | null {

@@ -2,22 +2,22 @@
  * The profile "guarantees" of `npm run sim`: what programs build on, each with an invariant that any reply can break.
  * Commands on several keys are atomic, lists show one moment (L11), expired values stay away (P25), and so do deleted users (C53).
  */
-import { ListGuard } from "../../../../src/executor/lists/list-guard.js";
-import { Transactions } from "../../../../src/executor/transactions/transactions.js";
-import { ClusterTime } from "../../../../src/replica/common/cluster-time.js";
-import { Users } from "../../../../src/server/state/users.js";
-import { Lease } from "../../../../src/services/common/lease.js";
-import { ListWatch } from "../../../../src/services/keys/list-watch.js";
-import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
-import type { RespValue } from "../../../support/reply.js";
+import { ListGuard } from "../../../../src/executor/lists/list-guard.ts";
+import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
+import { ClusterTime } from "../../../../src/replica/common/cluster-time.ts";
+import { Users } from "../../../../src/server/state/users.ts";
+import { Lease } from "../../../../src/services/common/lease.ts";
+import { ListWatch } from "../../../../src/services/keys/list-watch.ts";
+import type { Host, NodeProcess } from "../../../../src/sim/nodes.ts";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { SimulatedServer, type Words } from "../connections/server.js";
-import { ALL_FAULTS } from "../faults.js";
-import type { Client, NodesMutant, Profile, Workload, World } from "../profile.js";
-import { Disturbance } from "../transactions/disturbance.js";
-import { sessionBesideWrongClock, userDeletedDuringPartition } from "./guarantee-scenarios.js";
+import { oneOf } from "../../draw.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { SimulatedServer, type Words } from "../connections/server.ts";
+import { ALL_FAULTS } from "../faults.ts";
+import type { Client, NodesMutant, Profile, Workload, World } from "../profile.ts";
+import { Disturbance } from "../transactions/disturbance.ts";
+import { sessionBesideWrongClock, userDeletedDuringPartition } from "./guarantee-scenarios.ts";
 
 const WATCH_US = 5000;
 const EDITION = ["edition:0", "edition:1", "edition:2"];

@@ -1,14 +1,14 @@
 /** The profiles "lists" and "ranges" of `npm run sim`, and mutants that each break one rule of docs/internals/lists.md. */
-import { RunLists } from "../../../../src/executor/lists/run-lists.js";
-import { isDeadMark } from "../../../../src/replica/gate/dead-marks.js";
-import { GroupNames } from "../../../../src/replica/group-names.js";
-import { ClusterKeys } from "../../../../src/services/keys/cluster-keys.js";
-import { GroupPoll } from "../../../../src/services/keys/group-poll.js";
-import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant, Profile } from "../profile.js";
-import { ListWorkload } from "./workload.js";
-import { PrefixWatch } from "../../../../src/services/keys/prefix-watch.js";
+import { RunLists } from "../../../../src/executor/lists/run-lists.ts";
+import { isDeadMark } from "../../../../src/replica/gate/dead-marks.ts";
+import { GroupNames } from "../../../../src/replica/group-names.ts";
+import { ClusterKeys } from "../../../../src/services/keys/cluster-keys.ts";
+import { GroupPoll } from "../../../../src/services/keys/group-poll.ts";
+import { oneOf } from "../../draw.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant, Profile } from "../profile.ts";
+import { ListWorkload } from "./workload.ts";
+import { PrefixWatch } from "../../../../src/services/keys/prefix-watch.ts";
 
 const BUSY = {
   nodes: 3,

@@ -1,12 +1,12 @@
 /** Reads a random range in small pages, each through any node. */
-import { clientBytes, databaseKey } from "../../../../src/base/key.js";
-import { runTask } from "../../../../src/base/task.js";
-import type { NameSpan } from "../../../../src/replica/group-names.js";
-import { type KeyVersion, readRange } from "../../../../src/services/keys/ranges.js";
-import type { Services } from "../../../../src/services/services.js";
-import { oneOf } from "../../draw.js";
-import type { World } from "../profile.js";
-import type { Listing } from "./history.js";
+import { clientBytes, databaseKey } from "../../../../src/base/key.ts";
+import { runTask } from "../../../../src/base/task.ts";
+import type { NameSpan } from "../../../../src/replica/group-names.ts";
+import { type KeyVersion, readRange } from "../../../../src/services/keys/ranges.ts";
+import type { Services } from "../../../../src/services/services.ts";
+import { oneOf } from "../../draw.ts";
+import type { World } from "../profile.ts";
+import type { Listing } from "./history.ts";
 
 /** `done` gets null if a page was refused. */
 export function readWholeRange(

@@ -1,14 +1,14 @@
 /** Each member keeps a copy of a database by a watch. In the end, each copy must equal what single reads find. */
-import { databaseKey, type Key } from "../../../../src/base/key.js";
-import { runTask } from "../../../../src/base/task.js";
-import { PrefixWatch, type PrefixWatchHost } from "../../../../src/services/keys/prefix-watch.js";
-import { type KeyVersion, readRange, spanOfPrefix } from "../../../../src/services/keys/ranges.js";
-import type { Services } from "../../../../src/services/services.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
-import type { ReadOutcome } from "../../../../src/values/operation.js";
-import { oneOf } from "../../draw.js";
-import type { World } from "../profile.js";
+import { databaseKey, type Key } from "../../../../src/base/key.ts";
+import { runTask } from "../../../../src/base/task.ts";
+import { PrefixWatch, type PrefixWatchHost } from "../../../../src/services/keys/prefix-watch.ts";
+import { type KeyVersion, readRange, spanOfPrefix } from "../../../../src/services/keys/ranges.ts";
+import type { Services } from "../../../../src/services/services.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
+import type { ReadOutcome } from "../../../../src/values/operation.ts";
+import { oneOf } from "../../draw.ts";
+import type { World } from "../profile.ts";
 
 interface Database {
   readonly number: number;

@@ -1,15 +1,15 @@
 /** Clients create and delete keys in two databases. Right after each write, a client lists them through another node. */
-import type { Services } from "../../../../src/services/services.js";
-import type { Host, NodeProcess } from "../../../../src/sim/nodes.js";
-import type { RespValue } from "../../../support/reply.js";
+import type { Services } from "../../../../src/services/services.ts";
+import type { Host, NodeProcess } from "../../../../src/sim/nodes.ts";
+import type { RespValue } from "../../../support/reply.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { oneOf } from "../../draw.js";
-import { SimulatedServer, type Words } from "../connections/server.js";
-import type { Client, Workload, World } from "../profile.js";
-import { Disturbance } from "../transactions/disturbance.js";
-import { judgeListing, type Listing, type Write } from "./history.js";
-import { readWholeRange } from "./ranges.js";
-import { WatchedCopies } from "./watched-copies.js";
+import { oneOf } from "../../draw.ts";
+import { SimulatedServer, type Words } from "../connections/server.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { Disturbance } from "../transactions/disturbance.ts";
+import { judgeListing, type Listing, type Write } from "./history.ts";
+import { readWholeRange } from "./ranges.ts";
+import { WatchedCopies } from "./watched-copies.ts";
 
 const WATCH_US = 5000;
 /** Writes move on to new names, because an unknown outcome excuses much on its key. */

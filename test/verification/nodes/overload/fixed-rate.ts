@@ -1,8 +1,8 @@
 /** Sends GET and SET at a fixed rate on shared connections, whether or not the replies come. */
-import type { RespValue } from "../../../support/reply.js";
-import { oneOf } from "../../draw.js";
-import type { SimulatedServer, Words } from "../connections/server.js";
-import type { World } from "../profile.js";
+import type { RespValue } from "../../../support/reply.ts";
+import { oneOf } from "../../draw.ts";
+import type { SimulatedServer, Words } from "../connections/server.ts";
+import type { World } from "../profile.ts";
 import { RespFailure } from "../../../support/resp.mjs";
 
 export const KEYS = 3000;

@@ -1,9 +1,9 @@
 // Goal: the failure rate stays flat through each kind of event, and the checks of that can fail. Method: one seed of the
 // profile "overload" for each event.
 import { expect, it, onTestFinished } from "vitest";
-import { runNodes } from "../run.js";
-import { overloadProfile } from "./profile.js";
-import { EVENTS } from "./workload.js";
+import { runNodes } from "../run.ts";
+import { overloadProfile } from "./profile.ts";
+import { EVENTS } from "./workload.ts";
 
 it.each(EVENTS)("clients keep their times, and get no error, through the event: %s", { tags: "slow" }, (event) => {
   expect(runNodes(overloadProfile(event), 1)).toMatchObject({ violations: [], counts: { [event]: 1 } });

@@ -2,11 +2,11 @@
  * Gives the work of a simulated process a cost in virtual time. Its events run one after the other, and each keeps the
  * process busy for what it did with the store. So input waits, and batches grow under load, as on an event loop.
  */
-import { assert } from "../../../../src/base/assert.js";
-import { StreamSource } from "../../../../src/replica/repair/stream-source.js";
-import type { NodeProcess } from "../../../../src/sim/nodes.js";
-import type { VirtualTime } from "../../../../src/sim/virtual-time.js";
-import { around } from "../../swarm/mutants/replaced.js";
+import { assert } from "../../../../src/base/assert.ts";
+import { StreamSource } from "../../../../src/replica/repair/stream-source.ts";
+import type { NodeProcess } from "../../../../src/sim/nodes.ts";
+import type { VirtualTime } from "../../../../src/sim/virtual-time.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
 
 /** A small machine: three of them serve about 9,000 requests per second. */
 const COST_US = { event: 40, load: 60, bulk: 8, put: 120, header: 30, drop: 10, walk: 20 } as const;

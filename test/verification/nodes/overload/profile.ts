@@ -1,14 +1,14 @@
 /** The profile "overload" of `npm run sim`: work takes time, and requests come at a fixed rate. All options have their defaults. */
-import { Account } from "../../../../src/base/budget.js";
-import { DEFAULT_COLLECTION } from "../../../../src/replica/common/options.js";
-import { Flow } from "../../../../src/services/common/flow.js";
-import { REQUEST_MS } from "../../../../src/sim/nodes.js";
-import { oneOf } from "../../draw.js";
-import { replaced } from "../../swarm/mutants/replaced.js";
-import { HEALTHY, type Profile } from "../profile.js";
-import { pricesPagesInBulk } from "./processor.js";
-import { EVENTS, type OverloadEvent, OverloadWorkload } from "./workload.js";
-import { INTENTS } from "../transactions/tuning.js";
+import { Account } from "../../../../src/base/budget.ts";
+import { DEFAULT_COLLECTION } from "../../../../src/replica/common/options.ts";
+import { Flow } from "../../../../src/services/common/flow.ts";
+import { REQUEST_MS } from "../../../../src/sim/nodes.ts";
+import { oneOf } from "../../draw.ts";
+import { replaced } from "../../swarm/mutants/replaced.ts";
+import { HEALTHY, type Profile } from "../profile.ts";
+import { pricesPagesInBulk } from "./processor.ts";
+import { EVENTS, type OverloadEvent, OverloadWorkload } from "./workload.ts";
+import { INTENTS } from "../transactions/tuning.ts";
 
 /** Without an event, the seed draws one. */
 export function overloadProfile(event?: OverloadEvent): Profile {

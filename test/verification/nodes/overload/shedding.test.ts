@@ -2,15 +2,15 @@
 // It refuses nothing before `timeouts.overloadMs`, and nothing of a client that waits for its replies. Method: counters on
 // a simulated cluster in which work takes time.
 import { expect, it } from "vitest";
-import { runTask, type Task, waitFor } from "../../../../src/base/task.js";
-import { VirtualClock } from "../../../../src/sim/virtual-time.js";
+import { runTask, type Task, waitFor } from "../../../../src/base/task.ts";
+import { VirtualClock } from "../../../../src/sim/virtual-time.ts";
 import { RespFailure } from "../../../support/resp.mjs";
-import { SimulatedServer } from "../connections/server.js";
-import type { World } from "../profile.js";
-import { runNodes } from "../run.js";
-import { TimedLine } from "./fixed-rate.js";
-import { Processor } from "./processor.js";
-import { overloadProfile } from "./profile.js";
+import { SimulatedServer } from "../connections/server.ts";
+import type { World } from "../profile.ts";
+import { runNodes } from "../run.ts";
+import { TimedLine } from "./fixed-rate.ts";
+import { Processor } from "./processor.ts";
+import { overloadProfile } from "./profile.ts";
 
 const OVERLOAD_MS = 1000;
 const FLOOD_MS = 4000;

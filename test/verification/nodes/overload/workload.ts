@@ -2,13 +2,13 @@
  * One event meets a cluster under a fixed rate of requests. No request may fail. Background work must neither slow clients
  * down nor starve (B2, B3), and a backlog must not make commands dearer or hold up a quiet client (C52).
  */
-import { runTask, type Task, waitFor } from "../../../../src/base/task.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import { VirtualClock, wallMsAt } from "../../../../src/sim/virtual-time.js";
-import { SimulatedServer, type Words } from "../connections/server.js";
-import type { Client, Workload, World } from "../profile.js";
-import { FixedRate, KEYS, TimedLine } from "./fixed-rate.js";
-import { Processor } from "./processor.js";
+import { runTask, type Task, waitFor } from "../../../../src/base/task.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import { VirtualClock, wallMsAt } from "../../../../src/sim/virtual-time.ts";
+import { SimulatedServer, type Words } from "../connections/server.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { FixedRate, KEYS, TimedLine } from "./fixed-rate.ts";
+import { Processor } from "./processor.ts";
 
 export const EVENTS = ["spike", "flood", "expiry", "flush", "death", "lost disk"] as const;
 export type OverloadEvent = (typeof EVENTS)[number];

@@ -1,12 +1,12 @@
 /** What must hold when a run has come to rest: the replicas of each group have the same keys, none is behind, and none holds or freezes a key. */
-import { slotOfName } from "../../../../src/base/hash-slot.js";
-import { isDataKey, type Key } from "../../../../src/base/key.js";
-import { type ClusterMap, groupOf, type MapGroup, rangeOfSlot } from "../../../../src/map/cluster-map.js";
-import { ABSENT_HASH } from "../../../../src/paxos/plog.js";
-import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.js";
-import { keyInNamespace, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.js";
-import { pinnedKeys } from "../transactions/workload.js";
-import { type Recorded, recordOf } from "./records.js";
+import { slotOfName } from "../../../../src/base/hash-slot.ts";
+import { isDataKey, type Key } from "../../../../src/base/key.ts";
+import { type ClusterMap, groupOf, type MapGroup, rangeOfSlot } from "../../../../src/map/cluster-map.ts";
+import { ABSENT_HASH } from "../../../../src/paxos/plog.ts";
+import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.ts";
+import { keyInNamespace, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.ts";
+import { pinnedKeys } from "../transactions/workload.ts";
+import { type Recorded, recordOf } from "./records.ts";
 
 /** By group and key, the newest entry. */
 type Entries = Map<number, Map<Key, string>>;

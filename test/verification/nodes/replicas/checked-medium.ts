@@ -1,13 +1,13 @@
 /** A medium whose stores report all their changes to the check of their disk (disk-check.ts). Every run of whole nodes has it. */
-import type { Medium, SimulatedDisk, SimulatedStore } from "../../../../src/sim/medium.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import type { StoreSink } from "../../../../src/storage/store.js";
-import { replaced } from "../../swarm/mutants/replaced.js";
-import { type Target, targetOf } from "../aimed-crashes.js";
-import type { World } from "../profile.js";
-import { DiskCheck } from "./disk-check.js";
-import { HeldSlots } from "./held-slots.js";
-import { LiveKeys } from "./live-keys.js";
+import type { Medium, SimulatedDisk, SimulatedStore } from "../../../../src/sim/medium.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import type { StoreSink } from "../../../../src/storage/store.ts";
+import { replaced } from "../../swarm/mutants/replaced.ts";
+import { type Target, targetOf } from "../aimed-crashes.ts";
+import type { World } from "../profile.ts";
+import { DiskCheck } from "./disk-check.ts";
+import { HeldSlots } from "./held-slots.ts";
+import { LiveKeys } from "./live-keys.ts";
 
 export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report" | "count"> {
   /** An injected fault may have taken records from the machine's disk. */

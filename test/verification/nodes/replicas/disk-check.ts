@@ -5,18 +5,18 @@
  * A promise, a vote or a chosen entry may vanish only below a horizon, with a slot that has left, or in a reported loss.
  * A key whose record has vanished must continue above it (F19).
  */
-import { databaseOf, isDataKey, type Key, nodeKey } from "../../../../src/base/key.js";
-import { isAfter } from "../../../../src/codec/joint.js";
-import { ABSENT_HASH } from "../../../../src/paxos/plog.js";
-import { RANGE_FIELDS, rangeKey } from "../../../../src/replica/gate/hash-range.js";
-import { rangeOfBucket } from "../../../../src/replica/gate/survey.js";
-import { loadKey, newestRecord, visitLoaded } from "../../../../src/storage/loaded-key.js";
-import { keyInNamespace, NAMESPACE_BUCKETS, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.js";
-import type { LoadedKey, Store, StoreStatus } from "../../../../src/storage/store.js";
-import { isAtLeast, standingOf } from "../../swarm/standing.js";
-import { type HeldSlots, type Import, importOf } from "./held-slots.js";
-import { isMortal, type LiveKeys } from "./live-keys.js";
-import { describeRecord, fieldOf, inStore, type Recorded, recordOf } from "./records.js";
+import { databaseOf, isDataKey, type Key, nodeKey } from "../../../../src/base/key.ts";
+import { isAfter } from "../../../../src/codec/joint.ts";
+import { ABSENT_HASH } from "../../../../src/paxos/plog.ts";
+import { RANGE_FIELDS, rangeKey } from "../../../../src/replica/gate/hash-range.ts";
+import { rangeOfBucket } from "../../../../src/replica/gate/survey.ts";
+import { loadKey, newestRecord, visitLoaded } from "../../../../src/storage/loaded-key.ts";
+import { keyInNamespace, NAMESPACE_BUCKETS, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.ts";
+import type { LoadedKey, Store, StoreStatus } from "../../../../src/storage/store.ts";
+import { isAtLeast, standingOf } from "../../swarm/standing.ts";
+import { type HeldSlots, type Import, importOf } from "./held-slots.ts";
+import { isMortal, type LiveKeys } from "./live-keys.ts";
+import { describeRecord, fieldOf, inStore, type Recorded, recordOf } from "./records.ts";
 
 const DATABASE_NOTE = nodeKey("database-");
 const JOINT_COMMIT = /^njoint-\d+$/;

@@ -1,10 +1,10 @@
 /** The slots in which the replicas on one disk vote, by the newest cluster map and by the notes that the disk has got. */
-import { slotOfName } from "../../../../src/base/hash-slot.js";
-import { isDataKey, type Key, nodeKey } from "../../../../src/base/key.js";
-import { type ClusterMap, type MapGroup, rangeOfSlot, type SlotInterval } from "../../../../src/map/cluster-map.js";
-import { NOTES_NAMESPACE } from "../../../../src/node/node-notes.js";
-import { keyInNamespace, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.js";
-import { fieldOf, type Recorded } from "./records.js";
+import { slotOfName } from "../../../../src/base/hash-slot.ts";
+import { isDataKey, type Key, nodeKey } from "../../../../src/base/key.ts";
+import { type ClusterMap, type MapGroup, rangeOfSlot, type SlotInterval } from "../../../../src/map/cluster-map.ts";
+import { NOTES_NAMESPACE } from "../../../../src/node/node-notes.ts";
+import { keyInNamespace, namespaceOf, NO_NAMESPACE } from "../../../../src/storage/namespace.ts";
+import { fieldOf, type Recorded } from "./records.ts";
 
 const OWNER_NOTE = new RegExp(`^${nodeKey("space-")}(-?\\d+)$`);
 const IMPORT_NOTE = nodeKey("imported-slots-");

@@ -1,10 +1,10 @@
 /** The keys that certainly have a value, by the records of all voters. A replica that imports their slots must hold them (M8). */
-import { slotOfName } from "../../../../src/base/hash-slot.js";
-import { databaseOf, isDataKey, type Key } from "../../../../src/base/key.js";
-import { CLASS_LIVE, CLASS_PAGE, expiryTimeOf, isPinned } from "../../../../src/codec/record.js";
-import type { SlotInterval } from "../../../../src/map/cluster-map.js";
-import { ABSENT_HASH } from "../../../../src/paxos/plog.js";
-import type { Recorded } from "./records.js";
+import { slotOfName } from "../../../../src/base/hash-slot.ts";
+import { databaseOf, isDataKey, type Key } from "../../../../src/base/key.ts";
+import { CLASS_LIVE, CLASS_PAGE, expiryTimeOf, isPinned } from "../../../../src/codec/record.ts";
+import type { SlotInterval } from "../../../../src/map/cluster-map.ts";
+import { ABSENT_HASH } from "../../../../src/paxos/plog.ts";
+import type { Recorded } from "./records.ts";
 
 interface Life {
   readonly slot: number;

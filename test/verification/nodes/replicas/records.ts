@@ -1,8 +1,8 @@
 /** The records of a store as the checks of replicas see them, and the notes of a node among them. */
-import { type Key, NODE_NAMESPACE } from "../../../../src/base/key.js";
-import { type Head, headOf } from "../../../../src/codec/record.js";
-import { keyInNamespace, namespacePrefix, NO_NAMESPACE } from "../../../../src/storage/namespace.js";
-import { describe, standingOf } from "../../swarm/standing.js";
+import { type Key, NODE_NAMESPACE } from "../../../../src/base/key.ts";
+import { type Head, headOf } from "../../../../src/codec/record.ts";
+import { keyInNamespace, namespacePrefix, NO_NAMESPACE } from "../../../../src/storage/namespace.ts";
+import { describe, standingOf } from "../../swarm/standing.ts";
 
 /** A header has one byte for a replica. */
 const ANY_GROUP = 256;

@@ -1,16 +1,16 @@
 /** Each mutant breaks one rule of docs/internals/shares.md in the real code, and a scene catches it. */
-import { WITHDRAWN } from "../../../../src/executor/transactions/commits.js";
-import { isChange } from "../../../../src/executor/transactions/limits.js";
-import { Shares } from "../../../../src/executor/transactions/shares.js";
-import { countVotes } from "../../../../src/paxos/quorum.js";
-import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
-import { Holds } from "../../../../src/replica/joint/holds.js";
-import { Recovery } from "../../../../src/replica/joint/recovery.js";
-import { Verdicts } from "../../../../src/replica/joint/verdicts.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { ignoresRegister } from "../joint/mutants.js";
-import type { NodesMutant } from "../profile.js";
-import * as scenes from "./scenarios.js";
+import { WITHDRAWN } from "../../../../src/executor/transactions/commits.ts";
+import { isChange } from "../../../../src/executor/transactions/limits.ts";
+import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { countVotes } from "../../../../src/paxos/quorum.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { Holds } from "../../../../src/replica/joint/holds.ts";
+import { Recovery } from "../../../../src/replica/joint/recovery.ts";
+import { Verdicts } from "../../../../src/replica/joint/verdicts.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { ignoresRegister } from "../joint/mutants.ts";
+import type { NodesMutant } from "../profile.ts";
+import * as scenes from "./scenarios.ts";
 
 const PLACED = { status: "ok", stamps: [], positions: [], seen: [] } as const;
 

@@ -2,22 +2,22 @@
  * The profiles of `npm run sim` for commits by shares. Each takes the clients of another profile to six or nine nodes: "shares"
  * checks strict serializability, "shared-pipelines" the order of connections, and "shared-work" flushes, backups and full stores.
  */
-import type { Random } from "../../../../src/base/random.js";
-import { Shares } from "../../../../src/executor/transactions/shares.js";
-import { Coordinator } from "../../../../src/replica/joint/coordinator.js";
-import { CommitHost } from "../../../../src/router/commit-host.js";
-import { RemoteCommits } from "../../../../src/router/remote-commits.js";
-import { oneOf } from "../../draw.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { AIMED_COUNTS } from "../aimed-crashes.js";
-import { SMALL_STORES } from "../connections/ballast.js";
-import { CONNECTIONS } from "../connections/profile.js";
-import { EVERYTHING } from "../everything/profile.js";
-import { JOINT } from "../joint/profile.js";
-import { checkVerdicts } from "../joint/probes.js";
-import type { NodesPlan, Profile, World } from "../profile.js";
-import { watchRunningProcess } from "../running-process.js";
-import { SHARE_MUTANTS } from "./mutants.js";
+import type { Random } from "../../../../src/base/random.ts";
+import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
+import { CommitHost } from "../../../../src/router/commit-host.ts";
+import { RemoteCommits } from "../../../../src/router/remote-commits.ts";
+import { oneOf } from "../../draw.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { AIMED_COUNTS } from "../aimed-crashes.ts";
+import { SMALL_STORES } from "../connections/ballast.ts";
+import { CONNECTIONS } from "../connections/profile.ts";
+import { EVERYTHING } from "../everything/profile.ts";
+import { JOINT } from "../joint/profile.ts";
+import { checkVerdicts } from "../joint/probes.ts";
+import type { NodesPlan, Profile, World } from "../profile.ts";
+import { watchRunningProcess } from "../running-process.ts";
+import { SHARE_MUTANTS } from "./mutants.ts";
 
 const DELAYS_MS = [1, 10, 10, 100, 300, 1500];
 const CRASH_CHANCE = 0.002;

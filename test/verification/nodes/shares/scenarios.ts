@@ -1,8 +1,8 @@
 /** Scenes of commits by shares, each with the result that the rules demand. */
-import { Resolver } from "../../../../src/executor/transactions/resolver.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import { AMPLE_MS, reads, writes } from "../joint/scene.js";
-import { DECIDED, inShareScene, READ, SHARED, type ShareScene } from "./scene.js";
+import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import { AMPLE_MS, reads, writes } from "../joint/scene.ts";
+import { DECIDED, inShareScene, READ, SHARED, type ShareScene } from "./scene.ts";
 
 const BOTH = [writes(SHARED), writes(DECIDED)];
 /** The sweep ends all that a transaction has left within this time (T15). */

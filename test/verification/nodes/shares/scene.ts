@@ -2,13 +2,13 @@
  * Scripted commits by shares. n1 to n3 are the group with the share, whose messages `stops` can stop. n4 to n6 decide. The scene
  * also sees the calls between the groups, and can stop them.
  */
-import { userKey } from "../../../../src/base/key.js";
-import type { GroupCall } from "../../../../src/codec/group-call.js";
-import { CommitHost } from "../../../../src/router/commit-host.js";
-import { RemoteCommits } from "../../../../src/router/remote-commits.js";
-import type { NodesOptions } from "../../../../src/sim/nodes.js";
-import { all, around } from "../../swarm/mutants/replaced.js";
-import { JointScene, playScene } from "../joint/scene.js";
+import { userKey } from "../../../../src/base/key.ts";
+import type { GroupCall } from "../../../../src/codec/group-call.ts";
+import { CommitHost } from "../../../../src/router/commit-host.ts";
+import { RemoteCommits } from "../../../../src/router/remote-commits.ts";
+import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import { all, around } from "../../swarm/mutants/replaced.ts";
+import { JointScene, playScene } from "../joint/scene.ts";
 
 /** The first two lie in the group of the share. */
 export const [SHARED, READ, DECIDED] = [userKey("{b}s"), userKey("{b}r"), userKey("{a}d")];

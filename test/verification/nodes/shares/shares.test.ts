@@ -1,19 +1,19 @@
 // Goal: commits on several groups take one joint commit for each group, also on a bad day, and no group waits for another one.
 // Method: whole nodes with Redis servers on virtual time. The scenes of mutants.ts test the rules of safety.
 import { describe, expect, it, onTestFinished } from "vitest";
-import { userKey } from "../../../../src/base/key.js";
-import { OverwriteCommit } from "../../../../src/executor/overwrites.js";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
-import { Resolver } from "../../../../src/executor/transactions/resolver.js";
-import { Shares } from "../../../../src/executor/transactions/shares.js";
-import type { NodesOptions } from "../../../../src/sim/nodes.js";
-import { engineMedium } from "../../swarm/engine-medium.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { Words } from "../connections/server.js";
-import { textOf, writes } from "../joint/scene.js";
-import { msetOf, Stream } from "../joint/stream.js";
-import { pinnedKeys } from "../transactions/workload.js";
-import { DECIDED, inShareScene, SHARED, type ShareScene } from "./scene.js";
+import { userKey } from "../../../../src/base/key.ts";
+import { OverwriteCommit } from "../../../../src/executor/overwrites.ts";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
+import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import { engineMedium } from "../../swarm/engine-medium.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { Words } from "../connections/server.ts";
+import { textOf, writes } from "../joint/scene.ts";
+import { msetOf, Stream } from "../joint/stream.ts";
+import { pinnedKeys } from "../transactions/workload.ts";
+import { DECIDED, inShareScene, SHARED, type ShareScene } from "./scene.ts";
 
 const TRANSFER = "redis.call('decr', KEYS[1]) return redis.call('incr', KEYS[2])";
 

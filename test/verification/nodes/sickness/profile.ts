@@ -1,14 +1,14 @@
 /** The profiles of `npm run sim` for docs/internals/health.md: "sickness" has true verdicts, and "verdicts" has wrong ones. */
-import { Health } from "../../../../src/base/health.js";
-import { Routes } from "../../../../src/executor/hosts/routes.js";
-import { PeerSessions } from "../../../../src/replica/peers/peer-sessions.js";
-import { REQUEST_MS } from "../../../../src/sim/nodes.js";
-import { oneOf } from "../../draw.js";
-import { around, replaced } from "../../swarm/mutants/replaced.js";
-import { KeyWorkload } from "../keys.js";
-import type { Profile, World } from "../profile.js";
-import { TRANSACTIONS } from "../transactions/profile.js";
-import { SICKNESS_EVENTS, type SicknessEvent, SicknessWorkload } from "./workload.js";
+import { Health } from "../../../../src/base/health.ts";
+import { Routes } from "../../../../src/executor/hosts/routes.ts";
+import { PeerSessions } from "../../../../src/replica/peers/peer-sessions.ts";
+import { REQUEST_MS } from "../../../../src/sim/nodes.ts";
+import { oneOf } from "../../draw.ts";
+import { around, replaced } from "../../swarm/mutants/replaced.ts";
+import { KeyWorkload } from "../keys.ts";
+import type { Profile, World } from "../profile.ts";
+import { TRANSACTIONS } from "../transactions/profile.ts";
+import { SICKNESS_EVENTS, type SicknessEvent, SicknessWorkload } from "./workload.ts";
 
 /** Without an event, the seed draws one. */
 export function sicknessProfile(event?: SicknessEvent): Profile {

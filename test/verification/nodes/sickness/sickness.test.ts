@@ -1,8 +1,8 @@
 // Goal: a sick node costs the others little, and the checks of that can fail. Method: one seed of the profile "sickness" for
 // each event.
 import { expect, it, onTestFinished } from "vitest";
-import { runNodes } from "../run.js";
-import { sicknessProfile } from "./profile.js";
+import { runNodes } from "../run.ts";
+import { sicknessProfile } from "./profile.ts";
 
 it.each([
   ["stall", 6],

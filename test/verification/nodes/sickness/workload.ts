@@ -2,14 +2,14 @@
  * A node falls sick while clients at all nodes use the same few keys. Their history must be right. The clients of healthy
  * nodes must hardly wait, those of the sick one must still be served, and the verdict must come and go (S2, S3).
  */
-import { runTask, type Task, waitFor } from "../../../../src/base/task.js";
-import type { Host } from "../../../../src/sim/nodes.js";
-import { VirtualClock } from "../../../../src/sim/virtual-time.js";
-import { oneOf } from "../../draw.js";
-import { isError, judgePipelines, type SentPipeline } from "../connections/history.js";
-import { type Request, Requests } from "../connections/requests.js";
-import { SimulatedServer } from "../connections/server.js";
-import type { Client, Workload, World } from "../profile.js";
+import { runTask, type Task, waitFor } from "../../../../src/base/task.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import { VirtualClock } from "../../../../src/sim/virtual-time.ts";
+import { oneOf } from "../../draw.ts";
+import { isError, judgePipelines, type SentPipeline } from "../connections/history.ts";
+import { type Request, Requests } from "../connections/requests.ts";
+import { SimulatedServer } from "../connections/server.ts";
+import type { Client, Workload, World } from "../profile.ts";
 
 /** How long each lasts. */
 const MS_OF = {

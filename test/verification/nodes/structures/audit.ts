@@ -1,11 +1,11 @@
 /** Finds the pages that roots reach, and those that stores hold. It uses no cache. */
-import type { Key } from "../../../../src/base/key.js";
-import { CLASS_PAGE } from "../../../../src/codec/record.js";
-import type { Node } from "../../../../src/node/node.js";
-import { keyInNamespace } from "../../../../src/storage/namespace.js";
-import type { ReadOutcome } from "../../../../src/values/operation.js";
-import { decodePage, decodeRoot, garbageBelow } from "../../../../src/values/structures/page.js";
-import type { Host } from "../../../../src/sim/nodes.js";
+import type { Key } from "../../../../src/base/key.ts";
+import { CLASS_PAGE } from "../../../../src/codec/record.ts";
+import type { Node } from "../../../../src/node/node.ts";
+import { keyInNamespace } from "../../../../src/storage/namespace.ts";
+import type { ReadOutcome } from "../../../../src/values/operation.ts";
+import { decodePage, decodeRoot, garbageBelow } from "../../../../src/values/structures/page.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
 
 type Found = Extract<ReadOutcome, { status: "ok" }>;
 

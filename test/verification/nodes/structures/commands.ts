@@ -1,12 +1,12 @@
 /** Commands on a pair of lists, sorted sets or texts. Each runs on the real keyspace, and on arrays as its specification. */
-import { hashKey } from "../../../../src/base/hash.js";
-import type { Key } from "../../../../src/base/key.js";
-import type { Random } from "../../../../src/base/random.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import { List } from "../../../../src/values/structures/list.js";
-import { SortedSet } from "../../../../src/values/structures/sorted-set.js";
-import { oneOf } from "../../draw.js";
-import { removeRanks } from "../../../../src/values/tasks/ranges.js";
+import { hashKey } from "../../../../src/base/hash.ts";
+import type { Key } from "../../../../src/base/key.ts";
+import type { Random } from "../../../../src/base/random.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import { List } from "../../../../src/values/structures/list.ts";
+import { SortedSet } from "../../../../src/values/structures/sorted-set.ts";
+import { oneOf } from "../../draw.ts";
+import { removeRanks } from "../../../../src/values/tasks/ranges.ts";
 
 /** A text is a string of records that have equal lengths. */
 export type SequenceKind = "list" | "zset" | "text";

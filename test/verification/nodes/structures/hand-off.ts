@@ -1,9 +1,9 @@
 /** Consumers wait without a timeout at one node, and any node pushes one element for each. None may sleep on (C22). */
-import type { Key } from "../../../../src/base/key.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import { oneOf } from "../../draw.js";
-import type { Client, World } from "../profile.js";
-import { POP, realSequence } from "./commands.js";
+import type { Key } from "../../../../src/base/key.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import { oneOf } from "../../draw.ts";
+import type { Client, World } from "../profile.ts";
+import { POP, realSequence } from "./commands.ts";
 
 /** Consumers give up after this time, unless the push is acknowledged. */
 const PUSH_US = 500_000;

@@ -2,7 +2,7 @@
  * Decides whether the calls on a pair of keys are linearizable, by the search of Wing and Gong (1993) with a memory of
  * visited states. The pair is one object, so calls on both keys must be atomic too.
  */
-import { UNDECIDED } from "../../swarm/linearizability.js";
+import { UNDECIDED } from "../../swarm/linearizability.ts";
 import {
   type Answer,
   answerOf,
@@ -11,7 +11,7 @@ import {
   type PairState,
   type SequenceKind,
   type Side,
-} from "./commands.js";
+} from "./commands.ts";
 
 export interface PairCall {
   readonly what: string;

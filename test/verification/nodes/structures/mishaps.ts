@@ -2,9 +2,9 @@
  * Rare events at the edges of a node's executor, made frequent: late commits and answers, unknown outcomes, refused
  * pages, lost reports of changes, and a crash between the steps of a commit. The interfaces allow all of them.
  */
-import { isPageKey } from "../../../../src/base/key.js";
-import type { Node } from "../../../../src/node/node.js";
-import type { World } from "../profile.js";
+import { isPageKey } from "../../../../src/base/key.ts";
+import type { Node } from "../../../../src/node/node.ts";
+import type { World } from "../profile.ts";
 
 const UNKNOWN = { status: "unknown", message: "the answer was lost" } as const;
 

@@ -1,21 +1,21 @@
 /** Weaker rules for pages, stamps and blocking calls. Each wraps methods of the real classes. */
-import { isUserKey, type Key } from "../../../../src/base/key.js";
-import { Job } from "../../../../src/executor/job.js";
-import { Orphans } from "../../../../src/executor/pages/orphans.js";
-import { Parking } from "../../../../src/executor/parking.js";
-import type { Branch, CommitOutcome, Loaded } from "../../../../src/executor/transactions/commits.js";
-import { IntentReads } from "../../../../src/executor/transactions/reads.js";
-import type { Node } from "../../../../src/node/node.js";
-import { absentEntry } from "../../../../src/paxos/entry.js";
-import type { KeyState } from "../../../../src/values/content.js";
-import { type Sealed, Tree } from "../../../../src/values/structures/tree.js";
-import { replaced } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant, NodesPlan } from "../profile.js";
-import { Mishaps } from "./mishaps.js";
-import { lateOwner, missedRoot } from "./scenarios.js";
-import { storedKeys } from "../../../support/stored-keys.js";
-import { AttemptTasks } from "../../../../src/executor/tasks/attempt-tasks.js";
-import { INTENTS } from "../transactions/tuning.js";
+import { isUserKey, type Key } from "../../../../src/base/key.ts";
+import { Job } from "../../../../src/executor/job.ts";
+import { Orphans } from "../../../../src/executor/pages/orphans.ts";
+import { Parking } from "../../../../src/executor/parking.ts";
+import type { Branch, CommitOutcome, Loaded } from "../../../../src/executor/transactions/commits.ts";
+import { IntentReads } from "../../../../src/executor/transactions/reads.ts";
+import type { Node } from "../../../../src/node/node.ts";
+import { absentEntry } from "../../../../src/paxos/entry.ts";
+import type { KeyState } from "../../../../src/values/content.ts";
+import { type Sealed, Tree } from "../../../../src/values/structures/tree.ts";
+import { replaced } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant, NodesPlan } from "../profile.ts";
+import { Mishaps } from "./mishaps.ts";
+import { lateOwner, missedRoot } from "./scenarios.ts";
+import { storedKeys } from "../../../support/stored-keys.ts";
+import { AttemptTasks } from "../../../../src/executor/tasks/attempt-tasks.ts";
+import { INTENTS } from "../transactions/tuning.ts";
 
 type Undo = () => void;
 type Method = (...args: never[]) => unknown;

@@ -1,9 +1,9 @@
 /** Structures on tiny pages, which are freed without delay, while nodes fail and slots move. */
-import { oneOf } from "../../draw.js";
-import type { Profile } from "../profile.js";
-import { drawCommits } from "../transactions/tuning.js";
-import { STRUCTURE_MUTANTS, TASK_MUTANTS } from "./mutants.js";
-import { StructureWorkload } from "./workload.js";
+import { oneOf } from "../../draw.ts";
+import type { Profile } from "../profile.ts";
+import { drawCommits } from "../transactions/tuning.ts";
+import { STRUCTURE_MUTANTS, TASK_MUTANTS } from "./mutants.ts";
+import { StructureWorkload } from "./workload.ts";
 
 export const STRUCTURES: Profile = {
   name: "structures",

@@ -1,12 +1,12 @@
 /** Races of the page sweep with a commit, which a random search seldom reaches (C18). Each returns a violation, or null. */
-import { userKey } from "../../../../src/base/key.js";
-import { Random } from "../../../../src/base/random.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import { List } from "../../../../src/values/structures/list.js";
-import { NodesScene } from "../scene.js";
-import { type Reached, reachedPages } from "./audit.js";
-import { Mishaps } from "./mishaps.js";
-import { INTENTS } from "../transactions/tuning.js";
+import { userKey } from "../../../../src/base/key.ts";
+import { Random } from "../../../../src/base/random.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import { List } from "../../../../src/values/structures/list.ts";
+import { NodesScene } from "../scene.ts";
+import { type Reached, reachedPages } from "./audit.ts";
+import { Mishaps } from "./mishaps.ts";
+import { INTENTS } from "../transactions/tuning.ts";
 
 const OWNER = userKey("list");
 const PAGES = { sizes: { rootBytes: 100, pageBytes: 128 }, freeDelayMs: 0, sweepPauseMs: 12, sweepStepMs: 1 };

@@ -2,14 +2,14 @@
  * Clients of lists and sorted sets. Their calls must be linearizable, no element may be delivered twice, and no current
  * root may lack a page. In the end the stores must hold exactly the pages that roots reach.
  */
-import { type Key, userKey } from "../../../../src/base/key.js";
-import type { CallOutcome } from "../../../../src/executor/call.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import type { Operation, WriteOutcome } from "../../../../src/values/operation.js";
-import { oneOf } from "../../draw.js";
-import { UNDECIDED } from "../../swarm/linearizability.js";
-import type { Client, Workload, World } from "../profile.js";
-import { type Reached, reachedPages, storedPages } from "./audit.js";
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import type { CallOutcome } from "../../../../src/executor/call.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import type { Operation, WriteOutcome } from "../../../../src/values/operation.ts";
+import { oneOf } from "../../draw.ts";
+import { UNDECIDED } from "../../swarm/linearizability.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { type Reached, reachedPages, storedPages } from "./audit.ts";
 import {
   type Answer,
   answerOf,
@@ -22,11 +22,11 @@ import {
   realSequence,
   type SequenceKind,
   type Side,
-} from "./commands.js";
-import { handOff } from "./hand-off.js";
-import { historyProblem, type PairCall } from "./history.js";
-import { Mishaps } from "./mishaps.js";
-import { Workspace } from "../../../../src/executor/workspace.js";
+} from "./commands.ts";
+import { handOff } from "./hand-off.ts";
+import { historyProblem, type PairCall } from "./history.ts";
+import { Mishaps } from "./mishaps.ts";
+import { Workspace } from "../../../../src/executor/workspace.ts";
 
 interface Pair {
   readonly kind: SequenceKind;

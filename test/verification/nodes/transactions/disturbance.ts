@@ -2,14 +2,14 @@
  * Disturbs the single steps of transactions, which random faults of machines rarely hit. A step is delayed, loses its
  * answer, arrives again much later, or is the last thing that its node does. So are the messages of calls that travel.
  */
-import type { Key } from "../../../../src/base/key.js";
-import { isList } from "../../../../src/executor/transactions/hidden-keys.js";
-import type { Node } from "../../../../src/node/node.js";
-import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
-import { type AnyOperation, isTransactional } from "../../../../src/values/operation.js";
-import { HOLDING, STAGED } from "../../../../src/values/transaction-fields.js";
-import { oneOf } from "../../draw.js";
-import type { Client, World } from "../profile.js";
+import type { Key } from "../../../../src/base/key.ts";
+import { isList } from "../../../../src/executor/transactions/hidden-keys.ts";
+import type { Node } from "../../../../src/node/node.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.ts";
+import { type AnyOperation, isTransactional } from "../../../../src/values/operation.ts";
+import { HOLDING, STAGED } from "../../../../src/values/transaction-fields.ts";
+import { oneOf } from "../../draw.ts";
+import type { Client, World } from "../profile.ts";
 
 /** The counts for the kinds of commit in docs/internals/transactions.md. */
 export const COMMIT_KINDS = ["commits of one key", "staged commits", "decided commits", "checked commits"] as const;

@@ -1,12 +1,12 @@
 /** Each mutant breaks one rule of docs/internals/hosts.md. Its scenario lets one increment of n2 run at n1. */
-import { AttemptCommit } from "../../../../src/executor/attempt-commit.js";
-import { Guest, Offers } from "../../../../src/executor/hosts/guest.js";
-import { Trip, Trips } from "../../../../src/executor/hosts/trips.js";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
-import { Resolver } from "../../../../src/executor/transactions/resolver.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant } from "../profile.js";
-import { COUNTER, HostScene } from "./host-scene.js";
+import { AttemptCommit } from "../../../../src/executor/attempt-commit.ts";
+import { Guest, Offers } from "../../../../src/executor/hosts/guest.ts";
+import { Trip, Trips } from "../../../../src/executor/hosts/trips.ts";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
+import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "../profile.ts";
+import { COUNTER, HostScene } from "./host-scene.ts";
 
 /** `play` gets the function that waits for the reply. `expected`: that reply, and the counter in the end. */
 function scenario(expected: string, play: (scene: HostScene, reply: () => unknown) => void): () => string | null {

@@ -1,11 +1,11 @@
 /** Calls that increment counters and can travel, with control over their messages. Of three nodes, n1 hosts the hot keys. */
-import { type Key, userKey } from "../../../../src/base/key.js";
-import type { CallMessage } from "../../../../src/codec/call-message.js";
-import type { Call, CallOutcome } from "../../../../src/executor/call.js";
-import type { NodesOptions } from "../../../../src/sim/nodes.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import type { AnyOperation } from "../../../../src/values/operation.js";
-import { NodesScene } from "../scene.js";
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import type { CallMessage } from "../../../../src/codec/call-message.ts";
+import type { Call, CallOutcome } from "../../../../src/executor/call.ts";
+import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import type { AnyOperation } from "../../../../src/values/operation.ts";
+import { NodesScene } from "../scene.ts";
 
 export const COUNTER = userKey("counter");
 

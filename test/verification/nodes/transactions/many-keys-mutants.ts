@@ -1,15 +1,15 @@
 /** Each mutant breaks one condition of the read of many keys (P39). In its scenario, n1 reads the keys a and b together. */
-import { userKey } from "../../../../src/base/key.js";
-import { GENESIS } from "../../../../src/paxos/entry.js";
-import { PeerSessions } from "../../../../src/replica/peers/peer-sessions.js";
-import { HashRanges } from "../../../../src/replica/gate/ranges.js";
-import { Confirmations } from "../../../../src/replica/loop/confirmations.js";
-import { KeyStates } from "../../../../src/replica/loop/key-states.js";
-import type { Loaded } from "../../../../src/executor/transactions/commits.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant } from "../profile.js";
-import { NodesScene } from "../scene.js";
-import { call } from "./scenarios.js";
+import { userKey } from "../../../../src/base/key.ts";
+import { GENESIS } from "../../../../src/paxos/entry.ts";
+import { PeerSessions } from "../../../../src/replica/peers/peer-sessions.ts";
+import { HashRanges } from "../../../../src/replica/gate/ranges.ts";
+import { Confirmations } from "../../../../src/replica/loop/confirmations.ts";
+import { KeyStates } from "../../../../src/replica/loop/key-states.ts";
+import type { Loaded } from "../../../../src/executor/transactions/commits.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "../profile.ts";
+import { NodesScene } from "../scene.ts";
+import { call } from "./scenarios.ts";
 
 const [A, B] = [userKey("a"), userKey("b")];
 

@@ -1,19 +1,19 @@
 /** Each mutant breaks one rule of docs/internals/transactions.md in the real code. */
-import type { Key } from "../../../../src/base/key.js";
-import type { Loaded } from "../../../../src/executor/transactions/commits.js";
-import { Coordinator, stateAfter } from "../../../../src/executor/transactions/coordinator.js";
-import { type IfHeld, IntentReads } from "../../../../src/executor/transactions/reads.js";
-import { Resolutions } from "../../../../src/executor/transactions/resolutions.js";
-import { Resolver } from "../../../../src/executor/transactions/resolver.js";
-import { Sweep } from "../../../../src/executor/transactions/sweep.js";
-import { Transactions } from "../../../../src/executor/transactions/transactions.js";
-import { Draft } from "../../../../src/values/draft.js";
-import type { AnyOperation } from "../../../../src/values/operation.js";
-import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant } from "../profile.js";
-import { createdAndDeleted, deathWithLists, failedFollow, neverAbsentTogether, slowRead } from "./scenarios.js";
-import { INTENTS } from "./tuning.js";
+import type { Key } from "../../../../src/base/key.ts";
+import type { Loaded } from "../../../../src/executor/transactions/commits.ts";
+import { Coordinator, stateAfter } from "../../../../src/executor/transactions/coordinator.ts";
+import { type IfHeld, IntentReads } from "../../../../src/executor/transactions/reads.ts";
+import { Resolutions } from "../../../../src/executor/transactions/resolutions.ts";
+import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { Sweep } from "../../../../src/executor/transactions/sweep.ts";
+import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
+import { Draft } from "../../../../src/values/draft.ts";
+import type { AnyOperation } from "../../../../src/values/operation.ts";
+import { intendedOf, type Verdict } from "../../../../src/values/transaction-fields.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "../profile.ts";
+import { createdAndDeleted, deathWithLists, failedFollow, neverAbsentTogether, slowRead } from "./scenarios.ts";
+import { INTENTS } from "./tuning.ts";
 
 type Apply = NodesMutant["apply"];
 

@@ -2,16 +2,16 @@
  * The profile "transactions" of `npm run sim`. Its commits all take intents, as those
  * on several groups do. Seeds without a change of the cluster are short, and have busier clients.
  */
-import { oneOf } from "../../draw.js";
-import { HEALTHY, type Profile } from "../profile.js";
-import { ShortLives } from "../short-lives.js";
-import { COMMIT_KINDS } from "./disturbance.js";
-import { HOST_MUTANTS } from "./host-mutants.js";
-import { TRANSACTION_MUTANTS } from "./mutants.js";
-import { MANY_KEYS_MUTANTS } from "./many-keys-mutants.js";
-import { STAGING_MUTANTS } from "./staging-mutants.js";
-import { drawCommits, INTENTS } from "./tuning.js";
-import { TransactionWorkload } from "./workload.js";
+import { oneOf } from "../../draw.ts";
+import { HEALTHY, type Profile } from "../profile.ts";
+import { ShortLives } from "../short-lives.ts";
+import { COMMIT_KINDS } from "./disturbance.ts";
+import { HOST_MUTANTS } from "./host-mutants.ts";
+import { TRANSACTION_MUTANTS } from "./mutants.ts";
+import { MANY_KEYS_MUTANTS } from "./many-keys-mutants.ts";
+import { STAGING_MUTANTS } from "./staging-mutants.ts";
+import { drawCommits, INTENTS } from "./tuning.ts";
+import { TransactionWorkload } from "./workload.ts";
 
 export const TRANSACTIONS: Profile = {
   name: "transactions",

@@ -1,11 +1,11 @@
 /** Schedules for mutants that a random search seldom catches. Each returns a violation, or null. */
-import { userKey } from "../../../../src/base/key.js";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import { NodesScene } from "../scene.js";
-import { pinnedKeys } from "./workload.js";
-import { INTENTS } from "./tuning.js";
+import { userKey } from "../../../../src/base/key.ts";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import { NodesScene } from "../scene.ts";
+import { pinnedKeys } from "./workload.ts";
+import { INTENTS } from "./tuning.ts";
 
 const [A, B] = [userKey("a"), userKey("b")];
 

@@ -1,6 +1,6 @@
 /** Goal: the checker of histories over several keys rejects each known anomaly, and accepts what a correct store may do. */
 import { expect, it } from "vitest";
-import { type HistoryCall, judgeSerializability } from "./serializability.js";
+import { type HistoryCall, judgeSerializability } from "./serializability.ts";
 
 type Values = Record<string, string | null>;
 

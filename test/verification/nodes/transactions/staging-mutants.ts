@@ -1,20 +1,20 @@
 /** Each mutant breaks one rule of staged transactions (T23 to T25). In its scenario, n1 changes the keys a and b. */
-import { type Key, userKey } from "../../../../src/base/key.js";
-import { type Branch, type CommitOutcome, NO_TERMS } from "../../../../src/executor/transactions/commits.js";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.js";
-import { IntentReads } from "../../../../src/executor/transactions/reads.js";
-import { Recovery } from "../../../../src/executor/transactions/recovery.js";
-import { Resolutions } from "../../../../src/executor/transactions/resolutions.js";
-import { Resolver } from "../../../../src/executor/transactions/resolver.js";
-import { Draft } from "../../../../src/values/draft.js";
-import { IGNORE_REPLIES } from "../../../../src/values/keys.js";
-import type { AnyOperation } from "../../../../src/values/operation.js";
-import { hasStagedIntent, STAGED } from "../../../../src/values/transaction-fields.js";
-import { around } from "../../swarm/mutants/replaced.js";
-import type { NodesMutant } from "../profile.js";
-import { NodesScene } from "../scene.js";
-import { before, passes, without } from "./mutants.js";
-import { INTENTS } from "./tuning.js";
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import { type Branch, type CommitOutcome, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
+import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
+import { IntentReads } from "../../../../src/executor/transactions/reads.ts";
+import { Recovery } from "../../../../src/executor/transactions/recovery.ts";
+import { Resolutions } from "../../../../src/executor/transactions/resolutions.ts";
+import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { Draft } from "../../../../src/values/draft.ts";
+import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
+import type { AnyOperation } from "../../../../src/values/operation.ts";
+import { hasStagedIntent, STAGED } from "../../../../src/values/transaction-fields.ts";
+import { around } from "../../swarm/mutants/replaced.ts";
+import type { NodesMutant } from "../profile.ts";
+import { NodesScene } from "../scene.ts";
+import { before, passes, without } from "./mutants.ts";
+import { INTENTS } from "./tuning.ts";
 
 const [A, B, C] = [userKey("a"), userKey("b"), userKey("c")];
 const UNWRITTEN = { content: null, stamp: 0, position: 0 };

@@ -1,7 +1,7 @@
 /** Thresholds at which calls of a few keys take the ways of large ones. */
-import type { Random } from "../../../../src/base/random.js";
-import type { NodeTuning } from "../../../../src/sim/nodes.js";
-import { oneOf } from "../../draw.js";
+import type { Random } from "../../../../src/base/random.ts";
+import type { NodeTuning } from "../../../../src/sim/nodes.ts";
+import { oneOf } from "../../draw.ts";
 
 /** The keys of one group get intents too. */
 export const INTENTS = { jointCommits: false } as const;

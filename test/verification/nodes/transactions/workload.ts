@@ -2,19 +2,19 @@
  * Clients that read, write, delete and expire a few keys: several at once through the executor, and single ones beside
  * it. The history must be strictly serializable, and in the end no key may be pinned.
  */
-import { userKey } from "../../../../src/base/key.js";
-import { isPinned } from "../../../../src/codec/record.js";
-import type { Call } from "../../../../src/executor/call.js";
-import { wallMsAt } from "../../../../src/sim/virtual-time.js";
-import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.js";
-import type { Keyspace } from "../../../../src/values/keyspace.js";
-import { type Operation, resultBytes } from "../../../../src/values/operation.js";
-import { oneOf } from "../../draw.js";
-import type { SimulatedNodes } from "../../../../src/sim/nodes.js";
-import type { Client, Workload, World } from "../profile.js";
-import { Disturbance } from "./disturbance.js";
-import { described, type HistoryCall, judgeSerializability } from "./serializability.js";
-import { UNDECIDED } from "../../swarm/linearizability.js";
+import { userKey } from "../../../../src/base/key.ts";
+import { isPinned } from "../../../../src/codec/record.ts";
+import type { Call } from "../../../../src/executor/call.ts";
+import { wallMsAt } from "../../../../src/sim/virtual-time.ts";
+import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
+import { type Operation, resultBytes } from "../../../../src/values/operation.ts";
+import { oneOf } from "../../draw.ts";
+import type { SimulatedNodes } from "../../../../src/sim/nodes.ts";
+import type { Client, Workload, World } from "../profile.ts";
+import { Disturbance } from "./disturbance.ts";
+import { described, type HistoryCall, judgeSerializability } from "./serializability.ts";
+import { UNDECIDED } from "../../swarm/linearizability.ts";
 
 type Effect = Omit<HistoryCall, "start" | "end">;
 /** "overwrite" does not look at the key (T22). */

@@ -1,6 +1,6 @@
 /** Mutants of the cluster time (P25). */
-import { ClusterTime } from "../../../../src/replica/common/cluster-time.js";
-import type { ClusterMutant } from "./mutants.js";
+import { ClusterTime } from "../../../../src/replica/common/cluster-time.ts";
+import type { ClusterMutant } from "./mutants.ts";
 
 /** Ignores the peers' clocks. */
 class OwnClock extends ClusterTime {

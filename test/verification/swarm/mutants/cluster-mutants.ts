@@ -1,6 +1,6 @@
 /** The mutants of whole clusters as a suite for `npm run mutants`. */
-import type { MutantSuite } from "./mutant-suite.js";
-import { CLUSTER_MUTANTS, huntMutant } from "./mutants.js";
+import type { MutantSuite } from "./mutant-suite.ts";
+import { CLUSTER_MUTANTS, huntMutant } from "./mutants.ts";
 
 /** Seeds until the search for a mutant gives up. Most need about a dozen. */
 const SEEDS = 1500;

@@ -2,15 +2,15 @@
  * Mutants of the collection of dead keys (rules F1 to F18). Each replaces one method of the real code during a run, and
  * the swarm must find a violation.
  */
-import { Gate } from "../../../../src/replica/gate/gate.js";
-import { HashRanges } from "../../../../src/replica/gate/ranges.js";
-import { Collector } from "../../../../src/replica/collection/collector.js";
-import { Participant } from "../../../../src/replica/collection/participant.js";
-import { HorizonRestore } from "../../../../src/replica/collection/restore.js";
-import { Registers } from "../../../../src/replica/collection/registers.js";
-import { AntiEntropy, type AntiEntropyStats } from "../../../../src/replica/repair/anti-entropy.js";
-import { GENESIS } from "../../../../src/paxos/entry.js";
-import { UNDECIDED } from "../linearizability.js";
+import { Gate } from "../../../../src/replica/gate/gate.ts";
+import { HashRanges } from "../../../../src/replica/gate/ranges.ts";
+import { Collector } from "../../../../src/replica/collection/collector.ts";
+import { Participant } from "../../../../src/replica/collection/participant.ts";
+import { HorizonRestore } from "../../../../src/replica/collection/restore.ts";
+import { Registers } from "../../../../src/replica/collection/registers.ts";
+import { AntiEntropy, type AntiEntropyStats } from "../../../../src/replica/repair/anti-entropy.ts";
+import { GENESIS } from "../../../../src/paxos/entry.ts";
+import { UNDECIDED } from "../linearizability.ts";
 import {
   collectMissedKey,
   collectUnknownWrite,
@@ -18,13 +18,13 @@ import {
   loseDiskAfterCollection,
   strikeDuringCollection,
   writeDuringCollection,
-} from "./collection-scenarios.js";
-import type { MutantSuite } from "./mutant-suite.js";
-import { drawPlan, type PlanOptions } from "../plan.js";
-import { all, around, replaced } from "./replaced.js";
-import { writesWhileFrozen } from "./unasserted.js";
-import { runPlan } from "../run.js";
-import { byScenario, bySeeds, type Kill } from "./seeds.js";
+} from "./collection-scenarios.ts";
+import type { MutantSuite } from "./mutant-suite.ts";
+import { drawPlan, type PlanOptions } from "../plan.ts";
+import { all, around, replaced } from "./replaced.ts";
+import { writesWhileFrozen } from "./unasserted.ts";
+import { runPlan } from "../run.ts";
+import { byScenario, bySeeds, type Kill } from "./seeds.ts";
 
 interface CollectionMutant {
   readonly name: string;

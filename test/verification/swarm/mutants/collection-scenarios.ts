@@ -3,12 +3,12 @@
  * die, stop for a second, or lose a disk. The others are short schedules that catch mutants. Each returns a problem, or
  * null.
  */
-import type { Key } from "../../../../src/base/key.js";
-import { Registers } from "../../../../src/replica/collection/registers.js";
-import { AntiEntropy } from "../../../../src/replica/repair/anti-entropy.js";
-import { replaced } from "./replaced.js";
-import { DELETE, REPLICAS, Scene, sceneKey, set } from "./scene.js";
-import { watching } from "./tampered-frames.js";
+import type { Key } from "../../../../src/base/key.ts";
+import { Registers } from "../../../../src/replica/collection/registers.ts";
+import { AntiEntropy } from "../../../../src/replica/repair/anti-entropy.ts";
+import { replaced } from "./replaced.ts";
+import { DELETE, REPLICAS, Scene, sceneKey, set } from "./scene.ts";
+import { watching } from "./tampered-frames.ts";
 
 export interface Strike {
   readonly seed: number;

@@ -2,11 +2,11 @@
  * Mutants of P31: how a replica gets its votes back after it lost its disk. A schedule that harms such a mutant is rare,
  * so a scripted scenario catches each.
  */
-import type { RepairTuning } from "../../../../src/replica/common/options.js";
-import type { ClusterTamper } from "../../group/cluster.js";
-import { Scene, sceneKey, set } from "./scene.js";
-import type { ClusterMutant } from "./mutants.js";
-import { rewritingLists, rewritten } from "./tampered-frames.js";
+import type { RepairTuning } from "../../../../src/replica/common/options.ts";
+import type { ClusterTamper } from "../../group/cluster.ts";
+import { Scene, sceneKey, set } from "./scene.ts";
+import type { ClusterMutant } from "./mutants.ts";
+import { rewritingLists, rewritten } from "./tampered-frames.ts";
 
 /** Replica 0 is down after the first loss, or loses its disk too: after the first loss was repaired, or before. */
 type Then = "down" | "lost later" | "lost at once";

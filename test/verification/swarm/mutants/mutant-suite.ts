@@ -2,13 +2,13 @@
  * Hunts mutants of the protocol, each with the method that finds it fastest: random walks, the search in a scope for
  * its rule, or a scripted scenario. `npm run mutants` runs all suites of this form.
  */
-import { Search } from "../../explore/search.js";
-import { SCOPES } from "../../explore/scopes.js";
-import { MUTANTS } from "../../model/mutants.js";
-import { runMutantScenario, MUTANT_SCENARIOS } from "../../model/mutant-scenarios.js";
-import type { Mutant } from "../../model/mutant-hooks.js";
-import { runWalk } from "../../model/walk.js";
-import { byScenario, bySeeds, type Kill } from "./seeds.js";
+import { Search } from "../../explore/search.ts";
+import { SCOPES } from "../../explore/scopes.ts";
+import { MUTANTS } from "../../model/mutants.ts";
+import { runMutantScenario, MUTANT_SCENARIOS } from "../../model/mutant-scenarios.ts";
+import type { Mutant } from "../../model/mutant-hooks.ts";
+import { runWalk } from "../../model/walk.ts";
+import { byScenario, bySeeds, type Kill } from "./seeds.ts";
 
 export interface MutantSuite {
   readonly name: string;

@@ -2,29 +2,29 @@
  * Mutants of a whole cluster. Each breaks one guarantee of the node, the disk, the network or the client service, and
  * the swarm must catch it. They run on the store in memory, with the faults that they need to do harm.
  */
-import { type Key, USER_NAMESPACE } from "../../../../src/base/key.js";
-import { loadPLog } from "../../../../src/codec/key-records.js";
-import { CLASS_DELETED } from "../../../../src/codec/record.js";
-import type { Replica } from "../../../../src/replica/replica.js";
-import { IDENTITY_KEYS } from "../../../../src/replica/peers/identity-record.js";
-import type { ReplySink } from "../../../../src/values/keys.js";
-import { NO_BALLOT, type ReplicaId } from "../../../../src/paxos/ballot.js";
-import type { Message } from "../../../../src/paxos/message.js";
-import type { Operation } from "../../../../src/values/operation.js";
-import type { PLog } from "../../../../src/paxos/plog.js";
-import { emptyLoadedKey } from "../../../../src/storage/loaded-key.js";
-import type { ClusterTamper, SimulatedCluster } from "../../group/cluster.js";
-import type { FaultKind } from "../../../../src/sim/fault-kinds.js";
-import { MemoryDisk } from "../../../../src/sim/store/memory-disk.js";
-import { UNDECIDED } from "../linearizability.js";
-import { CLOCK_MUTANTS } from "./clock-mutants.js";
-import { LOSS_MUTANTS, loseAcknowledged } from "./loss-mutants.js";
-import { drawPlan, type Plan } from "../plan.js";
-import { type RunResult, runPlan } from "../run.js";
-import { forge, forgetfulBinding, onMessage, rewritten } from "./tampered-frames.js";
-import { wallMsAt } from "../../../../src/sim/virtual-time.js";
-import { plainRead } from "../../../support/read-outcome.js";
-import { byScenario, bySeeds, type Kill } from "./seeds.js";
+import { type Key, USER_NAMESPACE } from "../../../../src/base/key.ts";
+import { loadPLog } from "../../../../src/codec/key-records.ts";
+import { CLASS_DELETED } from "../../../../src/codec/record.ts";
+import type { Replica } from "../../../../src/replica/replica.ts";
+import { IDENTITY_KEYS } from "../../../../src/replica/peers/identity-record.ts";
+import type { ReplySink } from "../../../../src/values/keys.ts";
+import { NO_BALLOT, type ReplicaId } from "../../../../src/paxos/ballot.ts";
+import type { Message } from "../../../../src/paxos/message.ts";
+import type { Operation } from "../../../../src/values/operation.ts";
+import type { PLog } from "../../../../src/paxos/plog.ts";
+import { emptyLoadedKey } from "../../../../src/storage/loaded-key.ts";
+import type { ClusterTamper, SimulatedCluster } from "../../group/cluster.ts";
+import type { FaultKind } from "../../../../src/sim/fault-kinds.ts";
+import { MemoryDisk } from "../../../../src/sim/store/memory-disk.ts";
+import { UNDECIDED } from "../linearizability.ts";
+import { CLOCK_MUTANTS } from "./clock-mutants.ts";
+import { LOSS_MUTANTS, loseAcknowledged } from "./loss-mutants.ts";
+import { drawPlan, type Plan } from "../plan.ts";
+import { type RunResult, runPlan } from "../run.ts";
+import { forge, forgetfulBinding, onMessage, rewritten } from "./tampered-frames.ts";
+import { wallMsAt } from "../../../../src/sim/virtual-time.ts";
+import { plainRead } from "../../../support/read-outcome.ts";
+import { byScenario, bySeeds, type Kill } from "./seeds.ts";
 
 export interface ClusterMutant {
   readonly name: string;

@@ -2,12 +2,12 @@
  * A cluster without random faults for scripted scenarios of collections and lost disks. Its keys share a hash range, clients repeat
  * their operations until they get an answer, and the oracle observes all replicas.
  */
-import { type Key, userKey } from "../../../../src/base/key.js";
-import type { CollectionOptions, RepairTuning } from "../../../../src/replica/common/options.js";
-import type { Operation, ReadOutcome, WriteOutcome } from "../../../../src/values/operation.js";
-import { type ClusterTamper, QUIET, SimulatedCluster } from "../../group/cluster.js";
-import { nameInRange } from "../names.js";
-import { Oracle } from "../oracle.js";
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import type { CollectionOptions, RepairTuning } from "../../../../src/replica/common/options.ts";
+import type { Operation, ReadOutcome, WriteOutcome } from "../../../../src/values/operation.ts";
+import { type ClusterTamper, QUIET, SimulatedCluster } from "../../group/cluster.ts";
+import { nameInRange } from "../names.ts";
+import { Oracle } from "../oracle.ts";
 
 const RANGE = 5;
 const TIMEOUT_MS = 8000;

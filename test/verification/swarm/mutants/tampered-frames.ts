@@ -1,13 +1,13 @@
 /** Changes frames between simulated replicas on their way, for mutants and scripted scenarios. */
-import { joinPieces } from "../../../../src/base/cursor.js";
-import type { KeyEntry } from "../../../../src/codec/entry-page.js";
-import type { KeyState } from "../../../../src/codec/anti-entropy.js";
-import { FrameWriter, readFrame } from "../../../../src/codec/frame.js";
-import type { ReplicaId } from "../../../../src/paxos/ballot.js";
-import type { Message } from "../../../../src/paxos/message.js";
-import type { ClusterTamper } from "../../group/cluster.js";
-import type { SimulatedNetwork } from "../../group/network.js";
-import { IGNORED } from "../../ignored-frames.js";
+import { joinPieces } from "../../../../src/base/cursor.ts";
+import type { KeyEntry } from "../../../../src/codec/entry-page.ts";
+import type { KeyState } from "../../../../src/codec/anti-entropy.ts";
+import { FrameWriter, readFrame } from "../../../../src/codec/frame.ts";
+import type { ReplicaId } from "../../../../src/paxos/ballot.ts";
+import type { Message } from "../../../../src/paxos/message.ts";
+import type { ClusterTamper } from "../../group/cluster.ts";
+import type { SimulatedNetwork } from "../../group/network.ts";
+import { IGNORED } from "../../ignored-frames.ts";
 
 const MOST_REPLICAS = 256;
 

@@ -1,6 +1,6 @@
 /** The effects of SETBIT, BITFIELD and BITOP. Bit 0 is the highest bit of the first byte. */
-import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
-import { type ReplayedKeys, valueOf } from "./keyspace.js";
+import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.ts";
+import { type ReplayedKeys, valueOf } from "./keyspace.ts";
 
 export function setBit(space: ReplayedKeys, command: LoggedCommand): void {
   const offset = command.index(2);
@@ -10,7 +10,7 @@ export function setBit(space: ReplayedKeys, command: LoggedCommand): void {
 
 export function bitField(space: ReplayedKeys, command: LoggedCommand): void {
   let overflow = "wrap";
-  for (let at = 2; at < command.words.length; ) {
+  for (let at = 2; at < command.words.length;) {
     const verb = command.option(at);
     if (verb === "overflow") overflow = command.option(at + 1);
     else if (verb === "set" || verb === "incrby") changeField(space, command, at, overflow);

@@ -1,6 +1,6 @@
 /** Reads the commands of an append-only file. Every byte must belong to a command or to an annotation. */
-import type { RdbBytes } from "../../../../redis/rdb/bytes.js";
-import { CommandError, EXIT } from "../../../common/exit.js";
+import type { RdbBytes } from "../../../../redis/rdb/bytes.ts";
+import { CommandError, EXIT } from "../../../common/exit.ts";
 
 const LONGEST_LINE = 1024;
 const LONGEST_OPTION = 100;

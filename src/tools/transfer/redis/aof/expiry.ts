@@ -1,5 +1,5 @@
 /** The expiry times of logged commands. */
-import { expiryTimeOf } from "../import-target.js";
+import { expiryTimeOf } from "../import-target.ts";
 
 export const TIMES = ["ex", "px", "exat", "pxat"];
 

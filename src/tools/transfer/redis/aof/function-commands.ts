@@ -1,8 +1,8 @@
 /** What the subcommands of FUNCTION in an append-only file do to its libraries. The file has only those that succeeded. */
-import { librariesOfDump } from "../../../../redis/rdb/libraries.js";
-import { nameOfLibrary } from "../../backup/libraries.js";
-import { BadCommand, type LoggedCommand } from "./command-reader.js";
-import type { ReplayedKeys } from "./keyspace.js";
+import { librariesOfDump } from "../../../../redis/rdb/libraries.ts";
+import { nameOfLibrary } from "../../backup/libraries.ts";
+import { BadCommand, type LoggedCommand } from "./command-reader.ts";
+import type { ReplayedKeys } from "./keyspace.ts";
 
 export function changeLibraries({ libraries }: ReplayedKeys, command: LoggedCommand): void {
   const [subcommand, last] = [command.option(1), command.words.length - 1];

@@ -2,11 +2,11 @@
  * The keys that the commands of an append-only file touch, while these commands are replayed. Nothing expires
  * meanwhile: where a key had expired, the server has logged a deletion.
  */
-import { TOO_LARGE } from "../import-target.js";
-import type { FileItem } from "../rdb-file.js";
-import { sourceKeyOf } from "../source-key.js";
-import { BadCommand } from "./command-reader.js";
-import { type SourceStructure, STRUCTURE_TOO_LARGE } from "../../../../redis/rdb/source-structure.js";
+import { TOO_LARGE } from "../import-target.ts";
+import type { FileItem } from "../rdb-file.ts";
+import { sourceKeyOf } from "../source-key.ts";
+import { BadCommand } from "./command-reader.ts";
+import { type SourceStructure, STRUCTURE_TOO_LARGE } from "../../../../redis/rdb/source-structure.ts";
 
 export interface StringEntry {
   readonly kind: "string";

@@ -1,7 +1,7 @@
 /** Finds the files of a source. Since Redis 7, an append-only file has several parts, which a manifest lists. */
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { CommandError, EXIT } from "../../../common/exit.js";
+import { CommandError, EXIT } from "../../../common/exit.ts";
 
 const PART = /^(.*)\.\d+\.(?:base|incr)\.(?:rdb|aof)$/s;
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", a: "\x07", b: "\b" };

@@ -3,14 +3,14 @@
  * are applied here, those on structures in structure-commands.ts. Of a command on a type that a cluster lacks, only the
  * type of its key is noted. Any other command is an error, because it could have changed any key.
  */
-import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../../values/long-double.js";
-import { itemOfDump } from "../rdb-file.js";
-import { bitField, bitOperation, setBit } from "./bit-commands.js";
-import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.js";
-import { allowsExpiry, TIMES, timeOf } from "./expiry.js";
-import { type Entry, mayBeAbsent, type ReplayedKeys, valueOf } from "./keyspace.js";
-import { isStructureCommand, replayOnStructure, usesOnlyFirstKey } from "./structure-commands.js";
-import { changeLibraries } from "./function-commands.js";
+import { addLongDoubles, formatLongDouble, parseLongDouble } from "../../../../values/long-double.ts";
+import { itemOfDump } from "../rdb-file.ts";
+import { bitField, bitOperation, setBit } from "./bit-commands.ts";
+import { BadCommand, integerOf, type LoggedCommand } from "./command-reader.ts";
+import { allowsExpiry, TIMES, timeOf } from "./expiry.ts";
+import { type Entry, mayBeAbsent, type ReplayedKeys, valueOf } from "./keyspace.ts";
+import { isStructureCommand, replayOnStructure, usesOnlyFirstKey } from "./structure-commands.ts";
+import { changeLibraries } from "./function-commands.ts";
 
 type Effect = (space: ReplayedKeys, command: LoggedCommand) => unknown;
 type Options = ReadonlyMap<string, number>;

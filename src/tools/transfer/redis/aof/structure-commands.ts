@@ -2,19 +2,19 @@
  * Replays commands on structures and HyperLogLogs through the handlers of the server. What newer releases of Redis have
  * added is translated first. If that is not possible, the key is left out.
  */
-import { clientBytes, type Key } from "../../../../base/key.js";
-import { CommandRunner, dataCommandTable } from "../../../../redis/calls/command-runner.js";
-import { limitsFrom } from "../../../../redis/limits.js";
-import { StoredArguments } from "../../../../redis/resp/stored-arguments.js";
-import type { ShownKind, StructureKind } from "../../../../values/content.js";
-import { LimitError, WrongKind } from "../../../../values/errors.js";
-import type { Keyspace } from "../../../../values/keyspace.js";
-import type { Tree } from "../../../../values/structures/tree.js";
-import { PRODUCERS_LOST } from "../../../../redis/rdb/stream.js";
-import { BadCommand, type LoggedCommand } from "./command-reader.js";
-import { allowsExpiry, TIMES, timeOf } from "./expiry.js";
-import { type Entry, type ReplayedKeys, valueOf } from "./keyspace.js";
-import { SourceStructure } from "../../../../redis/rdb/source-structure.js";
+import { clientBytes, type Key } from "../../../../base/key.ts";
+import { CommandRunner, dataCommandTable } from "../../../../redis/calls/command-runner.ts";
+import { limitsFrom } from "../../../../redis/limits.ts";
+import { StoredArguments } from "../../../../redis/resp/stored-arguments.ts";
+import type { ShownKind, StructureKind } from "../../../../values/content.ts";
+import { LimitError, WrongKind } from "../../../../values/errors.ts";
+import type { Keyspace } from "../../../../values/keyspace.ts";
+import type { Tree } from "../../../../values/structures/tree.ts";
+import { PRODUCERS_LOST } from "../../../../redis/rdb/stream.ts";
+import { BadCommand, type LoggedCommand } from "./command-reader.ts";
+import { allowsExpiry, TIMES, timeOf } from "./expiry.ts";
+import { type Entry, type ReplayedKeys, valueOf } from "./keyspace.ts";
+import { SourceStructure } from "../../../../redis/rdb/source-structure.ts";
 
 /** SPOP is missing: it chooses at random, so servers log SREM in its place. */
 const OF_ONE_KEY = new Set(

@@ -1,0 +1,61 @@
+// Replaces the compiled modules at which a program begins by bundles: Node takes much longer for a thousand modules than
+// for their code. Names and lines of code stay as they are, for stack traces.
+// @ts-check
+import { readFileSync, rmSync } from "node:fs";
+import { dirname, isAbsolute, join, relative } from "node:path";
+import { build } from "rolldown";
+import { root } from "./steps.mjs";
+
+const DIST = join(root, "dist");
+const VERSION_CHECK = "storage/node-version.js";
+/** They hold no state. They find other files by their own place, or must run before a bundle does. */
+const IN_PLACE = ["storage/package-root.js", "redis/scripts/worker-file.js", VERSION_CHECK].map((name) =>
+  join(DIST, name),
+);
+
+/** @type {{ exports: Record<string, Record<string, string> | string> }} */
+const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
+
+/** Paths in dist/, without their extension. */
+const LIBRARY_ENTRIES = Object.values(exports)
+  .flatMap((conditions) => (typeof conditions === "string" ? [] : Object.values(conditions)))
+  .flatMap((file) => /^\.\/dist\/(.*)\.js$/.exec(file)?.slice(1) ?? []);
+
+const isPackage = (/** @type {string} */ id) => !id.startsWith(".") && !isAbsolute(id);
+
+/**
+ * @param {readonly string[]} entries
+ * @param {(id: string) => boolean} staysOutside
+ * @param {import("rolldown").OutputOptions} output
+ */
+function bundle(entries, staysOutside, output) {
+  return build({
+    cwd: root,
+    input: Object.fromEntries(entries.map((name) => [name, join(DIST, `${name}.js`)])),
+    platform: "node",
+    external: (id) => IN_PLACE.includes(id) || staysOutside(id),
+    makeAbsoluteExternalsRelative: true,
+    preserveEntrySignatures: "strict",
+    experimental: { attachDebugInfo: "simple" }, // a comment names the module above its code
+    output: { dir: DIST, keepNames: true, comments: { legal: true }, minifyInternalExports: false, ...output },
+  });
+}
+
+/** @param {{ name: string, isEntry: boolean }} chunk */
+function firstImports({ name, isEntry }) {
+  if (!isEntry) return "";
+  // A tracer that begins at that entry must also meet the one that Node loads.
+  const files = [VERSION_CHECK, ...(name === "for-bundlers" ? ["index.js"] : [])];
+  return files.map((file) => `import "./${relative(dirname(name), file)}";`).join("\n");
+}
+
+export async function bundleEntries() {
+  rmSync(join(DIST, "bundled"), { recursive: true, force: true });
+  // The command imports entries of the library, so it comes before those are replaced.
+  await bundle(["cli/main"], (id) => process.env.X === "1" && isPackage(id), {
+    chunkFileNames: "bundled/command/[name].js",
+  });
+  await bundle(["redis/scripts/worker"], isPackage, { codeSplitting: false });
+  // These entries share their files, so each class exists once. Their packages may be those of the user's program.
+  await bundle(LIBRARY_ENTRIES, isPackage, { chunkFileNames: "bundled/part.js", banner: firstImports });
+}
