@@ -1,5 +1,5 @@
 // Ranges, cursors and views of a node: against a sorted list, on the real engine with one group and with several.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { cursorOf, spanFrom } from "../../src/api/node/cursor.ts";
 import type { NodeRangeOptions, PlogNode } from "../../src/index.ts";

@@ -2,7 +2,7 @@
 // stores, with and without a cache, on one volume and on two. It prints the seed of a failure. PLOGDB_SEEDS sets the number
 // of sequences.
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { decodeJournal, encodeJournal } from "../../src/kv/journal.ts";
 import { type KvStore, openStore, type Reader, type Snapshot } from "../../src/kv/storage.ts";

@@ -2,7 +2,7 @@
 // readers and notes against members that are objects in memory, driven by seeds.
 import { syncBuiltinESMExports } from "node:module";
 import timers, { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeAll, expect, it, vi } from "vitest";
 import { answerShape, type AskGroup, type ShortAnswer } from "../../src/backup/cluster/calls.ts";
 import { Corrections } from "../../src/backup/cluster/corrections.ts";

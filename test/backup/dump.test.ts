@@ -1,6 +1,6 @@
 // Goal: Redis restores what plogdb dumps, and the reverse. A damaged payload gets an error and changes nothing. Method:
 // Redis 7.2 with its strict check of payloads, and seeded random damage behind a valid checksum.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { payloadOf, rdbLength, rdbString } from "../../src/redis/rdb/payload.ts";
 import { LocalCommands } from "../support/local-commands.ts";

@@ -1,7 +1,7 @@
 // Goal: the readers of Redis's encodings return what was encoded, and refuse damaged bytes without crashing. Method: seeded
 // random values. Redis encodes the present forms; the older ones are encoded here, and Redis confirms them by RESTORE.
 import { readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { RdbBytes, sourceOfBytes } from "../../src/redis/rdb/bytes.ts";
 import { itemOfDump, itemsOfRdb } from "../../src/tools/transfer/redis/rdb-file.ts";

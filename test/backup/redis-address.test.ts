@@ -2,7 +2,7 @@
 // a real server that asks for a password and a client certificate.
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { connectRedis, isRedisAddress, nameOf, parseRedisAddress } from "../../src/tools/transfer/redis/address.ts";
 import { importFromRedis } from "../../src/tools/transfer/redis/redis-import.ts";

@@ -2,7 +2,7 @@
 // write the files for random commands; damaged files are made from good ones. PLOGDB_SEED chooses other commands.
 import { appendFileSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Random } from "../../src/base/random.ts";
 import { importFromFile } from "../../src/tools/transfer/redis/file-import.ts";

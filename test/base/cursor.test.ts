@@ -1,5 +1,5 @@
 /** Byte cursors return what was written. No input makes the reader throw or read beyond its end. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { AssertionFailed } from "../../src/base/assert.ts";
 import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.ts";

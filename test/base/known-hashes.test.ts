@@ -1,5 +1,5 @@
 // Goal: the table of known hashes changes no result, whatever the bytes and the expected hash are.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { hashBytes } from "../../src/base/hash.ts";
 import { KnownHashes, LEAST_KNOWN_BYTES } from "../../src/base/known-hashes.ts";

@@ -1,5 +1,5 @@
 /** Random valid messages and entries of a group of three. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { rawKey } from "../../src/base/key.ts";
 import { type ControlMessage, RELAY_CHANNELS, SPACES, VOTES } from "../../src/codec/control.ts";
 import type { KeyState, AntiEntropyMessage } from "../../src/codec/anti-entropy.ts";

@@ -1,5 +1,5 @@
 // Goal: the messages between executors arrive unchanged, and damaged ones do no harm.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
 import { isDataKey, userKey } from "../../src/base/key.ts";

@@ -2,7 +2,7 @@
  * What one node encodes, another decodes; malformed frames never yield a value out of range (section 8). The tests
  * encode random valid frames, and then cut and change them. fast-check prints seed and path of a failure.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.ts";
 import { readOperation, writeOperation } from "../../src/codec/operation.ts";

@@ -1,5 +1,5 @@
 /** Joint commits, their messages and their verdicts come back as they were written, and no other bytes make a decoder throw. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { joinPieces } from "../../src/base/cursor.ts";
 import { nodeKey } from "../../src/base/key.ts";

@@ -1,6 +1,6 @@
 // Goal: operations for another node arrive unchanged, and malformed messages have no effect. Method: random messages,
 // and random changes of their bytes.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
 import { decodeKeyCalls, encodeKeyCall, type KeyCall } from "../../src/codec/key-call.ts";

@@ -2,7 +2,7 @@
  * A replica finds the state again that it recorded, and is a learner for a key whose records it cannot trust (P4, P13,
  * P30). The tests go through the table of src/codec/key-records.ts row by row, and then change records at random.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../src/base/key.ts";
 import { heldState, type KeyRecords, loadPLog, type KeyRecord, stateOf } from "../../src/codec/key-records.ts";

@@ -1,5 +1,5 @@
 /** Goal: kinds and the fields of transactions survive disks and networks, and plain strings keep their released bytes. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ByteReader, ByteWriter } from "../../src/base/cursor.ts";
 import { userKey } from "../../src/base/key.ts";

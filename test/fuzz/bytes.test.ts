@@ -4,7 +4,7 @@
  * memory for an announced length. PLOGDB_FUZZ_SECONDS sets the time for each target, in place of a number of runs.
  * PLOGDB_FUZZ_SEED repeats a seed.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { joinPieces } from "../../src/base/cursor.ts";
 import { rawKey } from "../../src/base/key.ts";

@@ -1,6 +1,6 @@
 // Goal: however slots move, each has one holder, no group gets a slot back, and the map is stored and read without loss.
 // Method: random steps on the maps of clusters of several sizes.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.ts";
 import { beginCopy, cancelCopy, close, complete, reopen, take, withGroup } from "../../src/map/map-changes.ts";

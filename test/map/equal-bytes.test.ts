@@ -1,6 +1,6 @@
 // Goal: groups hold about the same number of bytes, whatever the sizes of the slots, and slots stay where they can. Method: random
 // sizes.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { SLOTS } from "../../src/base/hash-slot.ts";
 import { fixedMap, type MoveOrder } from "../../src/map/cluster-map.ts";

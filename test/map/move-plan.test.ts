@@ -1,6 +1,6 @@
 // Goal: whatever nodes join and leave, each slot reaches a group of the nodes that are to hold it, no node is in too many
 // groups, and few slots move. Method: the plan is followed on maps, with random changes of the order in between.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { groupOf, holderOf, homeOf, type MapNode, type ClusterMap } from "../../src/map/cluster-map.ts";
 import { beginCopy, close, complete, MAX_GROUPS_OF_NODE, moveHome, take } from "../../src/map/map-changes.ts";

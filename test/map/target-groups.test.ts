@@ -1,6 +1,6 @@
 // Goal: whatever nodes and zones a cluster has, its groups spread the keys evenly over different zones, and few of them change
 // when a node joins or leaves. Method: random clusters that grow and shrink.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { membersKey } from "../../src/map/move-plan.ts";
 import { GROUPINGS, type Grouping, type PlacedNode, placementOf } from "../../src/map/placement.ts";

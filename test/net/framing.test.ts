@@ -2,7 +2,7 @@
  * Goal: the parser returns exactly the frames that were sent, however the stream is cut. Method: random payloads and
  * cuts, changed bytes, wrong lengths.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { encodePieces, FRAME_DATA, FRAME_OVERHEAD, FrameParser } from "../../src/net/framing.ts";
 import { encodeFrame } from "../support/frames.ts";

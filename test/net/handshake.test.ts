@@ -1,5 +1,5 @@
 /** Goal: a node refuses everything but the expected peer, and names the reason. Method: one difference at a time. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   decodeGreeting,

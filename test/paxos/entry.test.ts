@@ -2,7 +2,7 @@
  * Bytes from a peer never break an assertion: either they are refused, or the next entry can continue their list of
  * requests. The tests change the bytes of valid entries at random.
  */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   type AppliedRequest,

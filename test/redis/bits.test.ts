@@ -1,5 +1,5 @@
 // Goal: the functions that work on stored bytes give the results of those that take everything apart.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.ts";
 import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.ts";

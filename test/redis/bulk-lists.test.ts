@@ -1,5 +1,5 @@
 // Goal: texts that are written together have the same bytes as texts that are written one by one.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ReplyWriter } from "../../src/redis/resp/reply-writer.ts";
 

@@ -1,5 +1,5 @@
 // Goal: packed data arrive as V8 would have copied them. Method: seeded series of random values through one pair.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Packer, Unpacker } from "../../src/redis/scripts/packing.ts";
 

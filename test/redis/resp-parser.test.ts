@@ -1,7 +1,7 @@
 // Goal: the parser returns the same commands for every split of the bytes, and malformed bytes cause an error, never a
 // crash or memory for announced lengths. Method: properties over random commands, splits and garbage, and a table of
 // errors.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type ParserLimits, RespParser } from "../../src/redis/resp/resp-parser.ts";
 import { encodeCommand } from "../support/resp.mjs";

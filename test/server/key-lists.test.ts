@@ -1,6 +1,6 @@
 // Goal: lists of keys are complete at every node, take few calls, and work in scripts and transactions. Method: real servers
 // on the engine. The simulator's profile "lists" adds faults.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { globMatches } from "../../src/base/glob.ts";
 import { type Key, userKey } from "../../src/base/key.ts";

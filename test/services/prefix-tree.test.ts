@@ -1,5 +1,5 @@
 // The tree finds what a plain set of prefixes finds.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { PrefixTree } from "../../src/services/keys/prefix-tree.ts";
 

@@ -1,5 +1,5 @@
 // Goal: the note of D32 never covers a record that is undecided, or newer than its survey. Method: seeded properties.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ChosenRanges, decodeBounds, encodeBounds } from "../../src/storage/chosen-ranges.ts";
 

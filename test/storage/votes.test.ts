@@ -1,6 +1,6 @@
 // Goal: the store of a node takes no vote back (D40), and the engine and the store in memory judge alike. Method: random
 // pairs of records of one key, in both formats of the header, against the simulator's own rule.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { userKey } from "../../src/base/key.ts";
 import { encodeHeader, headOf, RECORD_HEADER_BYTES } from "../../src/codec/record.ts";

@@ -1,5 +1,5 @@
 /** The results of operations, and that a fold equals evaluating them one by one (P15, P23, P25). */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { exactText, parseLongDouble } from "../../src/values/long-double.ts";
 import { xxh3 } from "../../src/values/xxh3.ts";

@@ -1,5 +1,5 @@
 // Goal: sums of integers as text are exact, also where doubles are not. Method: bigints as the model.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { addInt64, fitsInt64 } from "../../src/values/int64.ts";
 

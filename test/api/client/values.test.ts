@@ -1,5 +1,5 @@
 // The values of requests survive their way, and no bytes make the decoder do anything but return or throw.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Decoder, Encoder, MOST_ITEMS } from "../../../src/api/client/values.ts";
 

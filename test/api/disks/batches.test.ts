@@ -1,7 +1,7 @@
 // Goal: readers see all of a batch or nothing, and batches keep their place among other writes, on any number of volumes.
 // Method: real stores with readers in every turn of the event loop. transaction-crashes.test.ts covers power failures.
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { CallBatch } from "../../../src/kv/call-batch.ts";
 import { type BatchOperation, type KvStore, openStore } from "../../../src/kv/storage.ts";

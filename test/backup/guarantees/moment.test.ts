@@ -1,7 +1,7 @@
 // Goal: a backup is one moment also for writes of single keys, and ends beside steady ones (C28). Method: real servers, and
 // simulated nodes for a vote that outlives a restart. The profile "backups" of the simulator has the faults.
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { ChangeNotes } from "../../../src/services/backup/change-notes.ts";
 import { Corrections } from "../../../src/backup/cluster/corrections.ts";

@@ -4,7 +4,7 @@ import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
 import { BadBlocks } from "../../../src/tools/disk/bad-blocks.ts";
 import { COMMAND } from "../../support/built.mjs";

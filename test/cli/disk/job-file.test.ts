@@ -1,5 +1,5 @@
 // Goal: a job file means what it means to fio, or is refused by name. Method: examples, and generated files.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseJobFiles } from "../../../src/tools/disk/measure/job-file.ts";
 import { CommandError } from "../../../src/tools/common/exit.ts";

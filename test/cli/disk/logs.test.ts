@@ -1,7 +1,7 @@
 // Goal: the logs have fio's names, columns and meaning. Method: tiny jobs, and operations with invented times.
 import { readdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
 import { binOf, middleOf } from "../../../src/tools/disk/measure/latency-bins.ts";
 import { checkLogs, withLogs } from "../../../src/tools/disk/measure/logs.ts";

@@ -1,7 +1,7 @@
 // Goal: after a job, a device is safe for a store, and has no zeros that this does not need. Method: loop devices.
 import { randomBytes } from "node:crypto";
 import { readFileSync, statSync, writeFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { WrittenPlaces } from "../../../src/tools/disk/used-device.ts";
 import { edgesOf, samplesOf } from "../../../src/tools/disk/zeros.ts";

@@ -14,7 +14,7 @@ import {
   writeSync,
 } from "node:fs";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, describe, expect, it } from "vitest";
 import { fioVersion } from "../../../src/tools/disk/measure/fio.ts";
 import { setUp } from "../../../src/tools/disk/measure/setup.ts";

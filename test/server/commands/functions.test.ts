@@ -1,6 +1,6 @@
 // Goal: functions answer as in Redis, are the same at every node, and outlive restarts. Method: servers in this process, and a
 // real redis-server. `npm run test:suites -- redis functions` runs the tests of Redis.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { dumpOfLibraries, librariesOfDump, libraryNameOf } from "../../../src/redis/rdb/libraries.ts";
 import { payloadOf } from "../../../src/redis/rdb/payload.ts";

@@ -1,6 +1,6 @@
 // Goal: INFO, MONITOR and CLIENT see each command, also within transactions and scripts. Method: a server over a
 // service in memory.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Durations } from "../../../src/redis/plans/durations.ts";
 import { startTestServer } from "../harness.ts";

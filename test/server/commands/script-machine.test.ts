@@ -1,7 +1,7 @@
 // Goal: scripts convert values as in Redis, cannot affect each other, and have limited memory. Method: scripts on one
 // value, in this thread. Each also runs with the budget of the event loop, and must give the same result or none.
 // The expected replies are those of redis-server 7.2.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.ts";
 import type { ProgramResult } from "../../../src/redis/calls/program.ts";

@@ -1,6 +1,6 @@
 // Goal: what the comparison with Redis cannot show of streams: clocks, sizes, events and the stored format.
 // Method: commands on keys in memory.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { userKey } from "../../../src/base/key.ts";
 import { Stream } from "../../../src/values/structures/stream.ts";

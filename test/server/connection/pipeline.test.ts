@@ -1,6 +1,6 @@
 // Goal: replies have the order of the commands, pipelined commands take effect in that order, and every
 // bound holds. Method: a service that answers in random order and reads at random moments, or holds its answers back.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { startTestServer, userEntry } from "../harness.ts";
 import { bulk, OK } from "../sessions.ts";

@@ -2,7 +2,7 @@
 // Method: a real node with small limits; for JSON, generated bodies in random parts, compared with JSON.parse.
 import { once } from "node:events";
 import { connect, type Socket } from "node:net";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { HttpError } from "../../../src/server/http/http-error.ts";
 import { JsonValueReader } from "../../../src/server/http/json-value.ts";

@@ -1,7 +1,7 @@
 // Runs before each file of tests. Gives all properties of fast-check the seed of the run, which only long forms draw, and adds
 // to each of their failures how to repeat it.
 import { relative } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach } from "vitest";
 import { LONG, SEED } from "../cluster.mjs";
 

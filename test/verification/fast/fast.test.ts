@@ -1,5 +1,5 @@
 // Goal: the fast path takes most uncontended steps, equals `step`, and is safe against bad frames and colliding keys.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
 import { ByteReader, ByteWriter } from "../../../src/base/cursor.ts";
 import { type Key, userKey } from "../../../src/base/key.ts";

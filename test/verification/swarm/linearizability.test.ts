@@ -1,7 +1,7 @@
 // Goal: the checker accepts the histories of an atomic register and refuses all others. Method: known wrong histories;
 // a comparison with an exhaustive search on thousands of small histories, correct and mutated; large histories for
 // speed. Replay one: PLOGDB_SEED=n npx vitest run test/verification/swarm/linearizability.test.ts
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import {
   applyCall,
