@@ -2,26 +2,37 @@
 // for their code. Names and lines of code stay as they are, for stack traces.
 // @ts-check
 import { readFileSync, rmSync } from "node:fs";
-import { dirname, isAbsolute, join, relative } from "node:path";
+import { dirname, isAbsolute, join, relative, resolve } from "node:path";
 import { build } from "rolldown";
 import { root } from "./steps.mjs";
 
 const DIST = join(root, "dist");
 const VERSION_CHECK = "storage/node-version.js";
-/** They hold no state. They find other files by their own place, or must run before a bundle does. */
-const IN_PLACE = ["storage/package-root.js", "redis/scripts/worker-file.js", VERSION_CHECK].map((name) =>
-  join(DIST, name),
-);
+/** They find other files by their own place, and hold no state. */
+const IN_PLACE = ["storage/package-root.js", "redis/scripts/worker-file.js"];
 
 /** @type {{ exports: Record<string, Record<string, string> | string> }} */
 const { exports } = JSON.parse(readFileSync(join(root, "package.json"), "utf8"));
 
 /** Paths in dist/, without their extension. */
-const LIBRARY_ENTRIES = Object.values(exports)
+export const LIBRARY_ENTRIES = Object.values(exports)
   .flatMap((conditions) => (typeof conditions === "string" ? [] : Object.values(conditions)))
   .flatMap((file) => /^\.\/dist\/(.*)\.js$/.exec(file)?.slice(1) ?? []);
 
 const isPackage = (/** @type {string} */ id) => !id.startsWith(".") && !isAbsolute(id);
+
+/** @type {(file: string, importer: string) => string} Both are paths in dist/. */
+const specifierOf = (file, importer) => `"./${relative(dirname(importer), file)}"`;
+
+/** @type {import("rolldown").Plugin} The bundler's own relative paths are wrong for chunks in other folders. */
+const leaveInPlace = {
+  name: "leave-in-place",
+  resolveId(id, importer = root) {
+    const file = relative(DIST, resolve(dirname(importer), id));
+    return IN_PLACE.includes(file) ? { id: `in-place:${file}`, external: true } : null;
+  },
+  renderChunk: (code, { fileName }) => code.replaceAll(/"in-place:(.*?)"/g, (_, file) => specifierOf(file, fileName)),
+};
 
 /**
  * @param {readonly string[]} entries
@@ -33,8 +44,8 @@ function bundle(entries, staysOutside, output) {
     cwd: root,
     input: Object.fromEntries(entries.map((name) => [name, join(DIST, `${name}.js`)])),
     platform: "node",
-    external: (id) => IN_PLACE.includes(id) || staysOutside(id),
-    makeAbsoluteExternalsRelative: true,
+    external: staysOutside,
+    plugins: [leaveInPlace],
     preserveEntrySignatures: "strict",
     experimental: { attachDebugInfo: "simple" }, // a comment names the module above its code
     output: { dir: DIST, keepNames: true, comments: { legal: true }, minifyInternalExports: false, ...output },
@@ -46,13 +57,13 @@ function firstImports({ name, isEntry }) {
   if (!isEntry) return "";
   // A tracer that begins at that entry must also meet the one that Node loads.
   const files = [VERSION_CHECK, ...(name === "for-bundlers" ? ["index.js"] : [])];
-  return files.map((file) => `import "./${relative(dirname(name), file)}";`).join("\n");
+  return files.map((file) => `import ${specifierOf(file, name)};`).join("\n");
 }
 
 export async function bundleEntries() {
   rmSync(join(DIST, "bundled"), { recursive: true, force: true });
   // The command imports entries of the library, so it comes before those are replaced.
-  await bundle(["cli/main"], (id) => process.env.X === "1" && isPackage(id), {
+  await bundle(["cli/program"], (id) => process.env.X === "1" && isPackage(id), {
     chunkFileNames: "bundled/command/[name].js",
   });
   await bundle(["redis/scripts/worker"], isPackage, { codeSplitting: false });

@@ -1,7 +1,7 @@
 // Goal: the code follows the architecture: valid imports, and no banned features. Method: read the
 // project's files. Every error names the place and the fix.
 import { describe, expect, it } from "vitest";
-import { ENTRIES } from "../../scripts/bundles/entries.mjs";
+import { LIBRARY_ENTRIES } from "../../scripts/bundles.mjs";
 import { importsOf, lineOf, type ProjectFile, projectFiles, withoutCommentsAndStrings } from "./project.ts";
 
 const files = projectFiles();
@@ -92,7 +92,7 @@ describe("imports", () => {
   });
 
   it("reach every file of src from an entry point", () => {
-    const entries = new Set([...ENTRIES.map((name) => `src/${name}.ts`), "src/storage/index.ts", "src/cli/main.ts"]);
+    const entries = new Set([...LIBRARY_ENTRIES.map((name) => `src/${name}.ts`), "src/storage/index.ts", "src/cli/main.ts"]);
     // Started as a thread, by its address.
     entries.add("src/redis/scripts/worker.ts");
     const imported = new Set(files.flatMap((file) => importsOf(file, files).map((target) => target.path)));
