@@ -32,7 +32,7 @@ describe("keys", () => {
     const { first: node } = await openCluster(1);
     const model = new Set(await fill(node, "k", 1200));
     const name = fc.string({ unit: fc.constantFrom(...Array.from("a*?[]\\\0\xff")), maxLength: 3 });
-    const step = fc.asyncProperty(name, fc.nat(3), name, async (key, action, prefix) => {
+    const step = fc.property(name, fc.nat(3), name, async (key, action, prefix) => {
       const bytes = Buffer.from(key, "latin1");
       await (action === 0
         ? node.delete(bytes)

@@ -42,7 +42,7 @@ describe("a range", () => {
         values: fc.boolean(),
         limit: fc.constantFrom(7, 40, 300, Infinity),
       });
-      const holds = fc.asyncProperty(
+      const holds = fc.property(
         fc.oneof(bounds, fc.record({ prefix: names(1) })) as typeof bounds,
         shapes,
         async (given, shape) => {
@@ -88,7 +88,7 @@ describe("a range", () => {
       expect(() => node.range({ cursor, ...wrong })).toThrow(INVALID);
   });
 
-  it("takes no cursor in which a character was changed", () => {
+  it("takes no cursor in which a character was changed", async () => {
     const span = { low: "u", high: "v", reverse: false };
     const holds = fc.property(names(9), fc.nat(), fc.string({ maxLength: 2 }), (name, place, other) => {
       const cursor = cursorOf({ ...span, low: `u${name}` });
@@ -96,7 +96,7 @@ describe("a range", () => {
       expect(spanFrom(span, cursor).low).toBe(`u${name}`);
       if (changed !== cursor) expect(() => spanFrom(span, changed)).toThrow(INVALID);
     });
-    fc.assert(holds);
+    await fc.assert(holds);
   });
 });
 

@@ -115,7 +115,7 @@ it.each([
     durability: "none",
   } as const;
   const model: Model = new Map();
-  const property = fc.asyncProperty(steps, fc.boolean(), async (sequence, ordered) => {
+  const property = fc.property(steps, fc.boolean(), async (sequence, ordered) => {
     const store = await openStore({ ...options, ordered });
     await play(store, model, sequence).finally(() => store.close());
   });
@@ -123,7 +123,7 @@ it.each([
   await fc.assert(property, { numRuns: Number(process.env["PLOGDB_SEEDS"] ?? (LONG ? 1000 : 30)), endOnFailure: true });
 });
 
-it("a journal is read as it was written, and other bytes are refused or give valid writes", () => {
+it("a journal is read as it was written, and other bytes are refused or give valid writes", async () => {
   const property = fc.property(writes, fc.uint8Array({ maxLength: 64 }), (changes, noise) => {
     const written = changes.map(([key, value]) =>
       value === null ? deletionOf(keyOf(key)) : putOf(keyOf(key), Uint8Array.from(bytes(value)), headerOf(noise)),
@@ -133,5 +133,5 @@ it("a journal is read as it was written, and other bytes are refused or give val
     if (written.length > 0) expect(decodeJournal(journal.subarray(0, -1))).toBeNull();
     for (const { key } of decodeJournal(noise) ?? []) expect(key).not.toBe("");
   });
-  fc.assert(property, { numRuns: 40 });
+  await fc.assert(property, { numRuns: 40 });
 });

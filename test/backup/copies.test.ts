@@ -84,7 +84,7 @@ it("copies one state of a structure whose pages are freed meanwhile, and reads n
   spool.close();
 });
 
-it("reads a part of a structure, or refuses it", () => {
+it("reads a part of a structure, or refuses it", async () => {
   const text = fc.uint8Array().map((bytes) => Buffer.from(bytes).toString("latin1"));
   const property = fc.property(text, fc.array(fc.tuple(text, text)), (meta, elements) => {
     const tree = Tree.open(null, new Map());
@@ -94,7 +94,7 @@ it("reads a part of a structure, or refuses it", () => {
     expect(readPart(part)).toEqual({ isLast: true, meta, elements: tree.range(0, tree.size) });
     expect(readPart(part.subarray(0, -1))).toBeNull();
   });
-  fc.assert(property, { seed: SEED });
+  await fc.assert(property, { seed: SEED });
 });
 
 const MUTANTS = ["only-new-intents", "only-present-intents", "no-records", "hidden-restarts"] as const;

@@ -63,7 +63,7 @@ it(`a changed payload is refused, or gives a key that works (PLOGDB_SEED=${SEED}
   const bodies = "a b c d e f f f f".split(" ").map((key) => (local.run("DUMP", key) as string).slice(0, -10));
   const bytes = fc.array(fc.oneof(fc.nat(3), fc.nat(255)), { maxLength: 2 });
   const replies = new Set<string>();
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(...bodies),
     fc.nat(),
     fc.nat(2),

@@ -67,7 +67,7 @@ it.runIf(hasRedis)(`reads old and new encodings as Redis does (PLOGDB_SEED=${SEE
   const { client } = await startRedis(["--enable-debug-command", "yes", "--hash-max-listpack-value", "99999"]);
   await client.must("DEBUG", "SET-SKIP-CHECKSUM-VALIDATION", "1");
   const types = fc.constantFrom(...Object.entries(OLDER));
-  const property = fc.asyncProperty(types, fc.uniqueArray(word, { minLength: 1 }), async ([type, encode], words) => {
+  const property = fc.property(types, fc.uniqueArray(word, { minLength: 1 }), async ([type, encode], words) => {
     const older = `${byte(Number(type))}${encode(words)}\x09${"\0".repeat(9)}`;
     await client.must("RESTORE", "k", "0", older, "REPLACE");
     for (const dump of [older, (await client.must("DUMP", "k")) as string]) {
@@ -77,7 +77,7 @@ it.runIf(hasRedis)(`reads old and new encodings as Redis does (PLOGDB_SEED=${SEE
   await fc.assert(property, { seed: SEED, numRuns: 200 });
 });
 
-it(`reads a changed value or calls it damaged (PLOGDB_SEED=${SEED})`, () => {
+it(`reads a changed value or calls it damaged (PLOGDB_SEED=${SEED})`, async () => {
   const words = ["a", "-1", "5", "70000", "x".repeat(70)];
   const older = Object.entries(OLDER).map(
     ([type, encode]) => `REDIS0004${byte(Number(type))}\x01k${encode(words)}\xff`,
@@ -93,15 +93,15 @@ it(`reads a changed value or calls it damaged (PLOGDB_SEED=${SEED})`, () => {
       expect(error).toMatchObject({ exitCode: 3 });
     }
   });
-  fc.assert(property, { seed: SEED, numRuns: 1000, plugins: [fc.unbiased()] });
+  await fc.assert(property, { seed: SEED, numRuns: 1000, plugins: [fc.unbiased()] });
 });
 
-it("reads a payload that it has written, and no changed one", () => {
+it("reads a payload that it has written, and no changed one", async () => {
   const property = fc.property(word, fc.nat(), (text, place) => {
     const payload = payloadOf(rdbString(text));
     const at = place % payload.length;
     expect(openPayload(payload)?.body.text()).toBe(text);
     expect(openPayload(payload.with(at, ~(payload[at] ?? 0)))).toBeNull();
   });
-  fc.assert(property, { seed: SEED });
+  await fc.assert(property, { seed: SEED });
 });

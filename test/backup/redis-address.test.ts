@@ -51,7 +51,7 @@ describe("an address", () => {
     expect(() => parseRedisAddress(text)).toThrow(/^(?!.*secret).*redis:\/\/HOST:PORT/);
   });
 
-  it("carries any password, encoded or not", () => {
+  it("carries any password, encoded or not", async () => {
     const passwords = fc.oneof(fc.string(), fc.string({ unit: fc.constantFrom(..."%4a@:/?#\n\0 é密".split("")) }));
     const property = fc.property(passwords, (password) => {
       const forms = [encodeURIComponent(password), ...(/%[\da-f]{2}/i.test(password) ? [] : [password])];
@@ -59,7 +59,7 @@ describe("an address", () => {
       for (const form of forms)
         expect(parseRedisAddress(`redis://me:${form}@host`)).toMatchObject({ host: "host", login });
     });
-    fc.assert(property, { numRuns: 1000 });
+    await fc.assert(property, { numRuns: 1000 });
   });
 });
 

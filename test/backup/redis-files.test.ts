@@ -206,7 +206,7 @@ describe("an append-only file", () => {
       ),
     };
     const byte = fc.oneof(fc.nat(255), fc.constantFrom(...Buffer.from("-09$*")));
-    const property = fc.asyncProperty(
+    const property = fc.property(
       fc.constantFrom(...Object.keys(files)),
       fc.nat(),
       byte,

@@ -7,8 +7,8 @@ import { ByteReader, ByteWriter, joinPieces } from "../../src/base/cursor.ts";
 const u53 = fc.oneof(fc.maxSafeNat(), fc.constantFrom(0, 127, 128, 2 ** 32 - 1, 2 ** 32, Number.MAX_SAFE_INTEGER));
 
 describe("byte cursors", () => {
-  it("return what was written, in order, however the buffer grows", () => {
-    fc.assert(
+  it("return what was written, in order, however the buffer grows", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.tuple(u53, fc.uint8Array({ maxLength: 300 }), fc.string({ unit: "binary-ascii", maxLength: 20 }))),
         (items) => {
@@ -85,8 +85,8 @@ describe("byte cursors", () => {
     expect(fixed.failed).toBe(true);
   });
 
-  it("never read beyond the end, and return zeros after a failure", () => {
-    fc.assert(
+  it("never read beyond the end, and return zeros after a failure", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), fc.array(fc.nat(5), { maxLength: 30 }), (bytes, calls) => {
         const reader = new ByteReader(bytes);
         for (const call of calls) {

@@ -13,7 +13,7 @@ it("the engine computes the CRC32C of exactly the given view", () => {
   expect(() => crc32c("text" as never)).toThrow(TypeError);
 });
 
-it("notices a changed bit of the bytes or of their stored hash", () => {
+it("notices a changed bit of the bytes or of their stored hash", async () => {
   const known = Object.assign(new KnownHashes(), { checksumOf: crc32c });
   const lengths = fc.integer({ min: LEAST_KNOWN_BYTES - 2, max: 20_000 });
   const isExact = fc.property(lengths, fc.uint8Array({ minLength: 1 }), fc.nat(), (length, pattern, bit) => {
@@ -25,5 +25,5 @@ it("notices a changed bit of the bytes or of their stored hash", () => {
     bytes[at] = bytes.readUInt8(at) ^ (1 << (bit & 7));
     expect(known.hashOf(bytes, hash)).toBe(hashBytes(bytes));
   });
-  fc.assert(isExact);
+  await fc.assert(isExact);
 });

@@ -84,8 +84,8 @@ function encoded(one: CallMessage): Uint8Array {
   return out.copy();
 }
 
-it("a message arrives unchanged", () => {
-  fc.assert(
+it("a message arrives unchanged", async () => {
+  await fc.assert(
     fc.property(message, (one) => {
       expect(readMessage(CALL_MESSAGE, new ByteReader(encoded(one)))).toEqual(one);
     }),
@@ -93,8 +93,8 @@ it("a message arrives unchanged", () => {
   );
 });
 
-it("a changed message never throws, and names no key of the node itself", () => {
-  fc.assert(
+it("a changed message never throws, and names no key of the node itself", async () => {
+  await fc.assert(
     fc.property(message, fc.nat(), fc.nat(255), (one, at, byte) => {
       const changed = encoded(one);
       changed[at % changed.length] = byte;
@@ -106,9 +106,9 @@ it("a changed message never throws, and names no key of the node itself", () => 
   );
 });
 
-it("any text of a result survives as bytes", () => {
+it("any text of a result survives as bytes", async () => {
   const arrived = (text: string): unknown => fromText(Buffer.from(toText(text), "latin1").toString("latin1"));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ unit: "binary" }), (text) => arrived(text) === text),
     RUNS,
   );

@@ -91,8 +91,8 @@ function carriesUnchanged<T>(
   kind: "messages" | "controls" | "antiEntropy" | "collection",
   encode: (message: T, watermark: number) => Uint8Array,
 ): void {
-  it.each(Object.entries(arbitraries))("carries %s unchanged", (_, arbitrary) => {
-    fc.assert(
+  it.each(Object.entries(arbitraries))("carries %s unchanged", async (_, arbitrary) => {
+    await fc.assert(
       fc.property(arbitrary, fc.maxSafeNat(), (message, watermark) => {
         expect(receive(encode(message, watermark))).toEqual({ ...NOTHING, watermark, [kind]: [message] });
       }),
@@ -118,8 +118,8 @@ describe("a value that is read", () => {
 describe("a frame of messages", () => {
   carriesUnchanged(MESSAGES, "messages", (message, watermark) => frameOf([message], watermark));
 
-  it("carries many messages of many keys in order", () => {
-    fc.assert(
+  it("carries many messages of many keys in order", async () => {
+    await fc.assert(
       fc.property(fc.array(anyMessage, { maxLength: 20 }), (messages) => {
         expect(receive(frameOf(messages))).toEqual({ ...NOTHING, watermark: 7, messages });
       }),
@@ -203,8 +203,8 @@ describe("a frame of a collection", () => {
 });
 
 describe("a register", () => {
-  it("has the value that was written, and no other", () => {
-    fc.assert(
+  it("has the value that was written, and no other", async () => {
+    await fc.assert(
       fc.property(fc.maxSafeNat(), fc.maxSafeNat(), (attempt, horizon) => {
         expect(decodeRegister(encodeRegister({ attempt, horizon }))).toEqual({ attempt, horizon });
       }),
@@ -224,8 +224,8 @@ function changed(frame: Uint8Array, list: readonly { readonly at: number; readon
 }
 
 describe("reading a malformed frame", () => {
-  it("never throws and yields nothing out of range, however the frame was changed", () => {
-    fc.assert(
+  it("never throws and yields nothing out of range, however the frame was changed", async () => {
+    await fc.assert(
       fc.property(fc.array(anyMessage, { minLength: 1, maxLength: 4 }), changes, (messages, list) => {
         const received = receive(changed(frameOf(messages), list));
         expectInRange(received.messages, "messages");
@@ -235,8 +235,8 @@ describe("reading a malformed frame", () => {
     );
   });
 
-  it("reports a frame that was cut, after its complete messages", () => {
-    fc.assert(
+  it("reports a frame that was cut, after its complete messages", async () => {
+    await fc.assert(
       fc.property(fc.array(anyMessage, { minLength: 1, maxLength: 3 }), fc.nat(), (messages, cut) => {
         const payload = frameOf(messages);
         const received = receive(payload.subarray(0, cut % payload.length));
@@ -247,12 +247,12 @@ describe("reading a malformed frame", () => {
     );
   });
 
-  it("reports a frame of one message that was cut or extended", () => {
+  it("reports a frame of one message that was cut or extended", async () => {
     const frames = fc.oneof(
       anyControl.map((control) => writer.control(1, control).slice()),
       anyAntiEntropyMessage.map((message) => joinPieces(writer.antiEntropy(1, message))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(frames, fc.nat(), (payload, cut) => {
         const bad = { controls: [], antiEntropy: [], collection: [], bad: [expect.any(String)] };
         expect(receive(payload.subarray(0, cut % payload.length))).toMatchObject(bad);
@@ -262,8 +262,8 @@ describe("reading a malformed frame", () => {
     );
   });
 
-  it("yields no state of a key that is out of range, however the frame was changed", () => {
-    fc.assert(
+  it("yields no state of a key that is out of range, however the frame was changed", async () => {
+    await fc.assert(
       fc.property(anyAntiEntropyMessage, changes, (message, list) => {
         const received = receive(changed(joinPieces(writer.antiEntropy(1, message)), list));
         for (const one of received.antiEntropy) {
@@ -277,7 +277,7 @@ describe("reading a malformed frame", () => {
     );
   });
 
-  it("never throws on noise", () => {
+  it("never throws on noise", async () => {
     const head = fc.constantFrom(
       new Uint8Array(0),
       new Uint8Array([1, 0, 0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0]),
@@ -285,7 +285,7 @@ describe("reading a malformed frame", () => {
       new Uint8Array([3, 0, 0, 0, 0, 0, 0, 0, 0, 1]),
       new Uint8Array([4, 0, 0, 0, 0, 0, 0, 0, 0]),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(head, fc.uint8Array({ maxLength: 200 }), (start, noise) => {
         const received = receive(new Uint8Array([...start, ...noise]));
         expectInRange(received.messages, "messages");

@@ -114,17 +114,17 @@ function expectUsable({ id, members, losses, sinceMs, expiryMs, parts }: Commit)
 }
 
 describe("a commit", () => {
-  it("is read as it was made", () => {
-    fc.assert(
+  it("is read as it was made", async () => {
+    await fc.assert(
       fc.property(commit, (one) => {
         expect(decodeCommit(one.bytes)).toEqual(one);
       }),
     );
   });
 
-  it("is usable or refused, whatever its bytes are", () => {
+  it("is usable or refused, whatever its bytes are", async () => {
     const bytes = commit.map((one) => one.bytes);
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(bytes, 1), (given) => {
         const found = decodeCommit(given);
         if (found !== null) expectUsable(found);
@@ -135,16 +135,16 @@ describe("a commit", () => {
 });
 
 describe("a frame of joint commits", () => {
-  it.each(Object.entries(MESSAGES))("carries %s unchanged", (_, arbitrary) => {
-    fc.assert(
+  it.each(Object.entries(MESSAGES))("carries %s unchanged", async (_, arbitrary) => {
+    await fc.assert(
       fc.property(arbitrary, fc.maxSafeNat(), (message, watermark) => {
         expect(receive(frameOf([message], watermark))).toEqual({ watermark, joint: [message], bad: [] });
       }),
     );
   });
 
-  it("carries several messages in order, whose bytes outlive it", () => {
-    fc.assert(
+  it("carries several messages in order, whose bytes outlive it", async () => {
+    await fc.assert(
       fc.property(messages, (all) => {
         const payload = frameOf(all);
         const received = receive(payload);
@@ -154,8 +154,8 @@ describe("a frame of joint commits", () => {
     );
   });
 
-  it("yields only whole messages when it is cut", () => {
-    fc.assert(
+  it("yields only whole messages when it is cut", async () => {
+    await fc.assert(
       fc.property(messages, fc.nat(), (all, cut) => {
         const payload = frameOf(all);
         const length = cut % payload.length;
@@ -166,9 +166,9 @@ describe("a frame of joint commits", () => {
     );
   });
 
-  it("yields only messages that fit the group, whatever its bytes are", () => {
+  it("yields only messages that fit the group, whatever its bytes are", async () => {
     const frames = messages.map((all) => frameOf(all));
-    fc.assert(
+    await fc.assert(
       fc.property(damaged(frames, frameOf([]).length), (payload) => {
         const { joint, bad } = receive(payload);
         expect(bad.length).toBeLessThanOrEqual(1);
@@ -203,8 +203,8 @@ describe("a frame of joint commits", () => {
 });
 
 describe("a list of verdicts", () => {
-  it("is read as it was written, but not if it was cut or extended", () => {
-    fc.assert(
+  it("is read as it was written, but not if it was cut or extended", async () => {
+    await fc.assert(
       fc.property(runs, fc.nat(), (all, cut) => {
         const bytes = encodeVerdicts(all);
         expect(decodeVerdicts(bytes)).toEqual(all);
@@ -214,8 +214,8 @@ describe("a list of verdicts", () => {
     );
   });
 
-  it("can be written again or is refused, whatever its bytes are", () => {
-    fc.assert(
+  it("can be written again or is refused, whatever its bytes are", async () => {
+    await fc.assert(
       fc.property(damaged(runs.map(encodeVerdicts), 1), (bytes) => {
         const found = decodeVerdicts(bytes);
         if (found !== null) expect(decodeVerdicts(encodeVerdicts(found))).toEqual(found);

@@ -36,8 +36,8 @@ function encoded(call: KeyCall): Uint8Array {
   return out.copy();
 }
 
-it("an operation on a key of another node, and its outcome, arrive unchanged", () => {
-  fc.assert(
+it("an operation on a key of another node, and its outcome, arrive unchanged", async () => {
+  await fc.assert(
     fc.property(fc.array(anyCall, { minLength: 1, maxLength: 4 }), (calls) => {
       const message = new Uint8Array(Buffer.concat(calls.map(encoded)));
       expect(decodeKeyCalls(new ByteReader(message))).toEqual(calls);
@@ -45,8 +45,8 @@ it("an operation on a key of another node, and its outcome, arrive unchanged", (
   );
 });
 
-it("a changed message never throws, and can name only keys of clients", () => {
-  fc.assert(
+it("a changed message never throws, and can name only keys of clients", async () => {
+  await fc.assert(
     fc.property(anyCall, fc.nat(), fc.nat(255), fc.nat(), (call, at, byte, length) => {
       const bytes = encoded(call);
       bytes[at % bytes.length] = byte;

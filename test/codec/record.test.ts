@@ -286,7 +286,7 @@ describe("a record", () => {
     expect(classOf(promised(1, null))).toBe(CLASS_NOTHING);
   });
 
-  it("is decoded as it was encoded, at the limits of every range", () => {
+  it("is decoded as it was encoded, at the limits of every range", async () => {
     // Rounds are written plus one, because NO_BALLOT is zero. So the highest one is one below the limit.
     const last = Number.MAX_SAFE_INTEGER - 1;
     const wide = fc.oneof(
@@ -296,7 +296,7 @@ describe("a record", () => {
       fc.constant(last),
     );
     const ballot = fc.record({ round: wide, replica: fc.nat(REPLICAS - 1), incarnation: wide });
-    fc.assert(
+    await fc.assert(
       fc.property(
         ballot,
         ballot,
@@ -315,9 +315,9 @@ describe("a record", () => {
     );
   });
 
-  it("never throws and yields nothing out of range, however its header was changed", () => {
+  it("never throws and yields nothing out of range, however its header was changed", async () => {
     const change = fc.record({ at: fc.nat(RECORD_HEADER_BYTES - 1), byte: fc.nat(255) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(change, { minLength: 1, maxLength: 5 }), fc.boolean(), (changes, below) => {
         let one = top;
         let two = base;
@@ -341,11 +341,11 @@ describe("a record", () => {
     );
   });
 
-  it("gives the same vote from its header as from the whole record (P31)", () => {
+  it("gives the same vote from its header as from the whole record (P31)", async () => {
     const standing = fc.record({ learner: fc.boolean(), votesFrom: fc.nat(7), loss: fc.nat(3) });
     const disk = fc.record({ loss: fc.constant(3), lossAll: fc.nat(3), lossOpen: fc.boolean() });
     const places = fc.constantFrom("none", "base", "both", "flagged");
-    fc.assert(
+    await fc.assert(
       fc.property(standing, standing, disk, places, (below, above, losses, place) => {
         const context = { ...CONTEXT, ...losses };
         const low = slotOf({ ...learned(BASE), ...below });
@@ -362,7 +362,7 @@ describe("a record", () => {
   });
 });
 
-it("an outline has the fields of its entry, and changes no voting right (P36)", () => {
+it("an outline has the fields of its entry, and changes no voting right (P36)", async () => {
   let outlines = 0;
   const expiry = fc.oneof(fc.constant(0), fc.integer({ min: 1, max: 2 ** 43 }));
   const fields = fc.record({ position: fc.integer({ min: 1, max: 2 ** 40 }), older: fc.nat(900), expiryMs: expiry });
@@ -381,6 +381,6 @@ it("an outline has the fields of its entry, and changes no voting right (P36)", 
     expect(chosen.expiryMs).toBe(Math.ceil(expiryMs / 4) * 4);
     expect(() => chosen.bytes).toThrow(/P36/);
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
   expect(outlines).toBeGreaterThan(200);
 });

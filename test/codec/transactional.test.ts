@@ -111,8 +111,8 @@ describe("an entry", () => {
 
   const entries = fc.record({ kind, transactions, value }).map(entryOf);
 
-  it("keeps its kind and fields, and its header shows them", () => {
-    fc.assert(
+  it("keeps its kind and fields, and its header shows them", async () => {
+    await fc.assert(
       fc.property(entries, (entry) => {
         const header = headerOf(entry);
         expect(decodeEntry(entry.bytes)).toEqual(entry);
@@ -126,8 +126,8 @@ describe("an entry", () => {
     );
   });
 
-  it("with a wrong byte is refused, or can be copied into the next entry", () => {
-    fc.assert(
+  it("with a wrong byte is refused, or can be copied into the next entry", async () => {
+    await fc.assert(
       fc.property(entries, fc.nat(), fc.nat(255), ({ bytes }, at, byte) => {
         const entry = decodeEntry(bytes.with(at % bytes.length, byte));
         if (entry !== null) expect(decodeEntry(makeEntry(entry, []).bytes)?.transactions).toEqual(entry.transactions);
@@ -138,8 +138,8 @@ describe("an entry", () => {
 });
 
 describe("a call of a transaction", () => {
-  it("arrives as it was sent, and is dropped if it was cut", () => {
-    fc.assert(
+  it("arrives as it was sent, and is dropped if it was cut", async () => {
+    await fc.assert(
       fc.property(call, fc.nat(), (sent, cut) => {
         const out = new ByteWriter();
         encodeKeyCall(out, sent);

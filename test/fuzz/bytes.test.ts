@@ -36,13 +36,13 @@ const options =
 function fuzz<T>(claim: string, inputs: fc.Arbitrary<T>, check: (input: T) => void): void {
   it(
     `${claim} (seed ${seed})`,
-    () => {
+    async () => {
       let runs = 0;
       const counted = (input: T): void => {
         runs++;
         check(input);
       };
-      fc.assert(fc.property(inputs, counted), options);
+      await fc.assert(fc.property(inputs, counted), options);
       expect(runs).toBeGreaterThanOrEqual(seconds > 0 ? 1 : RUNS);
       if (seconds > 0) console.log(`${claim}: ${runs} runs, seed ${seed}`);
     },

@@ -101,8 +101,8 @@ describe("the map of a cluster whose slots were never moved", () => {
 });
 
 describe("a sequence of moves", () => {
-  it("keeps one holder for each slot, and never gives a slot back to a group", () => {
-    fc.assert(
+  it("keeps one holder for each slot, and never gives a slot back to a group", async () => {
+    await fc.assert(
       fc.property(fc.constantFrom(1, 3, 6), steps, (count, all) => {
         let map = changed(withGroup(fixedMap(placed(count).groups), ["n7", "n8", "n9"]));
         const samples = Array.from({ length: 17 }, (_, i) => Math.min(SLOTS - 1, i * 1000 + (i % 3)));

@@ -16,7 +16,7 @@ function ordered(nodes: number) {
   return { map: fixedMap(placement.groups), order };
 }
 
-it("gives each group an equal share of the bytes", () => {
+it("gives each group an equal share of the bytes", async () => {
   const sizes = fc.record({
     nodes: fc.constantFrom(6, 12, 30),
     seed: fc.nat(1e6),
@@ -24,7 +24,7 @@ it("gives each group an equal share of the bytes", () => {
     heavy: fc.integer({ min: 1, max: 30 }),
     part: fc.integer({ min: 1, max: SLOTS }),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(sizes, ({ nodes, seed, heavy, part }) => {
       const { map, order } = ordered(nodes);
       const bytes = Array.from(

@@ -193,10 +193,10 @@ describe("the plan", () => {
     expect(parseMap(mapText(back))).toEqual(back);
   });
 
-  it("reaches every order, however the orders change in between", () => {
+  it("reaches every order, however the orders change in between", async () => {
     const kinds = fc.constantFrom("add", "add", "remove", "exchange", "pin", "copies", "bytes", "rebalance", "pause");
     const orders = fc.array(fc.record({ kind: kinds, seed: fc.nat(1e9), steps: fc.nat(12) }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(3, 6, 9), orders, (count, all) => {
         const { map, first } = begun(count);
         let now = map;

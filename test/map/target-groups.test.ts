@@ -49,14 +49,14 @@ describe("the groups of a cluster", () => {
     expect(targetGroups(nodesOf(501, OWN_ZONE), 3, [])).toBe("have 501 nodes; at most 500");
   });
 
-  it("have different members, in as many zones as possible, and no node is in too many", { tags: "slow" }, () => {
+  it("have different members, in as many zones as possible, and no node is in too many", { tags: "slow" }, async () => {
     const cluster = fc.record({
       copies: fc.constantFrom(3, 5),
       // Up to seven zones of any size.
       zones: fc.array(fc.nat(6), { minLength: 5, maxLength: 40 }),
       changes: fc.array(fc.nat(1e6), { maxLength: 4 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(cluster, ({ copies, zones, changes }) => {
         let nodes = nodesOf(zones.length, (i) => String(zones[i]));
         let groups = targetGroups(nodes, copies, []);

@@ -30,9 +30,9 @@ function cutAt(stream: Buffer, cuts: readonly number[]): Buffer[] {
 }
 
 describe("the frame parser", () => {
-  it("yields the frames of a stream, however it is cut", () => {
+  it("yields the frames of a stream, however it is cut", async () => {
     const frame = fc.record({ kind: fc.nat(255), payload: fc.uint8Array({ maxLength: 100 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(frame, { maxLength: 8 }), fc.array(fc.nat(), { maxLength: 12 }), (sent, cuts) => {
         const stream = Buffer.concat(sent.map(({ kind, payload }) => encodeFrame(kind, payload)));
         const { parser, frames, kinds } = parserOf();
@@ -84,8 +84,8 @@ describe("the frame parser", () => {
     expect(frames.map(String)).toEqual(["one", "two"]);
   });
 
-  it("never returns a frame with a changed byte", () => {
-    fc.assert(
+  it("never returns a frame with a changed byte", async () => {
+    await fc.assert(
       fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 50 }),
         fc.nat(),
@@ -103,8 +103,8 @@ describe("the frame parser", () => {
     );
   });
 
-  it("never throws on random bytes and returns no frame", () => {
-    fc.assert(
+  it("never throws on random bytes and returns no frame", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 60 }), { maxLength: 6 }), (pieces) => {
         const { parser, frames } = parserOf();
         for (const piece of pieces) parser.push(Buffer.from(piece));

@@ -53,9 +53,9 @@ describe("a hello", () => {
     expect(decodeGreeting(Buffer.from("GET / HTTP/1.1\r\n"))).toBe("not a peer of this protocol");
   });
 
-  it("never makes the decoder throw when it was cut or changed", () => {
+  it("never makes the decoder throw when it was cut or changed", async () => {
     const whole = encodeGreeting(helloOf(1), 3).slice();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(whole.length), fc.nat(whole.length - 1), fc.nat(255), (cut, at, byte) => {
         expect(typeof decodeGreeting(whole.subarray(0, cut))).toBe(cut === whole.length ? "object" : "string");
         const changed = whole.slice();

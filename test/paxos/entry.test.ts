@@ -35,7 +35,7 @@ const plainEntry = fc
   .map((all) => all.map((one) => plainRequest(...one)).sort((a, b) => b.position - a.position))
   .map((requests) => makeEntry({ ...GENESIS, position: 9, tombstone: false, value: Uint8Array.of(0x80, 1) }, requests));
 
-it("copying the bytes of a list gives the same entry as encoding its requests", () => {
+it("copying the bytes of a list gives the same entry as encoding its requests", async () => {
   let copied = 0;
   const same = fc.property(fc.oneof(plainEntry, entryAt(9)), fc.nat(2), fc.nat(), (base, replica, counter) => {
     const { requests, coveredFrom } = carryWindow(base);
@@ -45,14 +45,14 @@ it("copying the bytes of a list gives the same entry as encoding its requests", 
     expect(decodeEntry(next.bytes)?.value).toEqual(next.value);
     if ((carriedBytes(base, coveredFrom)?.older.count ?? 0) > 0) copied++;
   });
-  fc.assert(same, { numRuns: 1000 });
+  await fc.assert(same, { numRuns: 1000 });
   expect(copied).toBeGreaterThan(100);
 });
 
 describe("an entry from a peer", () => {
-  it("is refused, or its list of requests can be carried on", () => {
+  it("is refused, or its list of requests can be carried on", async () => {
     let passed = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(entryAt(9), plainEntry), fc.array(change, { maxLength: 3 }), (entry, changes) => {
         const bytes = entry.bytes.slice();
         for (const { at, byte } of changes) bytes[at % bytes.length] = byte;

@@ -5,7 +5,7 @@ import { bitAt, countOnes } from "../../src/redis/commands/bits/bit-string.ts";
 import { addedToDense, estimateOfDense, isDense, Sketch } from "../../src/redis/commands/bits/sketch.ts";
 import { LocalCommands } from "../support/local-commands.ts";
 
-it("adds to a dense sketch as the unpacked sketch does", () => {
+it("adds to a dense sketch as the unpacked sketch does", async () => {
   const sketch = new Sketch();
   for (let element = 0; element < 5000; element++) sketch.add(String(element));
   expect(isDense(sketch.encode())).toBe(true);
@@ -17,26 +17,26 @@ it("adds to a dense sketch as the unpacked sketch does", () => {
     expect(Buffer.compare(added ?? stored, sketch.encode())).toBe(0);
     expect(stored.equals(before)).toBe(true);
   });
-  fc.assert(isAlike);
+  await fc.assert(isAlike);
 });
 
-it("estimates a sketch without empty or full registers by their harmonic mean", () => {
+it("estimates a sketch without empty or full registers by their harmonic mean", async () => {
   const isAlike = fc.property(fc.array(fc.integer({ min: 1, max: 20 }), { minLength: 4, maxLength: 4 }), (ranks) => {
     const four = ranks.reduce((bits, rank) => bits * 64 + rank);
     const bytes = Buffer.concat([Buffer.alloc(16), Buffer.alloc(12_288, Buffer.of(four, four >> 8, four >> 16))]);
     const mean = 4 / ranks.reduce((sum, rank) => sum + 2 ** -rank, 0);
     expect(estimateOfDense(bytes)).toBe(Math.round((16_384 * mean) / (2 * Math.LN2)));
   });
-  fc.assert(isAlike);
+  await fc.assert(isAlike);
 });
 
-it("counts the ones of any range of bits", () => {
+it("counts the ones of any range of bits", async () => {
   const isAlike = fc.property(fc.uint8Array({ minLength: 20 }), fc.nat(80), fc.nat(300), (all, from, length) => {
     const bytes = all.subarray(1);
     const ones = Array.from({ length }, (_, at) => bitAt(bytes, from + at)).filter(Boolean);
     expect(countOnes(bytes, from, from + length)).toBe(ones.length);
   });
-  fc.assert(isAlike);
+  await fc.assert(isAlike);
 });
 
 it.each([0, 8191, 8192, 8200, 799_999])("BITPOS finds the bit %i of a long bitmap", (offset) => {

@@ -9,10 +9,10 @@ function expectCopies(messages: readonly unknown[]): void {
     expect(unpacker.unpack(structuredClone(packer.pack(message)))).toEqual(structuredClone(message));
 }
 
-it("copies any values, also under odd names", () => {
+it("copies any values, also under odd names", async () => {
   const key = fc.constantFrom("a", "b", "0", "", '"', "__proto__", "constructor", "toString");
   const any = fc.anything({ key, withMap: true, withSet: true, withTypedArray: true, withBigInt: true });
-  fc.assert(fc.property(fc.array(any), expectCopies), { numRuns: 300 });
+  await fc.assert(fc.property(fc.array(any), expectCopies), { numRuns: 300 });
 });
 
 it("copies long messages, and more kinds of objects than it keeps", () => {

@@ -40,8 +40,8 @@ const command = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxL
 const cuts = fc.array(fc.nat(100_000), { maxLength: 40 });
 
 describe("the parser", () => {
-  it("returns the same commands for every split of the bytes", () => {
-    fc.assert(
+  it("returns the same commands for every split of the bytes", async () => {
+    await fc.assert(
       fc.property(fc.array(command, { minLength: 1, maxLength: 8 }), cuts, (commands, places) => {
         const bytes = Buffer.concat(commands.map(encodeCommand));
         const wanted = commands.map((args) => args.map((arg) => Buffer.from(arg).toString("latin1")));
@@ -61,7 +61,7 @@ describe("the parser", () => {
     expect(parse([bytes])).toEqual({ commands: wanted, error: "" });
   });
 
-  it("fails or waits on garbage, equally for every split of it", () => {
+  it("fails or waits on garbage, equally for every split of it", async () => {
     const piece = fc.oneof(
       fc.uint8Array({ maxLength: 40 }),
       fc
@@ -78,7 +78,7 @@ describe("the parser", () => {
         )
         .map((text) => Uint8Array.from(Buffer.from(text))),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(piece, { maxLength: 12 }), cuts, (pieces, places) => {
         const bytes = Buffer.concat(pieces);
         expect(parse(cut(bytes, places))).toEqual(parse([bytes]));

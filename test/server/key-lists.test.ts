@@ -55,17 +55,17 @@ async function scan(clients: readonly RespClient[], ...options: string[]): Promi
   return { keys: pages.flat().sort(), calls: pages.length };
 }
 
-it("derives a prefix that all matches of a pattern have, and a pattern for exactly one prefix", () => {
+it("derives a prefix that all matches of a pattern have, and a pattern for exactly one prefix", async () => {
   const word = fc.string({ unit: fc.constantFrom(...Array.from("a*?[]\\")), maxLength: 4 });
   const property = fc.property(word, word, word, (pattern, visible, key) => {
     const isMatch = globMatches(pattern, key) && globMatches(visible, key);
     if (new NameFilter({ database: 0, pattern, visible: [visible] }).matches(userKey(key)) !== isMatch) return false;
     return globMatches(patternOfPrefix(pattern), key) === key.startsWith(pattern);
   });
-  fc.assert(property, { numRuns: 10_000 });
+  await fc.assert(property, { numRuns: 10_000 });
 });
 
-it("joins the pages of members that differ, with each key once, and doubts the keys that one lacks", () => {
+it("joins the pages of members that differ, with each key once, and doubts the keys that one lacks", async () => {
   const member = fc.record({ held: fc.uniqueArray(fc.nat(30)), size: fc.integer({ min: 1, max: 12 }) });
   const keyOf = (number: number) => userKey(String(number));
   const property = fc.property(fc.array(member, { minLength: 1, maxLength: 3 }), (members) => {
@@ -85,7 +85,7 @@ it("joins the pages of members that differ, with each key once, and doubts the k
       all.map((one) => `${keyOf(one)} ${members.some(({ held }) => !held.includes(one))}`).sort(),
     );
   });
-  fc.assert(property, { numRuns: 500 });
+  await fc.assert(property, { numRuns: 500 });
 });
 
 it("pays neither for other prefixes nor for other databases nor for deleted keys", { tags: "slow" }, async () => {

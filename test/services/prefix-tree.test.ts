@@ -5,7 +5,7 @@ import { PrefixTree } from "../../src/services/keys/prefix-tree.ts";
 
 const name = fc.string({ unit: fc.constantFrom("a", "b"), maxLength: 5 });
 
-it("finds the items under all prefixes of a name, after any additions and deletions", () => {
+it("finds the items under all prefixes of a name, after any additions and deletions", async () => {
   const holds = fc.property(fc.array(fc.tuple(fc.boolean(), name), { size: "medium" }), name, (changes, wanted) => {
     const tree = new PrefixTree<string>();
     const present = new Set<string>();
@@ -15,5 +15,5 @@ it("finds the items under all prefixes of a name, after any additions and deleti
     }
     expect(tree.find(wanted)).toEqual([...present].filter((prefix) => wanted.startsWith(prefix)).sort());
   });
-  fc.assert(holds);
+  await fc.assert(holds);
 });

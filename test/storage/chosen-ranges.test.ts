@@ -5,7 +5,7 @@ import { ChosenRanges, decodeBounds, encodeBounds } from "../../src/storage/chos
 
 const RUNS = { numRuns: 200 };
 
-it("leaves out every undecided LSN, and no other while they are few", () => {
+it("leaves out every undecided LSN, and no other while they are few", async () => {
   const steps = fc.array(fc.array(fc.integer({ min: 1, max: 500 }), { maxLength: 40, size: "max" }));
   const property = fc.property(fc.nat(400), steps, (watermark, all) => {
     const ranges = new ChosenRanges(watermark);
@@ -18,14 +18,14 @@ it("leaves out every undecided LSN, and no other while they are few", () => {
     expect(covered.filter((lsn) => !decided.includes(lsn))).toEqual([]);
     if (undecided.size < 60) expect(covered).toEqual(decided);
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });
 
-it("reads any bytes as whole, rising ranges", () => {
+it("reads any bytes as whole, rising ranges", async () => {
   const property = fc.property(fc.uint8Array({ maxLength: 30 }), (bytes) => {
     const bounds = decodeBounds(bytes);
     expect(bounds.length % 2).toBe(0);
     expect(bounds).toEqual(bounds.toSorted((a, b) => a - b));
   });
-  fc.assert(property, RUNS);
+  await fc.assert(property, RUNS);
 });

@@ -80,7 +80,7 @@ function standing({ position, header }: Stored): Standing & { readonly learner: 
   return { ...standingOf(position, head), learner: head.learner };
 }
 
-it("keeps what a voter has recorded, whatever is put next, in both stores alike", () => {
+it("keeps what a voter has recorded, whatever is put next, in both stores alike", async () => {
   const statuses = new Set<string>();
   const judge = (first: Stored, second: Stored): void => {
     const { status, top } = write(MEDIA.native, [first, second]);
@@ -91,6 +91,6 @@ it("keeps what a voter has recorded, whatever is put next, in both stores alike"
     if (held.learner || held.loss < standing(second).loss) expect(status).toBe("ok");
     else expect(isAtLeast(standing(top), held)).toBe(true);
   };
-  fc.assert(fc.property(records, records, judge), { numRuns: 300 });
+  await fc.assert(fc.property(records, records, judge), { numRuns: 300 });
   expect([...statuses].sort()).toEqual(["failed", "ok"]);
 });

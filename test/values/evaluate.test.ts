@@ -124,8 +124,8 @@ describe("evaluating operations", () => {
     expect(modelEvaluate(expire, { text: long, version: 3, expiryMs: 0 }, WALL).result).toBe(result);
   });
 
-  it("agrees with an independent model", () => {
-    fc.assert(
+  it("agrees with an independent model", async () => {
+    await fc.assert(
       fc.property(value, operation, (before, what) => {
         const model = modelEvaluate(
           what,
@@ -239,8 +239,8 @@ describe("evaluating operations", () => {
     expect(evaluate(conditional({ kind: "equal", value: last }), before, WALL).applied).toBe(false);
   });
 
-  it("folds operations to the same result as one by one (P15)", () => {
-    fc.assert(
+  it("folds operations to the same result as one by one (P15)", async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           operation.filter((one) => one.kind !== "expire-due"),

@@ -5,7 +5,7 @@ import { addInt64, fitsInt64 } from "../../src/values/int64.ts";
 
 const anyLength = fc.nat(63).chain((bits) => fc.bigInt(-(1n << BigInt(bits)), (1n << BigInt(bits)) - 1n));
 
-it("adds integers of any length, and reports an overflow", () => {
+it("adds integers of any length, and reports an overflow", async () => {
   const isExact = fc.property(anyLength, anyLength, (a, b) => {
     expect(addInt64(String(a), String(b))).toBe(fitsInt64(a + b) ? String(a + b) : null);
   });
@@ -14,5 +14,5 @@ it("adds integers of any length, and reports an overflow", () => {
     [2n ** 53n - 1n, 2n],
     [2n ** 63n - 1n, 1n],
   ];
-  fc.assert(isExact, { numRuns: 2000, examples });
+  await fc.assert(isExact, { numRuns: 2000, examples });
 });

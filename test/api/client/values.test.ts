@@ -7,16 +7,16 @@ const values = fc.anything({ maxDepth: 3, withBigInt: true, stringUnit: "binary"
 const encode = (value: unknown): Buffer => new Encoder(0, "request").encode(value);
 const decode = (bytes: Buffer): unknown => new Decoder(bytes, 0, "request").decode();
 
-it("returns what was encoded", () =>
-  fc.assert(
+it("returns what was encoded", async () =>
+  await fc.assert(
     fc.property(values, fc.uint8Array(), (value, bytes) => {
       const all = [value, bytes, Buffer.from(bytes), "\ud800"];
       expect(decode(encode(all))).toStrictEqual(all);
     }),
   ));
 
-it("returns a value or throws for damaged bytes, and changes no prototype", () =>
-  fc.assert(
+it("returns a value or throws for damaged bytes, and changes no prototype", async () =>
+  await fc.assert(
     fc.property(values, fc.nat(), fc.nat(255), (value, at, byte) => {
       const bytes = encode({ ["__proto__"]: { value } });
       bytes[at % bytes.length] = byte;

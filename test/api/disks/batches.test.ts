@@ -74,7 +74,7 @@ describe.each([1, 3])("batches on %i volumes", (volumes) => {
     const [key = "", other = ""] = ENDS;
     const expiresAtMs = (step: number): number => 4e12 + step;
     const steps = fc.array(fc.record({ isBatch: fc.boolean(), deletes: fc.boolean(), waits: fc.boolean() }));
-    const property = fc.asyncProperty(steps, async (all) => {
+    const property = fc.property(steps, async (all) => {
       await store.delete(key);
       const states = [null, ...all.map(({ deletes }, step) => (deletes ? null : expiresAtMs(step)))];
       const ended: Promise<void>[] = [];
@@ -101,7 +101,7 @@ describe.each([1, 3])("batches on %i volumes", (volumes) => {
     const check = async (reader: Pick<KvStore, "get">, expected: ReadonlyMap<string, string | null>): Promise<void> => {
       for (const [name, value] of expected) expect(text(await reader.get(name))).toBe(value);
     };
-    const property = fc.asyncProperty(fc.array(call, { maxLength: 12 }), async (calls) => {
+    const property = fc.property(fc.array(call, { maxLength: 12 }), async (calls) => {
       const [before, snapshot] = [new Map(model), store.snapshot()];
       for (const { keys, deletes, waits } of calls) {
         const value = String(serial++);

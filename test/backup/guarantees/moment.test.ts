@@ -110,7 +110,7 @@ it("is refused if the nodes note only transactions", { tags: "slow" }, async () 
   await expect(backup(cluster, join(temporaryDirectory(), "backup"))).rejects.toThrow(/runs plogdb 0.9.0/);
 });
 
-it("keeps its corrections like a Map, also beyond its memory", () => {
+it("keeps its corrections like a Map, also beyond its memory", async () => {
   const directory = temporaryDirectory();
   const writes = fc.array(fc.tuple(fc.nat(600), fc.oneof(fc.nat(50), fc.nat(30_000))), {
     maxLength: 1500,
@@ -129,5 +129,5 @@ it("keeps its corrections like a Map, also beyond its memory", () => {
     expect(keys.filter((key) => model.get(key)?.equals(spooled.get(key) ?? Buffer.of(0)) !== true)).toEqual([]);
     spooled.close();
   });
-  fc.assert(property, { numRuns: 8 });
+  await fc.assert(property, { numRuns: 8 });
 });

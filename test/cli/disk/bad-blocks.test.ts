@@ -87,7 +87,7 @@ it("a check names each damaged block", async () => {
   expect(lines.flatMap((line) => /at byte (\d+)/.exec(line)?.[1] ?? []).map(Number)).toEqual(offsets);
 });
 
-it("a list of any length is bounded, and covers and counts all its blocks", () => {
+it("a list of any length is bounded, and covers and counts all its blocks", async () => {
   const property = fc.property(fc.integer({ min: 1, max: 15_000 }), fc.constantFrom(1, 2), (count, step) => {
     const blocks = new BadBlocks();
     for (let i = 0; i < count; i++) blocks.add(i * step * 512, 512, "lost");
@@ -97,5 +97,5 @@ it("a list of any length is bounded, and covers and counts all its blocks", () =
     expect([blocks.total, ranges.reduce((sum, one) => sum + one.blocks, 0)]).toEqual([count, count]);
     expect((last?.offset ?? 0) + (last?.bytes ?? 0)).toBe(((count - 1) * step + 1) * 512);
   });
-  fc.assert(property, { numRuns: 10, examples: [[12_000, 2]] });
+  await fc.assert(property, { numRuns: 10, examples: [[12_000, 2]] });
 });

@@ -56,7 +56,7 @@ describe("a job file", () => {
     expect(() => parse(text)).toThrow(message);
   });
 
-  it("is either refused or can be run, whatever it contains", () => {
+  it("is either refused or can be run, whatever it contains", async () => {
     const name = fc.constantFrom(
       ..."bs size io_size loops runtime time_based numjobs rate direct fsync rwmixwrite bsrange bssplit offset filesize offset_increment number_ios nrfiles blockalign rate_iops".split(
         " ",
@@ -80,6 +80,6 @@ describe("a job file", () => {
         if (!(error instanceof CommandError)) throw error;
       }
     });
-    fc.assert(property, { seed: 1, numRuns: 2000 });
+    await fc.assert(property, { seed: 1, numRuns: 2000 });
   });
 });

@@ -71,10 +71,10 @@ it("a log replaces no other data, and one that cannot be written is an error", a
   expect(() => checkLogs(plan.workload.plain.flat())).toThrow("ENOSPC");
 });
 
-it("the middle of a bin is within 1 % of its latencies", () => {
+it("the middle of a bin is within 1 % of its latencies", async () => {
   const property = fc.property(
     fc.integer({ min: 1, max: 2 ** 33 }),
     (ns) => Math.abs(middleOf(binOf(ns)) / ns - 1) < 0.01,
   );
-  fc.assert(property);
+  await fc.assert(property);
 });

@@ -14,7 +14,7 @@ import { runCommand } from "../command.ts";
 const MIB = 2 ** 20;
 const GIB = 2 ** 30;
 
-it("a block is erased if and only if it was written, and a store looks at it", () => {
+it("a block is erased if and only if it was written, and a store looks at it", async () => {
   const size = 5 * GIB;
   const needed = [...edgesOf(size), ...samplesOf(size)];
   const property = fc.property(fc.nat(2 ** 18 - 600), fc.integer({ min: 1, max: 500 }), (first, blocks) => {
@@ -28,7 +28,7 @@ it("a block is erased if and only if it was written, and a store looks at it", (
       return erased.some(has) === (has({ from: offset, to: offset + blocks * 4096 }) && needed.some(has));
     });
   });
-  fc.assert(property, { numRuns: 15 });
+  await fc.assert(property, { numRuns: 15 });
 });
 
 describe.runIf(loopDevicesWork())("a job on a device (needs root)", () => {

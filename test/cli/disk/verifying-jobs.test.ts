@@ -176,7 +176,7 @@ it("exitall lets a writer read its blocks back, and a check that never began has
 
 it("the addon takes a block for intact only if it is, and writes the format of earlier versions", async () => {
   const patterns = fc.constantFrom("", "0xab", '"seven b"', "0x01%o");
-  const property = fc.asyncProperty(patterns, fc.boolean(), fc.nat(8), fc.nat(), async (text, isBare, more, spot) => {
+  const property = fc.property(patterns, fc.boolean(), fc.nat(8), fc.nat(), async (text, isBare, more, spot) => {
     const content = { pattern: parsePattern(text), hasHeaders: text === "" || !isBare };
     const place = { serial: 0, pass: 0, offset: 1536, bytes: 512 * (1 + more) - (content.hasHeaders ? 0 : 7) };
     const version = content.hasHeaders ? { run: 1_700_000_000_000, pass: 3 } : { run: 0, pass: 0 };
@@ -416,7 +416,7 @@ describe("a saved state", () => {
   });
 });
 
-it("each pass covers its region exactly once", () => {
+it("each pass covers its region exactly once", async () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 9 }), { minLength: 1 });
   const geometries = fc.record({
     offset: fc.nat(),
@@ -432,14 +432,14 @@ it("each pass covers its region exactly once", () => {
       .reduce((at, one) => (one.offset === at ? at + one.bytes : NaN), geometry.offset);
     return end === geometry.offset + geometry.bytes;
   });
-  fc.assert(property, { seed: 1, numRuns: 300 });
+  await fc.assert(property, { seed: 1, numRuns: 300 });
 });
 
-it("a pattern is refused, or has bytes and room for its offsets", () => {
+it("a pattern is refused, or has bytes and room for its offsets", async () => {
   const parts = fc.array(fc.constantFrom("0x", "f", "0", "99999", "-", '"', "%o", "%"), { maxLength: 6 });
   const property = fc.property(parts, (all) => {
     const found = parsePattern(all.join(""));
     return found === null || found.bytes.length >= Math.max(1, ...found.offsets.map((at) => at + 8));
   });
-  fc.assert(property, { seed: 1, numRuns: 2000 });
+  await fc.assert(property, { seed: 1, numRuns: 2000 });
 });

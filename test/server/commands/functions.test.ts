@@ -130,7 +130,7 @@ it("runs the newest library at every node, also at one that has missed it, and a
   expect(await cluster.ask(2, ...CALL)).toBe(3);
 });
 
-it("reads its own dumps, and answers any other payload or first line without an exception", () => {
+it("reads its own dumps, and answers any other payload or first line without an exception", async () => {
   const text = fc.string({ unit: fc.constantFrom("\xf5", "\x01", "\xc3", "\x80", '"', "\\", " ", "name=", "a", "\n") });
   const property = fc.property(fc.array(text), (codes) => {
     expect(librariesOfDump(dumpOfLibraries(codes))).toEqual(codes);
@@ -141,7 +141,7 @@ it("reads its own dumps, and answers any other payload or first line without an 
       expect(JSON.stringify(result)).toMatch(/^(\[|"\w+"$|\{"error":"ERR )/);
     }
   });
-  fc.assert(property, { numRuns: 1000 });
+  await fc.assert(property, { numRuns: 1000 });
 });
 
 it("runs scripts and libraries that are written for Valkey", async () => {

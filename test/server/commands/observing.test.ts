@@ -44,8 +44,8 @@ describe("INFO", () => {
     expect(info).not.toContain("usec_set");
   });
 
-  it("overstates a percentile by at most a sixteenth", () => {
-    fc.assert(
+  it("overstates a percentile by at most a sixteenth", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.nat(), { minLength: 1 }), fc.nat(100), (all, percent) => {
         const durations = new Durations();
         for (const one of all) durations.record(one);

@@ -353,34 +353,34 @@ describe("the libraries", () => {
     expect(textOf(expression).toString("latin1")).toBe(text);
   });
 
-  it("keep any bytes", () => {
+  it("keep any bytes", async () => {
     const ways = [
       "next(cjson.decode(cjson.encode({[ARGV[1]] = 1})))",
       "cmsgpack.unpack(cmsgpack.pack({ARGV[1]}))[1]",
       "struct.unpack('Hc0', struct.pack('Hc0', #ARGV[1], ARGV[1]))",
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300, size: "max" }), (bytes) =>
         ways.every((way) => textOf(way, bytes).equals(bytes)),
       ),
     );
   });
 
-  it("keep any number", () => {
+  it("keep any number", async () => {
     const way =
       "redis.call('echo', cmsgpack.unpack(cmsgpack.pack((struct.unpack('d', struct.pack('d', cjson.decode(ARGV[1])))))))";
     const numbers = fc.oneof(fc.double({ noNaN: true, noDefaultInfinity: true }), fc.maxSafeInteger());
-    fc.assert(
+    await fc.assert(
       fc.property(numbers, (value) => Number(textOf(way, String(value)).toString()) === value),
       { numRuns: 1000 },
     );
   });
 
-  it("read and write the JSON of JavaScript", () => {
+  it("read and write the JSON of JavaScript", async () => {
     // Lua has no empty array, and writes 14 digits.
     const exact = (_: string, value: unknown): unknown =>
       typeof value === "number" ? value | 0 : Array.isArray(value) && value.length === 0 ? {} : value;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.jsonValue({ stringUnit: "binary" }), (value) => {
         const text = JSON.stringify(value, exact, 1);
         expect(JSON.parse(textOf("cjson.encode(cjson.decode(ARGV[1]))", text).toString())).toEqual(JSON.parse(text));
@@ -388,9 +388,9 @@ describe("the libraries", () => {
     );
   });
 
-  it("answer any input with a value, or with an error that the script can catch", () => {
+  it("answer any input with a value, or with an error that the script can catch", async () => {
     const ways = ["cjson.decode", "cmsgpack.unpack", "struct.size", "struct.unpack, 'bc0sd'", "struct.unpack, ARGV[1]"];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array(),

@@ -113,7 +113,7 @@ describe("streams", () => {
     expect(local.events.map(([, , event]) => event).join(" ")).toBe(events);
   });
 
-  it("read the ids and fields that they write, and sort ids by their bytes", () => {
+  it("read the ids and fields that they write, and sort ids by their bytes", async () => {
     const ids = fc.bigInt(0n, MAX_ID);
     const property = fc.property(ids, ids, fc.array(fc.integer({ min: 250, max: 260 })), (one, other, lengths) => {
       const fields = ["", ...lengths.map((length) => "\xff".repeat(length))];
@@ -121,7 +121,7 @@ describe("streams", () => {
       expect(idBytes(one) < idBytes(other)).toBe(one < other);
       expect(splitByLengths(fields.map(withLength).join(""))).toEqual(fields);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it("keep their stored format", () => {

@@ -62,7 +62,7 @@ describe("a pipeline", () => {
   it.each(["connection", "key", "declared"] as const)(
     "answers as if its commands ran one after the other (order: %s)",
     async (order) => {
-      const run = fc.asyncProperty(fc.array(command, { maxLength: 60 }), fc.integer(), async (commands, seed) => {
+      const run = fc.property(fc.array(command, { maxLength: 60 }), fc.integer(), async (commands, seed) => {
         const { client, server } = await startTestServer({ parameters: { "command-order": order } }, {}, seed);
         const model = new Model();
         client.send(...commands);

@@ -85,7 +85,7 @@ describe("a JSON body", () => {
     }
   }
 
-  it("gives the value that JSON.parse finds, however it is divided", () => {
+  it("gives the value that JSON.parse finds, however it is divided", async () => {
     const valid = fc.constantFrom(
       "a",
       " ",
@@ -116,7 +116,7 @@ describe("a JSON body", () => {
       " ",
       '"value":1,',
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(valid),
         any,

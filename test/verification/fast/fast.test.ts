@@ -96,7 +96,7 @@ it.each([
   expect(suite.kill(mutant, 1)?.violation).toContain("FAST PATH");
 });
 
-it("reads a changed message as the codec does, or leaves it to the codec", () => {
+it("reads a changed message as the codec does, or leaves it to the codec", async () => {
   compareFastSteps();
   const fields = { position: 2, tombstone: false, version: 2, expiryMs: 0, leader: 1, coveredFrom: 1 };
   const parts = {
@@ -119,7 +119,7 @@ it("reads a changed message as the codec does, or leaves it to the codec", () =>
       for (const [at, byte] of list) bytes[at] = byte;
       expect(() => Row.read(new ByteReader(bytes.subarray(0, out.length - cut)), 1, 3)).not.toThrow();
     });
-    fc.assert(isReadAlike, { numRuns: 500 });
+    await fc.assert(isReadAlike, { numRuns: 500 });
   }
 });
 

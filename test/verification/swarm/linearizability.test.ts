@@ -175,8 +175,8 @@ describe("agrees with an exhaustive search", () => {
     kinds: fc.constantFrom(ALL, UNVERSIONED, ["read", "set", "delete"] as const, ["read", "add"] as const),
   });
 
-  it("that accepts all small histories of an atomic register", () => {
-    fc.assert(
+  it("that accepts all small histories of an atomic register", async () => {
+    await fc.assert(
       fc.property(small, (options) => {
         const operations = registerHistory(options);
         expect(plainSearch(operations)).toBe(true);
@@ -186,9 +186,9 @@ describe("agrees with an exhaustive search", () => {
     );
   });
 
-  it("on mutated histories, of which many are not linearizable", () => {
+  it("on mutated histories, of which many are not linearizable", async () => {
     let bad = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(small, fc.nat(), (options, seed) => {
         const operations = mutateHistory(registerHistory(options), seed);
         fc.pre(operations !== null);
