@@ -31,7 +31,7 @@ export function unpack(archive: string): string {
   return folder;
 }
 
-/** Returns the command of the previous release. Its packages are those of this checkout. */
+/** Returns the command of the previous release. Its packages are those of this checkout, apart from Lua in dist/node_modules. */
 export function unpackProgram(): string {
   const folder = unpack(PROGRAM);
   symlinkSync(join(ROOT, "node_modules"), join(folder, "node_modules"));

@@ -29,6 +29,7 @@ process.on("exit", () => rmSync(work, { recursive: true, force: true, maxRetries
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(130));
 /** An expiry date that no test run will see. */
 const YEAR_2200_MS = 7_258_118_400_000;
+const LUA = "node_modules/wasmoon-lua5.1/dist/liblua5.1.wasm";
 
 function pack(folder, file) {
   const options = ["--exclude=*.log", "--use-compress-program=gzip -9", "--sparse", "--owner=0", "--group=0"];
@@ -135,7 +136,7 @@ async function writeCluster(nodes) {
   return { nodes, keys: expected };
 }
 
-/** Packs what a node needs to run. Packages come from the later checkout, which has the same ones. */
+/** Packs what a node needs to run. Packages come from the later checkout, apart from Lua, whose exports change. */
 function packProgram() {
   const folder = join(work, "program");
   const engine = join(folder, "build/Release");
@@ -145,6 +146,7 @@ function packProgram() {
   copyFileSync(join(root, "package.json"), join(folder, "package.json"));
   copyFileSync(join(root, "build/Release/plogdb.node"), join(engine, "plogdb.node"));
   spawnSync("strip", [join(engine, "plogdb.node")]); // only makes it smaller
+  cpSync(join(root, LUA), join(folder, "dist", LUA));
   pack("program", `${name}-program-${process.arch}.tar.gz`);
 }
 

@@ -5,7 +5,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 
-// The types of Node 20 do not declare WebAssembly.
+// The types of Node do not declare WebAssembly.
 interface WasmMemory {
   readonly buffer: ArrayBuffer;
   grow(pages: number): number;
@@ -43,8 +43,8 @@ export interface LuaExports {
   readonly __indirect_function_table: WasmTable;
   __wasm_call_ctors(): void;
   emscripten_stack_init(): void;
-  stackSave(): number;
-  stackRestore(at: number): void;
+  emscripten_stack_get_current(): number;
+  _emscripten_stack_restore(at: number): void;
   setThrew(threw: number, value: number): void;
   malloc(bytes: number): number;
   free(address: number): void;
@@ -159,12 +159,12 @@ export class LuaRuntime {
   readonly #imports: Readonly<Record<string, HostFunction>> = {
     invoke_vii: (fn = 0, first = 0, second = 0) => {
       const lua = this.api;
-      const stack = lua.stackSave();
+      const stack = lua.emscripten_stack_get_current();
       try {
         lua.__indirect_function_table.get(fn)(first, second);
       } catch (error) {
         if (error !== LONG_JUMP) throw error;
-        lua.stackRestore(stack);
+        lua._emscripten_stack_restore(stack);
         lua.setThrew(1, 0);
       }
       return 0;
@@ -172,10 +172,6 @@ export class LuaRuntime {
     _emscripten_throw_longjmp: () => {
       // oxlint-disable-next-line typescript/only-throw-error -- not an error: Lua unwinds its own stack
       throw LONG_JUMP;
-    },
-    emscripten_memcpy_js: (to = 0, from = 0, bytes = 0) => {
-      this.memory.copyWithin(to, from, from + bytes);
-      return 0;
     },
     emscripten_resize_heap: (wanted = 0) => {
       const { memory } = this.api;
@@ -191,6 +187,9 @@ export class LuaRuntime {
     },
     environ_sizes_get: () => 0,
     environ_get: () => 0,
+    __assert_fail: () => {
+      throw new LuaBroken("an assertion of Lua's C library failed");
+    },
     exit: () => {
       throw new LuaBroken("Lua called exit");
     },
