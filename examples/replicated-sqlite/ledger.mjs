@@ -1,6 +1,6 @@
 // The application: bookings of accounts in a SQLite file. It knows nothing of replication, except that it stores the
 // index of each account's last entry in the same transaction as the change.
-import Database from "libsql";
+import { DatabaseSync } from "node:sqlite";
 
 const SCHEMA = `
   PRAGMA journal_mode = WAL;
@@ -10,9 +10,22 @@ const SCHEMA = `
     PRIMARY KEY (account, number));
 `;
 
+/** Returns a function that makes all changes of `change`, or none. */
+function inTransaction(db, change) {
+  return (...args) => {
+    db.exec("BEGIN");
+    try {
+      change(...args);
+      db.exec("COMMIT");
+    } finally {
+      if (db.isTransaction) db.exec("ROLLBACK");
+    }
+  };
+}
+
 /** @returns {Pick<import("plogdb").StateMachineOptions, "appliedIndex" | "apply" | "snapshot" | "restore">} */
 export function openLedger(path) {
-  const db = new Database(path);
+  const db = new DatabaseSync(path);
   db.exec(SCHEMA);
   const getAccount = db.prepare("SELECT applied, log_id, balance FROM accounts WHERE name = ?");
   const putAccount = db.prepare("REPLACE INTO accounts VALUES (?, ?, ?, ?)");
@@ -28,7 +41,7 @@ export function openLedger(path) {
     },
 
     // A booking that would overdraw the account is refused. So the result depends on the order of the entries.
-    apply: db.transaction((name, index, entry, logId) => {
+    apply: inTransaction(db, (name, index, entry, logId) => {
       const amount = Number(Buffer.from(entry).toString());
       const { balance } = accountOf(name);
       const isAccepted = balance + amount >= 0;
@@ -38,7 +51,7 @@ export function openLedger(path) {
 
     snapshot: (name) => JSON.stringify({ balance: accountOf(name).balance, bookings: getBookings.all(name) }),
 
-    restore: db.transaction((name, index, snapshot, logId) => {
+    restore: inTransaction(db, (name, index, snapshot, logId) => {
       const { balance, bookings } = JSON.parse(Buffer.from(snapshot).toString());
       dropBookings.run(name);
       for (const { number, amount, accepted } of bookings) addBooking.run(name, number, amount, accepted);

@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import Database from "libsql";
+import { DatabaseSync } from "node:sqlite";
 import { expect, it } from "vitest";
 import "../support/built.mjs";
 import { freePorts } from "../support/processes.mjs";
@@ -22,7 +22,7 @@ it("the SQLite example ends with three equal databases, and has trimmed its logs
   });
   const home = /The files are in (.*)/.exec(stdout)?.[1] ?? "";
   const [first, ...others] = ["n1", "n2", "n3"].map((node) => {
-    const db = new Database(join(home, node, "ledger.db"));
+    const db = new DatabaseSync(join(home, node, "ledger.db"));
     const rows = db.prepare("SELECT * FROM bookings JOIN accounts ON name = account ORDER BY account, number").all();
     db.close();
     return rows;
