@@ -18,10 +18,13 @@ const LIMIT = { toEnter: 0.3, toStay: 0.2 };
 /** @type {() => CostlyTests} */
 export const readCostlyTests = () => JSON.parse(readFileSync(FILE, "utf8"));
 
-/** Matches the full names of all other tests. @param {CostlyTests} costly */
+/**
+ * Matches all other tests. A report joins the names of a suite and its test with a blank, and vitest's filter with " > ".
+ * @param {CostlyTests} costly
+ */
 export function patternWithout(costly) {
-  const names = Object.values(costly).flat();
-  return new RegExp(`^(?!(?:${names.map((name) => name.replaceAll(/[^\w ]/g, "\\$&")).join("|")})$)`);
+  const patternOf = (/** @type {string} */ name) => name.split(" ").map(RegExp.escape).join(" (?:> )?");
+  return new RegExp(`^(?!(?:${Object.values(costly).flat().map(patternOf).join("|")})$)`);
 }
 
 /** @type {(costly: CostlyTests, report: Report) => CostlyTests} What the report has not measured stays as it is. */
