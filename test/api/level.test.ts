@@ -113,7 +113,7 @@ it("ends a snapshot whose directory takes no values, and writes all the same", a
 it("stores the entries of Keyv with their expiry, and clears one namespace", async () => {
   const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
   onTestFinished(() => store.close());
-  const users = new Keyv({ store: keyvAdapter(store), namespace: "users", useKeyPrefix: false });
+  const users = new Keyv({ store: keyvAdapter(store), namespace: "users" });
   const pages = new Keyv({ store: keyvAdapter(store), namespace: "pages" });
   await Promise.all([users.set("a", { name: "ä" }, 3_600_000), users.set("b", 2), pages.set("a", 1)]);
   expect([await users.get("a"), await users.delete("b"), await users.delete("b")]).toEqual([
@@ -121,34 +121,34 @@ it("stores the entries of Keyv with their expiry, and clears one namespace", asy
     true,
     false,
   ]);
-  expect(store.expiresAt('keyv:"users":a')).toBeLessThanOrEqual(Date.now() + 3_600_000);
+  expect(store.expiresAt('keyv:"users":users:a')).toBeLessThanOrEqual(Date.now() + 3_600_000);
   await users.clear();
   expect([await users.get("a"), await pages.get("a")]).toEqual([undefined, 1]);
 });
 
-/** The path of its module. It demands a newer Node than plogdb does, so it is no dependency: .ci/run installs it. */
-const { KEYV_6 = "" } = process.env;
+/** The path of its module. The dependency is Keyv 6, so .ci/run installs this one. */
+const { KEYV_5 = "" } = process.env;
 
-it.runIf(KEYV_6)("lets Keyv 5 and 6 list, share and clear the same entries", async () => {
+it.runIf(KEYV_5)("lets Keyv 5 and 6 list, share and clear the same entries", async () => {
   // The calls of this test have the same types in both.
-  const { Keyv: Keyv6 } = (await import(KEYV_6)) as { Keyv: typeof Keyv };
+  const { Keyv: Keyv5 } = (await import(KEYV_5)) as { Keyv: typeof Keyv };
   const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
   onTestFinished(() => store.close());
-  const other = new Keyv6({ store: keyvAdapter(store), namespace: "user" });
+  const other = new Keyv({ store: keyvAdapter(store), namespace: "user" });
   await other.setMany([
     { key: "a", value: 1, ttl: 3_600_000 },
     { key: "user:a", value: 2 },
   ]);
   for (const options of [{}, { namespace: "users" }]) {
     const [five, six] = [
+      new Keyv5({ store: keyvAdapter(store), ...options }),
       new Keyv({ store: keyvAdapter(store), ...options }),
-      new Keyv6({ store: keyvAdapter(store), ...options }),
     ];
     await Promise.all([five.setMany([{ key: "a:ä", value: { n: 5 } }]), six.set("b", Buffer.of(6)), six.set("c", 0)]);
     expect(await six.deleteMany(["c", "d"])).toEqual([true, false]);
     for (const keyv of [five, six]) {
       const entries: unknown[] = [];
-      for await (const entry of keyv.iterator?.(undefined) ?? []) entries.push(entry);
+      for await (const entry of keyv.iterator()) entries.push(entry);
       expect(entries).toEqual([
         ["a:ä", { n: 5 }],
         ["b", Buffer.of(6)],
