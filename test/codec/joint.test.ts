@@ -134,6 +134,11 @@ describe("a commit", () => {
   });
 });
 
+const [sample] = (await fc.sample(
+  commit.filter((one) => (one.parts[0]?.entry ?? null) !== null),
+  { numRuns: 1, seed: 1 },
+)) as [Commit];
+
 describe("a frame of joint commits", () => {
   it.each(Object.entries(MESSAGES))("carries %s unchanged", async (_, arbitrary) => {
     await fc.assert(
@@ -183,10 +188,6 @@ describe("a frame of joint commits", () => {
     );
   });
 
-  const [sample] = fc.sample(
-    commit.filter((one) => (one.parts[0]?.entry ?? null) !== null),
-    { numRuns: 1, seed: 1 },
-  ) as [Commit];
   const [first] = sample.parts as [Part];
 
   it.each<[string, Partial<CommitFields>]>([

@@ -30,7 +30,7 @@ const RUNS = 400;
 
 const options =
   seconds > 0
-    ? { seed, numRuns: 2 ** 30, interruptAfterTimeLimit: seconds * 1000, markInterruptAsFailure: false }
+    ? { seed, numRuns: 2 ** 30, plugins: [fc.interruptAfterTimeLimit(seconds * 1000)] }
     : { seed, numRuns: RUNS };
 
 function fuzz<T>(claim: string, inputs: fc.Arbitrary<T>, check: (input: T) => void): void {
