@@ -36,7 +36,7 @@ export function serveJob(run) {
   process.once("message", async (job) => {
     try {
       process.send?.({ event: "done", result: await run(job) });
-      process.disconnect();
+      process.disconnect?.();
     } catch (error) {
       process.send?.({ event: "failed", message: error instanceof Error ? error.message : String(error) });
       process.exit(1);

@@ -28,7 +28,7 @@ serveJob(async ({ ports, servers, clients, warmupMs, measureMs }) => {
       };
       for (const worker of workers) worker.on("error", reject);
       // Twice the concurrency, so that the worker always finds a job.
-      closedLoop(2 * clients, ms / 1000, start).then(resolve);
+      void closedLoop(2 * clients, ms / 1000, start).then(resolve);
     });
   await run(warmupMs);
   process.send({ event: "measuring" });

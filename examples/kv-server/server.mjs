@@ -241,9 +241,9 @@ async function main() {
   // Not "once": npm passes Ctrl-C on to a process that already got it from the terminal.
   process.on("SIGTERM", () => stop(0));
   process.on("SIGINT", () => stop(0));
-  node.failed.then((error) => {
+  void node.failed.then((error) => {
     console.error(`${name} has failed: ${error.message}`);
-    stop(1);
+    void stop(1);
   });
   await once(server.listen(Number(http), "127.0.0.1"), "listening");
   console.log(`${name} waits for the other nodes`);

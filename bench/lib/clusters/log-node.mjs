@@ -15,7 +15,7 @@ const TASKS = {
   async append({ callers, seconds, logs, value }) {
     let errors = 0;
     const load = await closedLoop(callers, seconds, (done) => {
-      node.logs
+      void node.logs
         .append(`many:${Math.floor(Math.random() * logs)}`, value)
         .catch(() => errors++)
         .then(done);
@@ -27,7 +27,7 @@ const TASKS = {
     const anyId = () => String(Math.floor(Math.random() * ids)).padStart(9, "0");
     const load = await closedLoop(callers, seconds, (done) => {
       const index = { type: "sortedSet.set", key: "index", member: anyId(), score: 0 };
-      node.batch([{ type: "put", key: `doc/${anyId()}`, value }, index]).then(done);
+      void node.batch([{ type: "put", key: `doc/${anyId()}`, value }, index]).then(done);
     });
     return { writes: load.count };
   },

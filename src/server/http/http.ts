@@ -66,7 +66,7 @@ interface Answer {
 
 export class HttpListener {
   readonly #context: ServerContext;
-  readonly #server: Server | TlsServer;
+  readonly #server: Server;
   #secure: TlsServer | null = null;
   readonly #unread: UnreadOutput;
   readonly #keys: HttpKeys;

@@ -41,7 +41,7 @@ async function teller(number) {
   }
 }
 let working = true;
-Promise.all([0, 1, 2, 3].map(teller)).then(() => (working = false));
+void Promise.all([0, 1, 2, 3].map(teller)).then(() => (working = false));
 while (working)
   assert.equal(
     (await balances()).reduce((a, b) => a + b),

@@ -27,8 +27,8 @@ async function consume(name, at) {
     handled.push(...messages.map(({ message }) => Number(message.order)));
   }
 }
-consume("first", port);
-consume("second", port2);
+void consume("first", port);
+void consume("second", port2);
 for (let order = 0; order < 50; order++) await client.xAdd(key, "*", { order: `${order}` });
 await until("50 entries", () => handled.length >= 50);
 assert.deepEqual(

@@ -5,6 +5,7 @@ import type { JointMessage } from "../../../../src/codec/joint.ts";
 import { type Branch, DECLINED, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
 import { TurnLoop } from "../../../../src/replica/loop/turn.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import { MemoryDisk } from "../../../../src/sim/store/memory-disk.ts";
 import { loadKey } from "../../../../src/storage/loaded-key.ts";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
 import type { Condition } from "../../../../src/values/operation.ts";
@@ -201,7 +202,9 @@ export class JointScene extends NodesScene {
   /** Copies the files of a node. Returns a function that starts the node on that copy, which it recognizes as one. */
   copyFiles(id: string): () => void {
     const host = this.host(id);
-    const copy = Object.assign(host.disk.copy(), { timesCopied: host.disk.timesCopied + 1 });
+    const copy = host.disk.copy();
+    if (!(copy instanceof MemoryDisk)) throw new Error("only a disk in memory counts its copies");
+    copy.timesCopied++;
     return () => {
       this.kill(host);
       host.disk = copy;
