@@ -1,6 +1,6 @@
 # The image of compose.yaml. It compiles the engine, so the host needs neither Linux nor a compiler.
 # For production, Containerfile makes a smaller one.
-FROM node:22
+FROM node:26
 WORKDIR /opt/plogdb
 COPY package.json package.json
 RUN npm pkg delete devDependencies scripts && npm install --no-audit --no-fund
