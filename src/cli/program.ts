@@ -8,7 +8,7 @@ import { addBackup } from "../tools/transfer/backup/commands.ts";
 import { addBench } from "../tools/disk/commands.ts";
 import { type ClusterFlags, withClusterOptions, withLogin } from "../tools/common/cluster-options.ts";
 import { errorCodeOf, EXIT, type ExitCode, exitCodeOf, finish } from "../tools/common/exit.ts";
-import { COMPLETION_HELP, completionScript } from "./completion.ts";
+import { COMPLETION_HELP, completionScript } from "../tools/common/completion.ts";
 import type { DoctorOptions } from "./doctor/doctor.ts";
 import { jsonLine, makeOutput, visible } from "../tools/common/output.ts";
 import type { CertificateOptions } from "./admin/certificates.ts";

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { Command } from "commander";
 import { expect, it } from "vitest";
-import { completionScript } from "../../src/cli/completion.ts";
+import { completionScript } from "../../src/tools/common/completion.ts";
 
 const program = new Command("plogdb");
 const cluster = program.command("cluster").description("it's a cluster").option("--json", "lines");

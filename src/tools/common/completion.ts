@@ -3,7 +3,7 @@
  * declared commands, so it is never outdated. Where none of these fit, the shell completes file names.
  */
 import type { Argument, Command } from "commander";
-import { CommandError, EXIT } from "../tools/common/exit.ts";
+import { CommandError, EXIT } from "./exit.ts";
 
 export const COMPLETION_HELP = `
 Load it in the present shell, or add the line to its start file:
