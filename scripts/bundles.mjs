@@ -1,5 +1,5 @@
 // Replaces the compiled modules at which a program begins by bundles: Node takes much longer for a thousand modules than
-// for their code. Names and lines of code stay as they are, for stack traces.
+// for their code. Names and lines of code stay as they are, for stack traces. Packages stay outside, where npm can update them.
 // @ts-check
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, isAbsolute, join, relative, resolve } from "node:path";
@@ -19,8 +19,6 @@ export const LIBRARY_ENTRIES = Object.values(exports)
   .flatMap((conditions) => (typeof conditions === "string" ? [] : Object.values(conditions)))
   .flatMap((file) => /^\.\/dist\/(.*)\.js$/.exec(file)?.slice(1) ?? []);
 
-const isPackage = (/** @type {string} */ id) => !id.startsWith(".") && !isAbsolute(id);
-
 /** @type {(file: string, importer: string) => string} Both are paths in dist/. */
 const specifierOf = (file, importer) => `"./${relative(dirname(importer), file)}"`;
 
@@ -36,19 +34,18 @@ const leaveInPlace = {
 
 /**
  * @param {readonly string[]} entries
- * @param {(id: string) => boolean} staysOutside
  * @param {import("rolldown").OutputOptions} output
  */
-function bundle(entries, staysOutside, output) {
+function bundle(entries, output) {
   return build({
     cwd: root,
     input: Object.fromEntries(entries.map((name) => [name, join(DIST, `${name}.js`)])),
     platform: "node",
-    external: staysOutside,
+    external: (id) => !id.startsWith(".") && !isAbsolute(id),
     plugins: [leaveInPlace],
     preserveEntrySignatures: "strict",
     experimental: { attachDebugInfo: "simple" }, // a comment names the module above its code
-    output: { dir: DIST, keepNames: true, comments: { legal: true }, minifyInternalExports: false, ...output },
+    output: { dir: DIST, keepNames: true, comments: false, minifyInternalExports: false, ...output },
   });
 }
 
@@ -63,10 +60,8 @@ function firstImports({ name, isEntry }) {
 export async function bundleEntries() {
   rmSync(join(DIST, "bundled"), { recursive: true, force: true });
   // The command imports entries of the library, so it comes before those are replaced.
-  await bundle(["cli/program"], (id) => process.env.X === "1" && isPackage(id), {
-    chunkFileNames: "bundled/command/[name].js",
-  });
-  await bundle(["redis/scripts/worker"], isPackage, { codeSplitting: false });
-  // These entries share their files, so each class exists once. Their packages may be those of the user's program.
-  await bundle(LIBRARY_ENTRIES, isPackage, { chunkFileNames: "bundled/part.js", banner: firstImports });
+  await bundle(["cli/program"], { chunkFileNames: "bundled/command/[name].js" });
+  await bundle(["redis/scripts/worker"], { codeSplitting: false });
+  // These entries share their files, so each class exists once.
+  await bundle(LIBRARY_ENTRIES, { chunkFileNames: "bundled/part.js", banner: firstImports });
 }

@@ -92,7 +92,11 @@ describe("imports", () => {
   });
 
   it("reach every file of src from an entry point", () => {
-    const entries = new Set([...LIBRARY_ENTRIES.map((name) => `src/${name}.ts`), "src/storage/index.ts", "src/cli/main.ts"]);
+    const entries = new Set([
+      ...LIBRARY_ENTRIES.map((name) => `src/${name}.ts`),
+      "src/storage/index.ts",
+      "src/cli/main.ts",
+    ]);
     // Started as a thread, by its address.
     entries.add("src/redis/scripts/worker.ts");
     const imported = new Set(files.flatMap((file) => importsOf(file, files).map((target) => target.path)));
