@@ -46,7 +46,8 @@ export class Guesses {
     }
     const { value } = content;
     // A part of a buffer would keep all of it in memory.
-    this.#contents.set(key, value.byteOffset === 0 ? content : { ...content, value: new Uint8Array(value) });
+    const isWhole = value.byteOffset === 0 && value.length === value.buffer.byteLength;
+    this.#contents.set(key, isWhole ? content : { ...content, value: new Uint8Array(value) });
     this.#bytes += BYTES_PER_KEY + key.length + content.value.length;
     if (this.#bytes < GENERATION_BYTES) return;
     this.#contents.age();

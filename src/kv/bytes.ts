@@ -2,6 +2,7 @@
  * Converts keys and values of callers to bytes. Text becomes UTF-8; anything that cannot be stored unchanged is a
  * TypeError.
  */
+import { packedBytesOf } from "../base/kept-buffers.ts";
 
 export type Bytes = string | Uint8Array;
 
@@ -14,7 +15,7 @@ export type Bytes = string | Uint8Array;
 export function bytesOf(given: Bytes, what: "key" | "value"): Uint8Array {
   const source: unknown = given; // callers in JavaScript pass anything
   if (typeof source === "string") {
-    if (source.isWellFormed()) return Buffer.from(source, "utf8");
+    if (source.isWellFormed()) return packedBytesOf(source, "utf8");
     throw new TypeError(`a ${what} cannot be text with half of a surrogate pair; pass its bytes as a Uint8Array`);
   }
   if (source instanceof Uint8Array) return source;

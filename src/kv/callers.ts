@@ -1,5 +1,6 @@
 /** What a call takes from its caller at once, because it needs it later: the async context, and the contents of buffers. */
 import { AsyncResource } from "node:async_hooks";
+import { packedCopy } from "../base/kept-buffers.ts";
 
 export type InContext = <Result>(run: () => Result) => Result;
 
@@ -13,7 +14,7 @@ export function callersContext(): InContext {
 export function copied<Given>(given: Given): Given {
   if (given instanceof ArrayBuffer) return given.slice(0) as Given; // each cast keeps the class
   if (!ArrayBuffer.isView(given)) return given;
-  if (Buffer.isBuffer(given)) return Buffer.from(given) as Given;
+  if (Buffer.isBuffer(given)) return packedCopy(given) as Given;
   const View = given.constructor as new (buffer: ArrayBufferLike) => Given;
   return new View(given.buffer.slice(given.byteOffset, given.byteOffset + given.byteLength));
 }

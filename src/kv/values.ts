@@ -2,6 +2,7 @@
  * Keys, values and records of the storage API, and their conversion to and from those of the engine. Invalid arguments
  * cause a TypeError or RangeError.
  */
+import { ownBytesOf } from "../base/kept-buffers.ts";
 import { type Key, rawKey } from "../base/key.ts";
 import { HEADER_BYTES, type SlotView } from "../storage/store.ts";
 import { type Bytes, bytesOf } from "./bytes.ts";
@@ -114,7 +115,7 @@ function textKey(text: string): Key {
 }
 
 export function keyBytes(key: Key): Uint8Array {
-  return Buffer.from(key, "latin1");
+  return ownBytesOf(key);
 }
 
 export function valueOf(given: Bytes): Uint8Array {

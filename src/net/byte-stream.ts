@@ -7,6 +7,7 @@
  */
 import { writevSync } from "node:fs";
 import { connect, type LookupFunction, type OnReadOpts, Socket } from "node:net";
+import { ownCopy } from "../base/kept-buffers.ts";
 
 /** Taken now, because a test of the user's program may replace it by a fake. */
 const nextTick = process.nextTick.bind(process);
@@ -134,9 +135,7 @@ export class ByteStream {
       this.onBytes(bytes, isBorrowed);
       return;
     }
-    // Not a copy in Node's pool, where each piece could keep 8 KiB in memory.
-    const own = Buffer.allocUnsafeSlow(bytes.length);
-    own.set(bytes);
+    const own = ownCopy(bytes);
     this.#held.push(own);
     this.#heldBytes += own.length;
     if (this.#heldBytes >= PAUSED_BYTES) this.socket.pause();

@@ -3,6 +3,7 @@
  * reused, and usually leave with one system call at the end of the turn.
  */
 import { Buffer } from "node:buffer";
+import { packedCopy } from "../base/kept-buffers.ts";
 import { pooledBytes, recycle } from "../base/byte-pool.ts";
 import type { Pieces } from "../base/cursor.ts";
 import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.ts";
@@ -69,7 +70,7 @@ export class FrameQueue {
     if (this.length + bytes > MOST_BYTES) this.flush();
     const need = this.length + bytes;
     if (need <= this.#buffer.length) return;
-    // Not in Node's pool, of which an idle link would keep 8 KiB in memory.
+    // Not in Node's pool, of which an idle link would keep 64 KiB in memory.
     const grown = Buffer.allocUnsafeSlow(Math.min(MOST_BYTES, Math.max(LEAST_BYTES, 2 * need)));
     this.#buffer.copy(grown, 0, 0, this.length);
     this.#buffer = grown;
@@ -86,7 +87,7 @@ export class FrameQueue {
     this.length = 0;
     // If bytes wait already, the wire gets a copy. Otherwise each small frame for a slow peer would keep a whole buffer.
     if (this.#wire.waitingBytes > 0) {
-      this.#wire.write(Buffer.from(this.#buffer.subarray(0, length)), length);
+      this.#wire.write(packedCopy(this.#buffer.subarray(0, length)), length);
       return;
     }
     this.#wire.write(this.#buffer, length);

@@ -8,6 +8,7 @@
  */
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
+import { packedBuffer } from "../base/kept-buffers.ts";
 import { assert } from "../base/assert.ts";
 import { OWN_BUFFER_BYTES, type Pieces } from "../base/cursor.ts";
 
@@ -42,7 +43,7 @@ function checksumOf(kind: number, payload: Uint8Array): number {
 export function encodePieces(kind: number, payload: Pieces): Buffer[] {
   let copied = 0;
   for (let i = 0; i < payload.length; i += 2) copied += payload[i]?.length ?? 0;
-  const own = Buffer.allocUnsafe(FRAME_OVERHEAD + copied);
+  const own = packedBuffer(FRAME_OVERHEAD + copied);
   own[HEAD_BYTES] = kind;
   const frame: Buffer[] = [];
   let [from, at, length] = [0, FRAME_OVERHEAD, 1];
@@ -156,7 +157,7 @@ export class FrameParser {
     const length = this.#cutLength + count;
     if (length > this.#cut.length) {
       const wanted = Math.max(FIRST_BUFFER, length * GROWTH);
-      const grown = Buffer.allocUnsafe(Math.max(length, FIRST_BUFFER, Math.min(wanted, need)));
+      const grown = Buffer.allocUnsafeSlow(Math.max(length, FIRST_BUFFER, Math.min(wanted, need)));
       this.#cut.copy(grown, 0, 0, this.#cutLength);
       this.#cut = grown;
     }

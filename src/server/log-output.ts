@@ -4,6 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { type Logger, type LoggerOptions, pino } from "pino";
+import { packedBytesOf } from "../base/kept-buffers.ts";
 
 const MAX_WAITING_BYTES = 1 << 20;
 const RETRY_MS = 200;
@@ -43,7 +44,7 @@ class LogOutput {
       this.#dropped++;
       return;
     }
-    const bytes = Buffer.from(line);
+    const bytes = packedBytesOf(line, "utf8");
     this.#waiting.push(bytes);
     this.#waitingBytes += bytes.length;
     this.#flush();

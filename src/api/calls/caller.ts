@@ -1,6 +1,7 @@
 /** What every public call passes: the check of surplus arguments, the naming of its error, and tracing. */
 import { tracingChannel } from "node:diagnostics_channel";
 import { types } from "node:util";
+import { packedCopy } from "../../base/kept-buffers.ts";
 import type { Key } from "../../base/key.ts";
 import type { Bytes } from "../../kv/bytes.ts";
 import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../../kv/no-options.ts";
@@ -87,5 +88,5 @@ export function withArguments<Result>(
 /** Bytes are copied, because their owner may change them before the call ends. */
 function keyAmong([first]: readonly unknown[]): Bytes | undefined {
   if (typeof first === "string") return first;
-  return first instanceof Uint8Array && first.length <= MAX_KEY_BYTES ? Buffer.from(first) : undefined;
+  return first instanceof Uint8Array && first.length <= MAX_KEY_BYTES ? packedCopy(first) : undefined;
 }

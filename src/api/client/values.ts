@@ -2,6 +2,7 @@
  * The arguments and results of requests as bytes: a tag, and then the content. An argument keeps as much of its type as the
  * checks of a node look at, so a client gets the same errors as a node's own program. The tags are part of the wire format.
  */
+import { ownCopy, packedBuffer } from "../../base/kept-buffers.ts";
 import { shortText } from "../../base/cursor.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { isOptions } from "../../config/known-options.ts";
@@ -33,7 +34,7 @@ const STAND_INS = {
 export class Encoder {
   /** The signal among the values. */
   signal: AbortSignal | undefined;
-  #out: Buffer = Buffer.allocUnsafe(FIRST_BYTES);
+  #out: Buffer = packedBuffer(FIRST_BYTES);
   #at: number;
   #itemsLeft: number;
   readonly #mostBytes: number;
@@ -163,7 +164,7 @@ export class Encoder {
     const [at, end] = [this.#at, this.#at + 1 + bytes];
     if (end > this.#mostBytes) throw tooLarge(`${this.#mostBytes >> 20} MiB`);
     if (end > this.#out.length) {
-      const grown = Buffer.allocUnsafe(Math.max(end + FIRST_BYTES, 2 * this.#out.length));
+      const grown = packedBuffer(Math.max(end + FIRST_BYTES, 2 * this.#out.length));
       this.#out.copy(grown, 0, 0, at);
       this.#out = grown;
     }
@@ -231,7 +232,7 @@ export class Decoder {
       case BYTES:
         return this.#copy();
       case BUFFER:
-        return Buffer.from(bytes.subarray(this.#take(this.#count()), this.#at));
+        return ownCopy(bytes.subarray(this.#take(this.#count()), this.#at));
       case ARRAY:
         return this.#items(depth);
       case ITERABLE:

@@ -1,4 +1,5 @@
 /** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
+import { ownBytesOf } from "../../base/kept-buffers.ts";
 import { clientBytes, type Key, userKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type Bytes, bytesOf } from "../../kv/bytes.ts";
@@ -33,7 +34,7 @@ export function snapshotOf(given: Bytes): string {
 }
 
 export function bufferOf(byteString: string): Buffer {
-  return Buffer.from(byteString, "latin1");
+  return ownBytesOf(byteString);
 }
 
 export function keyOf(entity: unknown, name = "entity"): Key {

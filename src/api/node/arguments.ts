@@ -1,4 +1,5 @@
 /** Checks arguments of a node's calls. Callers in JavaScript pass anything. */
+import { packedCopy } from "../../base/kept-buffers.ts";
 import { whyTooEarly } from "../../base/expiry-time.ts";
 import { type Key, userKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
@@ -88,7 +89,7 @@ export function setOptionsOf(options: SetOptions): { readonly condition: Conditi
 /** Returns a copy of the value, because the caller may overwrite its own buffer. */
 export function valueOf(value: Bytes, maxBytes: number): Uint8Array {
   const bytes = bytesOf(value, "value");
-  if (bytes.length <= maxBytes) return Buffer.from(bytes);
+  if (bytes.length <= maxBytes) return packedCopy(bytes);
   throw new PlogError("TOO_LARGE", `a value has at most ${maxBytes} bytes, not ${bytes.length}`, "not-applied");
 }
 

@@ -1,4 +1,5 @@
 /** Lists keys by prefix, from a majority of each group. Between two pages, a listing holds nothing in any node. */
+import { ownBytesOf } from "../../base/kept-buffers.ts";
 import { clientBytes, type Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type KeyPage, RANKS } from "../../values/key-lists.ts";
@@ -28,14 +29,8 @@ export interface KeyList extends AsyncIterableIterator<Uint8Array> {
 /** Reads the pages of one listing. The first cursor is 0. Rejects with a PlogError. */
 export type Pages = (cursor: number) => Promise<KeyPage>;
 
-/** Up to this length, a loop copies a name faster than a call into Node does. */
-const SHORT_NAME = 48;
-
 export function nameOf(key: Key): Uint8Array {
-  if (key.length > SHORT_NAME) return Buffer.from(clientBytes(key), "latin1");
-  const name = Buffer.allocUnsafe(key.length - 1);
-  for (let at = 1; at < key.length; at++) name[at - 1] = key.charCodeAt(at);
-  return name;
+  return ownBytesOf(clientBytes(key));
 }
 
 /** `checkOpen` throws if the node is closed. */

@@ -4,6 +4,7 @@
  * As long as the kernel accepts everything at once, the slab is reused. Bytes that wait for a slow client keep their
  * part of the slab until they are sent.
  */
+import { packedConcat } from "../../base/kept-buffers.ts";
 import { assert } from "../../base/assert.ts";
 import { type Borrower, endLoan } from "../../base/byte-pool.ts";
 import { SHORT_TEXT, shortText } from "../../base/cursor.ts";
@@ -252,7 +253,7 @@ export class ReplyWriter {
   /** Removes the bytes that are not yet passed to a socket, and returns a copy of them. */
   take(): Buffer {
     this.#cut();
-    const copy = Buffer.concat(this.#segments, this.#segmentBytes);
+    const copy = packedConcat(this.#segments);
     this.discard();
     return copy;
   }

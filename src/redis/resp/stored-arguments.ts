@@ -1,4 +1,5 @@
 /** The arguments of a command, and a copy that outlives the received bytes, for commands that wait for EXEC. */
+import { ownCopy, packedBytesOf } from "../../base/kept-buffers.ts";
 import { SHORT_TEXT } from "../../base/cursor.ts";
 
 export interface Arguments {
@@ -29,7 +30,7 @@ export class StoredArguments implements Arguments {
 
   /** Shares the received bytes, and so keeps them in memory. Short words cost less as text. */
   static viewOf(from: Arguments): Arguments {
-    if (from instanceof StoredArguments) return from;
+    if (from instanceof StoredArguments || from instanceof TextArguments) return from;
     const words: string[] = [];
     while (words.length < from.argc && from.bytesOf(words.length) <= SHORT_TEXT) words.push(from.latin1(words.length));
     if (words.length === from.argc) return new TextArguments(words);
@@ -38,8 +39,10 @@ export class StoredArguments implements Arguments {
     return new StoredArguments(all);
   }
 
-  static copyOf(from: Arguments): StoredArguments {
-    return new StoredArguments(Array.from({ length: from.argc }, (_, index) => Buffer.from(from.bytes(index))));
+  /** Keeps no other bytes in memory than those of the arguments. */
+  static copyOf(from: Arguments): Arguments {
+    const view = StoredArguments.viewOf(from);
+    return view instanceof StoredArguments ? new StoredArguments(view.#all.map((bytes) => ownCopy(bytes))) : view;
   }
 
   get argc(): number {
@@ -81,7 +84,7 @@ export class TextArguments implements Arguments {
   }
 
   bytes(index: number): Buffer {
-    return Buffer.from(this.latin1(index), "latin1");
+    return packedBytesOf(this.latin1(index), "latin1");
   }
 
   bytesOf(index: number): number {

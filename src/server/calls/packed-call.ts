@@ -1,4 +1,5 @@
 /** A call as JSON data, for its way to another node (H1). Only the texts of scripts need another form. */
+import { packedBytesOf } from "../../base/kept-buffers.ts";
 import type { PortableCall, PortablePart } from "../../redis/calls/program.ts";
 import type { ScriptCall } from "../../redis/calls/script-call.ts";
 import type { ScriptCache } from "../../redis/scripts/script-cache.ts";
@@ -30,7 +31,7 @@ export function unpackCall(packed: PackedCall, cache: ScriptCache): PortableCall
   const call = withParts(packed, (part): PortablePart => {
     if (!("script" in part)) return part;
     const { sha, text: given } = part.script;
-    const text = given === null ? cache.get(sha) : Buffer.from(given, "latin1");
+    const text = given === null ? cache.get(sha) : packedBytesOf(given, "latin1");
     isWhole &&= text !== null;
     return { script: { ...part.script, text: text ?? new Uint8Array(0) } };
   });

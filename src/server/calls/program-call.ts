@@ -1,4 +1,5 @@
 /** The programs of a round as one call of the executor, and its effects outside of the keys, which follow the commit (C9). */
+import { packedBytesOf } from "../../base/kept-buffers.ts";
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { Call, Meter, Overwrites, RunThread, Wait } from "../../executor/call.ts";
@@ -199,7 +200,7 @@ function applyTrace(trace: ScriptTrace, server: ServerContext): void {
   for (const [command, channel, message] of trace.messages) {
     node?.publisher.publish(
       channel,
-      Buffer.from(message, "latin1"),
+      packedBytesOf(message, "latin1"),
       () => undefined,
       command === "spublish" ? "shard" : "channel",
     );

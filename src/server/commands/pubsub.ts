@@ -2,6 +2,7 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
+import { packedCopy } from "../../base/kept-buffers.ts";
 import { error, failure } from "../../redis/plans/data-plan.ts";
 import { CUT_OFF } from "../../replica/loop/requests.ts";
 import type { ReadOutcome } from "../../values/operation.ts";
@@ -90,7 +91,7 @@ function publishing(kind: ChannelKind): Handler {
     if (refused !== null) return refused;
     if (server.node === null) return LOADING;
     if (server.cluster.service?.isCutOff === true) return failure(`${CUT_OFF.code} ${CUT_OFF.message}`);
-    const [channel, message] = [args.latin1(1), Buffer.from(args.bytes(2))];
+    const [channel, message] = [args.latin1(1), packedCopy(args.bytes(2))];
     return {
       kind: "ask",
       overlaps: !server.node.publisher.streams.isCongested,

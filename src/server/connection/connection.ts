@@ -26,6 +26,7 @@
  */
 import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
+import { ownCopy, packedCopy } from "../../base/kept-buffers.ts";
 import type { ByteStream } from "../../net/byte-stream.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
 import { error } from "../../redis/plans/data-plan.ts";
@@ -313,14 +314,11 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   }
 
   /**
-   * A small copy usually lies in Node's pool, and keeps 8 KiB of it in memory. Further chunks of an unfinished command
+   * A small copy usually shares a slab, and keeps all of it in memory. Further chunks of an unfinished command
    * get memory of their own, because the limits for unfinished input count only their bytes.
    */
   #copyOf(chunk: Buffer): Buffer {
-    const { length } = chunk;
-    const copy = this.#parser.hasIncompleteCommand ? Buffer.allocUnsafeSlow(length) : Buffer.allocUnsafe(length);
-    copy.set(chunk);
-    return copy;
+    return this.#parser.hasIncompleteCommand ? ownCopy(chunk) : packedCopy(chunk);
   }
 
   release(nowUs?: number): void {

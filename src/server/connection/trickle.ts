@@ -3,6 +3,7 @@
  * So the last +QUEUED replies are held back, and leave byte by byte until the reply of EXEC follows. The bytes stay the same.
  */
 import { Buffer } from "node:buffer";
+import { packedConcat } from "../../base/kept-buffers.ts";
 import type { Clock, TimerHandle } from "../../base/clock.ts";
 
 /** A smaller transaction is quick, or has too few bytes to hold. */
@@ -32,7 +33,7 @@ export class Trickle {
   }
 
   write(replies: Buffer): void {
-    const all = (this.#held = Buffer.concat([this.#held, replies]));
+    const all = (this.#held = packedConcat([this.#held, replies]));
     let [end, lines] = [all.length, 0];
     for (; lines < MOST_LINES && end >= LINE.length && LINE.equals(all.subarray(end - LINE.length, end)); lines++)
       end -= LINE.length;

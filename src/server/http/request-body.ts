@@ -1,6 +1,7 @@
 /** Receives the body of a request within the server's memory limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
+import { packedConcat } from "../../base/kept-buffers.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import { badRequest, HttpError, valueTooLarge } from "./http-error.ts";
 import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.ts";
@@ -29,7 +30,7 @@ export async function readValue(
     else json.add(part);
   };
   await readBody(context, request, response, { maxBytes, tooLarge: () => valueTooLarge(limits), take });
-  return json?.end() ?? Buffer.concat(parts);
+  return json?.end() ?? packedConcat(parts);
 }
 
 /** Like `readValue`, for any JSON. */

@@ -1,4 +1,5 @@
 /** Shows commands to the connections that sent MONITOR. */
+import { packedBytesOf } from "../../base/kept-buffers.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
 import { monitorText } from "../../redis/plans/monitor-line.ts";
 import type { Arguments } from "../../redis/resp/stored-arguments.ts";
@@ -29,7 +30,7 @@ export function sendToMonitors(
   text: string,
   isFor: (viewer: User) => boolean = () => false,
 ): void {
-  const line = Buffer.from(`+${(Date.now() / 1000).toFixed(6)} [${database} ${from}] ${text}\r\n`, "latin1");
+  const line = packedBytesOf(`+${(Date.now() / 1000).toFixed(6)} [${database} ${from}] ${text}\r\n`, "latin1");
   for (const one of monitors) {
     const { user } = one;
     if (user !== null && (user.rights.seesAll || isFor(user)) && !one.push(line)) counters.monitorLinesDropped++;

@@ -1,11 +1,12 @@
 /** Messages between the servers of nodes, as JSON. */
 import { z } from "zod";
+import { packedBytesOf } from "../../base/kept-buffers.ts";
 import { isUserKey, type Key, rawKey } from "../../base/key.ts";
 
 export const keyShape = z.custom<Key>((key) => typeof key === "string" && isUserKey(rawKey(key)));
 
 export function encodeMessage(message: unknown): Uint8Array {
-  return Buffer.from(JSON.stringify(message));
+  return packedBytesOf(JSON.stringify(message), "utf8");
 }
 
 /** Null: the message does not have this shape. It comes from a peer, so nothing is taken for granted. */

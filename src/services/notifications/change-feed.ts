@@ -13,6 +13,7 @@
  * - "any" and "single": all keys of the cluster;
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
  */
+import { packedBytesOf } from "../../base/kept-buffers.ts";
 import type { Clock } from "../../base/clock.ts";
 import { clientBytes, databaseOf, type Key } from "../../base/key.ts";
 import { hasEventClass } from "../../config/parameters.ts";
@@ -172,7 +173,7 @@ export class ChangeFeed {
     const name = clientBytes(key);
     const database = databaseOf(key);
     const send = (channel: string, text: string): number =>
-      this.publish("channel", channel, Buffer.from(text, "latin1"), NOW, isFor);
+      this.publish("channel", channel, packedBytesOf(text, "latin1"), NOW, isFor);
     if (classes.includes("K")) send(`__keyspace@${database}__:${name}`, event);
     if (classes.includes("E")) send(`__keyevent@${database}__:${event}`, name);
   }

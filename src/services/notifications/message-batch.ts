@@ -1,5 +1,6 @@
 /** A part of a stream of messages between two nodes (message-streams.ts), and its acknowledgement, as bytes. */
 import { z } from "zod";
+import { packedBuffer } from "../../base/kept-buffers.ts";
 import { decodeMessage, encodeMessage } from "../common/node-message.ts";
 
 /** Part of the wire format: append only. */
@@ -40,7 +41,7 @@ export function isBatch(bytes: Uint8Array): boolean {
 export function encodeBatch(head: BatchHead, items: readonly BatchItem[]): Uint8Array {
   const text = encodeMessage(head);
   let at = START_BYTES + text.length;
-  const out = Buffer.allocUnsafe(items.reduce((sum, { bytes }) => sum + ITEM_BYTES + bytes.length, at));
+  const out = packedBuffer(items.reduce((sum, { bytes }) => sum + ITEM_BYTES + bytes.length, at));
   out[0] = MARK;
   out.writeUInt32LE(text.length, 1);
   out.set(text, START_BYTES);

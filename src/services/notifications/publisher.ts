@@ -1,4 +1,5 @@
 /** PUBLISH and SPUBLISH: sends a message to the subscribers of all nodes, and counts them. */
+import { packedBuffer } from "../../base/kept-buffers.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { KnownReceivers, type ReceiversHost } from "./known-receivers.ts";
 import type { MessagesHost, MessageStreams } from "./message-streams.ts";
@@ -48,7 +49,7 @@ export class Publisher {
     kind: ChannelKind = "channel",
   ): void {
     const { others, inTurn, clock } = this.#host;
-    const request = Buffer.allocUnsafe(LENGTH_BYTES + channel.length + message.length);
+    const request = packedBuffer(LENGTH_BYTES + channel.length + message.length);
     request.writeUInt32LE(channel.length);
     request.write(channel, LENGTH_BYTES, "latin1");
     request.set(message, LENGTH_BYTES + channel.length);

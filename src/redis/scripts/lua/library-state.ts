@@ -5,6 +5,7 @@
  * Lua has no barrier for writes to tables, and a walk over a large one would cost as much as making it. So tables are
  * compared as bytes, by the layout of Lua 5.1 in WebAssembly. Bytes that differ without a change cost a new run, which shows that.
  */
+import { ownCopy } from "../../../base/kept-buffers.ts";
 import type { LuaStack } from "./stack.ts";
 
 /**
@@ -115,7 +116,7 @@ export class TableImages {
       const { memory } = lua;
       const keep = (at: number, length: number): void => {
         this.byteLength += length;
-        if (length > 0) this.#pieces.push({ at, bytes: Buffer.from(memory.subarray(at, at + length)) });
+        if (length > 0) this.#pieces.push({ at, bytes: ownCopy(memory.subarray(at, at + length)) });
       };
       keep(table + SIZE_LOG, END_OF_PARTS - SIZE_LOG);
       keep(table + ARRAY_SIZE, 4);

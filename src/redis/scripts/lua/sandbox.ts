@@ -3,6 +3,7 @@
  * compiled code. Still no script affects a later one: everything that it can reach is read-only, or is reset after it.
  * This folder knows neither commands nor keys.
  */
+import { ownCopy } from "../../../base/kept-buffers.ts";
 import { BIT } from "./bit.ts";
 import type { Budget } from "./budget.ts";
 import { matchCLibrary } from "./c-library.ts";
@@ -153,7 +154,7 @@ export class Sandbox {
     lua.copy(-1);
     lua.setItem(item, FUNCTIONS);
     this.#compiledCount++;
-    this.#compiled.set(sha, { text: Buffer.from(text), given: text, item, registeredItem, registered: null });
+    this.#compiled.set(sha, { text: ownCopy(text), given: text, item, registeredItem, registered: null });
     this.#compiledBytes += text.length;
     return true;
   }

@@ -2,6 +2,7 @@
  * The keys that the commands of an append-only file touch, while these commands are replayed. Nothing expires
  * meanwhile: where a key had expired, the server has logged a deletion.
  */
+import { packedCopy } from "../../../../base/kept-buffers.ts";
 import { TOO_LARGE } from "../import-target.ts";
 import type { FileItem } from "../rdb-file.ts";
 import { sourceKeyOf } from "../source-key.ts";
@@ -91,7 +92,7 @@ export class ReplayedKeys {
   set(key: string, value: Uint8Array, expiryMs: number, database = this.selected): void {
     const { length } = value;
     if (length > this.#maxValueBytes) this.keys(database).set(key, { kind: "opaque", why: TOO_LARGE, expiryMs });
-    else this.keys(database).set(key, { kind: "string", buffer: Buffer.from(value), length, expiryMs });
+    else this.keys(database).set(key, { kind: "string", buffer: packedCopy(value), length, expiryMs });
   }
 
   /** The value for changes in place, filled up with zeros to at least `length`. Null: the string is left out. */
