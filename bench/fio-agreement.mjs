@@ -2,7 +2,7 @@
 //
 // npm run bench -- fio [--dir D] [--seconds 3] [--runs 5] [--only TEXT] [--json]
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { FIO_MISSING, fioVersion } from "../src/tools/disk/measure/fio.ts";
@@ -59,34 +59,30 @@ function report(job, metric, theirs, ours) {
 }
 
 if (fioVersion() === null) throw new Error(FIO_MISSING);
-const home = mkdtempSync(join(dir, "plogdb-bench-fio-"));
-try {
-  const [data, file] = [join(home, "data"), join(home, "job.fio")];
-  await fill(data, BYTES);
-  if (!json) console.log(`| job | | fio | plogdb | difference | noise of fio | agrees |\n${"|---".repeat(7)}|`);
-  for (const [name, options] of Object.entries(JOBS).filter(([job]) => job.includes(only))) {
-    writeFileSync(
-      file,
-      [
-        "[job]",
-        `filename=${data}`,
-        `size=${BYTES}`,
-        "time_based",
-        "thread", // a process of fio starts a session, to which Linux gives a larger share of a busy machine
-        "lat_percentiles=1",
-        `runtime=${seconds}`,
-        ...options.split(" "),
-        "",
-      ].join("\n"),
-    );
-    const [theirs, ours] = [[measure("fio", file)], []];
-    for (let run = 0; run < runs; run++) {
-      ours.push(measure(process.execPath, MAIN, "bench", "disk", file, "--destroy"));
-      theirs.push(measure("fio", file));
-    }
-    for (const metric of Object.keys(ours[0]))
-      report(name, metric, ...[theirs, ours].map((all) => all.map((one) => one[metric])));
+using home = mkdtempDisposableSync(join(dir, "plogdb-bench-fio-"));
+const [data, file] = [join(home.path, "data"), join(home.path, "job.fio")];
+await fill(data, BYTES);
+if (!json) console.log(`| job | | fio | plogdb | difference | noise of fio | agrees |\n${"|---".repeat(7)}|`);
+for (const [name, options] of Object.entries(JOBS).filter(([job]) => job.includes(only))) {
+  writeFileSync(
+    file,
+    [
+      "[job]",
+      `filename=${data}`,
+      `size=${BYTES}`,
+      "time_based",
+      "thread", // a process of fio starts a session, to which Linux gives a larger share of a busy machine
+      "lat_percentiles=1",
+      `runtime=${seconds}`,
+      ...options.split(" "),
+      "",
+    ].join("\n"),
+  );
+  const [theirs, ours] = [[measure("fio", file)], []];
+  for (let run = 0; run < runs; run++) {
+    ours.push(measure(process.execPath, MAIN, "bench", "disk", file, "--destroy"));
+    theirs.push(measure("fio", file));
   }
-} finally {
-  rmSync(home, { recursive: true });
+  for (const metric of Object.keys(ours[0]))
+    report(name, metric, ...[theirs, ours].map((all) => all.map((one) => one[metric])));
 }

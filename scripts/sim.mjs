@@ -3,7 +3,7 @@
 // a kind of fault or operation never occurred.
 // @ts-check
 import { fork, spawnSync } from "node:child_process";
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { availableParallelism } from "node:os";
 import { fileURLToPath } from "node:url";
 import { Option } from "commander";
@@ -207,7 +207,7 @@ async function runSearch(search, options) {
  */
 function hashOfAll(traces) {
   if (traces.length === 1) return traces[0];
-  return createHash("sha256").update(traces.join(" ")).digest("hex").slice(0, 16);
+  return hash("sha256", traces.join(" ")).slice(0, 16);
 }
 
 async function main() {

@@ -37,13 +37,6 @@ const VALUE = Buffer.alloc(120, "v");
 const putsOf = (/** @type {string[]} */ keys) =>
   keys.map((key) => /** @type {const} */ ({ type: "put", key, value: VALUE }));
 
-/** @param {AsyncIterable<unknown>} entries */
-async function collect(entries) {
-  const all = [];
-  for await (const entry of entries) all.push(entry);
-  return all;
-}
-
 /** @type {Record<string, (path: string) => Promise<System>>} */
 const SYSTEMS = {
   async node(data) {
@@ -52,7 +45,7 @@ const SYSTEMS = {
     await node.settled;
     return {
       get: (key) => node.get(key),
-      page: (gte) => collect(node.range({ gte, limit: PAGE })),
+      page: (gte) => Array.fromAsync(node.range({ gte, limit: PAGE })),
       set: (key) => node.set(key, VALUE),
       batch: (keys) => node.batch(putsOf(keys)),
       copy: (from, to) => node.transaction(async (calls) => calls.set(to, (await calls.get(from)) ?? VALUE)),
@@ -64,7 +57,7 @@ const SYSTEMS = {
     const store = await openStore({ path, size: SIZE, ordered: true });
     return {
       get: (key) => store.get(key),
-      page: (gte) => collect(store.range({ gte, limit: PAGE })),
+      page: (gte) => Array.fromAsync(store.range({ gte, limit: PAGE })),
       set: (key) => store.put(key, VALUE),
       batch: (keys) => store.batch(putsOf(keys)),
       copy: (from, to) => store.transaction(async (calls) => calls.put(to, (await calls.get(from)) ?? VALUE)),

@@ -1,7 +1,6 @@
 // Compares two traces of one job file. What the options determine must be equal. What depends on chance or on time must
 // agree within its statistical error.
 // @ts-check
-import { groupedBy } from "../../src/base/lists.ts";
 import { UNITS } from "./jobs.mjs";
 
 /**
@@ -48,7 +47,7 @@ export const transfersOf = ({ transfers }, { unit }) => transfers.filter((one) =
 
 /** @type {(all: Transfer[], keyOf: (one: Transfer) => unknown, holds: (before: Transfer, one: Transfer) => boolean) => Fact} */
 function shareOfNeighbours(all, keyOf, holds) {
-  const pairs = [...groupedBy(all, keyOf).values()].flatMap((own) =>
+  const pairs = [...Map.groupBy(all, keyOf).values()].flatMap((own) =>
     own.slice(1).map((one, i) => holds(own[i] ?? one, one)),
   );
   return { hits: pairs.filter(Boolean).length, of: pairs.length };
@@ -56,7 +55,7 @@ function shareOfNeighbours(all, keyOf, holds) {
 
 /** True if several threads work through one descriptor. */
 function sharesOpenings(/** @type {Transfer[]} */ all) {
-  return [...groupedBy(all, ({ opening }) => opening).values()].some((own) =>
+  return [...Map.groupBy(all, ({ opening }) => opening).values()].some((own) =>
     own.some(({ thread }) => thread !== own[0]?.thread),
   );
 }
@@ -134,7 +133,7 @@ function amountsOf(all, section) {
     facts["depth, share near the highest"] = shareOf(all, (one) => one.depth > depth * 0.75);
     facts["depth, batches"] = shareOf(all, ({ batch }) => batch > 1);
   }
-  for (const [file, own] of groupedBy(all, ({ opening }) => opening.file)) {
+  for (const [file, own] of Map.groupBy(all, ({ opening }) => opening.file)) {
     const [from, to] = [
       Math.min(...own.map(({ offset }) => offset)),
       Math.max(...own.map((one) => one.offset + one.bytes)),

@@ -54,7 +54,7 @@ export function keyvAdapter(store: KvStore): KeyvAdapter {
     namespace: undefined,
     // Keyv 5 offers `iterator` only for the dialects on its own list.
     opts: { dialect: "sqlite" },
-    has: (key) => Promise.resolve().then(() => store.has(stored(key))),
+    has: (key) => Promise.try(() => store.has(stored(key))),
     hasMany: (keys) => Promise.all(keys.map((key) => adapter.has(key))),
     setMany: (entries) =>
       Promise.all(entries.map(({ key, value, ttl }) => adapter.set(key, value, ttl).then(() => true))),

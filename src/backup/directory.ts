@@ -5,7 +5,6 @@
 import { readFileSync, statSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { groupedBy } from "../base/lists.ts";
 import { BackupError } from "./backup-error.ts";
 import { BucketTable } from "./bucket-table.ts";
 import { adoptFile, dataFileName, flushDirectory, verifyFile, writeDataFile, writeWhole } from "./files.ts";
@@ -107,7 +106,7 @@ function inherited({ directory, manifest }: OpenedBackup, table: BucketTable): r
   const numbers = new Set(table.files);
   const all = manifest.files.map((file, at) => ({ ...file, directory, number: at + 1 + EARLIER }));
   const used = all.filter(({ number }) => numbers.has(number)).sort((a, b) => a.bytes - b.bytes);
-  return [...groupedBy(used, ({ group }) => group).values()].flatMap((files) => {
+  return [...Map.groupBy(used, ({ group }) => group).values()].flatMap((files) => {
     const small = files.filter(({ bytes }) => bytes < SMALL_FILES.bytes).length;
     const merged = small > SMALL_FILES.most ? small - SMALL_FILES.most / 2 : 0;
     return files.flatMap((file, at): Sources[] =>

@@ -4,15 +4,3 @@
 export function empty(list: unknown[]): void {
   while (list.length > 0) list.pop();
 }
-
-/** The items for which `nameOf` returns the same value, in their order. */
-export function groupedBy<T, Name>(items: Iterable<T>, nameOf: (item: T) => Name): Map<Name, T[]> {
-  const groups = new Map<Name, T[]>();
-  for (const item of items) {
-    const name = nameOf(item);
-    const group = groups.get(name);
-    if (group === undefined) groups.set(name, [item]);
-    else group.push(item);
-  }
-  return groups;
-}

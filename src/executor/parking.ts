@@ -88,8 +88,7 @@ export class Parking implements KeyWaiter {
   }
 
   register(job: Job, keys: Iterable<Key>): void {
-    const own = this.#keysOf.get(job) ?? new Map<Key, Watched>();
-    this.#keysOf.set(job, own);
+    const own = this.#keysOf.getOrInsertComputed(job, () => new Map<Key, Watched>());
     for (const key of keys) {
       const watched = this.#watched.get(key) ?? this.#watch(key);
       own.set(key, watched);

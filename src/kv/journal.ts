@@ -53,13 +53,7 @@ export function spansVolumes(store: Store, writes: readonly Write[]): boolean {
 }
 
 function byKey(writes: readonly Write[]): Map<Key, Write[]> {
-  const lists = new Map<Key, Write[]>();
-  for (const write of writes) {
-    const list = lists.get(write.key);
-    if (list === undefined) lists.set(write.key, [write]);
-    else list.push(write);
-  }
-  return lists;
+  return Map.groupBy(writes, ({ key }) => key);
 }
 
 function hasPositions(writes: readonly Write[]): boolean {

@@ -24,10 +24,6 @@ export function listingOf<Item>(items: AsyncGenerator<Item>): Listing<Item> {
   const unlessFailed = (result: IteratorResult<Item>): IteratorResult<Item> =>
     result.done === true && failure !== undefined ? fail(failure.error) : result;
   const next = (): Promise<IteratorResult<Item>> => step().then(unlessFailed, fail);
-  const toArray = async (): Promise<Item[]> => {
-    const all: Item[] = [];
-    for await (const item of items) all.push(item);
-    return all;
-  };
+  const toArray = (): Promise<Item[]> => Array.fromAsync(items);
   return Object.assign(items, { next, toArray });
 }

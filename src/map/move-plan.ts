@@ -26,11 +26,7 @@ const keys = new WeakMap<readonly string[], string>();
 
 /** Equal for the same nodes in any order. */
 export function membersKey(members: readonly string[]): string {
-  const known = keys.get(members);
-  if (known !== undefined) return known;
-  const key = members.toSorted().join("\n");
-  keys.set(members, key);
-  return key;
+  return keys.getOrInsertComputed(members, () => members.toSorted().join("\n"));
 }
 
 /** All slots that are not where the order wants them, by rising slot. Empty if the map has no order. */
@@ -65,14 +61,7 @@ type GroupsByNodes = ReadonlyMap<string, readonly MapGroup[]>;
 
 /** The groups of the same nodes, by rising number. */
 export function groupsByNodes({ groups }: ClusterMap): GroupsByNodes {
-  const byNodes = new Map<string, MapGroup[]>();
-  for (const group of groups) {
-    const key = membersKey(group.members);
-    const known = byNodes.get(key);
-    if (known === undefined) byNodes.set(key, [group]);
-    else known.push(group);
-  }
-  return byNodes;
+  return Map.groupBy(groups, ({ members }) => membersKey(members));
 }
 
 /** The share of slots that the order gives to certain nodes. */

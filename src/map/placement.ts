@@ -94,7 +94,7 @@ export function groupsOfWorkers(machines: readonly string[], workers: number): s
  */
 function rowsOf(nodes: readonly PlacedNode[]): string[][] | null {
   const zones = new Map<string, string[]>();
-  for (const { id, zone } of nodes) zones.set(zone, [...(zones.get(zone) ?? []), id]);
+  for (const { id, zone } of nodes) zones.getOrInsert(zone, []).push(id);
   const width = nodes.length / GROUP_SIZE;
   // The largest zones first, because they are the hardest to place.
   const left = [...zones].toSorted(([a, x], [b, y]) => y.length - x.length || (a < b ? -1 : 1)).map(([, ids]) => ids);

@@ -31,11 +31,7 @@ const decoded = new WeakMap<Uint8Array, ClusterMap | null>();
 
 /** Returns null if the bytes are not a map. The caller must not change the bytes later. */
 export function decodeMap(bytes: Uint8Array): ClusterMap | null {
-  const known = decoded.get(bytes);
-  if (known !== undefined) return known;
-  const map = isUtf8(bytes) ? parseMap(new TextDecoder().decode(bytes)) : null;
-  decoded.set(bytes, map);
-  return map;
+  return decoded.getOrInsertComputed(bytes, () => (isUtf8(bytes) ? parseMap(new TextDecoder().decode(bytes)) : null));
 }
 
 /**

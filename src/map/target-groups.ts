@@ -131,8 +131,7 @@ function keptGroups(groups: readonly (readonly string[])[], present: readonly (r
 function zonesOf(nodes: readonly PlacedNode[], copies: number): readonly Zone[] {
   const byZone = new Map<string, string[]>();
   // Always in the same order, so that nodes stay in the same part of a zone.
-  for (const { id, zone } of nodes.toSorted((a, b) => (a.id < b.id ? -1 : 1)))
-    byZone.set(zone, [...(byZone.get(zone) ?? []), id]);
+  for (const { id, zone } of nodes.toSorted((a, b) => (a.id < b.id ? -1 : 1))) byZone.getOrInsert(zone, []).push(id);
   const whole = [...byZone.values()];
   const partsWith = (most: number): string[][] => whole.flatMap((ids) => divided(ids, most));
   let perZone = 1;

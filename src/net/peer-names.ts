@@ -66,9 +66,12 @@ export class PeerNames {
   };
 
   #nameOf(host: string): Name {
-    const name = this.#names.get(host) ?? { known: [], isLookingUp: false, waiting: [], quietUntilTick: 0 };
-    this.#names.set(host, name);
-    return name;
+    return this.#names.getOrInsertComputed(host, () => ({
+      known: [],
+      isLookingUp: false,
+      waiting: [],
+      quietUntilTick: 0,
+    }));
   }
 
   #lookUp(host: string, name: Name): void {

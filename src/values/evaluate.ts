@@ -126,11 +126,7 @@ function unmet(condition: Condition, live: LiveValue): FailReason | null {
 }
 
 function digestOf(value: Uint8Array): string {
-  const known = DIGESTS.get(value);
-  if (known !== undefined) return known;
-  const digest = xxh3(value);
-  DIGESTS.set(value, digest);
-  return digest;
+  return DIGESTS.getOrInsertComputed(value, () => xxh3(value));
 }
 
 export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {

@@ -135,9 +135,13 @@ export class Nodes implements ConnectionOwner {
 
   #endpointAt(address: DialledAddress): Endpoint {
     const name = formatAddress(address);
-    const endpoint = this.#endpoints.get(name) ?? { address, connection: null, failures: 0, retryTick: 0, error: null };
-    this.#endpoints.set(name, endpoint);
-    return endpoint;
+    return this.#endpoints.getOrInsertComputed(name, () => ({
+      address,
+      connection: null,
+      failures: 0,
+      retryTick: 0,
+      error: null,
+    }));
   }
 
   #dial(endpoint: Endpoint): void {

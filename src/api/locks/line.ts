@@ -30,8 +30,8 @@ export class Line {
   }
 
   join(sinceMs: number): Waiter {
-    let begin = (): void => undefined;
-    const waiter = { sinceMs, turn: new Promise<void>((resolve) => (begin = resolve)) };
+    const { promise: turn, resolve: begin } = Promise.withResolvers<void>();
+    const waiter = { sinceMs, turn };
     if (this.isEmpty) begin();
     this.#waiters.set(waiter, begin);
     return waiter;

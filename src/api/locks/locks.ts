@@ -100,8 +100,7 @@ export class Locks {
     const [signal, wish] = [signalOf(options.signal), this.#wishOf(key, value, options)];
     signal?.throwIfAborted();
     this.#backend.closed.throwIfAborted();
-    const line = this.#lines.get(key) ?? new Line(this.#drawName());
-    this.#lines.set(key, line);
+    const line = this.#lines.getOrInsertComputed(key, () => new Line(this.#drawName()));
     const waiter = line.join(Math.floor(this.#backend.wallMs()));
     const ended = abortedBy(signal, this.#backend.closed);
     const aborted = new Promise<null>((resolve) => ended.signal.addEventListener("abort", () => resolve(null)));

@@ -42,8 +42,7 @@ export class SmallStructures {
   /** After "again", the caller writes the structure alone. */
   write(item: KeyValue, replaces: boolean): Promise<Written> {
     const number = 2 * this.#sender.wayOf(item) + Number(replaces);
-    const way = this.#ways.get(number) ?? { waiting: [], requests: 0 };
-    this.#ways.set(number, way);
+    const way = this.#ways.getOrInsertComputed(number, () => ({ waiting: [], requests: 0 }));
     return new Promise((resolve, reject) => {
       way.waiting.push({ item, replaces, resolve, reject });
       if (way.requests < PER_WAY.requests) void this.#drain(way);

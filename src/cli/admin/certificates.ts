@@ -4,7 +4,7 @@
  */
 import { spawnSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { chmodSync, existsSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, existsSync, mkdtempDisposableSync, writeFileSync } from "node:fs";
 import { isIP } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -108,23 +108,19 @@ class Signer {
   make(name: string, subject: readonly string[], alternatives: readonly string[]): boolean {
     const [certificate, key] = [this.#path(`${name}.crt`), this.#path(`${name}.key`)];
     if (existsSync(certificate)) return false;
-    const work = mkdtempSync(join(tmpdir(), "plogdb-certificates-"));
-    try {
-      const [request, extensions] = [join(work, "request"), join(work, "extensions")];
-      const usage = alternatives.length === 0 ? "clientAuth" : "serverAuth,clientAuth";
-      const names = alternatives.length === 0 ? "" : `subjectAltName=${alternatives.join(",")}\n`;
-      writeFileSync(extensions, `basicConstraints=CA:FALSE\nextendedKeyUsage=${usage}\n${names}`);
-      this.#openssl(["req", ...NEW_KEY, "-subj", subjectOf(subject), "-keyout", key, "-out", request]);
-      chmodSync(key, 0o600);
-      const authority = ["-CA", this.#path(`${AUTHORITY}.crt`), "-CAkey", this.#path(`${AUTHORITY}.key`)];
-      const serial = `0x${randomBytes(15).toString("hex")}`;
-      this.#openssl([
-        ...["x509", "-req", "-in", request, ...authority, "-set_serial", serial, "-days", String(this.#days)],
-        ...["-extfile", extensions, "-out", certificate],
-      ]);
-    } finally {
-      rmSync(work, { recursive: true });
-    }
+    using work = mkdtempDisposableSync(join(tmpdir(), "plogdb-certificates-"));
+    const [request, extensions] = [join(work.path, "request"), join(work.path, "extensions")];
+    const usage = alternatives.length === 0 ? "clientAuth" : "serverAuth,clientAuth";
+    const names = alternatives.length === 0 ? "" : `subjectAltName=${alternatives.join(",")}\n`;
+    writeFileSync(extensions, `basicConstraints=CA:FALSE\nextendedKeyUsage=${usage}\n${names}`);
+    this.#openssl(["req", ...NEW_KEY, "-subj", subjectOf(subject), "-keyout", key, "-out", request]);
+    chmodSync(key, 0o600);
+    const authority = ["-CA", this.#path(`${AUTHORITY}.crt`), "-CAkey", this.#path(`${AUTHORITY}.key`)];
+    const serial = `0x${randomBytes(15).toString("hex")}`;
+    this.#openssl([
+      ...["x509", "-req", "-in", request, ...authority, "-set_serial", serial, "-days", String(this.#days)],
+      ...["-extfile", extensions, "-out", certificate],
+    ]);
     return true;
   }
 

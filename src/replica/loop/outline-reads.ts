@@ -44,8 +44,7 @@ export class OutlineReads {
 
   /** The step of `input` has lacked the bytes of these outlines. */
   add(open: OpenInstance, outlines: readonly Entry[], input: Input): void {
-    const need = this.#needs.get(open) ?? { outlines: new Set(), messages: [] };
-    this.#needs.set(open, need);
+    const need = this.#needs.getOrInsertComputed(open, () => ({ outlines: new Set(), messages: [] }));
     if (input.type === "message" && need.messages.length < MAX_REPEATED) need.messages.push(input);
     for (const outline of outlines) {
       if (!need.outlines.has(outline)) this.#due.push([open, outline]);

@@ -87,8 +87,7 @@ const shards = reply((out, context) => {
     members: [master],
   } of ranges) {
     if (master === undefined) continue;
-    const shard = byMaster.get(master) ?? { slots: [], nodes: [master] };
-    byMaster.set(master, shard);
+    const shard = byMaster.getOrInsertComputed(master, () => ({ slots: [], nodes: [master] }));
     if (shard.slots.at(-1) === first - 1) shard.slots.splice(-1, 1, last);
     else shard.slots.push(first, last);
   }

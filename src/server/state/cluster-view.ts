@@ -9,7 +9,7 @@
  *   the keys of its share. The share of a node that is down, slow or drained goes in halves to the next and the previous
  *   member of the group.
  */
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import type { GroupInUse } from "../../node/index.ts";
 import { hasMajority, type PeerView } from "../../replica/stats/peer-view.ts";
 import type { ServerContext } from "./server-context.ts";
@@ -44,9 +44,7 @@ export interface SlotRange {
 
 /** The id of a node in the form that cluster clients expect. */
 export function clusterNodeId(clusterId: string, nodeId: string): string {
-  return createHash("sha1")
-    .update(JSON.stringify([clusterId, nodeId]))
-    .digest("hex");
+  return hash("sha1", JSON.stringify([clusterId, nodeId]));
 }
 
 /**

@@ -145,8 +145,7 @@ export class CommandGate {
     const { clock, config, service } = this.#server;
     // The node reports that it is ready before the next check notices that.
     if (!this.#isStarting || service?.isJoined === true) return this.#delayOfRequest(client, isSettled);
-    const sinceTick = this.#sinceTicks.get(client) ?? clock.tick();
-    this.#sinceTicks.set(client, sinceTick);
+    const sinceTick = this.#sinceTicks.getOrInsertComputed(client, () => clock.tick());
     return clock.tick() < sinceTick + config.timeouts.requestMs ? "starting" : null;
   }
 

@@ -21,12 +21,10 @@ export function countKeys(server: ServerContext, database: number): KeyCounts {
     counted.set(server, counts);
     process.nextTick(() => counted.delete(server));
   }
-  const keys = counts.get(database) ?? {
+  return counts.getOrInsertComputed(database, () => ({
     keys: sumOfSlots(server, database, false),
     expires: sumOfSlots(server, database, true),
-  };
-  counts.set(database, keys);
-  return keys;
+  }));
 }
 
 function sumOfSlots(server: ServerContext, database: number, onlyExpiring: boolean): number {

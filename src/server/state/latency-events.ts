@@ -22,8 +22,7 @@ export class LatencyEvents {
 
   /** Keeps the longest duration of each second. */
   add(kind: LatencyKind, atSeconds: number, durationMs: number): void {
-    const history = this.#histories.get(kind) ?? { moments: [], maxMs: 0 };
-    this.#histories.set(kind, history);
+    const history = this.#histories.getOrInsertComputed(kind, () => ({ moments: [], maxMs: 0 }));
     history.maxMs = Math.max(history.maxMs, durationMs);
     const last = history.moments.at(-1);
     if (last?.atSeconds === atSeconds) {

@@ -42,7 +42,7 @@ export function onAskedForMasters(context: ServerContext, client: ClientFacts): 
     members: [master],
     isLent,
   } of slotRanges(context, all)) {
-    if (isLent === true) lent.set(master, [...(lent.get(master) ?? []), { first, last }]);
+    if (isLent === true) lent.getOrInsert(master, []).push({ first, last });
   }
   for (const [id, member] of all) {
     const shares = lent.get(member);

@@ -107,8 +107,7 @@ export class Tracking implements ChangeReceiver {
       client.tracker ?? new Tracker(options, client, (names) => this.#invalidations.send(client, tracker, names));
     client.tracker = Object.assign(tracker, { options, isRedirectBroken: false });
     this.clients.add(client);
-    for (const prefix of options.prefixes)
-      this.#byPrefix.set(prefix, (this.#byPrefix.get(prefix) ?? new Set<Client>()).add(client));
+    for (const prefix of options.prefixes) this.#byPrefix.getOrInsert(prefix, new Set()).add(client);
   }
 
   disable(client: Client): void {

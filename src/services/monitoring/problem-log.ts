@@ -29,8 +29,11 @@ export class ProblemLog {
   update(problems: readonly Problem[], nowMs: number): void {
     for (const problem of problems) {
       const { kind, severity, text, remedy } = problem;
-      const known = this.#known.get(kind) ?? { dueMs: nowMs + LASTING_MS, seenMs: nowMs, logged: null };
-      this.#known.set(kind, known);
+      const known = this.#known.getOrInsertComputed(kind, () => ({
+        dueMs: nowMs + LASTING_MS,
+        seenMs: nowMs,
+        logged: null,
+      }));
       known.seenMs = nowMs;
       if (nowMs < known.dueMs) continue;
       known.dueMs = nowMs + (kind === "loading-values" ? PROGRESS_MS : REPEAT_MS);

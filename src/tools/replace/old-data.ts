@@ -13,7 +13,6 @@ import {
   statSync,
 } from "node:fs";
 import { join } from "node:path";
-import { groupedBy } from "../../base/lists.ts";
 import { formatSize, type ServerConfig } from "../../config/index.ts";
 import { countInDirectory, workerConfigs } from "../../config/workers.ts";
 import { makeDirectory } from "../../storage/make-directory.ts";
@@ -46,7 +45,7 @@ function fitsTwice(files: readonly FoundVolume[], { preallocate }: ServerConfig[
   const grownBytes = REPAIR_FACTOR * Math.max(...files.map(allocatedBytes)) + RESERVE_BYTES;
   const mostBytes = preallocate === true ? Infinity : grownBytes;
   let fits = true;
-  for (const [, some] of groupedBy(files, ({ path }) => statSync(existingAbove(path)).dev)) {
+  for (const [, some] of Map.groupBy(files, ({ path }) => statSync(existingAbove(path)).dev)) {
     const path = some[0]?.path ?? "";
     const { bavail, bfree, blocks, bsize } = statfsSync(existingAbove(path));
     const needed = some.reduce((sum, one) => sum + Math.min(one.wantedBytes, mostBytes), 0);

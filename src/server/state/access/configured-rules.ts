@@ -62,7 +62,7 @@ function idleCommand(role: Role, words: readonly string[], commands: CommandTabl
     // A word that allows a command only with a certain first argument does not allow all of it.
     const whole = some.filter((one) => !one.includes("|") || commands.byName(one.slice(1).toLowerCase()) !== null);
     const [allowed, named] = [allowedBy([...wordsOfRole(role, commands), ...whole]), allowedBy([`+${word.slice(1)}`])];
-    return named.size > 0 && [...named].every((command) => allowed.has(command));
+    return named.size > 0 && named.isSubsetOf(allowed);
   };
   const outside = words
     .join(" ")

@@ -143,8 +143,12 @@ export class PeerAvailability {
   }
 
   #peer(id: string): Peer {
-    const peer = this.#peers.get(id) ?? { report: UNANSWERED, sent: null, received: 0, reachedTick: 0 };
-    this.#peers.set(id, peer);
+    const peer = this.#peers.getOrInsertComputed(id, () => ({
+      report: UNANSWERED,
+      sent: null,
+      received: 0,
+      reachedTick: 0,
+    }));
     peer.reachedTick = this.#node.clock.tick();
     return peer;
   }

@@ -30,8 +30,7 @@ export class Failures {
 
   add(operation: Operation, path: string, { offset, bytes }: Place, errno: number): void {
     if (operation === "flush") return;
-    const blocks = this.#files.get(path) ?? new BadBlocks();
-    this.#files.set(path, blocks);
+    const blocks = this.#files.getOrInsertComputed(path, () => new BadBlocks());
     blocks.add(offset, bytes, `the ${operation} failed (${textOfErrno(errno)})`);
   }
 

@@ -1,6 +1,5 @@
 /** Checks every place of a run of jobs before anything is written: other data, other users, and free space. */
 import { accessSync, closeSync, constants, existsSync, statfsSync, statSync } from "node:fs";
-import { groupedBy } from "../../../base/lists.ts";
 import { formatSize } from "../../../config/index.ts";
 import { loadAddon } from "../../../storage/native/addon.ts";
 import { existingAbove } from "../../../storage/places/mounts.ts";
@@ -103,7 +102,7 @@ export function checkPlaces(targets: readonly Target[], consent: Consent): void 
     accessSync(existingAbove(path), constants.W_OK);
   }
   const mounted = targets.filter(({ path }) => !isBlockDevice(path));
-  for (const own of groupedBy(mounted, ({ path }) => fileSystemOf(path)).values())
+  for (const own of Map.groupBy(mounted, ({ path }) => fileSystemOf(path)).values())
     checkSpace(
       own[0]?.path ?? ".",
       own.flatMap(({ files }) => files),

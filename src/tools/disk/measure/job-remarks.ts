@@ -1,6 +1,5 @@
 /** Fits the jobs of fio to the limits of this tool, and says where they do not run exactly as in fio. */
 import { isAbsolute } from "node:path";
-import { groupedBy } from "../../../base/lists.ts";
 import { byteSize } from "../units.ts";
 import { bytesOf, directionsOf, remarksOn, sizesOf, SYNCHRONOUS, valueFor } from "./fio-options.ts";
 import { endOf, MAX_BUFFER_BYTES, MAX_CALLERS, MAX_QUEUED, type PlainJob, queueOf, regionsOf, writes } from "./jobs.ts";
@@ -45,7 +44,7 @@ export function withinLimits(group: readonly PlainJob[], remarks: Remark[]): Pla
 
 /** Streams with the same region agree on its content, but these do not. */
 function hasShiftedRegions(job: PlainJob): boolean {
-  return [...groupedBy(regionsOf(job), ({ path }) => path).values()].some((own) =>
+  return [...Map.groupBy(regionsOf(job), ({ path }) => path).values()].some((own) =>
     own.some(({ offset, bytes }, i) => {
       const next = own[i + 1]?.offset ?? offset;
       return next > offset && next < offset + bytes;
@@ -295,7 +294,7 @@ export function notesOnJobs(jobs: readonly PlainJob[], targets: readonly Target[
       text,
     }));
   });
-  const sentences = [...groupedBy(notes, ({ text }) => text)].map(([text, own]) => {
+  const sentences = [...Map.groupBy(notes, ({ text }) => text)].map(([text, own]) => {
     const names = [...new Set(own.map(({ job }) => `"${job.name}"`))];
     return `${names.length > 1 ? "Each of " : ""}${names.join(", ")} ${text}`;
   });

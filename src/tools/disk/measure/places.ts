@@ -4,7 +4,6 @@
  */
 import { existsSync, statSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
-import { groupedBy } from "../../../base/lists.ts";
 import { deviceBytesOf } from "../../../storage/places/disks.ts";
 import { isWithin, realPlaceOf } from "../../../storage/places/mounts.ts";
 import { isBlockDevice } from "../target.ts";
@@ -82,7 +81,7 @@ export function movedTo(dirs: readonly string[], groups: Groups): Groups {
       }));
     const starts = new Map<string, number>();
     let start = 0;
-    for (const [path, regions] of groupedBy(regionsOf(job), (one) => one.path)) {
+    for (const [path, regions] of Map.groupBy(regionsOf(job), (one) => one.path)) {
       starts.set(path, start);
       const bytes = endOf(regions) - (regions[0]?.offset ?? 0);
       if (!verified.has(path)) start += bytes - (bytes % Math.min(job.bytes, ...(job.sizes ?? [])));
@@ -142,13 +141,13 @@ function fileOf(path: string, uses: readonly Use[], first: PlainJob): JobFile {
 }
 
 export function filesOf(groups: Groups): JobFile[] {
-  return [...groupedBy(usesOf(groups), ({ path }) => path)].flatMap(([path, uses]) =>
+  return [...Map.groupBy(usesOf(groups), ({ path }) => path)].flatMap(([path, uses]) =>
     uses.slice(0, 1).map(({ job }) => fileOf(path, uses, job)),
   );
 }
 
 export function targetsOf(all: readonly JobFile[]): Target[] {
-  return [...groupedBy(all, ({ disk }) => disk)].map(([path, files]) => {
+  return [...Map.groupBy(all, ({ disk }) => disk)].map(([path, files]) => {
     const uses = files.flatMap((file) => file.uses);
     const bytes = endOf(uses.filter(({ job }) => writes(job)));
     // A job with an offset means to leave the beginning of a device alone.
@@ -162,7 +161,7 @@ export function targetsOf(all: readonly JobFile[]): Target[] {
 export function splitByDisk(groups: Groups, files: readonly JobFile[]): Groups {
   const disks = new Map(files.map(({ path, disk }) => [path, disk]));
   const split = (job: PlainJob): PlainJob[] => {
-    const parts = [...groupedBy(job.shares, ({ regions }) => disks.get(regions[0]?.path ?? "")).values()];
+    const parts = [...Map.groupBy(job.shares, ({ regions }) => disks.get(regions[0]?.path ?? "")).values()];
     if (parts.length === 1) return [job];
     return parts.map((shares) => ({
       ...job,

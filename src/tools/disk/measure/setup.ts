@@ -1,5 +1,4 @@
 /** Decides what a run measures, where, and with which tools. It refuses all that it can before anything is written. */
-import { groupedBy } from "../../../base/lists.ts";
 import { formatSize } from "../../../config/index.ts";
 import { LAYOUT } from "../../../storage/native/layout.ts";
 import { realPlaceOf } from "../../../storage/places/mounts.ts";
@@ -66,7 +65,7 @@ export function setUp(flags: SetupFlags): Setup {
 
 /** The space that every disk can give. Directories on one file system share theirs. */
 function spaceOf(dirs: readonly string[]): number {
-  const sharers = groupedBy(
+  const sharers = Map.groupBy(
     dirs.filter((path) => !isBlockDevice(path)),
     fileSystemOf,
   );
@@ -151,7 +150,7 @@ function checkLimits({ plain, engine, mergeRates }: Workload, size: number, tool
   for (const { bytes } of engine)
     need(Math.ceil(bytes / 1024) * 1024 * (tools.includes("engine") ? 256 : 8), `a value of ${formatSize(bytes)}`);
   for (const job of plain.flat()) need(endOf(regionsOf(job)), job.name);
-  const byDir = plain.flatMap((group) => [...groupedBy(group, ({ dir }) => dir).values()]);
+  const byDir = plain.flatMap((group) => [...Map.groupBy(group, ({ dir }) => dir).values()]);
   for (const group of [...byDir, ...engine.map((job) => [inFile("", job)])]) {
     if (
       group.reduce((sum, job) => sum + (queueOf(job) === "threads" ? job.callers : job.shares.length), 0) > MAX_CALLERS

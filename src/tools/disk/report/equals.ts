@@ -1,5 +1,4 @@
 /** Finds the measurements in which different disks have done the same work, also under different names. */
-import { groupedBy } from "../../../base/lists.ts";
 import { type DiskResult, type Measurement, titleOf } from "../measure/results.ts";
 
 export interface Entry {
@@ -21,11 +20,11 @@ function workOf(one: Measurement): string {
 /** Each list has a disk at most once. If disks repeat a work, its first runs belong together, and so on. */
 export function equalsOf(disks: readonly DiskResult[]): Entry[][] {
   const all = disks.flatMap((disk) =>
-    [...groupedBy(disk.measurements, workOf)].flatMap(([work, own]) =>
+    [...Map.groupBy(disk.measurements, workOf)].flatMap(([work, own]) =>
       own.map((one, i) => ({ disk, one, key: `${i} ${work}` })),
     ),
   );
-  return [...groupedBy(all, ({ key }) => key).values()];
+  return [...Map.groupBy(all, ({ key }) => key).values()];
 }
 
 export function titleOfEquals(equals: readonly Entry[]): string {

@@ -1,6 +1,5 @@
 /** The results of a run as fio lists them, for all its formats. */
 import { constants } from "node:os";
-import { groupedBy } from "../../../base/lists.ts";
 import type { Direction } from "../measure/fio-options.ts";
 import { type Options, patternOf, type PlainJob, type Share } from "../measure/jobs.ts";
 import { type Job, type Measurement, PERCENTILES, type Run, titleOf } from "../measure/results.ts";
@@ -24,7 +23,7 @@ export interface FioResult extends Figures, Readonly<Pick<Tally, "error" | "fail
 export function withTallies(groups: readonly (readonly PlainJob[])[]): PlainJob[][] {
   const keyOf = ({ dir }: PlainJob, { result }: Share): string => `${result} ${dir}`;
   const keys = groups.flat().flatMap((job) => job.shares.map((share) => keyOf(job, share)));
-  const tallies = new Map([...groupedBy(keys, (key) => key)].map(([key, own]) => [key, new Tally(own.length)]));
+  const tallies = new Map([...Map.groupBy(keys, (key) => key)].map(([key, own]) => [key, new Tally(own.length)]));
   const tallied = (job: PlainJob): PlainJob => ({
     ...job,
     shares: job.shares.map((share) => {
@@ -64,7 +63,7 @@ function talliedResults(run: Run, jobs: readonly PlainJob[]): FioResult[] {
   const streams = jobs
     .flatMap((job) => job.shares.map(({ tally, result = 0 }) => ({ job, tally, result })))
     .sort((a, b) => dirs.indexOf(a.job.dir) - dirs.indexOf(b.job.dir) || a.result - b.result);
-  return [...groupedBy(streams, ({ tally }) => tally)].flatMap(([tally, own]) => {
+  return [...Map.groupBy(streams, ({ tally }) => tally)].flatMap(([tally, own]) => {
     const job = own[0]?.job;
     if (tally === undefined || job === undefined) return [];
     const { options = {}, globalOptions = {}, reportGroup: group = 0, dir } = job;

@@ -1,5 +1,4 @@
 /** Turns the JSON of fio itself into a run, so that `compare` can read it. */
-import { groupedBy } from "../../../base/lists.ts";
 import { type FioJob, parseFioReport, timingsOf } from "../measure/fio.ts";
 import { jobOfFio } from "../measure/job-file.ts";
 import { type Measurement, measurementOf, percentileOf, type Run } from "../measure/results.ts";
@@ -27,7 +26,7 @@ export function runOfFio(text: string, file: string): Run {
   const failed = jobs.find(({ error }) => error !== 0);
   if (failed !== undefined) usage(`${file}: the job ${failed.jobname} has ended with error ${failed.error}`);
   const measurements: Measurement[] = [];
-  for (const copies of groupedBy(jobs, (one) =>
+  for (const copies of Map.groupBy(jobs, (one) =>
     JSON.stringify([one.groupid, one.jobname, one["job options"]]),
   ).values()) {
     const name = copies[0]?.jobname ?? "";

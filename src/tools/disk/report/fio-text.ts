@@ -1,5 +1,4 @@
 /** fio's `normal` format, in which scripts search for words such as `IOPS=`. It omits the kernel's disk counters. */
-import { groupedBy } from "../../../base/lists.ts";
 import { visible } from "../../common/output.ts";
 import { textOfErrno } from "../measure/failures.ts";
 import type { Direction } from "../measure/fio-options.ts";
@@ -156,7 +155,7 @@ function idleLines({ system, cores }: Idleness): string[] {
 
 export function fioTextOf(all: readonly FioResult[], idleness?: Idleness): string {
   const time = timeOf(new Date());
-  const groups = [...groupedBy(all, ({ group }) => group)].flatMap(([group, own]) => [
+  const groups = [...Map.groupBy(all, ({ group }) => group)].flatMap(([group, own]) => [
     "",
     `Run status group ${group} (all jobs):`,
     ...DIRECTIONS.flatMap((direction) => groupLine(own, direction)),

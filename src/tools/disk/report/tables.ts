@@ -38,8 +38,7 @@ function exactSize(bytes: number): string {
 
 /** The measurements of each job. */
 export function byJob(measurements: readonly Measurement[]): Map<string, Measurement[]> {
-  const jobs = new Map<string, Measurement[]>();
-  for (const one of measurements) jobs.set(one.job.name, [...(jobs.get(one.job.name) ?? []), one]);
+  const jobs = Map.groupBy(measurements, ({ job }) => job.name);
   const order = Object.values(STANDARD);
   return new Map([...jobs].sort(([a], [b]) => order.indexOf(a) - order.indexOf(b)));
 }

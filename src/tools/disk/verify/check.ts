@@ -146,9 +146,7 @@ export class Check {
   }
 
   #badBlocksOf(kind: FaultKind): BadBlocks {
-    const blocks = this.#badBlocks.get(kind) ?? new BadBlocks();
-    this.#badBlocks.set(kind, blocks);
-    return blocks;
+    return this.#badBlocks.getOrInsertComputed(kind, () => new BadBlocks());
   }
 
   #judgeVersions(block: Block, { versions, isMixed }: Found): Found["damage"] {

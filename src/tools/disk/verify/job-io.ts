@@ -55,9 +55,7 @@ export class JobIo {
   }
 
   #open(flags: number): number {
-    const fd = this.#fds.get(flags) ?? openSync(this.#path, flags, 0o600);
-    this.#fds.set(flags, fd);
-    return fd;
+    return this.#fds.getOrInsertComputed(flags, () => openSync(this.#path, flags, 0o600));
   }
 
   #writer(): number {

@@ -2,7 +2,7 @@
  * Where an export writes: a Redis server or a file. Both get keys and values with their lengths, so
  * no content can become a command.
  */
-import { createHash, randomBytes } from "node:crypto";
+import { hash, randomBytes } from "node:crypto";
 import { existsSync, rmSync } from "node:fs";
 import { type FileHandle, open, rename } from "node:fs/promises";
 import { dirname } from "node:path";
@@ -194,7 +194,7 @@ function digestOf(item: ExportedKey | SourceKey): Uint8Array {
     return digestOfStructure(item.kind, "tree" in item ? item.tree : item.load().tree).subarray(0, DIGEST_BYTES);
   }
   const { value } = item;
-  return value.length < DIGEST_BYTES ? value : createHash("sha256").update(value).digest().subarray(0, DIGEST_BYTES);
+  return value.length < DIGEST_BYTES ? value : hash("sha256", value, "buffer").subarray(0, DIGEST_BYTES);
 }
 
 /** The file gets its name when it is complete and durable. Ctrl-C removes the incomplete one. */

@@ -2,7 +2,6 @@
  * Copies keys from Redis servers to the cluster. It reads each key when its turn comes, and again if the key is
  * requested again meanwhile. So both sides are equal at the end, in whatever order the requests came.
  */
-import { groupedBy } from "../../../base/lists.ts";
 import type { ImportTarget } from "./import-target.ts";
 import { nameOfKey } from "./key-name.ts";
 import type { RedisKeys } from "./redis-keys.ts";
@@ -128,8 +127,8 @@ export class KeyCopier {
     this.#isScheduled = true;
     setImmediate(() => {
       this.#isScheduled = false;
-      for (const [master, all] of groupedBy(this.#takeNext(), ({ key }) => this.#source.likelyMaster(key))) {
-        for (const [database, some] of groupedBy(all, (request) => request.database)) {
+      for (const [master, all] of Map.groupBy(this.#takeNext(), ({ key }) => this.#source.likelyMaster(key))) {
+        for (const [database, some] of Map.groupBy(all, (request) => request.database)) {
           this.#copyAll(master, database, some).catch(this.#fail);
         }
       }

@@ -109,11 +109,7 @@ export class RedisServers {
 
   #at(address: RedisAddress): RedisKeys {
     const name = nameOf(address);
-    const known = this.#byName.get(name);
-    if (known !== undefined) return known;
-    const keys = new RedisKeys(address, this.#maxValueBytes);
-    this.#byName.set(name, keys);
-    return keys;
+    return this.#byName.getOrInsertComputed(name, () => new RedisKeys(address, this.#maxValueBytes));
   }
 
   /** `to`: host:port. A node that does not know its own address reports an empty host. */

@@ -19,9 +19,8 @@ export class Tally {
 
   add(reason: string, place?: KeyPlace): void {
     const why = this.#reasons.size < MOST_REASONS || this.#reasons.has(reason) ? reason : "other reasons";
-    const entry = this.#reasons.get(why) ?? { count: 0, names: new Set() };
+    const entry = this.#reasons.getOrInsertComputed(why, () => ({ count: 0, names: new Set() }));
     if (place !== undefined && entry.names.size < this.#mostNames) entry.names.add(nameOf(place));
-    this.#reasons.set(why, entry);
     entry.count++;
     this.total++;
   }
