@@ -1,7 +1,7 @@
 // Records the I/O of a store with strace, and converts it to the lines that native/bench/hdd_replay.cc reads. Flushes
 // are delayed as on a mechanical disk, so that group commit forms batches of the same size.
 import { execFile } from "node:child_process";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { mkdtempDisposableSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -25,14 +25,13 @@ export function preparePeer(job) {
 /** Writes the lines to `file`. Returns the results of the store's process, and the number of unknown system calls. */
 export async function recordPeer(job, file) {
   const sizes = new Map(readdirSync(job.dir).map((name) => [join(job.dir, name), statSync(join(job.dir, name)).size]));
-  const logs = mkdtempSync(join(job.dir, "..", "strace-"));
+  using logs = mkdtempDisposableSync(join(job.dir, "..", "strace-"));
   const { env } = SYSTEMS[job.system];
-  const flags = ["-ff", "-ttt", "-y", "-s", "0", "--seccomp-bpf", "-o", join(logs, "log"), "-e", `trace=${CALLS}`];
+  const flags = ["-ff", "-ttt", "-y", "-s", "0", "--seccomp-bpf", "-o", join(logs.path, "log"), "-e", `trace=${CALLS}`];
   const slow = ["-e", `inject=fsync,fdatasync:delay_exit=${FLUSH_US}`];
   const driver = [process.execPath, PEER, JSON.stringify({ ...job, phase: "record" })];
   const result = JSON.parse(await run("strace", ["-f", ...flags, ...slow, ...driver], env));
-  const texts = readdirSync(logs).map((name) => readFileSync(join(logs, name), "latin1"));
-  rmSync(logs, { recursive: true });
+  const texts = readdirSync(logs.path).map((name) => readFileSync(join(logs.path, name), "latin1"));
   const { lines, unknown } = translate(callsOf(texts), job.dir, sizes, result.puts);
   writeFileSync(file, `${lines.join("\n")}\n`);
   return { ...result, unknown };

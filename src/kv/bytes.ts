@@ -2,7 +2,7 @@
  * Converts keys and values of callers to bytes. Text becomes UTF-8; anything that cannot be stored unchanged is a
  * TypeError.
  */
-import { packedBytesOf } from "../base/kept-buffers.ts";
+import { packedBytesOf } from "../buffers/kept-buffers.ts";
 
 export type Bytes = string | Uint8Array;
 

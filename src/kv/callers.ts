@@ -1,6 +1,6 @@
 /** What a call takes from its caller at once, because it needs it later: the async context, and the contents of buffers. */
 import { AsyncResource } from "node:async_hooks";
-import { packedCopy } from "../base/kept-buffers.ts";
+import { packedCopy } from "../buffers/kept-buffers.ts";
 
 export type InContext = <Result>(run: () => Result) => Result;
 

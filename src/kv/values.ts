@@ -2,7 +2,7 @@
  * Keys, values and records of the storage API, and their conversion to and from those of the engine. Invalid arguments
  * cause a TypeError or RangeError.
  */
-import { ownBytesOf } from "../base/kept-buffers.ts";
+import { ownBytesOf } from "../buffers/kept-buffers.ts";
 import { type Key, rawKey } from "../base/key.ts";
 import { HEADER_BYTES, type SlotView } from "../storage/store.ts";
 import { type Bytes, bytesOf } from "./bytes.ts";

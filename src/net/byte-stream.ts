@@ -7,7 +7,7 @@
  */
 import { writevSync } from "node:fs";
 import { connect, type LookupFunction, type OnReadOpts, Socket } from "node:net";
-import { ownCopy } from "../base/kept-buffers.ts";
+import { ownCopy } from "../buffers/kept-buffers.ts";
 
 /** Taken now, because a test of the user's program may replace it by a fake. */
 const nextTick = process.nextTick.bind(process);

@@ -3,7 +3,7 @@
  * reused, and usually leave with one system call at the end of the turn.
  */
 import { Buffer } from "node:buffer";
-import { packedCopy } from "../base/kept-buffers.ts";
+import { packedCopy } from "../buffers/kept-buffers.ts";
 import { pooledBytes, recycle } from "../base/byte-pool.ts";
 import type { Pieces } from "../base/cursor.ts";
 import { encodePieces, FRAME_OVERHEAD, writeFrame } from "./framing.ts";

@@ -8,7 +8,7 @@
  */
 import { Buffer } from "node:buffer";
 import { crc32 } from "node:zlib";
-import { packedBuffer } from "../base/kept-buffers.ts";
+import { packedBuffer } from "../buffers/kept-buffers.ts";
 import { assert } from "../base/assert.ts";
 import { OWN_BUFFER_BYTES, type Pieces } from "../base/cursor.ts";
 

@@ -4,7 +4,7 @@
  */
 import { writeSync } from "node:fs";
 import { type Logger, type LoggerOptions, pino } from "pino";
-import { packedBytesOf } from "../base/kept-buffers.ts";
+import { packedBytesOf } from "../buffers/kept-buffers.ts";
 
 const MAX_WAITING_BYTES = 1 << 20;
 const RETRY_MS = 200;

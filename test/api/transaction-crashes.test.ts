@@ -28,8 +28,7 @@ async function runProcess(
   seed: number,
   body: (store: KvStore, writer: Writer) => Promise<void>,
 ): Promise<void> {
-  let onPowerLost = (): void => undefined;
-  const lost = new Promise<void>((resolve) => (onPowerLost = resolve));
+  const { promise: lost, resolve: onPowerLost }: PromiseWithResolvers<void> = Promise.withResolvers();
   const engine = openEngineStore(
     { disk, nodeId: "kv", nowUs: () => 0, schedule: setImmediate, onPowerLost },
     {

@@ -1,4 +1,4 @@
-// Goal: the heap of a node stays small with every version of Node (D37). Method: a process whose young objects often survive.
+// Goal: the heap of a node stays small (D37). Method: a process whose young objects often survive.
 import { execFileSync } from "node:child_process";
 import { expect, it } from "vitest";
 

@@ -8,9 +8,8 @@ import { readFileSync } from "node:fs";
  * @param {string} end a pattern for what may follow
  */
 function matches(cell, text, end) {
-  const literal = (/** @type {string} */ part) => part.replaceAll(/\W/g, "\\$&");
   return [...cell.matchAll(/`([^`]+)`/g)].some(([, pattern = ""]) =>
-    new RegExp(`^${pattern.split("*").map(literal).join(".*")}${end}`, "s").test(text),
+    new RegExp(`^${pattern.split("*").map(RegExp.escape).join(".*")}${end}`, "s").test(text),
   );
 }
 

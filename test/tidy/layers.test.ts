@@ -13,7 +13,7 @@ const ORDERS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["base"],
     ["values"],
     ["paxos"],
-    ["codec"],
+    ["codec", "buffers"],
     ["storage", "net"],
     ["map"],
     ["mesh"],

@@ -1,7 +1,7 @@
 /** What every public call passes: the check of surplus arguments, the naming of its error, and tracing. */
 import { tracingChannel } from "node:diagnostics_channel";
 import { types } from "node:util";
-import { packedCopy } from "../../base/kept-buffers.ts";
+import { packedCopy } from "../../buffers/kept-buffers.ts";
 import type { Key } from "../../base/key.ts";
 import type { Bytes } from "../../kv/bytes.ts";
 import { type ArgumentCounts, refuseSurplusArguments, takenArguments } from "../../kv/no-options.ts";

@@ -82,7 +82,7 @@ export class Listings implements RangeSource, WatchHost {
   /** Later listings of these keys wait a while for `onBegun`, so that the watch reports each change of what they return. */
   partsOf(prefix: Key): Omit<PrefixWatchHost, "onReady" | "onFailed"> {
     const [{ clock }, span] = [this.#backend, spanOfPrefix(prefix)];
-    const { promise: begun, resolve: begin } = Promise.withResolvers<void>();
+    const { promise: begun, resolve: begin }: PromiseWithResolvers<void> = Promise.withResolvers();
     let timer: TimerHandle | undefined;
     let isOvertaken = false;
     const onBegun = (): void => {

@@ -2,7 +2,7 @@
  * The arguments and results of requests as bytes: a tag, and then the content. An argument keeps as much of its type as the
  * checks of a node look at, so a client gets the same errors as a node's own program. The tags are part of the wire format.
  */
-import { ownCopy, packedBuffer } from "../../base/kept-buffers.ts";
+import { ownCopy, packedBuffer } from "../../buffers/kept-buffers.ts";
 import { shortText } from "../../base/cursor.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { isOptions } from "../../config/known-options.ts";

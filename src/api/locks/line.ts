@@ -30,7 +30,7 @@ export class Line {
   }
 
   join(sinceMs: number): Waiter {
-    const { promise: turn, resolve: begin } = Promise.withResolvers<void>();
+    const { promise: turn, resolve: begin }: PromiseWithResolvers<void> = Promise.withResolvers();
     const waiter = { sinceMs, turn };
     if (this.isEmpty) begin();
     this.#waiters.set(waiter, begin);

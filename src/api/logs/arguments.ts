@@ -1,5 +1,5 @@
 /** Checks the arguments of `node.logs`, and converts them to the byte strings of the modules below. */
-import { ownBytesOf } from "../../base/kept-buffers.ts";
+import { ownBytesOf } from "../../buffers/kept-buffers.ts";
 import { clientBytes, type Key, userKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type Bytes, bytesOf } from "../../kv/bytes.ts";

@@ -1,5 +1,5 @@
 /** Checks arguments of a node's calls. Callers in JavaScript pass anything. */
-import { packedCopy } from "../../base/kept-buffers.ts";
+import { packedCopy } from "../../buffers/kept-buffers.ts";
 import { whyTooEarly } from "../../base/expiry-time.ts";
 import { type Key, userKey } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";

@@ -1,5 +1,5 @@
 /** Lists keys by prefix, from a majority of each group. Between two pages, a listing holds nothing in any node. */
-import { ownBytesOf } from "../../base/kept-buffers.ts";
+import { ownBytesOf } from "../../buffers/kept-buffers.ts";
 import { clientBytes, type Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type KeyPage, RANKS } from "../../values/key-lists.ts";

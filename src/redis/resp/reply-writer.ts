@@ -4,7 +4,7 @@
  * As long as the kernel accepts everything at once, the slab is reused. Bytes that wait for a slow client keep their
  * part of the slab until they are sent.
  */
-import { packedConcat } from "../../base/kept-buffers.ts";
+import { packedConcat } from "../../buffers/kept-buffers.ts";
 import { assert } from "../../base/assert.ts";
 import { type Borrower, endLoan } from "../../base/byte-pool.ts";
 import { SHORT_TEXT, shortText } from "../../base/cursor.ts";

@@ -1,5 +1,5 @@
 /** The arguments of a command, and a copy that outlives the received bytes, for commands that wait for EXEC. */
-import { ownCopy, packedBytesOf } from "../../base/kept-buffers.ts";
+import { ownCopy, packedBytesOf } from "../../buffers/kept-buffers.ts";
 import { SHORT_TEXT } from "../../base/cursor.ts";
 
 export interface Arguments {

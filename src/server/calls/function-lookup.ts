@@ -2,7 +2,7 @@
  * Gives each FCALL the code of its library before it runs, by one strong read of the catalog. The code stays in the cache
  * of scripts. So the catalog is no key of the call, and calls of functions do not conflict on it (C51).
  */
-import { ownCopy } from "../../base/kept-buffers.ts";
+import { ownCopy } from "../../buffers/kept-buffers.ts";
 import type { Key } from "../../base/key.ts";
 import { type Task, waitFor } from "../../base/task.ts";
 import { NO_FUNCTION, NO_TEXT } from "../../redis/calls/script-call.ts";

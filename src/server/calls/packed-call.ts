@@ -1,5 +1,5 @@
 /** A call as JSON data, for its way to another node (H1). Only the texts of scripts need another form. */
-import { packedBytesOf } from "../../base/kept-buffers.ts";
+import { packedBytesOf } from "../../buffers/kept-buffers.ts";
 import type { PortableCall, PortablePart } from "../../redis/calls/program.ts";
 import type { ScriptCall } from "../../redis/calls/script-call.ts";
 import type { ScriptCache } from "../../redis/scripts/script-cache.ts";

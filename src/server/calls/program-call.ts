@@ -1,5 +1,5 @@
 /** The programs of a round as one call of the executor, and its effects outside of the keys, which follow the commit (C9). */
-import { packedBytesOf } from "../../base/kept-buffers.ts";
+import { packedBytesOf } from "../../buffers/kept-buffers.ts";
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { Call, Meter, Overwrites, RunThread, Wait } from "../../executor/call.ts";

@@ -2,7 +2,7 @@
  * PUBLISH, SUBSCRIBE and their relatives, for messages of clients and keyspace notifications, and VWAIT, which waits for a
  * change of one key.
  */
-import { packedCopy } from "../../base/kept-buffers.ts";
+import { packedCopy } from "../../buffers/kept-buffers.ts";
 import { error, failure } from "../../redis/plans/data-plan.ts";
 import { CUT_OFF } from "../../replica/loop/requests.ts";
 import type { ReadOutcome } from "../../values/operation.ts";

@@ -24,9 +24,8 @@
  * A client may read only after it has sent a whole pipeline. So a connection that reads no more because of unread replies
  * borrows memory for further ones. If they exceed their limit, it closes. Acknowledged writes are not affected.
  */
-import { Buffer } from "node:buffer";
 import type { Socket } from "node:net";
-import { ownCopy, packedCopy } from "../../base/kept-buffers.ts";
+import { ownCopy, packedCopy } from "../../buffers/kept-buffers.ts";
 import type { ByteStream } from "../../net/byte-stream.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
 import { error } from "../../redis/plans/data-plan.ts";

@@ -3,7 +3,7 @@
  * So the last +QUEUED replies are held back, and leave byte by byte until the reply of EXEC follows. The bytes stay the same.
  */
 import { Buffer } from "node:buffer";
-import { packedConcat } from "../../base/kept-buffers.ts";
+import { packedConcat } from "../../buffers/kept-buffers.ts";
 import type { Clock, TimerHandle } from "../../base/clock.ts";
 
 /** A smaller transaction is quick, or has too few bytes to hold. */

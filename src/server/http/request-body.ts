@@ -1,7 +1,7 @@
 /** Receives the body of a request within the server's memory limits. */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { finished } from "node:stream";
-import { packedConcat } from "../../base/kept-buffers.ts";
+import { packedConcat } from "../../buffers/kept-buffers.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import { badRequest, HttpError, valueTooLarge } from "./http-error.ts";
 import { isJson, JsonValueReader, MAX_STRUCTURE_CHARACTERS } from "./json-value.ts";

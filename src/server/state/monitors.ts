@@ -1,5 +1,5 @@
 /** Shows commands to the connections that sent MONITOR. */
-import { packedBytesOf } from "../../base/kept-buffers.ts";
+import { packedBytesOf } from "../../buffers/kept-buffers.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
 import { monitorText } from "../../redis/plans/monitor-line.ts";
 import type { Arguments } from "../../redis/resp/stored-arguments.ts";

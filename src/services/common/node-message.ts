@@ -1,6 +1,6 @@
 /** Messages between the servers of nodes, as JSON. */
 import { z } from "zod";
-import { packedBytesOf } from "../../base/kept-buffers.ts";
+import { packedBytesOf } from "../../buffers/kept-buffers.ts";
 import { isUserKey, type Key, rawKey } from "../../base/key.ts";
 
 export const keyShape = z.custom<Key>((key) => typeof key === "string" && isUserKey(rawKey(key)));

@@ -13,7 +13,7 @@
  * - "any" and "single": all keys of the cluster;
  * - "cluster": the keys that this node lists for cluster clients, as in a Redis Cluster.
  */
-import { packedBytesOf } from "../../base/kept-buffers.ts";
+import { packedBytesOf } from "../../buffers/kept-buffers.ts";
 import type { Clock } from "../../base/clock.ts";
 import { clientBytes, databaseOf, type Key } from "../../base/key.ts";
 import { hasEventClass } from "../../config/parameters.ts";

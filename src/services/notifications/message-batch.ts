@@ -1,6 +1,6 @@
 /** A part of a stream of messages between two nodes (message-streams.ts), and its acknowledgement, as bytes. */
 import { z } from "zod";
-import { packedBuffer } from "../../base/kept-buffers.ts";
+import { packedBuffer } from "../../buffers/kept-buffers.ts";
 import { decodeMessage, encodeMessage } from "../common/node-message.ts";
 
 /** Part of the wire format: append only. */

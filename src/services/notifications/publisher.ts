@@ -1,5 +1,5 @@
 /** PUBLISH and SPUBLISH: sends a message to the subscribers of all nodes, and counts them. */
-import { packedBuffer } from "../../base/kept-buffers.ts";
+import { packedBuffer } from "../../buffers/kept-buffers.ts";
 import type { ChangeFeed } from "./change-feed.ts";
 import { KnownReceivers, type ReceiversHost } from "./known-receivers.ts";
 import type { MessagesHost, MessageStreams } from "./message-streams.ts";

@@ -5,7 +5,7 @@
  * Lua has no barrier for writes to tables, and a walk over a large one would cost as much as making it. So tables are
  * compared as bytes, by the layout of Lua 5.1 in WebAssembly. Bytes that differ without a change cost a new run, which shows that.
  */
-import { ownCopy } from "../../../base/kept-buffers.ts";
+import { ownCopy } from "../../../buffers/kept-buffers.ts";
 import type { LuaStack } from "./stack.ts";
 
 /**

@@ -3,7 +3,7 @@
  * compiled code. Still no script affects a later one: everything that it can reach is read-only, or is reset after it.
  * This folder knows neither commands nor keys.
  */
-import { ownCopy } from "../../../base/kept-buffers.ts";
+import { ownCopy } from "../../../buffers/kept-buffers.ts";
 import { BIT } from "./bit.ts";
 import type { Budget } from "./budget.ts";
 import { matchCLibrary } from "./c-library.ts";

@@ -2,7 +2,7 @@
  * The keys that the commands of an append-only file touch, while these commands are replayed. Nothing expires
  * meanwhile: where a key had expired, the server has logged a deletion.
  */
-import { packedCopy } from "../../../../base/kept-buffers.ts";
+import { packedCopy } from "../../../../buffers/kept-buffers.ts";
 import { TOO_LARGE } from "../import-target.ts";
 import type { FileItem } from "../rdb-file.ts";
 import { sourceKeyOf } from "../source-key.ts";

@@ -11,7 +11,7 @@ import {
   packedConcat,
   packedCopy,
   SLAB_BYTES,
-} from "../../src/base/kept-buffers.ts";
+} from "../../src/buffers/kept-buffers.ts";
 import { rawKey, userKey } from "../../src/base/key.ts";
 import { bytesOf } from "../../src/kv/bytes.ts";
 import { copied } from "../../src/kv/callers.ts";

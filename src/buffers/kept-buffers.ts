@@ -2,6 +2,7 @@
  * Buffers that outlive a turn. A small result of `Buffer.from`, `concat` or `allocUnsafe` lies in Node's pool, and keeps
  * all its 64 KiB in memory, which no limit counts. docs/internals/buffers.md says which function is for what.
  */
+import { Buffer } from "node:buffer";
 import { markAsUntransferable } from "node:worker_threads";
 
 /** The most memory that a packed buffer keeps, unless it is larger itself. */
