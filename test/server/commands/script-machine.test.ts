@@ -331,6 +331,7 @@ describe("the libraries", () => {
     ],
     ["tonumber('ffffffffff', 16)", "1099511627775"],
     ["tonumber('0x')", "nil"],
+    ["string.format('%c%c%c%c', 2^31 - 1, 2^31, 2^40 + 65, 1/0)", "\xff"],
     ["100000000000005", "1e+14"],
     ["('hello'):sub(1, 2^31)", "hello"],
     ["('hello'):find('l', 2^40)", "nil"],

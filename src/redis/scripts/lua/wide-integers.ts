@@ -76,6 +76,9 @@ function boundedUnpack(original: LuaFunction): LuaFunction {
 const CONVERSION = /%%|%([-+ #0]{0,5})([1-9]\d?)?(?:\.(\d{0,2}))?(.)/gs;
 const BASES: Readonly<Record<string, number>> = { d: 10, i: 10, u: 10, o: 8, x: 16, X: 16 };
 
+/** `(int) value` of too large a number ends in a byte of zeros on x86-64, and in one of ones in WebAssembly. */
+const toCharacter = (value: number): number => (value < 2 ** 31 ? value : 0);
+
 function hasWideArgument(lua: LuaStack): boolean {
   for (let index = lua.top(); index > 1; index--) {
     const value = lua.toNumber(index);
@@ -91,6 +94,7 @@ function formatIntegers(lua: LuaStack): void {
   const convert = (whole: string, flags = "", width = "0", precision?: string, letter = ""): string => {
     if (whole === "%%") return whole;
     index++;
+    if (letter === "c" && index <= top) narrow(lua, index, toCharacter);
     if (BASES[letter] === undefined || index > top || !lua.isNumber(index)) return whole;
     const least = precision === undefined ? null : Number(precision);
     lua.pushText(integerText(lua.toNumber(index), letter, flags, Number(width), least));
