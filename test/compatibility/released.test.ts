@@ -57,7 +57,7 @@ function hashOf(value: Uint8Array | null): string {
   return value === null ? "absent" : createHash("sha256").update(value).digest("hex").slice(0, 16);
 }
 
-/** Names of the previous release that the changelog tells users to give up. */
+/** Names of releases before 0.10.0 that the changelog tells users to give up. */
 const REMOVED: Readonly<Record<string, RegExp>> = {
   exports: /NativeStore\.(mark|isFull|isShort)$/,
   types: /Store\.(mark|isFull|isShort)$|ServerConfig\.directCalls$/,
@@ -188,7 +188,8 @@ describe.each(releases)("data and programs of %s", (name) => {
     const present = new Set((await (surface ??= surfaceOf(ROOT, COMMAND)))[kind]);
     // A command of arity N may have gained optional arguments, which makes its arity -N.
     const exists = (one: string): boolean => present.has(one) || present.has(one.replace(/ (?=\d+$)/, " -"));
-    const missing = release.surface?.[kind]?.filter((one) => !exists(one) && REMOVED[kind]?.test(one) !== true);
+    const removed = releases.indexOf(name) < releases.indexOf("0.10.0") ? REMOVED[kind] : undefined;
+    const missing = release.surface?.[kind]?.filter((one) => !exists(one) && removed?.test(one) !== true);
     expect(missing).toEqual([]);
   });
 });
