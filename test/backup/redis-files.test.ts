@@ -206,17 +206,12 @@ describe("an append-only file", () => {
       ),
     };
     const byte = fc.oneof(fc.nat(255), fc.constantFrom(...Buffer.from("-09$*")));
-    const property = fc.property(
-      fc.constantFrom(...Object.keys(files)),
-      fc.nat(),
-      byte,
-      async (changed, at, value) => {
-        for (const [name, good] of Object.entries(files)) {
-          writeFileSync(join(dir, name), name === changed ? good.with(at % good.length, value) : good);
-        }
-        await read(dir).catch((error: unknown) => expect(error).toMatchObject({ exitCode: 3 }));
-      },
-    );
+    const property = fc.property(fc.constantFrom(...Object.keys(files)), fc.nat(), byte, async (changed, at, value) => {
+      for (const [name, good] of Object.entries(files)) {
+        writeFileSync(join(dir, name), name === changed ? good.with(at % good.length, value) : good);
+      }
+      await read(dir).catch((error: unknown) => expect(error).toMatchObject({ exitCode: 3 }));
+    });
     await fc.assert(property, { seed: SEED, numRuns: 400 });
   });
 });

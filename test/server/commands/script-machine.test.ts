@@ -8,6 +8,7 @@ import type { ProgramResult } from "../../../src/redis/calls/program.ts";
 import type { ScriptCall } from "../../../src/redis/calls/script-call.ts";
 import { treeLimits } from "../../../src/values/structures/tree.ts";
 import { limitsFrom } from "../../../src/redis/limits.ts";
+import { Sandbox } from "../../../src/redis/scripts/lua/sandbox.ts";
 import type { Thrown } from "../../../src/redis/scripts/protocol.ts";
 import { ScriptRuns } from "../../../src/redis/scripts/script-runs.ts";
 import { SHORT_LIMITS, ShortRuns } from "../../../src/redis/scripts/short-runs.ts";
@@ -254,6 +255,10 @@ describe("a script", () => {
       replyOf("KEYS.x = 1 cjson.encode_number_precision(2) collectgarbage('setpause', 900) return cjson.encode(1.25)"),
     ).toBe("$3 1.2");
     expect(replyOf("return {cjson.encode(1.25), collectgarbage('setpause', 200), KEYS.x}")).toBe("*2 $4 1.25 :200");
+  });
+
+  it("runs in the sandbox of the last one, also if Lua begins with more than half of its memory", () => {
+    expect(new Sandbox(MAX_MEMORY_BYTES, {}).isReusable).toBe(true);
   });
 
   it("has the whole memory, whatever earlier scripts have left", () => {

@@ -138,6 +138,8 @@ export class LuaRuntime {
   memory: Buffer;
   /** The same as `memory.buffer`, which is a slow call. */
   buffer: ArrayBuffer;
+  /** The memory is larger than the module began with. */
+  hasGrown = false;
 
   /** Set once the memory may not grow any more. */
   #onExhausted: (() => void) | null = null;
@@ -181,6 +183,7 @@ export class LuaRuntime {
       // Each growth is slow, so the memory grows by more than is needed now.
       const ample = Math.min(this.maxBytes, bytes * GROWTH);
       memory.grow(Math.ceil((ample - memory.buffer.byteLength) / PAGE_BYTES));
+      this.hasGrown = true;
       this.buffer = memory.buffer;
       this.memory = Buffer.from(this.buffer);
       return 1;

@@ -269,7 +269,7 @@ export class Sandbox {
 
   /** False after a large script. It leaves the free memory in pieces, which can be too small for the next one. */
   get isReusable(): boolean {
-    return this.lua.memory.length <= this.lua.maxBytes / 2;
+    return !this.lua.hasGrown || this.lua.memory.length <= this.lua.maxBytes / 2;
   }
 
   /** Removes every trace of the last script. */

@@ -59,6 +59,10 @@ export class LuaStack {
     return this.#shared.runtime.memory;
   }
 
+  get hasGrown(): boolean {
+    return this.#shared.runtime.hasGrown;
+  }
+
   get maxBytes(): number {
     return this.#shared.runtime.maxBytes;
   }
