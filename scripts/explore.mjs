@@ -16,7 +16,7 @@ import { npmScript, printer, wholeNumber } from "./options.mjs";
  */
 
 if (process.argv[2] === "--worker") {
-  const [scope = "", states, mutant, healEvery] = process.argv.slice(3);
+  const [scope = "", states, mutant = "", healEvery] = process.argv.slice(3);
   process.send?.(runScope(scope, Number(states), mutant, Number(healEvery)));
 } else {
   await main();

@@ -66,6 +66,8 @@ const REMOVED: Readonly<Record<string, RegExp>> = {
   commands: /^replica\|(digests|export) /,
   scripts: /^canaries|^bench:(?!(disk|applications|engine|import|keys|library|moves|size|start)$)/,
 };
+/** The same for names that 0.10.0 still had. */
+const REMOVED_SINCE: Readonly<Record<string, RegExp>> = { scripts: /^sim:versions$/ };
 
 /** That of this checkout. It takes a process for each command, so all kinds share it. */
 let surface: Promise<Surface> | undefined;
@@ -188,8 +190,10 @@ describe.each(releases)("data and programs of %s", (name) => {
     const present = new Set((await (surface ??= surfaceOf(ROOT, COMMAND)))[kind]);
     // A command of arity N may have gained optional arguments, which makes its arity -N.
     const exists = (one: string): boolean => present.has(one) || present.has(one.replace(/ (?=\d+$)/, " -"));
-    const removed = releases.indexOf(name) < releases.indexOf("0.10.0") ? REMOVED[kind] : undefined;
-    const missing = release.surface?.[kind]?.filter((one) => !exists(one) && removed?.test(one) !== true);
+    const removed = releases.indexOf(name) < releases.indexOf("0.10.0") ? [REMOVED, REMOVED_SINCE] : [REMOVED_SINCE];
+    const missing = release.surface?.[kind]?.filter(
+      (one) => !exists(one) && !removed.some((names) => names[kind]?.test(one)),
+    );
     expect(missing).toEqual([]);
   });
 });
