@@ -16,6 +16,8 @@ export interface WireSink {
   onBytes(piece: Buffer): void;
   /** No more bytes will come. May be called repeatedly. */
   onBroken(reason: string): void;
+  /** The port no longer accepts what the other side has proved. A sink with this method ends the connection itself, in good order. */
+  onRevoked?(): void;
   /** The last call. */
   onClosed(): void;
 }

@@ -109,7 +109,8 @@ function machineOf(options: Checked): ClientMachine {
   const dial: ClientMachine["dial"] = (address, onDenied) =>
     new TcpWire(open(address), false, ({ name, message, code, syscall }: NodeJS.ErrnoException) => {
       // The errors of the network have a system call, or are a reset during the handshake.
-      if (syscall === undefined && code !== undefined && !/^E[A-Z]+$/.test(code)) onDenied();
+      if (syscall === undefined && code !== undefined && !/^E[A-Z]+$/.test(code))
+        onDenied("TLS has failed: check `secret` or `tls`, and the name of the cluster");
       return message || code || name;
     });
   return { clock: new SystemClock(), random: Math.random, dial };

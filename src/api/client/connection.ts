@@ -26,6 +26,10 @@ export const BEAT_MS = 250;
 const IDLE_BEATS = 4;
 /** After so many beats without an answer, other nodes are preferred. */
 const SUSPECT_BEATS = 2;
+/** A process that has missed its beats for so long was frozen. The node may have closed the connection meanwhile. */
+const FROZEN_MS = 1000;
+/** An answer that took longer does not show that the connection is still open. */
+const MOST_PROOF_US = 10_000_000;
 const MOST_REPLY_BYTES = 2 ** 31;
 
 export interface Exchange {
@@ -84,10 +88,17 @@ export class Connection implements WireSink, FrameReceiver {
   /** Counted in beats, so that a stall of this process is no silence of the node. */
   #silentBeats = 0;
   #beatsSincePing = 0;
+  /** When the process last ran, by both clocks: the steady one stands still while a machine sleeps. */
+  #awakeTick: number;
+  #awakeWallMs: number;
+  /** From a freeze until the node answers a question that was asked after it. What is to be sent waits here (R7). */
+  #thaw: { readonly sinceUs: number; held: Exchange[] } | null = null;
 
   constructor(wire: Wire, owner: ConnectionOwner) {
     this.#wire = wire;
     this.#owner = owner;
+    this.#awakeTick = owner.clock.tick();
+    this.#awakeWallMs = owner.clock.wallMs();
     this.#frames = new FrameQueue(wire, (run) => owner.clock.defer(run));
     this.#timer = every(owner.clock, BEAT_MS, () => this.#beat());
     wire.attach(this);
@@ -101,8 +112,50 @@ export class Connection implements WireSink, FrameReceiver {
     return this.isOpen && this.state?.isReady === true && this.#silentBeats < SUSPECT_BEATS;
   }
 
+  /** The node has not answered since the process was frozen. */
+  get isThawing(): boolean {
+    return this.#thaw !== null;
+  }
+
+  #noticeFreeze(): void {
+    const { clock } = this.#owner;
+    const tick = clock.tick();
+    const wallMs = clock.wallMs();
+    const wasFrozen = tick - this.#awakeTick > FROZEN_MS || wallMs - this.#awakeWallMs > FROZEN_MS;
+    this.#awakeTick = tick;
+    this.#awakeWallMs = wallMs;
+    if (!wasFrozen || this.state === null) return;
+    this.#thaw ??= { sinceUs: clock.microseconds(), held: [] };
+    this.ping();
+  }
+
+  /** The node has answered a question of this time. */
+  #endThaw(sentUs: number): void {
+    if (this.#thaw === null) return;
+    const { sinceUs, held } = this.#thaw;
+    if (sentUs < sinceUs || this.#owner.clock.microseconds() - sentUs > MOST_PROOF_US) this.ping();
+    else {
+      this.#thaw = null;
+      for (const exchange of held) this.#pass(exchange);
+    }
+  }
+
+  /** Takes exchanges out of those that wait for the end of a thaw. */
+  #takeHeld(isTaken: (exchange: Exchange) => boolean): Exchange[] {
+    if (this.#thaw === null) return [];
+    const { held } = this.#thaw;
+    this.#thaw.held = held.filter((exchange) => !isTaken(exchange));
+    return held.filter(isTaken);
+  }
+
   /** The connection has not ended. */
   send(exchange: Exchange): void {
+    this.#noticeFreeze();
+    if (this.#thaw === null) this.#pass(exchange);
+    else this.#thaw.held.push(exchange);
+  }
+
+  #pass(exchange: Exchange): void {
     if (exchange.flow === "free") {
       this.#write(exchange);
       return;
@@ -128,14 +181,16 @@ export class Connection implements WireSink, FrameReceiver {
   }
 
   /** Ends the wait of an exchange that was sent. It still gets its answer. */
-  cancel({ bytes }: Exchange): void {
-    this.tell("cancel", [bytes.readUInt32LE(0)]);
+  cancel(exchange: Exchange): void {
+    if (this.#takeHeld((one) => one === exchange).length > 0) exchange.onLost("the wait was ended", false);
+    else this.tell("cancel", [exchange.bytes.readUInt32LE(0)]);
   }
 
   /** Gives back what was not sent, and what can be asked elsewhere. */
   abandon(reason: string): void {
     const sent = [...this.#sent.values()].filter(({ isRepeatable }) => isRepeatable);
-    const unsent = this.#windows.calls.waiting.takeAll();
+    const held = this.#takeHeld(({ flow, isRepeatable }) => flow === "calls" || isRepeatable);
+    const unsent = [...this.#windows.calls.waiting.takeAll(), ...held];
     for (const exchange of sent) {
       // It keeps its room in the window, because the node still counts it.
       const { bytes, flow } = exchange;
@@ -163,6 +218,7 @@ export class Connection implements WireSink, FrameReceiver {
     for (const exchange of sent) exchange.onLost(error.message, mayHaveRun);
     for (const { waiting } of Object.values(this.#windows))
       for (const exchange of waiting.takeAll()) exchange.onLost(error.message, false);
+    for (const exchange of this.#takeHeld(() => true)) exchange.onLost(error.message, false);
   }
 
   #write(exchange: Exchange): void {
@@ -221,6 +277,7 @@ export class Connection implements WireSink, FrameReceiver {
     [this.#isPinging, this.#beatsSincePing] = [true, 0];
     const onResult = (result: unknown): void => {
       [this.#isPinging, this.state] = [false, result as NodeState]; // the form of this request
+      this.#endThaw(sentUs);
       this.#owner.onState(this, this.state, sentUs);
     };
     const onError = (error: Error): void =>
@@ -284,10 +341,13 @@ export class Connection implements WireSink, FrameReceiver {
   }
 
   #beat(): void {
+    this.#noticeFreeze();
     this.#beatsSincePing++;
     if (this.#isPinging) this.#silentBeats++;
     const isAwaited =
-      this.#windows.calls.requests + this.#windows.transactions.requests > 0 || this.state?.isReady !== true;
+      this.#windows.calls.requests + this.#windows.transactions.requests > 0 ||
+      this.state?.isReady !== true ||
+      this.state.lineage === null;
     const silentMs = this.#silentBeats * BEAT_MS;
     if (silentMs > Math.max(this.#owner.requestMs, (SUSPECT_BEATS + 1) * BEAT_MS))
       this.onBroken(`no answer within ${silentMs} ms`);

@@ -4,8 +4,10 @@ import { slotOfName } from "../../base/hash-slot.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { formatAddress } from "../../config/index.ts";
+import type { CallLimits } from "../../executor/limits.ts";
 import type { DialledAddress, Wire } from "../../net/sockets.ts";
 import { Connection, type ConnectionOwner } from "./connection.ts";
+import { OwnCluster } from "./own-cluster.ts";
 import type { Hello, NodeState, Notice, Routes } from "./protocol.ts";
 
 export interface ClientMachine {
@@ -13,7 +15,7 @@ export interface ClientMachine {
   /** Uniform in [0, 1). */
   readonly random: () => number;
   /** `onDenied` is called before the wire breaks, if the two sides do not accept each other's proof. */
-  readonly dial: (address: DialledAddress, onDenied: () => void) => Wire;
+  readonly dial: (address: DialledAddress, onDenied: (why: string) => void) => Wire;
 }
 
 export interface ClientSettings {
@@ -31,6 +33,12 @@ interface Endpoint {
   error: PlogError | null;
 }
 
+interface Member {
+  /** Nodes learn of a changed address one after the other, so they can name several. */
+  readonly endpoints: readonly Endpoint[];
+  readonly isDrained: boolean;
+}
+
 const BACKOFF_MS = { first: 20, last: 1000 } as const;
 /** While no node is healthy, so many are dialled at once. */
 const MOST_DIALS = 8;
@@ -38,6 +46,8 @@ const MOST_DIALS = 8;
 const LEAST_CONNECTIONS = 2;
 /** An answer that took longer says too little about the time. */
 const MOST_TIME_TRIP_US = 100_000;
+const NO_LINEAGE = "it is not known yet to belong to the same cluster as the first node";
+const OTHER_LINEAGE = "it belongs to another cluster of the same name, or to one that was set up anew";
 const NO_ROUTES: Routes = { version: -1, nodes: [], ranges: [] };
 
 export class Nodes implements ConnectionOwner {
@@ -45,6 +55,8 @@ export class Nodes implements ConnectionOwner {
   readonly hello: Hello;
   readonly requestMs: number;
   maxValueBytes = 0;
+  /** Null: no node has told them. */
+  callLimits: CallLimits | null = null;
   /** Called when `choose` may have a new answer. */
   onChange: () => void = () => undefined;
   onNews: (connection: Connection, notice: Notice) => void = () => undefined;
@@ -54,8 +66,13 @@ export class Nodes implements ConnectionOwner {
   readonly #endpoints = new Map<string, Endpoint>();
   /** The open connections by node. */
   readonly #open = new Map<string, Connection>();
+  /** Each connection that has not ended, with the address that was dialled. */
+  readonly #dialled = new Map<Connection, Endpoint>();
+  /** The routes that each connection has brought last. */
+  readonly #told = new Map<Connection, Routes>();
+  readonly #cluster = new OwnCluster();
   #routes = NO_ROUTES;
-  #members = new Map<string, { readonly endpoint: Endpoint; readonly isDrained: boolean }>();
+  #members = new Map<string, Member>();
   /** The time of the cluster at the microsecond 0 of the clock. */
   #offsetMs: number | null = null;
   #timer: TimerHandle | null = null;
@@ -108,7 +125,7 @@ export class Nodes implements ConnectionOwner {
       const id = holders[(slot + step) % holders.length] ?? "";
       const [connection, member] = [this.#open.get(id), this.#members.get(id)];
       if (member === undefined || member.isDrained) continue;
-      if (connection === undefined) this.#dial(member.endpoint);
+      if (connection === undefined) for (const endpoint of member.endpoints) this.#dial(endpoint);
       else if (connection.isHealthy && !tried.includes(connection)) return connection;
     }
     const others = [...this.#open.values()].filter((one) => one.isOpen && !tried.includes(one));
@@ -129,8 +146,8 @@ export class Nodes implements ConnectionOwner {
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
-    for (const { connection } of [...this.#endpoints.values()])
-      connection?.end(new PlogError("FAILED", "the client was closed"));
+    for (const connection of [...this.#dialled.keys()])
+      connection.end(new PlogError("FAILED", "the client was closed"));
   }
 
   #endpointAt(address: DialledAddress): Endpoint {
@@ -146,19 +163,19 @@ export class Nodes implements ConnectionOwner {
 
   #dial(endpoint: Endpoint): void {
     if (this.#isClosed || endpoint.connection !== null || this.clock.tick() < endpoint.retryTick) return;
-    const deny = (): void =>
-      endpoint.connection?.end(
-        new PlogError("DENIED", "TLS has failed: check `secret` or `tls`, and the name of the cluster"),
-      );
-    endpoint.connection = new Connection(this.#machine.dial(endpoint.address, deny), this);
+    const wire = this.#machine.dial(endpoint.address, (why) => connection.end(new PlogError("DENIED", why)));
+    const connection = new Connection(wire, this);
+    endpoint.connection = connection;
+    this.#dialled.set(connection, endpoint);
   }
 
   /** Dials further nodes until enough are healthy. The addresses of the caller stay, because only they may be reachable. */
   #search(): void {
-    this.#timer?.cancel();
     const healthy = [...this.#open.values()].filter(({ isHealthy }) => isHealthy).length;
+    if (healthy === 0) for (const seed of this.#seeds) this.#free(seed);
+    this.#timer?.cancel();
     if (this.#isClosed || healthy >= Math.min(LEAST_CONNECTIONS, Math.max(1, this.#members.size))) return;
-    const unconnected = [...this.#members].flatMap(([id, { endpoint }]) => (this.#open.has(id) ? [] : [endpoint]));
+    const unconnected = [...this.#members].flatMap(([id, { endpoints }]) => (this.#open.has(id) ? [] : endpoints));
     const idle = [...unconnected, ...(healthy === 0 ? this.#seeds : [])].filter(
       ({ connection }) => connection === null,
     );
@@ -170,37 +187,74 @@ export class Nodes implements ConnectionOwner {
     this.#timer = this.clock.after(Math.max(BACKOFF_MS.first, waitMs), () => this.#search());
   }
 
-  #endpointOf(connection: Connection): Endpoint | undefined {
-    return [...this.#endpoints.values()].find((one) => one.connection === connection);
+  /** An address that is not its node's own can be that of a balancer, where a further connection may reach a better node. */
+  #free(seed: Endpoint): void {
+    const { connection } = seed;
+    const node = connection?.state?.node;
+    if (connection === null || node === undefined) return;
+    if (this.#members.get(node)?.endpoints.includes(seed) === true) return;
+    // An open connection stays, because writes can be under way there.
+    if (this.#open.get(node) === connection || connection.isLeaving) this.#release(seed);
+    else connection.onBroken(NO_LINEAGE);
+  }
+
+  /** After a pause, the address can be dialled again. */
+  #release(endpoint: Endpoint): void {
+    const longestMs = Math.min(BACKOFF_MS.last, BACKOFF_MS.first * 2 ** endpoint.failures++);
+    endpoint.retryTick = this.clock.tick() + Math.ceil((longestMs * (1 + this.#machine.random())) / 2);
+    endpoint.connection = null;
   }
 
   routesVersion(): number {
     return this.#routes.version;
   }
 
-  onState(connection: Connection, { node, wallMs, maxValueBytes, routes }: NodeState, sentUs: number): void {
-    const tripUs = this.clock.microseconds() - sentUs;
-    if (wallMs !== null && (this.#offsetMs === null || tripUs <= MOST_TIME_TRIP_US))
-      this.#offsetMs = wallMs - (sentUs + tripUs / 2) / 1000;
-    this.maxValueBytes = maxValueBytes;
-    const known = this.#open.get(node);
-    if (known === undefined || known.isLeaving) {
-      this.#open.set(node, connection);
-      Object.assign(this.#endpointOf(connection) ?? {}, { failures: 0, error: null });
-    }
-    if (routes !== null && routes.ranges.length > 0 && routes.version > this.#routes.version) this.#follow(routes);
-    if (this.#open.get(node) !== connection && !connection.isLeaving)
-      connection.onBroken("another address leads to the same node");
+  onState(connection: Connection, state: NodeState, sentUs: number): void {
+    const endpoint = this.#dialled.get(connection);
+    if (endpoint === undefined) return;
+    const isNamed = this.#seeds.includes(endpoint);
+    const verdict = this.#cluster.judge(state, isNamed);
+    if (state.routes !== null) this.#told.set(connection, state.routes);
+    if (verdict === "own") this.#admit(connection, endpoint, state, sentUs);
+    else if (verdict === "unknown") endpoint.error = new PlogError("NOQUORUM", NO_LINEAGE);
+    // A wrong address that a node has announced is no reason to give up.
+    else connection.end(new PlogError(isNamed ? "FOREIGN" : "NOQUORUM", OTHER_LINEAGE));
     this.#search();
     this.onChange();
   }
 
+  #admit(connection: Connection, endpoint: Endpoint, state: NodeState, sentUs: number): void {
+    const { node, wallMs } = state;
+    const tripUs = this.clock.microseconds() - sentUs;
+    if (wallMs !== null && (this.#offsetMs === null || tripUs <= MOST_TIME_TRIP_US))
+      this.#offsetMs = wallMs - (sentUs + tripUs / 2) / 1000;
+    this.maxValueBytes = state.maxValueBytes;
+    this.callLimits = state.callLimits ?? this.callLimits;
+    const known = this.#open.get(node);
+    const isNew = !connection.isLeaving && (known === undefined || known.isLeaving);
+    if (isNew) {
+      this.#open.set(node, connection);
+      Object.assign(endpoint, { failures: 0, error: null });
+    }
+    const routes = this.#told.get(connection);
+    if (routes !== undefined && (isNew || state.routes !== null)) this.#follow(routes);
+    if (this.#open.get(node) !== connection && !connection.isLeaving)
+      connection.onBroken("another address leads to the same node");
+  }
+
   #follow(routes: Routes): void {
+    if (routes.ranges.length === 0 || routes.version < this.#routes.version) return;
     this.#routes = routes;
-    this.#members = new Map(
-      routes.nodes.map(({ id, address, isDrained }) => [id, { endpoint: this.#endpointAt(address), isDrained }]),
+    const views = [routes, ...[...this.#open.values()].flatMap((one) => this.#told.get(one) ?? [])];
+    const named = Map.groupBy(
+      views.filter(({ version }) => version === routes.version).flatMap(({ nodes }) => nodes),
+      ({ id }) => id,
     );
-    const wanted = new Set([...this.#seeds, ...[...this.#members.values()].map(({ endpoint }) => endpoint)]);
+    const endpointsOf = (id: string): Endpoint[] => [
+      ...new Set(named.get(id)?.map(({ address }) => this.#endpointAt(address))),
+    ];
+    this.#members = new Map(routes.nodes.map(({ id, isDrained }) => [id, { endpoints: endpointsOf(id), isDrained }]));
+    const wanted = new Set([...this.#seeds, ...[...this.#members.values()].flatMap(({ endpoints }) => endpoints)]);
     for (const [name, endpoint] of this.#endpoints)
       if (!wanted.has(endpoint) && endpoint.connection === null) this.#endpoints.delete(name);
   }
@@ -217,13 +271,12 @@ export class Nodes implements ConnectionOwner {
   }
 
   onEnded(connection: Connection, error: PlogError): void {
-    const [endpoint, node] = [this.#endpointOf(connection), connection.state?.node ?? ""];
+    const [endpoint, node] = [this.#dialled.get(connection), connection.state?.node ?? ""];
     if (this.#open.get(node) === connection) this.#open.delete(node);
-    if (endpoint !== undefined) {
-      const longestMs = Math.min(BACKOFF_MS.last, BACKOFF_MS.first * 2 ** endpoint.failures++);
-      const retryTick = this.clock.tick() + Math.ceil((longestMs * (1 + this.#machine.random())) / 2);
-      Object.assign(endpoint, { connection: null, error, retryTick });
-    }
+    this.#dialled.delete(connection);
+    this.#told.delete(connection);
+    if (endpoint?.connection === connection) this.#release(endpoint);
+    if (endpoint?.connection === null) endpoint.error = error;
     this.#search();
     // Its exchanges learn of the end first.
     this.clock.defer(() => this.onChange());

@@ -1,6 +1,7 @@
 /** What a client and a node say to each other. docs/internals/client.md describes it. */
 import type { Key } from "../../base/key.ts";
 import { PlogError, type PlogErrorCode, type WriteDoubt } from "../../base/plog-error.ts";
+import type { CallLimits } from "../../executor/limits.ts";
 import type { DialledAddress } from "../../net/sockets.ts";
 import type { RequestName } from "../calls/rules.ts";
 import { Encoder } from "./values.ts";
@@ -65,6 +66,11 @@ export interface NodeState {
   readonly maxValueBytes: number;
   /** Null: the client has them. */
   readonly routes: Routes | null;
+  /** The random name of this very cluster. Null: the node does not know it yet. A node of 0.10.0 sends none of the following. */
+  readonly lineage?: string | null;
+  /** No node of the cluster runs 0.10.0. */
+  readonly allTellLineage?: boolean;
+  readonly callLimits?: CallLimits;
 }
 
 export type Notice =

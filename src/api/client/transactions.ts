@@ -15,6 +15,9 @@ const MOST_RUNNING = 2000;
 const MOST_NODES = 3;
 const CHECK_MS = 20;
 
+/** A connection that has died while the process was frozen says nothing about its node. */
+const counts = ({ isThawing }: Connection): boolean => !isThawing;
+
 export class Transactions {
   /** Those that have not ended. */
   count = 0;
@@ -47,7 +50,7 @@ export class Transactions {
         tried.push(connection);
         const hasOther =
           reasonToRepeat(ending.error) === "gone" || connection.hasEnded || this.#nodes.choose(null, tried) !== null;
-        if (!hasOther || tried.length === MOST_NODES) throw ending.error;
+        if (!hasOther || tried.filter(counts).length >= MOST_NODES) throw ending.error;
       }
     } finally {
       this.count--;

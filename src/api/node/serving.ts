@@ -1,6 +1,7 @@
 /** What a PlogNode runs on, and the real form of it. simulated.ts has the other one. */
 import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.ts";
+import type { CallLimits } from "../../executor/limits.ts";
 import type { Reach } from "../../executor/reach.ts";
 import type { ReplicaService } from "../../replica/service.ts";
 import type { KeyHold } from "../../services/backup/restore-hold.ts";
@@ -30,6 +31,10 @@ const MAX_RUNNING_CALLS = 4096;
 export interface ClientHost {
   readonly clusterId: string;
   readonly nodeId: string;
+  readonly lineage: Pick<Services["lineage"], "name" | "learn">;
+  /** The protocol version that all nodes support. */
+  level(): number;
+  callLimits(): CallLimits;
   /** Null while a simulated node is down. */
   layout(): KnownMap | null;
   /** `dropAll`: the process of a simulated node has died. */
@@ -97,6 +102,9 @@ export function serveHosted(hosted: HostedNode): ServingNode {
     clients: {
       clusterId: config.clusterId,
       nodeId: config.nodeId,
+      lineage: services.lineage,
+      level: () => service.clusterLevel,
+      callLimits: () => services.commits.options.limits,
       layout: () => layout,
       serve: ({ accept }) => hosted.serveClients(accept),
       logIn: hosted.logIn ?? NO_USERS,

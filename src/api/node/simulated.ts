@@ -2,6 +2,8 @@
 import { pino } from "pino";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
+import { PROTOCOL_VERSION } from "../../base/levels.ts";
+import { DEFAULT_CALL_LIMITS } from "../../executor/limits.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Random } from "../../base/random.ts";
 import type { Reach } from "../../executor/reach.ts";
@@ -73,6 +75,10 @@ export class SimulatedNode implements ServingNode {
     this.clients = {
       clusterId: "sim",
       nodeId: host.id,
+      // A simulation has one cluster, of one release.
+      lineage: { name: "sim", learn: () => Promise.resolve() },
+      level: () => PROTOCOL_VERSION,
+      callLimits: () => DEFAULT_CALL_LIMITS,
       layout: () => this.#services?.layout ?? null,
       serve: (sessions) => (this.#sessions = sessions),
       logIn: NO_USERS,

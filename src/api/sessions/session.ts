@@ -20,7 +20,6 @@ import {
   fits,
   flowOf,
   MOST_OPEN,
-  type NodeState,
   NOTICE,
   type Notice,
   type Reply,
@@ -33,7 +32,7 @@ import { NodeBackend } from "../node/node-backend.ts";
 import type { OpenNode } from "../node/open-node.ts";
 import { checked, ClientAnswers, isRequest } from "./answers.ts";
 import { SessionChanges } from "./changes.ts";
-import { routesOf } from "./routes.ts";
+import { NodeStates } from "./node-state.ts";
 
 const MOST_HELLO_BYTES = 4096;
 /** In beats of a second. A client asks for the state of its node at least that often. */
@@ -91,6 +90,7 @@ export class Session implements WireSink, FrameReceiver {
   readonly #clock: Clock;
   readonly #parser = new FrameParser(this, MOST_HELLO_BYTES);
   readonly #frames: FrameQueue;
+  readonly #states: NodeStates;
   readonly #windows = { calls: newWindow(), transactions: newWindow(), free: newWindow() };
   /** The requests that a signal can end. */
   readonly #waits = new Map<number, Request>();
@@ -111,6 +111,7 @@ export class Session implements WireSink, FrameReceiver {
     this.#port = port;
     this.#owner = owner;
     this.#clock = clock;
+    this.#states = new NodeStates(owner.open.node, port);
     this.#frames = new FrameQueue(wire, (run) => clock.defer(run));
     this.changes = new SessionChanges({
       clock,
@@ -139,6 +140,10 @@ export class Session implements WireSink, FrameReceiver {
 
   onBroken(): void {
     this.cut();
+  }
+
+  onRevoked(): void {
+    void this.leave();
   }
 
   onClosed(): void {
@@ -187,6 +192,7 @@ export class Session implements WireSink, FrameReceiver {
         throw new PlogError("DENIED", "the certificate is not one of this cluster");
       const address = this.#wire.remoteAddress ?? "client";
       const rights = await clients.logIn(user === undefined ? null : { user, password }, address, this.#port);
+      await this.#states.prepare(this.#owner.isReady());
       if (this.#hasEnded()) return;
       const backend = new NodeBackend(open, { address, user: rights?.user }, MOST_WAIT_BYTES);
       const answers = new ClientAnswers(backend, rights, {
@@ -197,7 +203,7 @@ export class Session implements WireSink, FrameReceiver {
       this.#unwatchRights = rights?.watch(() => this.#checkWaits());
       this.#parser.setMaxPayload(MOST_REQUEST_BYTES);
       this.#owner.onLogin(this);
-      this.#send(id, [false, this.#stateFor(-1)]);
+      this.#send(id, [false, this.#states.next(-1, this.#owner.isReady())]);
     } catch (error) {
       this.#send(id, [true, sentError(error)]);
       void this.#finish();
@@ -206,19 +212,6 @@ export class Session implements WireSink, FrameReceiver {
 
   #hasEnded(): boolean {
     return this.#state === "ended";
-  }
-
-  #stateFor(routesVersion: unknown): NodeState {
-    const { clients, service, maxValueBytes } = this.#owner.open.node;
-    const [{ wallMs, refusal }, layout] = [service.now(), clients.layout()];
-    const isNewer = layout !== null && layout.version > Number(routesVersion);
-    return {
-      node: clients.nodeId,
-      isReady: this.#owner.isReady(),
-      wallMs: refusal === null ? wallMs : null,
-      maxValueBytes: maxValueBytes(),
-      routes: isNewer ? routesOf(layout, this.#port) : null,
-    };
   }
 
   #take(
@@ -309,7 +302,7 @@ export class Session implements WireSink, FrameReceiver {
     if (name === "cancel") return this.#waits.get(Number(values[0]))?.abort?.abort();
     if (name !== "ping") return await this.#client?.answers.answer(name, values, bytes);
     this.#client?.answers.checkLogin();
-    return this.#stateFor(values[0]);
+    return this.#states.next(values[0], this.#owner.isReady());
   }
 
   /** Returns the length of the message. */
