@@ -38,6 +38,7 @@ export default defineConfig(({ mode }) => ({
       "test/support/setup/measure-tests.ts",
       "test/support/setup/bundled-threads.ts",
       "test/support/setup/seed-properties.ts",
+      ...(isLong ? [] : ["test/support/setup/skip-long-tests.ts"]),
     ],
     reporters: ["default", "./scripts/dearest-files.mjs"],
     // Long forms limit times, which a second cluster on the same cores can break.

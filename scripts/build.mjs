@@ -4,7 +4,6 @@
 import { spawnSync } from "node:child_process";
 import { chmodSync, cpSync, existsSync, readdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { bundleEntries } from "./bundles.mjs";
 import { isDistCurrent, recordSource, sourceHash } from "./dist.mjs";
 import { npmScript } from "./options.mjs";
 import { shipLocal } from "./shipped.mjs";
@@ -51,6 +50,7 @@ async function compileDist() {
   const source = sourceHash();
   run("dist", "the TypeScript compiler", [...tool("typescript-native/bin/tsc"), "-p", "tsconfig.json"]);
   removeOrphans();
+  const { bundleEntries } = await import("./bundles.mjs"); // a build that finds dist/ current needs no binary of the bundler
   await bundleEntries();
   // The console's files run in browsers as they are.
   rmSync(join(root, "dist/console"), { recursive: true, force: true });

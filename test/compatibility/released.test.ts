@@ -57,17 +57,8 @@ function hashOf(value: Uint8Array | null): string {
   return value === null ? "absent" : createHash("sha256").update(value).digest("hex").slice(0, 16);
 }
 
-/** Names of releases before 0.10.0 that the changelog tells users to give up. */
-const REMOVED: Readonly<Record<string, RegExp>> = {
-  exports: /NativeStore\.(mark|isFull|isShort)$/,
-  types: /Store\.(mark|isFull|isShort)$|ServerConfig\.directCalls$/,
-  metrics: /key_by_key/,
-  flags: /--direct-calls$/,
-  commands: /^replica\|(digests|export) /,
-  scripts: /^canaries|^bench:(?!(disk|applications|engine|import|keys|library|moves|size|start)$)/,
-};
-/** The same for names that 0.10.0 still had. */
-const REMOVED_SINCE: Readonly<Record<string, RegExp>> = { scripts: /^sim:versions$/ };
+/** Names of the previous release that the changelog tells users to give up. */
+const REMOVED: Readonly<Record<string, RegExp>> = { scripts: /^sim:versions$/ };
 
 /** That of this checkout. It takes a process for each command, so all kinds share it. */
 let surface: Promise<Surface> | undefined;
@@ -190,10 +181,7 @@ describe.each(releases)("data and programs of %s", (name) => {
     const present = new Set((await (surface ??= surfaceOf(ROOT, COMMAND)))[kind]);
     // A command of arity N may have gained optional arguments, which makes its arity -N.
     const exists = (one: string): boolean => present.has(one) || present.has(one.replace(/ (?=\d+$)/, " -"));
-    const removed = releases.indexOf(name) < releases.indexOf("0.10.0") ? [REMOVED, REMOVED_SINCE] : [REMOVED_SINCE];
-    const missing = release.surface?.[kind]?.filter(
-      (one) => !exists(one) && !removed.some((names) => names[kind]?.test(one)),
-    );
+    const missing = release.surface?.[kind]?.filter((one) => !exists(one) && REMOVED[kind]?.test(one) !== true);
     expect(missing).toEqual([]);
   });
 });
