@@ -95,6 +95,11 @@ export class FrameParser {
     this.#maxPayload = maxPayload;
   }
 
+  /** The beginning of a frame has arrived, and its end has not. */
+  get isInFrame(): boolean {
+    return this.#cutLength > 0;
+  }
+
   setMaxPayload(bytes: number): void {
     this.#maxPayload = bytes;
   }

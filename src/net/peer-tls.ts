@@ -4,11 +4,12 @@
  * of its own node. Host names are not compared, because addresses may change. Workers use the certificate of their machine.
  * With a secret instead (secret-tls.ts), a peer proves only that it belongs to the cluster.
  */
-import { connect, createServer, type Server, type TlsOptions, TLSSocket } from "node:tls";
+import { connect, createServer, type PeerCertificate, type Server, type TlsOptions, TLSSocket } from "node:tls";
 import type { LookupFunction, Socket } from "node:net";
 import { ByteStream } from "./byte-stream.ts";
 import type { PeerProof, PeerSecrets, PeerTls } from "./options.ts";
 import { acceptingOptions, diallingOptions } from "./secret-tls.ts";
+import type { Proof } from "./sockets.ts";
 import type { Hello } from "./transport.ts";
 import { machineOf } from "../base/workers.ts";
 
@@ -45,20 +46,29 @@ export function beginsTls(bytes: Buffer): boolean {
   return bytes[0] === 0x16 && bytes[1] === 3;
 }
 
-export function isCertifiedFor(socket: Socket, clusterId: string): boolean {
-  // The subject can be missing, as below.
-  return (
-    socket instanceof TLSSocket &&
-    (socket.getPeerCertificate() as { subject?: { O?: unknown } }).subject?.O === clusterId
-  );
+/** The extended key usage "serverAuth". */
+const SERVER_AUTH = "1.3.6.1.5.5.7.3.1";
+
+/** A node also accepts connections with its certificate. So one that is only for clients, like client.crt, is not a node's. */
+function proofOfCertificate(socket: TLSSocket, clusterId: string): Proof {
+  // The subject can be missing, although Node's type declares it as always present.
+  const { subject, ext_key_usage: usages }: Partial<PeerCertificate> = socket.getPeerCertificate();
+  if (subject?.O !== clusterId) return "foreign";
+  return typeof subject.CN === "string" && usages?.includes(SERVER_AUTH) !== false ? { machine: subject.CN } : "client";
+}
+
+/** For a connection that a port with `demanded` has accepted. A port with secrets has no other TLS. */
+export function proofOf(socket: Socket, demanded: PeerProof, clusterId: string): Proof {
+  if (demanded === null || !(socket instanceof TLSSocket)) return "none";
+  return "keys" in demanded ? "secret" : proofOfCertificate(socket, clusterId);
 }
 
 /** Returns why the peer's Hello does not fit its certificate, or null. */
 export function judgeCertificate(socket: Socket, { nodeId, clusterId }: Hello): string | null {
   if (!(socket instanceof TLSSocket)) return "no TLS";
-  // The subject can be missing, although Node's type declares it as always present.
-  const { subject } = socket.getPeerCertificate() as { subject?: { CN?: unknown; O?: unknown } };
-  if (subject?.CN === machineOf(nodeId) && subject.O === clusterId) return null;
+  const proof = proofOfCertificate(socket, clusterId);
+  if (typeof proof === "object" && proof.machine === machineOf(nodeId)) return null;
+  const { subject }: Partial<PeerCertificate> = socket.getPeerCertificate();
   const shown = JSON.stringify({ O: subject?.O, CN: subject?.CN }).slice(0, 200);
-  return `node ${nodeId} of cluster ${clusterId} presents a certificate of ${shown}`;
+  return `node ${nodeId} of cluster ${clusterId} presents a certificate of ${shown}${proof === "client" ? ", which is only for clients" : ""}`;
 }

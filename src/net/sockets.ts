@@ -9,6 +9,12 @@ export interface DialledAddress {
   readonly port: number;
 }
 
+/**
+ * What the other side of a connection has proved. "client": a certificate of the cluster that no node could use. "foreign": one of
+ * another cluster. `machine`: one that a node of this name could use.
+ */
+export type Proof = "none" | "secret" | "client" | "foreign" | { readonly machine: string };
+
 export interface WireSink {
   /** Only on the side that has dialled. */
   onConnected(): void;
@@ -38,8 +44,9 @@ export interface Wire {
   /** Why the other side is not the node that its Hello names, or null. */
   judge(hello: Hello): string | null;
   readonly remoteAddress?: string;
-  /** False if the other side has the certificate of another cluster. */
-  admitsClient?(clusterId: string): boolean;
+  readonly localAddress?: string;
+  /** Only a connection that has come to the port of the peers can have proved anything. */
+  proofOf?(clusterId: string): Proof;
   /** The other side is a client, so the connection no longer counts against the limit for peers. */
   exempt?(): void;
 }

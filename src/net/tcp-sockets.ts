@@ -4,21 +4,14 @@ import { type Server as SecureServer, TLSSocket } from "node:tls";
 import { assert } from "../base/assert.ts";
 import { ByteStream } from "./byte-stream.ts";
 import { DEFAULT_LIMITS, type PeerProof, type PeerTls } from "./options.ts";
-import {
-  beginsTls,
-  createSecureServer,
-  dialPeer,
-  isCertifiedFor,
-  judgeCertificate,
-  secureContextOf,
-} from "./peer-tls.ts";
-import type { Acceptor, DialledAddress, Sockets, Wire, WireSink } from "./sockets.ts";
+import { beginsTls, createSecureServer, dialPeer, judgeCertificate, proofOf, secureContextOf } from "./peer-tls.ts";
+import type { Acceptor, DialledAddress, Proof, Sockets, Wire, WireSink } from "./sockets.ts";
 import type { Hello } from "./transport.ts";
 
 export class TcpSockets implements Sockets {
   /** Undefined: each attempt asks the system. */
   lookup: LookupFunction | undefined;
-  /** Why the node takes no peers for now, or null. */
+  /** Why the node takes no peers for now, or null. Clients still come in. */
   whyClosed: () => string | null = () => null;
   /** Takes a connection that begins with a Redis command, as those of an operator's tools do. Null: it is refused. */
   onCommands: ((stream: ByteStream, first: Buffer, wire: Wire) => void) | null = null;
@@ -53,12 +46,7 @@ export class TcpSockets implements Sockets {
   }
 
   #accept(stream: ByteStream): void {
-    const why = this.whyClosed();
-    if (why === null) this.#acceptor?.onWire(this.#incoming(stream));
-    else {
-      stream.socket.destroy();
-      this.#acceptor?.onProblem(why);
-    }
+    this.#acceptor?.onWire(this.#incoming(stream));
   }
 
   /** Its first bytes show whether a connection uses TLS. */
@@ -73,6 +61,8 @@ export class TcpSockets implements Sockets {
 
   #incoming(stream: ByteStream): Wire {
     const wire = this.#wireOf(stream);
+    wire.whyNoPeer = () => this.whyClosed();
+    wire.proofOf = (clusterId) => proofOf(stream.socket, this.#proof, clusterId);
     const count = (change: number): void => {
       this.#exempt += change;
       this.limit(this.#mostPeers);
@@ -149,6 +139,8 @@ export class TcpSockets implements Sockets {
 
 export class TcpWire implements Wire {
   exempt = (): void => undefined;
+  whyNoPeer = (): string | null => null;
+  proofOf: (clusterId: string) => Proof = () => "none";
   #isReleased = false;
   readonly #stream: ByteStream;
   readonly #hasCertificates: boolean;
@@ -175,15 +167,16 @@ export class TcpWire implements Wire {
     return `${remoteAddress}:${remotePort}`;
   }
 
+  get localAddress(): string {
+    const { localAddress = "?", localPort = 0 } = this.#stream.socket;
+    return `${localAddress}:${localPort}`;
+  }
+
   /** Its sink takes it for closed, and the stream stays open. */
   release(): void {
     this.#isReleased = true;
     this.#sink?.onClosed();
     this.#sink = null;
-  }
-
-  admitsClient(clusterId: string): boolean {
-    return !this.#hasCertificates || isCertifiedFor(this.#stream.socket, clusterId);
   }
 
   attach(sink: WireSink): void {
@@ -203,6 +196,6 @@ export class TcpWire implements Wire {
   }
 
   judge(hello: Hello): string | null {
-    return this.#hasCertificates ? judgeCertificate(this.#stream.socket, hello) : null;
+    return this.#hasCertificates ? judgeCertificate(this.#stream.socket, hello) : this.whyNoPeer();
   }
 }

@@ -1,50 +1,93 @@
-/** The users of a server, for the clients of the library. As at the HTTP port, a call needs the rights of the commands that do the same. */
-import { clientBytes, userKey } from "../base/key.ts";
+/** The gate of a server, for the clients of the library: their logins, their keys and spans as commands, and refusals as PlogErrors. */
+import { clientBytes, type Key, userKey } from "../base/key.ts";
 import { PlogError } from "../base/plog-error.ts";
 import type { NameSpan } from "../replica/group-names.ts";
-import type { LogIn } from "../services/hosted-node.ts";
+import type { ClientArrival, ClientRights, LogIn } from "../services/hosted-node.ts";
 import { spanOfPrefix } from "../services/keys/ranges.ts";
-import { logIn, permitOf } from "./http/access.ts";
-import { HttpError } from "./http/http-error.ts";
-import { isPeerPortOpen } from "./state/access/peer-guard.ts";
+import { type AccessRefusal, logIn } from "./state/access/logins.ts";
+import { standingOf } from "./state/access/peer-guard.ts";
+import { RequestClient } from "./state/access/request-client.ts";
 import type { ServerContext } from "./state/server-context.ts";
-import type { User } from "./state/users.ts";
+import type { Login, User } from "./state/users.ts";
+
+/** A client repeats a call at another node after LOADING and FAILED. */
+const CODES = {
+  NOAUTH: "DENIED",
+  WRONGPASS: "DENIED",
+  NOPERM: "DENIED",
+  NOQUORUM: "LOADING",
+  LOADING: "LOADING",
+  BUSY: "BUSY",
+  FAILED: "FAILED",
+} as const;
 
 /** Behind a prefix, only a pattern that ends with a star matches it. */
 const ANY_REST = "\xff\0 any key";
 
 export function clientLogins(context: ServerContext): LogIn {
-  return async (credentials, address, port) => {
-    const isPeer = port === "peer" && credentials === null;
-    if (isPeer && !isPeerPortOpen(context.config)) return null;
-    const bytesOf = (text: string): string => Buffer.from(text).toString("latin1");
-    const given = credentials && ([bytesOf(credentials.user), bytesOf(credentials.password)] as const);
-    const login = await logIn(context, given, address).catch(rethrow);
-    const { user } = login;
-    if (given !== null && given[0] !== user.name) throw new PlogError("DENIED", "the cluster has no such user");
-    const permit = permitOf(context, login, address, "toplevel");
-    return {
-      user: user.name,
-      checkLogin: () => {
-        if (!context.users.isValid(login) || !user.rules.isOn)
-          throw new PlogError("DENIED", "the user was removed, replaced or switched off", "not-applied");
-      },
-      permit: (command, on) => {
-        if (isPeer && !user.isShared) return; // nobody has changed "default"
-        const key = on === null ? "0" : typeof on === "string" ? clientBytes(on) : prefixAround(on, user) + ANY_REST;
-        try {
-          permit([...command.split(" "), key, ...(command.endsWith("streams") ? ["0"] : [])]); // an id follows each stream
-        } catch (error) {
-          rethrow(error);
-        }
-      },
-      doubt: () => context.users.doubtAbout(user),
-      confirm: () => context.users.confirm(user.name),
-      watch: (onChange) => {
-        context.rightsWatchers.add(onChange);
-        return () => context.rightsWatchers.delete(onChange);
-      },
-    };
+  return async (arrival) => {
+    const { clients, counters } = context;
+    const { line } = arrival;
+    const hasEnded = ({ login }: RequestClient): boolean =>
+      login !== null && !(context.users.isValid(login) && login.user.rules.isOn);
+    const onRightsChanged = (): void => (hasEnded(client) ? client.dismiss() : line.onRightsChanged());
+    const client: RequestClient = new RequestClient("library", { ...line, onRightsChanged }, context);
+    if (arrival.port === "peer") counters.connections++; // a Redis port has counted its own
+    client.login = await loginOf(context, client, arrival);
+    client.isPeer = client.login === null;
+    if (hasEnded(client)) throw new PlogError("DENIED", "the user was removed, replaced or switched off");
+    if (!clients.admits("library"))
+      throw new PlogError("BUSY", `the node has its limit of ${context.limits.maxClients} clients (limits.maxClients)`);
+    clients.add(client);
+    return rightsOf(context, client);
+  };
+}
+
+/** Null: the client is a peer. */
+async function loginOf(
+  context: ServerContext,
+  client: RequestClient,
+  { credentials, wire }: ClientArrival,
+): Promise<Login | null> {
+  const standing = standingOf(context, wire);
+  if (standing === "foreign") throw new PlogError("DENIED", "the certificate is not one of this cluster");
+  if (standing === "peer" && credentials === null) return null;
+  const bytesOf = (text: string): string => Buffer.from(text).toString("latin1");
+  const given = credentials && ([bytesOf(credentials.user), bytesOf(credentials.password)] as const);
+  const login = await logIn(given, client, context);
+  if ("code" in login) throw errorOf(login);
+  if (given !== null && given[0] !== login.user.name) throw new PlogError("DENIED", "the cluster has no such user");
+  if (standing === "needs a user" && login.user === context.users.initial)
+    throw new PlogError(
+      "DENIED",
+      "with the certificate of a client, this node takes only a stored user with a password",
+    );
+  return login;
+}
+
+function rightsOf(context: ServerContext, client: RequestClient): ClientRights {
+  const { users, gate, config } = context;
+  const { login, user } = client;
+  const wordsOf = (command: string, on: Key | NameSpan | null): string[] => {
+    const key =
+      typeof on === "string" ? clientBytes(on) : on !== null && user !== null ? prefixAround(on, user) + ANY_REST : "0";
+    return [...command.split(" "), key, ...(command.endsWith("streams") ? ["0"] : [])]; // an id follows each stream
+  };
+  const check = (refusal: AccessRefusal | null): void => {
+    if (refusal !== null) throw errorOf(refusal);
+  };
+  return {
+    user: user?.name,
+    isFree: () => !client.isDismissed && user?.rights.isFree !== false && gate.isOpenTo(client),
+    isEarly: () => !users.knowsRulesOf(user) && client.ageMs < config.timeouts.requestMs,
+    permit: (command, on) => check(client.refusal(login, wordsOf(command, on))),
+    permitByRules: (command, on) => check(client.denial(wordsOf(command, on))),
+    rules: () => user?.rights,
+    areRulesCertain: () => !client.isDismissed && users.doubtAbout(user) === null && users.knowsRulesOf(user),
+    doubt: () => users.doubtAbout(user),
+    confirm: () => (user === null ? Promise.resolve() : users.confirm(user.name)),
+    count: (name, keys) => client.count(name, keys),
+    leave: () => context.clients.delete(client),
   };
 }
 
@@ -64,8 +107,6 @@ function prefixAround({ low, high }: NameSpan, { rights }: User): string {
   );
 }
 
-function rethrow(error: unknown): never {
-  if (!(error instanceof HttpError)) throw error;
-  const code = error.status !== 503 ? "DENIED" : error.code === "BUSY" ? "BUSY" : "LOADING";
-  throw new PlogError(code, error.message, "not-applied");
+function errorOf({ code, message }: AccessRefusal): PlogError {
+  return new PlogError(CODES[code], message, "not-applied");
 }

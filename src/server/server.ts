@@ -134,7 +134,7 @@ export async function startServer(
     await replica.close();
   };
   const close = (): Promise<void> => (closing ??= end());
-  if (context.users.initial === null && !mayDemandLogins(context)) {
+  if (context.users.restrictsAnyone && !mayDemandLogins(context)) {
     await close();
     throw new OpenError("CONFIG", `secret: ${OPEN_PEER_PORT}`);
   }
@@ -154,10 +154,10 @@ export async function startServer(
   };
 }
 
-/** A port that asks for proof also takes tools. An open one takes nobody while the cluster demands logins. */
+/** A port that asks for proof also takes tools. An open one takes no peers while the cluster restricts its clients. */
 function guardPeerPort(context: ServerContext, replica: OpenNode, resp: RespListener): void {
   const whyClosed = (): string | null =>
-    context.users.initial === null && mayDemandLogins(context) ? OPEN_PEER_PORT : null;
+    context.users.restrictsAnyone && mayDemandLogins(context) ? OPEN_PEER_PORT : null;
   if (isPeerPortOpen(context.config)) replica.closePeerPortIf?.(whyClosed);
   else resp.serveTools(replica.sockets);
 }
@@ -258,7 +258,7 @@ function logScripts({ scripts }: ServerContext, log: Logger): void {
 
 /** Client libraries answer a closed connection by subscribing again. They do not expect an error without a command. */
 function closeSubscribers({ clients }: ServerContext, log: Logger): void {
-  const subscribers = [...clients].filter(({ subscriptions }) => subscriptions > 0);
+  const subscribers = [...clients.redis].filter(({ subscriptions }) => subscriptions > 0);
   for (const client of subscribers) client.destroy();
   if (subscribers.length > 0) log.debug({ subscribers: subscribers.length }, "closed subscribers: the node is cut off");
 }

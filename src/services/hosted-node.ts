@@ -9,29 +9,54 @@ import type { ChangeFeed } from "./notifications/change-feed.ts";
 import type { RunningNode } from "./replica.ts";
 import type { Services } from "./services.ts";
 
-/** Where a client of the library has come in. At the port of the peers, it has given their proof, if they need one. */
+/** Where a client of the library has come in. It decides which addresses the client learns, and never its rights. */
 export type ClientPort = "peer" | "redis";
 
-/** The rights of a client's user. `checkLogin` and `permit` throw a PlogError. */
+/** A connection that does not speak the protocol of Redis, as its server can use it. */
+export interface ClientLine {
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  /** The rules of its user, or the doubt about them, may have changed. */
+  onRightsChanged(): void;
+  /** Ends its waits, and closes when the requests under way have their answers. */
+  dismiss(): void;
+  destroy(): void;
+}
+
+/** The place of a client of the library at the gate of its server. `command`: the words of a Redis command before its key. */
 export interface ClientRights {
-  readonly user: string;
-  checkLogin(): void;
-  /** `command`: the words of a Redis command before its key. */
+  /** Undefined: it has the proof of a peer. */
+  readonly user: string | undefined;
+  /** True if `permit` would allow everything now. */
+  isFree(): boolean;
+  /** True for a short time while the node starts and lacks the rules of the user. Calls should wait then. */
+  isEarly(): boolean;
+  /** Throws a PlogError unless the command may run now. */
   permit(command: string, on: Key | NameSpan | null): void;
+  /** Throws a PlogError if the rules forbid the command. The result lasts until `rules` returns another value. */
+  permitByRules(command: string, on: Key | NameSpan | null): void;
+  rules(): unknown;
+  /** False if the login has ended, or the cluster may have other rules for it than this node. */
+  areRulesCertain(): boolean;
   /** Null: the node has each acknowledged change of the user (C53). */
   doubt(): Doubt | null;
   /** Resolves when the doubt is no longer "asking". */
   confirm(): Promise<unknown>;
-  /** Calls `onChange` when the rights or the doubt may have changed, until the result is called. */
-  watch(onChange: () => void): () => void;
+  /** Counts a call for operators. */
+  count(name: string, keys: () => readonly Key[]): void;
+  /** The connection has ended. */
+  leave(): void;
 }
 
-/** Without credentials it is the user "default", or null for all rights after the proof of a peer. Rejects with a PlogError. */
-export type LogIn = (
-  credentials: { readonly user: string; readonly password: string } | null,
-  address: string,
-  port: ClientPort,
-) => Promise<ClientRights | null>;
+export interface ClientArrival {
+  readonly credentials: { readonly user: string; readonly password: string } | null;
+  readonly port: ClientPort;
+  readonly wire: Pick<Wire, "proofOf">;
+  readonly line: ClientLine;
+}
+
+/** Without credentials, a client is a peer if it has proved that, and otherwise the user "default". Rejects with a PlogError. */
+export type LogIn = (arrival: ClientArrival) => Promise<ClientRights>;
 
 export interface HostedNode extends Pick<RunningNode, "failed"> {
   /** From now on, `accept` gets the connections of the library's clients. */

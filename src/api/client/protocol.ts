@@ -25,8 +25,15 @@ export type AnyRequest = RequestName | SessionRequest;
  */
 export type Flow = "calls" | "transactions" | "free";
 export const WINDOW = { requests: 256, bytes: 16 << 20 } as const;
-/** Free requests, transactions and followed prefixes of one connection. Further ones get BUSY. */
+/** The free requests, the transactions, and the followed prefixes of one connection: each has this limit. Further ones get BUSY. */
 export const MOST_OPEN = 10_000;
+
+export function tooManyPrefixes(): PlogError {
+  return new PlogError(
+    "BUSY",
+    `a client watches at most ${MOST_OPEN} prefixes; watch a shorter one, or use a further client`,
+  );
+}
 
 /** A large request goes alone. */
 export function fits(window: { readonly requests: number; readonly bytes: number }, bytes: number): boolean {

@@ -19,8 +19,9 @@ import { SystemClock } from "../../node/system-clock.ts";
 import type { Address } from "../../config/index.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Wire } from "../../net/sockets.ts";
+import type { Refusal } from "../../replica/loop/requests.ts";
 import type { KnownMap } from "../../node/index.ts";
-import type { ClientPort, HostedNode, LogIn } from "../../services/hosted-node.ts";
+import type { ClientPort, ClientRights, HostedNode, LogIn } from "../../services/hosted-node.ts";
 import type { Entrance } from "../../services/monitoring/entrance.ts";
 
 /** Most bytes of values in unfinished writes. Further writes wait. */
@@ -40,10 +41,29 @@ export interface ClientHost {
   /** `dropAll`: the process of a simulated node has died. */
   serve(sessions: { readonly accept: (wire: Wire, port: ClientPort) => void; dropAll(): void }): void;
   readonly logIn: LogIn;
+  /** See KeyService. */
+  refusalOfInput(): Refusal | null;
 }
 
-export const NO_USERS: LogIn = (credentials) =>
-  credentials === null ? Promise.resolve(null) : Promise.reject(new PlogError("DENIED", "the node knows no users"));
+const ALL_RIGHTS: ClientRights = {
+  user: undefined,
+  isFree: () => true,
+  isEarly: () => false,
+  permit: () => undefined,
+  permitByRules: () => undefined,
+  rules: () => null,
+  areRulesCertain: () => true,
+  doubt: () => null,
+  confirm: () => Promise.resolve(),
+  count: () => undefined,
+  leave: () => undefined,
+};
+
+/** For a node without a server around it, as in a simulation. */
+export const NO_USERS: LogIn = ({ credentials }) =>
+  credentials === null
+    ? Promise.resolve(ALL_RIGHTS)
+    : Promise.reject(new PlogError("DENIED", "the node knows no users"));
 
 export interface ServingNode {
   readonly clients: ClientHost;
@@ -108,6 +128,7 @@ export function serveHosted(hosted: HostedNode): ServingNode {
       layout: () => layout,
       serve: ({ accept }) => hosted.serveClients(accept),
       logIn: hosted.logIn ?? NO_USERS,
+      refusalOfInput: () => service.refusalOfInput(),
     },
     random: vitals.platform.random,
     reach: (begin, done) => begin(services, done),

@@ -1,14 +1,15 @@
 /** What a node does for one client that has logged in: it checks the form and the rights of each request, and answers it. */
 import { z } from "zod";
-import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { ClientRights } from "../../services/hosted-node.ts";
-import { spanOfPrefix } from "../../services/keys/ranges.ts";
+import type { Refusal } from "../../replica/loop/requests.ts";
 import type { KeyRequests } from "../calls/backend.ts";
-import { keyShape, type RequestName, RULES, ruleOf } from "../calls/rules.ts";
+import { keyShape, keysOf, operationOf, type RequestName, RULES, ruleOf } from "../calls/rules.ts";
+import { structureCall } from "../calls/structures.ts";
 import { MOST_OPEN } from "../client/protocol.ts";
 import type { NodeBackend } from "../node/node-backend.ts";
 import { Drafts } from "./drafts.ts";
+import { FollowedPrefixes, type Follower, refusalOf } from "./prefixes.ts";
 import { SessionTransaction } from "./transaction.ts";
 
 const IN_TRANSACTIONS = [
@@ -35,11 +36,6 @@ const SHAPES = {
   end: z.tuple([z.int(), z.boolean()]),
 };
 
-export interface Follower {
-  follow(prefix: Key): void;
-  unfollow(prefix: Key, isLast: boolean): void;
-}
-
 export function isRequest(name: string): name is RequestName {
   return Object.hasOwn(RULES, name);
 }
@@ -53,59 +49,60 @@ export function checked<T>(shape: z.ZodType<T>, values: unknown): T {
 
 export class ClientAnswers {
   readonly #backend: NodeBackend;
-  /** Null: the client has all rights. */
-  readonly #rights: ClientRights | null;
-  readonly #follower: Follower;
+  readonly #rights: ClientRights;
   readonly #transactions = new Map<number, SessionTransaction>();
   readonly #drafts = new Drafts();
-  readonly #prefixes = new Set<Key>();
+  readonly #prefixes: FollowedPrefixes;
   /** Counts how often a wait was checked while the node could not confirm the user. */
   #doubts = 0;
 
-  constructor(backend: NodeBackend, rights: ClientRights | null, follower: Follower) {
+  constructor(backend: NodeBackend, rights: ClientRights, follower: Follower) {
     this.#backend = backend;
     this.#rights = rights;
-    this.#follower = follower;
+    this.#prefixes = new FollowedPrefixes(rights, follower);
   }
 
-  /** The arguments of a request of the table `RULES` have its shape. `bytes` is its length. It can throw. */
-  answer(name: string, values: readonly unknown[], bytes: number): Promise<unknown> | undefined {
-    if (isRequest(name)) return this.#ask(name, values);
-    if (name === "follow") this.#follow(...checked(SHAPES.prefix, values));
-    else if (name === "unfollow") this.#unfollow(...checked(SHAPES.prefix, values));
+  /**
+   * The arguments of a request of the table `RULES` have its shape. `bytes` is its length. With `tooOld`, its client may have given it
+   * up, so it must not write (P12). It can throw.
+   */
+  answer(
+    name: string,
+    values: readonly unknown[],
+    bytes: number,
+    tooOld: Refusal | null,
+  ): Promise<unknown> | undefined {
+    if (isRequest(name)) return this.#ask(name, values, tooOld);
+    if (name === "follow") this.#prefixes.add(...checked(SHAPES.prefix, values));
+    else if (name === "unfollow") this.#prefixes.delete(...checked(SHAPES.prefix, values));
     else if (name === "tx.begin") this.#begin(...checked(SHAPES.begin, values));
     else if (name === "tx.call") return this.#askWithin(checked(SHAPES.call, values), bytes);
-    else if (name === "tx.end") return this.#end(...checked(SHAPES.end, values));
+    else if (name === "tx.end") return this.#end(...checked(SHAPES.end, values), tooOld);
     else throw new TypeError(`this node has no call ${JSON.stringify(name.slice(0, 60))}; it may run an older release`);
     return undefined;
   }
 
-  /** Throws a PlogError if the login has ended. */
-  checkLogin(): void {
-    this.#rights?.checkLogin();
-  }
-
   #permit(name: RequestName, values: readonly unknown[]): void {
-    const rights = this.#rights;
-    if (rights === null) return;
-    rights.checkLogin();
-    for (const [command, on] of ruleOf(name).needs(values)) rights.permit(command, on);
+    if (!this.#rights.isFree())
+      for (const [command, on] of ruleOf(name).needs(values)) this.#rights.permit(command, on);
   }
 
-  #ask(name: RequestName, values: readonly unknown[]): Promise<unknown> {
+  #count(name: RequestName, values: readonly unknown[]): void {
+    if (name === "structure") structureCall(String(values[1])); // throws for an unknown name, which no operator must see
+    this.#rights.count(operationOf(name, values), () => keysOf(name, values));
+  }
+
+  #ask(name: RequestName, values: readonly unknown[], tooOld: Refusal | null): Promise<unknown> {
     this.#permit(name, values);
+    if (tooOld !== null && ruleOf(name).writes(values)) throw tooOldError(tooOld);
+    this.#count(name, values);
     const answer = Reflect.apply(this.#backend.ask, undefined, [name, ...values]) as Promise<unknown>; // they have its shape
-    if (this.#rights === null || ruleOf(name).waits?.(values) !== true) return answer;
-    return this.#afterWait(this.#rights, name, values, answer);
+    return ruleOf(name).waits?.(values) === true ? this.#afterWait(name, values, answer) : answer;
   }
 
   /** The right may have been revoked during the wait. What a wait has taken is kept back only if the node has missed that (C53). */
-  async #afterWait(
-    rights: ClientRights,
-    name: RequestName,
-    values: readonly unknown[],
-    answer: Promise<unknown>,
-  ): Promise<unknown> {
+  async #afterWait(name: RequestName, values: readonly unknown[], answer: Promise<unknown>): Promise<unknown> {
+    const rights = this.#rights;
     const [doubts, writes] = [this.#doubts, ruleOf(name).writes(values)];
     const result = await answer;
     if (writes && doubts === this.#doubts && rights.doubt() === null) return result;
@@ -117,7 +114,7 @@ export class ClientAnswers {
 
   /** Why a wait must end, or null. It goes on while the node asks for the user, and during a pause. */
   refusalOfWait(name: string, values: readonly unknown[]): PlogError | null {
-    if (this.#rights === null || !isRequest(name)) return null;
+    if (!isRequest(name)) return null;
     const doubt = this.#rights.doubt();
     if (doubt !== null) this.#doubts++;
     const refusal = refusalOf(() => this.#permit(name, values));
@@ -125,45 +122,13 @@ export class ClientAnswers {
     return doubt === "refused" ? refusal : null;
   }
 
-  #checkRoom(): void {
-    if (this.#transactions.size + this.#prefixes.size >= MOST_OPEN)
-      throw new PlogError(
-        "BUSY",
-        `a client has at most ${MOST_OPEN} transactions and watched prefixes at a node`,
-        "not-applied",
-      );
-  }
-
-  #follow(prefix: Key): void {
-    this.checkLogin();
-    this.#permitReports(prefix);
-    if (this.#prefixes.has(prefix)) return;
-    this.#checkRoom();
-    this.#prefixes.add(prefix);
-    this.#follower.follow(prefix);
-  }
-
-  /** Reports name the keys of the prefix, so they need the rights of its range. */
-  #permitReports(prefix: Key): void {
-    for (const command of ["scan", "get"]) this.#rights?.permit(command, spanOfPrefix(prefix));
-  }
-
-  #unfollow(prefix: Key): void {
-    if (this.#prefixes.delete(prefix)) this.#follower.unfollow(prefix, this.#prefixes.size === 0);
-  }
-
   mayReport(): boolean {
-    const rights = this.#rights;
-    if (rights === null) return true;
-    const check = (): void => {
-      rights.checkLogin();
-      for (const prefix of this.#prefixes) this.#permitReports(prefix);
-    };
-    return refusalOf(check) === null;
+    return this.#prefixes.mayReport();
   }
 
   #begin(id: number, timeoutMs: number | undefined): void {
-    this.#checkRoom();
+    if (this.#transactions.size >= MOST_OPEN)
+      throw new PlogError("BUSY", `a client has at most ${MOST_OPEN} transactions at a node`, "not-applied");
     this.#transactions.get(id)?.abandon();
     this.#transactions.set(id, new SessionTransaction(this.#backend, this.#drafts, timeoutMs));
   }
@@ -182,18 +147,21 @@ export class ClientAnswers {
     checked(ruleOf(name).shape, values);
     this.#permit(name, values);
     const transaction = this.#transactionOf(id);
-    if (this.#rights !== null) transaction.noteNeeds(ruleOf(name).needs(values));
+    this.#count(name, values);
+    transaction.noteNeeds(ruleOf(name).needs(values));
     return transaction.ask(name, values, bytes);
   }
 
-  async #end(id: number, commits: boolean): Promise<unknown> {
+  async #end(id: number, commits: boolean, tooOld: Refusal | null): Promise<unknown> {
     const transaction = this.#transactionOf(id);
     let goesOn = false;
     try {
-      this.checkLogin();
-      this.#rights?.permit("multi", null);
       // As at EXEC, a right that was revoked meanwhile refuses the commit.
-      for (const [command, on] of commits ? transaction.needs() : []) this.#rights?.permit(command, on);
+      if (!this.#rights.isFree()) {
+        this.#rights.permit("multi", null);
+        for (const [command, on] of commits ? transaction.needs() : []) this.#rights.permit(command, on);
+      }
+      if (commits && tooOld !== null) throw tooOldError(tooOld);
       const end = await transaction.end(commits);
       goesOn = end === "again";
       return end;
@@ -205,16 +173,10 @@ export class ClientAnswers {
   /** Ends what lasts. */
   close(): void {
     for (const transaction of this.#transactions.values()) transaction.abandon();
-    for (const prefix of this.#prefixes) this.#unfollow(prefix);
+    this.#prefixes.clear();
   }
 }
 
-function refusalOf(check: () => void): PlogError | null {
-  try {
-    check();
-    return null;
-  } catch (error) {
-    if (error instanceof PlogError) return error;
-    throw error;
-  }
+function tooOldError({ message }: Refusal): PlogError {
+  return new PlogError("BUSY", message, "not-applied");
 }

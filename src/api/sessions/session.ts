@@ -10,7 +10,8 @@ import { isOptions } from "../../config/known-options.ts";
 import { FrameQueue } from "../../net/frame-queue.ts";
 import { FRAME_CLIENT, FRAME_DATA, FrameParser, type FrameReceiver } from "../../net/framing.ts";
 import type { Wire, WireSink } from "../../net/sockets.ts";
-import type { ClientPort } from "../../services/hosted-node.ts";
+import type { Refusal } from "../../replica/loop/requests.ts";
+import type { ClientLine, ClientPort, ClientRights } from "../../services/hosted-node.ts";
 import { ruleOf } from "../calls/rules.ts";
 import {
   CLIENT_PROTOCOL,
@@ -66,6 +67,8 @@ export interface SessionOwner {
 
 interface Request {
   readonly id: number;
+  /** Counts the frames of the connection. */
+  readonly number: number;
   readonly name: string;
   readonly values: readonly unknown[];
   readonly bytes: number;
@@ -96,14 +99,18 @@ export class Session implements WireSink, FrameReceiver {
   readonly #waits = new Map<number, Request>();
   #elementWaits = 0;
   #state: "new" | "logging-in" | "open" | "ended" = "new";
-  #client: { readonly backend: NodeBackend; readonly answers: ClientAnswers } | null = null;
+  #client: { readonly backend: NodeBackend; readonly answers: ClientAnswers; readonly rights: ClientRights } | null =
+    null;
   #mostRunning = FIRST_RUNNING;
   #congestion: TimerHandle | null = null;
   #silentBeats = 0;
   #bytesSinceFrame = 0;
   #onIdle: (() => void) | null = null;
   #onClosed = (): void => undefined;
-  #unwatchRights: (() => void) | undefined;
+  #leaving: Promise<void> | null = null;
+  #frameCount = 0;
+  /** The frames up to this number may have waited while the node stood still (P12). */
+  #old: { readonly lastFrame: number; readonly refusal: Refusal } | null = null;
 
   constructor(wire: Wire, port: ClientPort, owner: SessionOwner) {
     const { clock } = owner.open.node;
@@ -131,11 +138,25 @@ export class Session implements WireSink, FrameReceiver {
     if (this.#state === "ended") return;
     if (this.#state === "open") this.#silentBeats = 0;
     this.#bytesSinceFrame += piece.length;
-    if (this.#parser.push(piece) !== null) this.cut();
+    const isOld = this.#noteStall(Infinity);
+    const problem = this.#parser.push(piece);
+    if (isOld && this.#old !== null) this.#old = { ...this.#old, lastFrame: this.#lastBegunFrame() };
+    if (problem !== null) this.cut();
     else if (this.#bytesSinceFrame >= PROGRESS_BYTES) {
       this.#bytesSinceFrame = 0;
       this.#send(NOTICE, ["alive"]); // the client's question for it waits behind a long request
     }
+  }
+
+  #lastBegunFrame(): number {
+    return this.#frameCount + (this.#parser.isInFrame ? 1 : 0);
+  }
+
+  /** True if the node has just stood still for longer than a client waits. */
+  #noteStall(lastFrame: number): boolean {
+    const refusal = this.#owner.open.node.clients.refusalOfInput();
+    if (refusal !== null) this.#old = { lastFrame: Math.max(lastFrame, this.#old?.lastFrame ?? 0), refusal };
+    return refusal !== null;
   }
 
   onBroken(): void {
@@ -153,7 +174,8 @@ export class Session implements WireSink, FrameReceiver {
 
   beat(): void {
     if (++this.#silentBeats > (this.#state === "open" ? SILENT_BEATS : LOGIN_BEATS)) this.cut();
-    this.#checkWaits();
+    this.#noteStall(this.#lastBegunFrame());
+    if (this.#client?.rights.areRulesCertain() === false) this.#checkWaits();
   }
 
   #checkWaits(): void {
@@ -165,6 +187,7 @@ export class Session implements WireSink, FrameReceiver {
 
   onFrame(kind: number, payload: Uint8Array): boolean {
     this.#bytesSinceFrame = 0;
+    this.#frameCount++;
     const bytes = Buffer.from(payload.buffer, payload.byteOffset, payload.length);
     const decoder = new Decoder(bytes, REQUEST_HEAD, "request");
     const message = kind === FRAME_DATA ? messageOf(decoder) : null;
@@ -188,19 +211,19 @@ export class Session implements WireSink, FrameReceiver {
           "FOREIGN",
           `the node belongs to another cluster than ${JSON.stringify(cluster.slice(0, 64))}`,
         );
-      if (this.#wire.admitsClient?.(cluster) === false)
-        throw new PlogError("DENIED", "the certificate is not one of this cluster");
-      const address = this.#wire.remoteAddress ?? "client";
-      const rights = await clients.logIn(user === undefined ? null : { user, password }, address, this.#port);
       await this.#states.prepare(this.#owner.isReady());
-      if (this.#hasEnded()) return;
-      const backend = new NodeBackend(open, { address, user: rights?.user }, MOST_WAIT_BYTES);
+      const [credentials, line] = [user === undefined ? null : { user, password }, this.#line()];
+      const rights = await clients.logIn({ credentials, port: this.#port, wire: this.#wire, line });
+      if (this.#hasEnded()) {
+        rights.leave();
+        return;
+      }
+      const backend = new NodeBackend(open, { address: line.remoteAddress, user: rights.user }, MOST_WAIT_BYTES);
       const answers = new ClientAnswers(backend, rights, {
         follow: (prefix) => this.#owner.follow(this, prefix),
         unfollow: (prefix, isLast) => this.#owner.unfollow(this, prefix, isLast),
       });
-      [this.#client, this.#state] = [{ backend, answers }, "open"];
-      this.#unwatchRights = rights?.watch(() => this.#checkWaits());
+      [this.#client, this.#state] = [{ backend, answers, rights }, "open"];
       this.#parser.setMaxPayload(MOST_REQUEST_BYTES);
       this.#owner.onLogin(this);
       this.#send(id, [false, this.#states.next(-1, this.#owner.isReady())]);
@@ -208,6 +231,19 @@ export class Session implements WireSink, FrameReceiver {
       this.#send(id, [true, sentError(error)]);
       void this.#finish();
     }
+  }
+
+  #line(): ClientLine {
+    return {
+      remoteAddress: this.#wire.remoteAddress ?? "client",
+      localAddress: this.#wire.localAddress ?? "node",
+      onRightsChanged: () => this.#checkWaits(),
+      dismiss: () => {
+        this.#client?.answers.close(); // the gate refuses the rest of its transactions, so nothing waits for them
+        void this.leave();
+      },
+      destroy: () => this.cut(),
+    };
   }
 
   #hasEnded(): boolean {
@@ -229,7 +265,8 @@ export class Session implements WireSink, FrameReceiver {
       return;
     }
     const abort = waits ? prepareWait(name, values, bytes.readUInt32LE(4), given) : undefined;
-    const request: Request = { id, name, values, bytes: bytes.length, flow: flowOf(name, waits), abort };
+    const [number, flow] = [this.#frameCount, flowOf(name, waits)];
+    const request: Request = { id, number, name, values, bytes: bytes.length, flow, abort };
     const window = this.#windows[request.flow];
     if (request.flow !== "free" && !fits(window, request.bytes)) this.cut();
     else if (request.flow === "free" && !this.#hasRoomFor(request))
@@ -249,10 +286,13 @@ export class Session implements WireSink, FrameReceiver {
     return window.requests < share * MOST_OPEN && window.bytes + bytes <= share * WINDOW.bytes;
   }
 
+  /** True if requests and reports must wait. They are tried again soon. */
   #isCongested(): boolean {
-    if (this.#wire.waitingBytes < CONGESTED_BYTES || this.#state === "ended") return false;
+    const mustWait = this.#wire.waitingBytes >= CONGESTED_BYTES || this.#client?.rights.isEarly() === true;
+    if (!mustWait || this.#state === "ended") return false;
     this.#congestion ??= this.#clock.after(CONGESTED_MS * (1 + this.#silentBeats * 100), () => {
       this.#congestion = null;
+      this.#noteStall(this.#lastBegunFrame());
       for (const window of Object.values(this.#windows)) this.#run(window);
       this.changes.flush();
     });
@@ -282,6 +322,7 @@ export class Session implements WireSink, FrameReceiver {
           2,
           Math.min(WINDOW.requests, this.#mostRunning + 1, Math.floor(WINDOW.bytes / bytes)),
         );
+      if (window.waiting.length > 0) this.#noteStall(this.#lastBegunFrame());
       this.#run(window);
       if (this.#onIdle !== null && Object.values(this.#windows).every(({ running }) => running === 0)) this.#onIdle();
     };
@@ -298,11 +339,11 @@ export class Session implements WireSink, FrameReceiver {
     );
   }
 
-  async #answer({ name, values, bytes }: Request): Promise<unknown> {
+  async #answer({ number, name, values, bytes }: Request): Promise<unknown> {
     if (name === "cancel") return this.#waits.get(Number(values[0]))?.abort?.abort();
-    if (name !== "ping") return await this.#client?.answers.answer(name, values, bytes);
-    this.#client?.answers.checkLogin();
-    return this.#states.next(values[0], this.#owner.isReady());
+    if (name === "ping") return this.#states.next(values[0], this.#owner.isReady());
+    const tooOld = this.#old !== null && number <= this.#old.lastFrame ? this.#old.refusal : null;
+    return await this.#client?.answers.answer(name, values, bytes, tooOld);
   }
 
   /** Returns the length of the message. */
@@ -314,8 +355,12 @@ export class Session implements WireSink, FrameReceiver {
     return bytes.length;
   }
 
-  /** The node closes. What the client sends from now on is refused, so that it asks another node. */
-  async leave(): Promise<void> {
+  /** What the client sends from now on is refused, so that it asks another node, or logs in again. */
+  leave(): Promise<void> {
+    return (this.#leaving ??= this.#leave());
+  }
+
+  async #leave(): Promise<void> {
     this.#send(NOTICE, ["leaving"]);
     await this.#client?.backend.close(() => Promise.resolve());
     this.#client?.answers.close();
@@ -350,7 +395,7 @@ export class Session implements WireSink, FrameReceiver {
   #forget(): void {
     this.#state = "ended";
     this.#congestion?.cancel();
-    this.#unwatchRights?.();
+    this.#client?.rights.leave();
     for (const { waiting } of Object.values(this.#windows)) waiting.takeAll();
     this.#client?.answers.close();
     void this.#client?.backend.close(() => Promise.resolve());

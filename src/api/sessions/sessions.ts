@@ -9,7 +9,6 @@ import { OpenNode } from "../node/open-node.ts";
 import { serveHosted } from "../node/serving.ts";
 import { Session, type SessionOwner } from "./session.ts";
 
-const MOST_CLIENTS = 10_000;
 /** Further connections are closed at once, until some have logged in. Their clients try again. */
 const MOST_STRANGERS = 1024;
 const BEAT_MS = 1000;
@@ -41,7 +40,7 @@ export class Sessions implements SessionOwner, ChangeReceiver {
     this.#timer ??= every(this.#clock, BEAT_MS, () => {
       for (const one of this.#all) one.beat();
     });
-    if (this.#isClosed || this.#all.size > MOST_CLIENTS || this.#strangers.size > MOST_STRANGERS) session.cut();
+    if (this.#isClosed || this.#strangers.size > MOST_STRANGERS) session.cut();
   }
 
   isReady(): boolean {

@@ -51,7 +51,8 @@ export class SessionTransaction {
   }
 
   noteNeeds(needs: readonly Need[]): void {
-    for (const need of needs) this.#run?.needs.set(JSON.stringify(need), need);
+    // The calls of a transaction have keys, and no spans.
+    for (const need of needs) this.#run?.needs.set(`${need[0]} ${need[1] as string}`, need);
   }
 
   /** Those of the present run. */

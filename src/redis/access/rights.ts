@@ -167,17 +167,19 @@ export class Rights {
   readonly portable: string | null;
   /** The user may read all keys and channels. */
   readonly seesAll: boolean;
+  /** The rules forbid nothing. */
+  readonly isFree: boolean;
   readonly #selectors: readonly SelectorRights[];
 
   constructor(user: string, selectors: readonly Selector[]) {
     this.user = user;
     this.#selectors = selectors.map((selector) => new SelectorRights(selector));
     const seeing = this.#selectors.filter((one) => one.hasEverything(READ) && one.hasChannel("*", true));
-    const isFree = seeing.some(
+    this.isFree = seeing.some(
       ({ general, selector }) => general === READ_WRITE && selector.commands.join() === "+@all",
     );
     this.seesAll = seeing.length > 0;
-    this.portable = isFree ? null : JSON.stringify([user, selectors]);
+    this.portable = this.isFree ? null : JSON.stringify([user, selectors]);
   }
 
   static from(portable: string): Rights {

@@ -10,7 +10,7 @@ import type { ReplyWriter } from "../../redis/resp/reply-writer.ts";
 import { type Arguments, TextArguments } from "../../redis/resp/stored-arguments.ts";
 import { awaiting, type Handler, keylessEntries, OK, type Plan, reply, serverEntries, tasked } from "../calls/plan.ts";
 import type { AccessEntry } from "../state/access-log.ts";
-import type { User } from "../state/users.ts";
+import { restricts, type User } from "../state/users.ts";
 import { mayDemandLogins, OPEN_PEER_PORT } from "../state/access/peer-guard.ts";
 
 /** Applying a word takes time in proportion to the rules before it. */
@@ -37,8 +37,7 @@ const setUser: Handler = (args, _client, { users, commands, cluster }) => {
   const changed = (before = users.firstRules(name)): UserRules | string => {
     const rules = applyRules(before, words, commands);
     if (typeof rules === "string") return `ERR ${rules}`;
-    const closesPort = name === "default" && (!rules.isOn || rules.passwords !== null);
-    if (closesPort && !mayDemandLogins(cluster)) return `ERR ${OPEN_PEER_PORT}`;
+    if (name === "default" && restricts(rules) && !mayDemandLogins(cluster)) return `ERR ${OPEN_PEER_PORT}`;
     const opensPort = name === "default" && rules.passwords === null && users.areConfigured;
     return opensPort ? "ERR The 'default' user needs a password, because the configuration names users" : rules;
   };

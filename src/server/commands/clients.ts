@@ -1,6 +1,6 @@
 /** CLIENT: name and reply mode of this connection; describing and closing any connection. */
 import { type ErrorPlan, error } from "../../redis/plans/data-plan.ts";
-import type { Client, ClientFacts } from "../state/client.ts";
+import { type AnyClient, type AnyClientFacts, speaksRedis } from "../state/client.ts";
 import type { Arguments } from "../../redis/resp/stored-arguments.ts";
 import { BAD_NAME, cString, digitsAt, isPlain, NOT_INTEGER, SYNTAX_ERROR } from "../../redis/plans/arguments.ts";
 import { ADMIN, ANY_TIME, flags, help, VARYING } from "../../redis/plans/command-entry.ts";
@@ -77,7 +77,7 @@ const setOrder: Handler = (args) => {
 
 const info: Handler = (_args, client) => reply((out) => out.verbatim(describeClient(client)));
 
-type Filter = (one: ClientFacts) => boolean;
+type Filter = (one: AnyClientFacts) => boolean;
 
 /** Client types as Redis names them. A client here is a subscriber ("pubsub") or "normal". */
 const TYPES: ReadonlySet<string> = new Set(["normal", "master", "replica", "slave", "pubsub"]);
@@ -126,7 +126,7 @@ const kill: Handler = (args, self, server) => {
   if ("kind" in parsed) return parsed;
   const { filters, skipsSelf } = parsed;
   const closeHere = ({ clients }: ServerState): number => {
-    const found = [...clients].filter((one) => !(skipsSelf && one === self) && matchesAll(one, filters));
+    const found = [...clients].filter((one) => !(skipsSelf && one.id === self.id) && matchesAll(one, filters));
     // This is the last step of changing a password, which must leave no write without its reply.
     if (filters.some(([field]) => field === "user")) for (const one of found) one.dismiss();
     else closeAll(found, self);
@@ -145,9 +145,9 @@ const kill: Handler = (args, self, server) => {
 };
 
 /** If the client that sent the command is among `found`, it gets its reply before its connection closes. */
-function closeAll(found: readonly Client[], self: ClientFacts): void {
+function closeAll(found: readonly AnyClient[], self: AnyClientFacts): void {
   for (const client of found) {
-    if (client === self) client.quit();
+    if (client === self && speaksRedis(client)) client.quit();
     else client.destroy();
   }
 }
@@ -187,7 +187,7 @@ const unblock: Handler = (args) => {
   const digits = digitsAt(args, 2);
   if (digits === null) return NOT_INTEGER;
   return change((out, _client, { clients }) => {
-    const found = [...clients].find(({ id, isBlocked }) => id === Number(digits) && isBlocked);
+    const found = [...clients.redis].find(({ id, isBlocked }) => id === Number(digits) && isBlocked);
     found?.unblock(how);
     out.integer(found === undefined ? 0 : 1);
   });

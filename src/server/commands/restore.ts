@@ -10,7 +10,7 @@ import { type RaiseHost, raiseVersions } from "../../services/backup/raise-versi
 import { awaiting, type Handler } from "../calls/plan.ts";
 import { logAction } from "../state/client-lines.ts";
 import { HELD, type RestoreHold } from "../state/restore-hold.ts";
-import type { Users } from "../state/users.ts";
+import { restricts, type Users } from "../state/users.ts";
 import { runTask } from "../../base/task.ts";
 import type { Clock } from "../../base/clock.ts";
 import { mayDemandLogins, OPEN_PEER_PORT, type PeerFacts } from "../state/access/peer-guard.ts";
@@ -46,6 +46,13 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
   };
 }
 
+function restrictsAfter({ users: saved, policy }: RestoreRequest, { users }: Server): boolean {
+  const rules = saved.find(([name]) => name === "default")?.[1];
+  const isReplaced =
+    rules !== undefined && !users.areConfigured && (policy === "replace" || !users.isStored("default"));
+  return isReplaced ? restricts(rules) : users.restrictsAnyone;
+}
+
 async function mark(source: string | null, { restoreHold }: Server): Promise<string | null> {
   if (restoreHold.isHeld) return `LOADING ${HELD}`;
   return source !== null || restoreHold.importing !== undefined ? restoreHold.mark(source ?? undefined) : null;
@@ -62,7 +69,7 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
     return typeof low === "string" ? low : { ...answerTo(request, server, []), lowDatabases: low };
   }
   if (request.importing !== undefined) return (await mark(request.importing, server)) ?? answerTo(request, server, []);
-  if (!answerTo(request, server, []).staysOpen && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
+  if (restrictsAfter(request, server) && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
   let different: string[] = [];
   let problem = request.step === "hold" ? await restoreHold.set(true, request.only) : null;
   if (request.step === "finish") {

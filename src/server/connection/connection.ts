@@ -653,7 +653,8 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
   dismiss(): void {
     const { clients, monitors, feed, tracking } = this.#context;
     this.#isDismissed = true;
-    for (const all of [clients, monitors]) all.delete(this);
+    clients.delete(this);
+    monitors.delete(this);
     feed.subscriptions.forget(this);
     tracking.disable(this);
     this.quit();

@@ -15,10 +15,10 @@ import type { Audience } from "../../services/notifications/subscriptions.ts";
 import type { Dispatcher } from "../commands/dispatch.ts";
 import { Connection } from "./connection.ts";
 import { listenError } from "../../services/common/open-error.ts";
+import { standingOf } from "../state/access/peer-guard.ts";
 import type { ServerContext } from "../state/server-context.ts";
 import { secureOptions, serverOptions } from "../../services/common/tls.ts";
 import { setTimeout as sleep } from "node:timers/promises";
-import { randomInt } from "node:crypto";
 import { usedBytes } from "../monitoring/info.ts";
 import { listenOnPath } from "./unix-socket.ts";
 import { acceptInBursts } from "./accepting.ts";
@@ -62,16 +62,13 @@ export class RespListener {
   readonly #connections = new Set<Connection>();
   #timer: NodeJS.Timeout | null = null;
   readonly #local = createServer({ allowHalfOpen: true });
-  /** A random upper half makes the ids of all nodes and starts differ, because REDIRECT can name a client of any node. */
-  #nextId = 1;
   #isClosing = false;
 
   constructor(context: ServerContext, dispatcher: Dispatcher, log: Logger) {
     this.#context = context;
     this.#dispatcher = dispatcher;
     this.#log = log;
-    const { listen, nodes, nodeId, mode, join, sentinelPort, standalonePort } = context.config;
-    if (nodes.length > 1 || join !== undefined) this.#nextId += randomInt(1, 2 ** 20) * 2 ** 32;
+    const { listen, nodes, nodeId, mode, sentinelPort, standalonePort } = context.config;
     const port = nodes.find(({ id }) => id === nodeId)?.clusterClientPort;
     const further = (audience: Audience, port: number | undefined, key: string): ClientPort[] =>
       port === undefined ? [] : [this.#portFor(audience, { host: listen.host, port }, key)];
@@ -188,14 +185,13 @@ export class RespListener {
       socket.destroy();
       return;
     }
-    if (this.#connections.size >= context.limits.maxClients) {
-      context.counters.rejectedConnections++;
+    if (!context.clients.admits("redis")) {
       socket.on("error", () => undefined); // the connection is rejected, so errors do not matter
       socket.end("-ERR max number of clients reached\r\n");
       socket.destroySoon();
       return;
     }
-    const connection = new Connection(this.#nextId++, audience, stream, context, this.#dispatcher, (gone) => {
+    const connection = new Connection(context.clients.newId(), audience, stream, context, this.#dispatcher, (gone) => {
       this.#connections.delete(gone);
       context.clients.delete(gone);
       context.monitors.delete(gone);
@@ -222,7 +218,8 @@ export class RespListener {
       if (this.#timer === null && !this.#isClosing)
         this.#checkConnectionsEvery(CHECK_MS, this.#context.limits.lingerMs);
       stream.onBytes = () => undefined;
-      if (wire.admitsClient?.(this.#context.config.clusterId) === false) stream.socket.destroy();
+      const standing = standingOf(this.#context, wire);
+      if (standing === "foreign" || standing === "needs a user") stream.socket.destroy();
       else this.#accept(stream, "single");
       stream.onBytes(first, true);
     };

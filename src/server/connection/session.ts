@@ -12,6 +12,8 @@ import type { User } from "../state/users.ts";
 import { WrittenKeys } from "../state/written-keys.ts";
 
 export class Session {
+  readonly entrance = "redis";
+  readonly isPeer = false;
   readonly id: number;
   readonly audience: Audience;
   readonly mode: RedisMode;

@@ -8,12 +8,12 @@
  */
 import type { IncomingMessage } from "node:http";
 import { isIP } from "node:net";
-import { assert } from "../../base/assert.ts";
-import { TextArguments } from "../../redis/resp/stored-arguments.ts";
-import { HELD } from "../state/restore-hold.ts";
+import type { Key } from "../../base/key.ts";
+import { type AccessRefusal, type Credentials, logIn } from "../state/access/logins.ts";
 import type { ServerContext } from "../state/server-context.ts";
-import { type Login, UNCONFIRMED, type User } from "../state/users.ts";
-import { HttpError } from "./http-error.ts";
+import type { Login, User } from "../state/users.ts";
+import { clientOf } from "./http-clients.ts";
+import { HttpError, refused } from "./http-error.ts";
 import type { RequestTarget } from "./request-target.ts";
 import { recovering } from "./key-operations.ts";
 
@@ -37,72 +37,61 @@ export function checkHost({ config }: Pick<ServerContext, "config">, { host }: P
   );
 }
 
-function unconfirmed(): HttpError {
-  return new HttpError(503, "NOQUORUM", UNCONFIRMED);
+const STATUSES = {
+  NOAUTH: 401,
+  WRONGPASS: 401,
+  NOPERM: 403,
+  NOQUORUM: 503,
+  LOADING: 503,
+  BUSY: 503,
+  FAILED: 503,
+} as const;
+
+function errorOf({ code, message }: AccessRefusal): HttpError {
+  return new HttpError(STATUSES[code], code, message);
 }
 
-/** The user of the request's Basic credentials. Rejects with an HttpError. */
-export function loginOf(context: ServerContext, { headers, socket }: IncomingMessage): Promise<Login> {
+function credentialsOf({ headers }: IncomingMessage): Credentials | null {
   const [, encoded = ""] = /^basic +([A-Za-z0-9+/=]+)$/i.exec(headers.authorization ?? "") ?? [];
   const text = Buffer.from(encoded, "base64").toString("latin1");
   const colon = text.indexOf(":");
-  return logIn(context, colon < 0 ? null : [text.slice(0, colon), text.slice(colon + 1)], socket.remoteAddress ?? "?");
+  return colon < 0 ? null : [text.slice(0, colon), text.slice(colon + 1)];
 }
 
-/** The credentials have one character per byte. Rejects with an HttpError. */
-export async function logIn(
-  { users, counters, refusedClients, restoreHold }: ServerContext,
-  credentials: readonly [name: string, password: string] | null,
-  address: string,
-): Promise<Login> {
-  const [name = "", password = ""] = credentials ?? [];
-  const isKnown = credentials !== null && (users.areKnown || Boolean(users.find(name)?.entry));
-  if (users.initial !== null && credentials === null && !(await users.confirm("default"))) throw unconfirmed();
-  // While there are no users, credentials are ignored. A proxy may pass its own on.
-  if (users.initial !== null && (credentials === null || users.all.length === 1)) return { user: users.initial };
-  if (credentials === null) throw new HttpError(401, "NOAUTH", "Authentication required");
-  if (!isKnown) throw recovering();
-  const verdict = await users.verify(name, password);
-  if (verdict === "busy") throw new HttpError(503, "BUSY", "too many passwords are being checked; try again later");
-  if (verdict === "unconfirmed") throw unconfirmed();
-  if (verdict !== "wrong") return verdict;
-  counters.failedHandshakes++;
-  refusedClients.onLogin(name, address);
-  if (restoreHold.isHeld && !users.find(name)?.entry) throw new HttpError(503, "LOADING", HELD);
-  throw new HttpError(401, "WRONGPASS", "invalid username-password pair");
+/** The user of the request's Basic credentials. Rejects with an HttpError. */
+export async function loginOf(context: ServerContext, request: IncomingMessage): Promise<Login> {
+  const client = clientOf(context, request);
+  const login = await logIn(credentialsOf(request), client, context);
+  if (!("code" in login)) return (client.login = login);
+  if (login.code === "WRONGPASS") context.counters.failedHandshakes++;
+  throw errorOf(login);
 }
 
 /** Throws an HttpError unless the user may send this Redis command now. */
 export type Permit = (words: readonly string[], database?: number) => void;
 
-/** A request needs the rights of the commands that do the same. Rejects with an HttpError. */
-export async function accessOf(
-  context: ServerContext,
-  request: IncomingMessage,
-): Promise<{ user: User; permit: Permit }> {
-  const login = await loginOf(context, request);
-  if (context.node === null) throw recovering();
-  return { user: login.user, permit: permitOf(context, login, request.socket.remoteAddress ?? "?", "http") };
+export interface Access {
+  readonly user: User;
+  readonly permit: Permit;
+  /** Counts a request on keys for operators. Throws an HttpError for a write whose client may have given it up (P12). */
+  readonly begin: (name: string, access: "read" | "write", keys: readonly Key[]) => void;
 }
 
-export function permitOf(context: ServerContext, login: Login, address: string, where: "http" | "toplevel"): Permit {
-  const { commands, users, refusedClients } = context;
-  const { user } = login;
-  return (words, database = 0) => {
-    if (!users.isValid(login)) throw new HttpError(401, "WRONGPASS", "the user was removed or replaced");
-    if (users.doubtAbout(user) !== null) throw unconfirmed();
-    const args = new TextArguments(words);
-    const command = commands.resolve(args);
-    assert(command !== null, "a route names a command that exists");
-    if (!users.mayRunYet(user, command)) throw recovering();
-    const denial = user.rights.denial(command.rule, args, database);
-    const { mode } = context.pause;
-    if (denial === null && mode !== null && (command.role === "write" || (command.role === "read" && mode === "all")))
-      throw new HttpError(503, "BUSY", "an operator has paused the clients (CLIENT PAUSE); try again later");
-    if (denial === null && context.restoreHold.refuses(command, args, "", database))
-      throw new HttpError(503, "LOADING", HELD);
-    if (denial === null) return;
-    refusedClients.onDenial(denial, user.name, address, where);
-    throw new HttpError(403, "NOPERM", user.rights.explain(denial, "brief"));
+/** A request needs the rights of the commands that do the same. Call it when the request arrives. Rejects with an HttpError. */
+export async function accessOf(context: ServerContext, request: IncomingMessage): Promise<Access> {
+  const [client, oldAtArrival] = [clientOf(context, request), context.service?.refusalOfInput()];
+  const login = await loginOf(context, request);
+  if (context.node === null) throw recovering();
+  return {
+    user: login.user,
+    permit: (words, database) => {
+      const refusal = client.refusal(login, words, database);
+      if (refusal !== null) throw errorOf(refusal);
+    },
+    begin: (name, access, keys) => {
+      const tooOld = access === "write" ? (oldAtArrival ?? context.service?.refusalOfInput()) : null;
+      if (tooOld) throw refused(tooOld);
+      client.count(name, () => keys);
+    },
   };
 }

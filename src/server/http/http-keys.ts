@@ -9,7 +9,7 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { clientBytes, type Key } from "../../base/key.ts";
 import { type Condition, type Expiring, NO_EXPIRY, type Operation, type Step } from "../../values/operation.ts";
 import type { ServerContext } from "../state/server-context.ts";
-import { accessOf, checkHost, type Permit } from "./access.ts";
+import { accessOf, checkHost, type Access } from "./access.ts";
 import { parseRange } from "./byte-range.ts";
 import { absent, badRequest, HttpError, refused, valueTooLarge, wrongType } from "./http-error.ts";
 import { encodeValue, JSON_TYPE } from "./json-value.ts";
@@ -58,22 +58,21 @@ export class HttpKeys {
     try {
       checkHost(this.#context, target);
       const key = keyOf(target, this.#context.limits.maxKeyBytes);
-      const tooOld = this.#context.service?.refusalOfInput() ?? null;
-      const { permit } = await accessOf(this.#context, request);
-      if (tooOld !== null && (request.method === "PUT" || request.method === "DELETE")) throw refused(tooOld);
+      const access = await accessOf(this.#context, request);
       switch (request.method) {
         case "GET":
         case "HEAD":
           checkQuery(target, ["waitMs="], QUERY_ADVICE);
-          await this.#get(key, permit, target, request, response);
+          await this.#get(key, access, target, request, response);
           return;
         case "PUT":
           checkQuery(target, ["ttlMs=", "expiresAtMs="], QUERY_ADVICE);
-          await this.#put(key, permit, target, request, response);
+          await this.#put(key, access, target, request, response);
           return;
         case "DELETE":
           checkQuery(target, [], QUERY_ADVICE);
-          permit(["del", clientBytes(key)]);
+          access.permit(["del", clientBytes(key)]);
+          access.begin("delete", "write", [key]);
           await this.#delete(key, request, response);
           return;
         default:
@@ -87,12 +86,13 @@ export class HttpKeys {
 
   async #get(
     key: Key,
-    permit: Permit,
+    { permit, begin }: Access,
     target: RequestTarget,
     request: IncomingMessage,
     response: ServerResponse,
   ): Promise<void> {
     permit(["get", clientBytes(key)]);
+    begin("get", "read", [key]);
     const preconditions = preconditionsOf(request);
     const found =
       (await this.#waitForChange(key, target, preconditions, response)) ?? (await this.#operations.read(key));
@@ -167,7 +167,7 @@ export class HttpKeys {
 
   async #put(
     key: Key,
-    permit: Permit,
+    { permit, begin }: Access,
     target: RequestTarget,
     request: IncomingMessage,
     response: ServerResponse,
@@ -184,6 +184,7 @@ export class HttpKeys {
     const condition = await this.#conditionOf(key, preconditions);
     const value = await readValue(this.#context, request, response);
     permit(["set", clientBytes(key), ""]); // the body can take minutes
+    begin("put", "write", [key]);
     const version = await this.#write(key, preconditions, condition, (held) => {
       return { kind: "set", value, ...expiryNow(), condition: held, returnOld: false };
     });

@@ -78,18 +78,17 @@ export async function respondTransaction(
     // A page of another site cannot send this type without the server's consent (CORS).
     const type = request.headers["content-type"] ?? "";
     if (!isJson(type) || type.includes(",")) throw new HttpError(415, "ERR", `send Content-Type: ${JSON_TYPE}`);
-    const tooOld = context.service?.refusalOfInput() ?? null;
-    const { permit } = await accessOf(context, request);
+    const { permit, begin } = await accessOf(context, request);
     const given = parse(await readJson(context, request, response, MAX_BYTES));
     const steps = given.success.concat(given.failure);
     const access = steps.every(({ op }) => op === "get") ? "read" : "write";
     for (const { key } of given.conditions) permit(["get", clientBytes(key)]);
     for (const { op, key } of steps) permit([COMMAND_OF[op], clientBytes(key)]);
-    if (tooOld !== null && access === "write") throw refused(tooOld);
     const { refusal } = context.now();
     if (refusal !== null && steps.some((step) => "ttlMs" in step))
       throw refused({ code: "NOQUORUM", message: refusal });
     const keys = [...given.conditions, ...steps].map(({ key }) => key);
+    begin("transaction", access, keys);
     const { maxKeyBytes } = context.limits;
     if (keys.some((key) => key.length - 1 > maxKeyBytes))
       throw new HttpError(413, "ERR", `a key has at most ${maxKeyBytes} bytes`);

@@ -13,6 +13,7 @@ import { type Check, readinessChecks, settledCheck } from "../../services/monito
 import { loginOf } from "./access.ts";
 import { CONSOLE_HEADERS, consoleFile, consolePage } from "./console-files.ts";
 import { clusterRoute, respondCluster } from "./http-cluster.ts";
+import { admitClient, lastResponses } from "./http-clients.ts";
 import { HttpConnections } from "./http-connections.ts";
 import { HttpError } from "./http-error.ts";
 import { HttpKeys } from "./http-keys.ts";
@@ -71,12 +72,13 @@ export class HttpListener {
   readonly #unread: UnreadOutput;
   readonly #keys: HttpKeys;
   readonly #connections: HttpConnections;
-  /** The unfinished responses, by connection. */
-  readonly #open = new WeakMap<Duplex, ServerResponse>();
+  readonly #log: Logger;
+  #warnedMs = Number.NEGATIVE_INFINITY;
 
   /** Throws an OpenError. */
   constructor(context: ServerContext, log: Logger) {
     this.#context = context;
+    this.#log = log;
     this.#unread = new UnreadOutput(context);
     this.#keys = new HttpKeys(context, this.#unread);
     const respond = (request: IncomingMessage, response: ServerResponse): void => this.#respond(request, response);
@@ -101,18 +103,21 @@ export class HttpListener {
     // With this listener, Node leaves "100 Continue" to the code that reads the body.
     this.#server.on("checkContinue", respond);
     this.#server.on("clientError", (error: NodeJS.ErrnoException, socket) => this.#endMalformed(error, socket));
-    let warnedMs = Number.NEGATIVE_INFINITY;
-    const maxClients = (): number => context.limits.maxHttpClients;
-    this.#connections = new HttpConnections(maxClients, () => {
+    const freePlaces = (): number => context.clients.freePlaces("http");
+    this.#connections = new HttpConnections(freePlaces, () => {
       context.counters.rejectedConnections++;
-      if (performance.now() < warnedMs + WARN_MS) return;
-      warnedMs = performance.now();
-      log.warn(tooManyClients(context.limits));
+      this.#warnOfLimit();
     });
     this.#server.on("connection", (socket: Socket) => this.#connections.add(socket));
     this.#server.once("listening", () => {
       this.#server.on("error", (error) => log.error({ err: error }, `http: accepting connections: ${error.message}`));
     });
+  }
+
+  #warnOfLimit(): void {
+    if (performance.now() < this.#warnedMs + WARN_MS) return;
+    this.#warnedMs = performance.now();
+    this.#log.warn(tooManyClients(this.#context.limits));
   }
 
   /** Uses new certificates for future connections. Throws an OpenError. */
@@ -147,7 +152,7 @@ export class HttpListener {
    * come first. The client would take an earlier 400 as the response to that write, and conclude that nothing changed.
    */
   #endMalformed(error: NodeJS.ErrnoException, socket: Duplex): void {
-    const response = this.#open.get(socket);
+    const response = lastResponses.get(socket);
     if (response?.req.complete === true && !response.writableFinished) {
       response.once("close", () => socket.destroy());
       response.once("finish", () => socket.end());
@@ -169,14 +174,17 @@ export class HttpListener {
   }
 
   #respond(request: IncomingMessage, response: ServerResponse): void {
-    this.#open.set(request.socket, response);
+    lastResponses.set(request.socket, response);
     const target = targetOf(request);
-    if (target.path.startsWith("/v1/") && !this.#connections.admit(request.socket)) {
+    const isForData = target.path.startsWith("/v1/");
+    if (isForData && !admitClient(this.#context, request)) {
+      this.#warnOfLimit();
       response.setHeader("connection", "close");
       const { limits, counters } = this.#context;
       sendError(request, response, new HttpError(503, "BUSY", tooManyClients(limits)), counters);
       return;
     }
+    if (isForData) this.#connections.release(request.socket);
     if (target.path.startsWith(KEYS_PATH)) {
       void this.#keys.respond(target, request, response).then(() => this.#countFailure(response));
       return;

@@ -1,6 +1,6 @@
 /**
  * A connection as commands see it, in two views. The code that makes a plan gets the read-only `ClientFacts`. The code
- * that executes a plan gets the `Client`, but no access to the node.
+ * that executes a plan gets the `Client`, but no access to the node. `AnyClient` is what the connections of all entrances share.
  */
 import type { Key } from "../../base/key.ts";
 import type { Subscriber, Audience } from "../../services/notifications/subscriptions.ts";
@@ -23,8 +23,49 @@ export interface Watch {
   readonly hasFailed: boolean;
 }
 
-export interface ClientFacts {
+/** The ways into a server. "library" is that of `connect`, at a Redis port or at the port of the peers. */
+export const ENTRANCES = ["redis", "http", "library"] as const;
+export type EntranceName = (typeof ENTRANCES)[number];
+
+export interface AnyClientFacts {
+  readonly entrance: EntranceName;
   readonly id: number;
+  /** Null: it has not logged in. At a Redis port, only AUTH, HELLO, QUIT and RESET run then. */
+  readonly user: User | null;
+  /** It has proved what a peer proves, and has named no user. So it has all rights. */
+  readonly isPeer: boolean;
+  readonly name: string;
+  readonly libName: string;
+  readonly libVersion: string;
+  readonly lastCommand: string;
+  /** The selected database (SELECT). */
+  readonly database: number;
+  readonly remoteAddress: string;
+  readonly localAddress: string;
+  readonly ageMs: number;
+  readonly connectedTick: number;
+  /** Since its last input. */
+  readonly idleMs: number;
+}
+
+export interface AnyClient extends AnyClientFacts {
+  /** Closes the connection if its user is gone, or may no longer receive what it waits for. */
+  onUsersChanged(): void;
+  /** Continues if its user is confirmed. Otherwise its waits for messages or data end. */
+  onUsersDoubt(): void;
+  /** Closes because the client has lost its rights. It gets no further message, but the replies of the commands under way. */
+  dismiss(): void;
+  /** Closes at once. */
+  destroy(): void;
+}
+
+export function speaksRedis(client: AnyClient): client is Client;
+export function speaksRedis(client: AnyClientFacts): client is ClientFacts;
+export function speaksRedis({ entrance }: AnyClientFacts): boolean {
+  return entrance === "redis";
+}
+
+export interface ClientFacts extends AnyClientFacts {
   readonly audience: Audience;
   /** What its port presents. Some clients refuse commands on several keys by themselves if they see a cluster. */
   readonly mode: RedisMode;
@@ -39,14 +80,6 @@ export interface ClientFacts {
   readonly resp3: boolean;
   /** CLIENT ORDER. */
   readonly order: CommandOrderName;
-  readonly name: string;
-  readonly libName: string;
-  readonly libVersion: string;
-  readonly lastCommand: string;
-  /** The selected database (SELECT). */
-  readonly database: number;
-  /** Null: not authenticated; then only AUTH, HELLO, QUIT and RESET run. */
-  readonly user: User | null;
   /** The patterns of the keys that lists show in the selected database. Undefined: all. */
   readonly visibleKeys: readonly string[] | undefined;
   readonly watch: Watch | null;
@@ -70,12 +103,6 @@ export interface ClientFacts {
   readonly isBlocked: boolean;
   /** A blocking command is accepted, and has not ended. */
   readonly mayBlock: boolean;
-  readonly remoteAddress: string;
-  readonly localAddress: string;
-  readonly ageMs: number;
-  readonly connectedTick: number;
-  /** Since its last input. */
-  readonly idleMs: number;
   /** Bytes of commands that are not complete. */
   readonly pendingInputBytes: number;
   readonly pendingOutputBytes: number;
@@ -84,7 +111,7 @@ export interface ClientFacts {
   readonly queuedReplies: number;
 }
 
-export interface Client extends ClientFacts, Subscriber {
+export interface Client extends ClientFacts, AnyClient, Subscriber {
   resp3: boolean;
   replyMode: ReplyMode;
   /** By CLIENT ORDER. It counts before the order of the user. */
@@ -96,10 +123,6 @@ export interface Client extends ClientFacts, Subscriber {
   watch: Watch | null;
   tracker: Tracker | null;
   authenticateAs(user: User | null, password?: Login["password"]): void;
-  /** Closes the connection if its user is gone, or may no longer receive what it waits for. */
-  onUsersChanged(): void;
-  /** Continues if its user is confirmed. Otherwise it closes if it waits for messages or data. */
-  onUsersDoubt(): void;
   beginTransaction(): void;
   /** Drops the queued commands and the watched keys. */
   endTransaction(): void;
@@ -117,8 +140,4 @@ export interface Client extends ClientFacts, Subscriber {
   leave(): void;
   /** Closes because the node cannot serve. Writes under way get -UNKNOWN. A command without a reply has changed nothing. */
   abandon(): void;
-  /** Closes because the client has lost its rights. It gets no further message, but the replies of the commands under way. */
-  dismiss(): void;
-  /** Closes at once. */
-  destroy(): void;
 }

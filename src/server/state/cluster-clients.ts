@@ -3,7 +3,7 @@ import { z } from "zod";
 import { decodeMessage, encodeMessage } from "../../services/common/node-message.ts";
 import type { Services } from "../../services/services.ts";
 import { type AccessLog, accessEntryShape } from "./access-log.ts";
-import type { Client, ClientFacts } from "./client.ts";
+import { type AnyClient, type AnyClientFacts, speaksRedis } from "./client.ts";
 import { userNameOf } from "./client-lines.ts";
 import type { SlowLog } from "./slow-log.ts";
 
@@ -20,8 +20,8 @@ const MAX_TEXT = 128;
 const KILL_FIELDS = ["id", "addr", "laddr", "type", "user"] as const;
 export type KillFilter = [field: (typeof KILL_FIELDS)[number], value: string];
 
-export function matchesAll(client: ClientFacts, filters: readonly KillFilter[]): boolean {
-  const [id, type] = [String(client.id), client.subscriptions > 0 ? "pubsub" : "normal"];
+export function matchesAll(client: AnyClientFacts, filters: readonly KillFilter[]): boolean {
+  const [id, type] = [String(client.id), speaksRedis(client) && client.subscriptions > 0 ? "pubsub" : "normal"];
   const values = { id, type, addr: client.remoteAddress, laddr: client.localAddress, user: userNameOf(client) };
   return filters.every(([field, value]) => values[field] === value);
 }
@@ -61,7 +61,7 @@ export type ClientAnswers = ReadonlyMap<string, Answer>;
 
 interface Server {
   readonly config: { readonly nodeId: string };
-  readonly clients: ReadonlySet<Client>;
+  readonly clients: Iterable<AnyClient>;
   readonly accessLog: AccessLog;
   readonly slowLog: SlowLog;
 }
@@ -146,11 +146,11 @@ export class ClusterClients {
   }
 }
 
-function reportOf(client: Client): z.infer<typeof clientShape> {
+function reportOf(client: AnyClient): z.infer<typeof clientShape> {
   return {
     id: client.id,
     address: client.remoteAddress,
-    user: client.user?.name ?? null,
+    user: client.isPeer ? userNameOf(client) : (client.user?.name ?? null),
     name: client.name.slice(0, MAX_TEXT),
     library: `${client.libName} ${client.libVersion}`.slice(0, MAX_TEXT).trim(),
     command: client.lastCommand,

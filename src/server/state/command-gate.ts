@@ -1,6 +1,6 @@
 /**
- * Decides whether the state of the server lets a valid command run now, and keeps the connections that wait. A command
- * whose client leaves while it waits never runs.
+ * Decides whether the state of the server lets a valid command run now, for all entrances. It keeps the Redis connections that
+ * wait. A command whose client leaves while it waits never runs. The other entrances refuse where these wait (access/request-client.ts).
  *
  * | reason        | action | while                                                           |
  * |---------------|--------|-----------------------------------------------------------------|
@@ -19,7 +19,7 @@ import type { Clock } from "../../base/clock.ts";
 import type { ServerConfig } from "../../config/index.ts";
 import type { KeyService } from "../../replica/service.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
-import type { Client, ClientFacts } from "./client.ts";
+import type { AnyClientFacts, Client, ClientFacts } from "./client.ts";
 import type { KnownMap } from "../../node/index.ts";
 import type { Arguments } from "../../redis/resp/stored-arguments.ts";
 import type { RestoreHold } from "./restore-hold.ts";
@@ -32,12 +32,16 @@ const SHARED_MS = 50;
 
 export type WaitReason = "starting" | "handover" | "stopping" | "asking" | "paused";
 export type RefusalReason = "unconfirmed" | "users unknown" | "recovering" | "no groups" | "restoring";
+/** The reasons that hold at each entrance. */
+export type Obstacle = RefusalReason | "asking" | "paused";
 export type Verdict =
   | { readonly action: "run" }
   | { readonly action: "wait"; readonly reason: WaitReason }
   | { readonly action: "refuse"; readonly reason: RefusalReason };
 
 const RUN: Verdict = { action: "run" };
+
+type Asker = Pick<AnyClientFacts, "entrance" | "user" | "name">;
 
 interface Caller extends Client {
   readonly transaction: QueuedCommands | null;
@@ -77,11 +81,34 @@ export class CommandGate {
     const delay =
       this.#isStarting || this.#isStopping || this.#handoverTick > 0 ? this.#delay(client, command, isSettled) : null;
     if (delay !== null) return this.#wait(client, delay);
-    const doubt = command.needsUser ? this.#server.users.doubtAbout(client.user) : null;
-    if (doubt === "asking") return this.#wait(client, doubt);
-    const reason = doubt === null ? this.#refusal(client, command, args) : "unconfirmed";
-    if (reason !== null) return { action: "refuse", reason };
-    return this.#server.pause.delays(command, args, client.transaction) ? this.#wait(client, "paused") : RUN;
+    // A transaction can select another database.
+    const database = client.queuedCommands === null ? client.database : null;
+    const reason = this.obstacle(client, command, args, database, client.transaction);
+    if (reason === null) return RUN;
+    return reason === "asking" || reason === "paused" ? this.#wait(client, reason) : { action: "refuse", reason };
+  }
+
+  /** `database` is null if it is not certain. */
+  obstacle(
+    client: Asker,
+    command: Command,
+    args: Arguments,
+    database: number | null,
+    transaction: QueuedCommands | null,
+  ): Obstacle | null {
+    const { users, pause } = this.#server;
+    const doubt = command.needsUser ? users.doubtAbout(client.user) : null;
+    if (doubt !== null) return doubt === "asking" ? doubt : "unconfirmed";
+    if (!users.mayRunYet(client.user, command)) return "users unknown";
+    // A call of the library meets the start and the hold of a restore later, where its exact keys are known.
+    const refusal = client.entrance === "library" ? null : this.#refusal(client, command, args, database);
+    return refusal ?? (pause.delays(command, args, transaction) ? "paused" : null);
+  }
+
+  /** True if `obstacle` is null for each call of this client of the library. */
+  isOpenTo({ user }: Asker): boolean {
+    const { users, pause } = this.#server;
+    return pause.mode === null && users.doubtAbout(user) === null && users.knowsRulesOf(user);
   }
 
   #wait(client: Client, reason: WaitReason): Verdict {
@@ -89,14 +116,11 @@ export class CommandGate {
     return { action: "wait", reason };
   }
 
-  #refusal(client: ClientFacts, command: Command, args: Arguments): RefusalReason | null {
-    const { users, service, layout, restoreHold } = this.#server;
-    if (!users.mayRunYet(client.user, command)) return "users unknown";
+  #refusal(client: Asker, command: Command, args: Arguments, database: number | null): RefusalReason | null {
+    const { service, layout, restoreHold } = this.#server;
     if (command.runsDuringRecovery) return null;
     if (service === null) return "recovering";
     if (layout.groups.length === 0) return "no groups";
-    // A transaction can select another database.
-    const database = client.queuedCommands === null ? client.database : null;
     return restoreHold.refuses(command, args, client.name, database) ? "restoring" : null;
   }
 

@@ -23,12 +23,12 @@ function push(client: Client, ...parts: readonly (string | number | Invalidation
 }
 
 export class Invalidations {
-  readonly #clients: ReadonlySet<Client>;
+  readonly #clients: Iterable<Client>;
   /** Saves a search among all clients. */
   readonly #targets = new Map<number, Client>();
   #calls: NodeCalls | null = null;
 
-  constructor(clients: ReadonlySet<Client>) {
+  constructor(clients: Iterable<Client>) {
     this.#clients = clients;
   }
 

@@ -4,8 +4,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { Users } from "./users.ts";
 import type { Denial } from "../../redis/access/rights.ts";
 import type { AccessEvent, AccessLog } from "./access-log.ts";
-import type { ClientFacts } from "./client.ts";
-import { describeClient, describeRequest } from "./client-lines.ts";
+import type { AnyClientFacts, ClientFacts } from "./client.ts";
+import { describeClient } from "./client-lines.ts";
 import type { Settings } from "./settings.ts";
 
 const QUIET_MS = 10_000;
@@ -18,11 +18,6 @@ const DENIED = {
 } as const;
 
 type Counter = "failedLogins" | "failedHandshakes" | "outputOverruns" | "timedOut" | (typeof DENIED)[Denial["reason"]];
-
-/** A connection, or the address of a client of HTTP. */
-type Origin = ClientFacts | string;
-
-const addressOf = (from: Origin): string => (typeof from === "string" ? from : from.remoteAddress);
 
 interface Server {
   readonly clock: Clock;
@@ -42,23 +37,23 @@ export class RefusedClients {
   }
 
   /** An unknown name is not shown, because it can be a password in the wrong place. */
-  onLogin(name: string, from: Origin): void {
+  onLogin(name: string, from: AnyClientFacts): void {
     const known = this.#server.users.find(name)?.name;
-    const context = typeof from === "string" ? "http" : "toplevel";
+    const context = from.entrance === "http" ? "http" : "toplevel";
     this.#record({ reason: "auth", context, object: "AUTH", username: known ?? "(unknown)" }, from);
-    this.#note("failedLogins", addressOf(from), `a login as ${known ?? "an unknown user"} has failed`);
+    this.#note("failedLogins", from.remoteAddress, `a login as ${known ?? "an unknown user"} has failed`);
   }
 
   /** Names of keys can be secrets, so only ACL LOG has them. */
-  onDenial({ reason, object }: Denial, username: string, from: Origin, context: AccessEvent["context"]): void {
+  onDenial({ reason, object }: Denial, username: string, from: AnyClientFacts, context: AccessEvent["context"]): void {
     this.#record({ reason, context, object, username }, from);
     const what = reason === "command" ? `the command ${object}` : `a ${reason}`;
-    this.#note(DENIED[reason], addressOf(from), `the rules of user ${username} have refused ${what}; see ACL LOG`);
+    this.#note(DENIED[reason], from.remoteAddress, `the rules of user ${username} have refused ${what}; see ACL LOG`);
   }
 
-  #record(event: Omit<AccessEvent, "client">, from: Origin): void {
+  #record(event: Omit<AccessEvent, "client">, from: AnyClientFacts): void {
     const { accessLog, clock, settings } = this.#server;
-    const client = typeof from === "string" ? describeRequest(from, event.username) : describeClient(from).trimEnd();
+    const client = describeClient(from).trimEnd();
     accessLog.add({ ...event, client }, Math.floor(clock.wallMs()), settings.parameters["acllog-max-len"]);
   }
 

@@ -20,7 +20,7 @@ const LISTS: readonly string[] = ["listed", "database", "databases", "unstated"]
 const CROSS_DATABASES: readonly string[] = ["move", "copy"];
 
 export class RestoreHold extends KeyHold {
-  constructor({ awaitRestore = false }: Pick<ServerConfig, "awaitRestore">, clients: ReadonlySet<Client>) {
+  constructor({ awaitRestore = false }: Pick<ServerConfig, "awaitRestore">, clients: Iterable<Client>) {
     super(awaitRestore);
     // Their commands were accepted earlier, and would take or change restored keys.
     this.onChange = () => {

@@ -29,6 +29,7 @@ import { Users } from "./users.ts";
 import { SharedScripts } from "./shared-scripts.ts";
 import { RefusedClients } from "./refused-clients.ts";
 import { portableRule } from "../../redis/plans/command-rule.ts";
+import { ClientList } from "./access/client-list.ts";
 import { AccessLog } from "./access-log.ts";
 import { ClusterClients } from "./cluster-clients.ts";
 import { RestoreHold } from "./restore-hold.ts";
@@ -57,8 +58,6 @@ export class ServerContext {
   readonly vitals: Vitals;
   readonly settings: Settings;
   users: Users;
-  /** The sessions of the library's clients, which are not among `clients`. */
-  readonly rightsWatchers = new Set<() => void>();
   readonly refusedClients: RefusedClients = new RefusedClients(this);
   log: Logger | null = null;
   readonly accessLog = new AccessLog();
@@ -66,11 +65,10 @@ export class ServerContext {
   readonly rates = new Rates();
   readonly slowLog = new SlowLog();
   readonly latencyEvents = new LatencyEvents();
-  /** Every open connection, oldest first. */
-  readonly clients = new Set<Client>();
+  readonly clients: ClientList;
   /** The connections that sent MONITOR. */
   readonly monitors = new Set<Client>();
-  readonly tracking: Tracking = new Tracking(this);
+  readonly tracking: Tracking;
   readonly pause: ClientPause = new ClientPause(this, () => this.gate.wakeAll());
   readonly gate: CommandGate = new CommandGate(this);
   readonly sentinel: Sentinel = new Sentinel(this);
@@ -117,6 +115,8 @@ export class ServerContext {
     platform = realPlatform(),
   ) {
     this.clock = platform.clock;
+    this.clients = new ClientList(this, config);
+    this.tracking = new Tracking(this);
     this.inputShare = new InputShare(this.clock);
     this.vitals = new Vitals(platform);
     this.vitals.countClients = () => ({
@@ -133,7 +133,7 @@ export class ServerContext {
     this.commands = commands;
     this.settings = new Settings(limits, config.parameters);
     this.users = new Users(config.users, commands, config.timeouts.requestMs);
-    this.restoreHold = new RestoreHold(config, this.clients);
+    this.restoreHold = new RestoreHold(config, this.clients.redis);
     this.feed = new ChangeFeed();
     this.feed.enable(this.settings.parameters["notify-keyspace-events"]);
     this.admission = new Admission({
@@ -177,12 +177,10 @@ export class ServerContext {
   #followUsers(): void {
     this.users.onChange = () => {
       for (const client of this.clients) client.onUsersChanged();
-      for (const onChange of this.rightsWatchers) onChange();
     };
     this.users.onDoubt = () => {
       this.gate.wakeAll();
       for (const client of this.clients) if (client.user?.isShared === true) client.onUsersDoubt();
-      for (const onChange of this.rightsWatchers) onChange();
     };
   }
 

@@ -1,10 +1,10 @@
 /** The counters of a server, for INFO and /metrics. Each has a help text that begins with its unit. */
 export const SERVER_COUNTERS = [
-  ["connections", "Connections that Redis clients have opened."],
+  ["connections", "Connections that clients have opened."],
   ["rejectedConnections", "Connections that were refused, because too many were open."],
   ["failedHandshakes", "Handshakes of TLS that failed, and failed logins over HTTP."],
   ["failedLogins", "Logins with a wrong name or password, on all ports."],
-  ["commands", "Commands received."],
+  ["commands", "Commands received, calls of clients, and requests on keys over HTTP."],
   ["busy", "Requests that were refused as BUSY."],
   ["httpRefused", "Requests on keys over HTTP that the cluster could not serve."],
   ["httpUnknown", "Writes over HTTP whose outcome is unknown."],

@@ -28,7 +28,7 @@ const IDLE_BEATS = 50;
 
 interface Server {
   readonly clock: Clock;
-  readonly clients: ReadonlySet<Client>;
+  readonly clients: { readonly redis: Iterable<Client> };
   readonly settings: Settings;
   readonly counters: { trackingGaps: number };
   schedule(work: { flush(): void }): void;
@@ -65,7 +65,7 @@ export class Tracking implements ChangeReceiver {
 
   constructor(server: Server) {
     this.#server = server;
-    this.#invalidations = new Invalidations(server.clients);
+    this.#invalidations = new Invalidations(server.clients.redis);
   }
 
   attach({ calls, changeStreams }: Services): void {

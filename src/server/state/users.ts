@@ -131,9 +131,14 @@ export class Users {
     return this.#setting?.isKnown === true;
   }
 
-  /** False if the stored users might forbid the command. It is "default" who has come in without a password then. */
+  /** False for "default" who has come in without a password, while the stored users might have other rules for it. */
+  knowsRulesOf(user: User | null): boolean {
+    return user?.entry !== null || this.areKnown;
+  }
+
+  /** False if the stored users might forbid the command. */
   mayRunYet(user: User | null, { spec }: Pick<Command, "spec">): boolean {
-    return user?.entry !== null || this.areKnown || BEFORE_USERS.has(spec.name) || spec.name.startsWith("sentinel|");
+    return this.knowsRulesOf(user) || BEFORE_USERS.has(spec.name) || spec.name.startsWith("sentinel|");
   }
 
   close(): void {
@@ -220,6 +225,11 @@ export class Users {
     return user?.rules.isOn === true && user.rules.passwords === null ? user : null;
   }
 
+  /** True if anything is forbidden to a client that does not log in. */
+  get restrictsAnyone(): boolean {
+    return restricts(this.find("default")?.rules ?? newRules());
+  }
+
   find(name: string): User | null {
     return this.#all.get(name) ?? null;
   }
@@ -255,6 +265,11 @@ export class Users {
       hashesOf(user.entry).some(({ hash }) => hash.equals(password.hash))
     );
   }
+}
+
+/** For the rules of "default". */
+export function restricts({ isOn, passwords, root, selectors }: UserRules): boolean {
+  return !isOn || passwords !== null || !new Rights("default", [root, ...selectors]).isFree;
 }
 
 function hashesOf({ password, otherPasswords = [] }: UserEntry): readonly PasswordHash[] {

@@ -14,17 +14,22 @@ function waitInDoubt(news: "unchanged" | "revoked" | "refused"): { answers: Clie
   let [doubt, isRevoked]: [Doubt | null, boolean] = [null, false];
   const rights: ClientRights = {
     user: "ann",
-    checkLogin: () => undefined,
+    isFree: () => false,
+    isEarly: () => false,
+    permitByRules: () => undefined,
+    rules: () => null,
+    areRulesCertain: () => doubt === null,
+    count: () => undefined,
     permit: () => {
       if (doubt !== null || isRevoked) throw new PlogError(isRevoked ? "DENIED" : "LOADING", "no", "not-applied");
     },
     doubt: () => doubt,
     confirm: () => Promise.resolve(([doubt, isRevoked] = [news === "refused" ? news : null, news === "revoked"])),
-    watch: () => () => undefined,
+    leave: () => undefined,
   };
   const backend = { ask: () => Promise.resolve("element") } as unknown as NodeBackend;
   const answers = new ClientAnswers(backend, rights, { follow: () => undefined, unfollow: () => undefined });
-  const result = answers.answer("structure", SHIFT, 100);
+  const result = answers.answer("structure", SHIFT, 100, null);
   doubt = "asking";
   return { answers, result };
 }

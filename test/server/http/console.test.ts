@@ -16,7 +16,7 @@ import { Browser, hasChromium, NO_CHROMIUM, type Page } from "../../support/brow
 import { until } from "../../support/processes.mjs";
 import { userEntry } from "../harness.ts";
 import { ask, startHttpNode } from "./http-harness.ts";
-import { TestCluster } from "../../support/test-cluster.ts";
+import { TestCluster, WITH_SECRET } from "../../support/test-cluster.ts";
 import { startNodes } from "../three-nodes.ts";
 
 describe("load between two reports", () => {
@@ -196,7 +196,7 @@ describe.skipIf(!hasChromium)(`the console in a browser${NO_CHROMIUM}`, () => {
 
   /** Runs the commands at the second node, and opens a view at the first. */
   async function openView(view: string, commands: readonly string[], look = {}) {
-    const cluster = await TestCluster.start(3);
+    const cluster = await TestCluster.start(3, WITH_SECRET);
     const [client, page] = [cluster.connect(1), await browser.openPage(look)];
     for (const command of commands) await client.must(...command.split(" "));
     const origin = `http://127.0.0.1:${cluster.servers[0]?.http?.port}/`;

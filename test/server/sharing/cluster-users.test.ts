@@ -1,8 +1,6 @@
 // Goal: users belong to the whole cluster: a change reaches every node and its open connections, and outlasts restarts.
-import { once } from "node:events";
-import { createConnection } from "node:net";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { PeerPort } from "../../../src/net/peer-port.ts";
+import { TcpWire } from "../../../src/net/tcp-sockets.ts";
 import { slotOfName } from "../../../src/base/hash-slot.ts";
 import { settingKey } from "../../../src/base/key.ts";
 import { hashPassword } from "../../../src/config/index.ts";
@@ -176,19 +174,38 @@ it("a user with several patterns lists and counts its keys without examining oth
   expect(pages).toBeLessThan(20);
 });
 
-it("a cluster demands no login while its peers prove nothing, and a single node then takes no peers", async () => {
-  const cluster = await TestCluster.start(3);
-  await refuses(cluster.connect(0), "ACL SETUSER default >secret", /^ERR .* the same `secret`/);
-  const lone = await TestCluster.start(1);
-  const wire = vi.spyOn(PeerPort.prototype, "onWire");
-  onTestFinished(() => wire.mockRestore());
-  await cluster.stopAll();
-  await connected(lone, 0, "ACL SETUSER default >secret");
-  wire.mockClear();
-  const [host, port] = lone.peers[0]?.split(":") ?? [];
-  await once(createConnection(Number(port), host).resume(), "close");
-  expect(wire).not.toHaveBeenCalled();
+it("a cluster restricts nobody while its peers prove nothing", async () => {
+  const client = (await TestCluster.start(3)).connect(0);
+  for (const rules of [
+    ">secret",
+    "off",
+    "resetkeys ~a:*",
+    "resetkeys %R~*",
+    "resetchannels",
+    "-flushall",
+    "db=0",
+    "-@all",
+  ])
+    await refuses(client, `ACL SETUSER default ${rules}`, /^ERR .* the same `secret`/);
+  await run(client, "ACL SETUSER default order=key", "ACL SETUSER shop on >secret ~shop:* +@all");
 });
+
+it.each([">secret", "resetkeys"])(
+  "a single node without a secret takes no peers after %s for default",
+  async (rule) => {
+    const cluster = await TestCluster.plan(1, { spares: ["b"] });
+    await cluster.open(0);
+    await cluster.serving(0);
+    await connected(cluster, 0, `ACL SETUSER default ${rule}`);
+    const judge = vi.spyOn(TcpWire.prototype, "judge");
+    onTestFinished(() => judge.mockRestore());
+    await cluster.open(1);
+    await until("the spare is refused", () =>
+      judge.mock.results.some(({ value }) => String(value).includes("`secret`")),
+    );
+    expect(cluster.node(0).layout.nodes).toHaveLength(1);
+  },
+);
 
 it("a node without a lease holds back the messages of a stored user, and drops them if the user is gone (C53)", async () => {
   const cluster = await TestCluster.start(3, SOON_CUT_OFF);

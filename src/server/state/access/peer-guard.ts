@@ -1,12 +1,14 @@
 /**
- * A peer may read and change every key. So a cluster that demands logins must not take peers that prove nothing. The schema
- * checks the users of a file. This file covers stored users, reloads, and clusters that have grown beyond their file.
+ * Who is a peer. A peer may read and change every key. So a cluster that restricts its clients must not take peers that prove nothing.
+ * The schema checks the users of a file. This file covers stored users, reloads, and clusters that have grown beyond their file.
  */
-import type { ServerConfig } from "../../../config/index.ts";
+import { machineOf } from "../../../base/workers.ts";
+import { hasClientPort, type ServerConfig } from "../../../config/index.ts";
 import { SECRET_ADVICE } from "../../../config/secret.ts";
+import type { Wire } from "../../../net/sockets.ts";
 import type { KnownMap } from "../../../node/index.ts";
 
-export const OPEN_PEER_PORT = `the cluster would demand logins, but its peers prove nothing, so any program on this machine could read all keys; ${SECRET_ADVICE}`;
+export const OPEN_PEER_PORT = `the cluster would demand logins or restrict "default", but its peers prove nothing, so any program on this machine could read all keys; ${SECRET_ADVICE}`;
 
 export interface PeerFacts {
   readonly config: ServerConfig;
@@ -17,7 +19,25 @@ export function isPeerPortOpen({ secret, peerTls, protectedMode }: ServerConfig)
   return secret === undefined && peerTls === null && protectedMode !== false;
 }
 
-/** A single node needs no secret: it takes no peers while it demands logins. */
+/** A single node needs no secret: it takes no peers while it restricts its clients. */
 export function mayDemandLogins({ config, layout }: PeerFacts): boolean {
   return !isPeerPortOpen(config) || (layout.nodes.length <= 1 && config.join === undefined);
+}
+
+/**
+ * What follows from the proof of a client. "peer": it has the secret, or the certificate of a node that the cluster knows.
+ * "guest": it has the rights of its login. "needs a user": the same, but it may not be an unrestricted "default", because this node
+ * is inside a program, and does not know the users in the files of the cluster's servers.
+ */
+export function standingOf(
+  { config, layout }: PeerFacts,
+  wire: Pick<Wire, "proofOf">,
+): "peer" | "guest" | "needs a user" | "foreign" {
+  const proof = wire.proofOf?.(config.clusterId) ?? "none";
+  if (proof === "foreign") return proof;
+  if (proof === "none") return "guest";
+  if (proof === "secret") return "peer";
+  if (proof !== "client" && layout.nodes.some(({ id }) => machineOf(id) === proof.machine)) return "peer";
+  const servers = layout.nodes.filter(hasClientPort);
+  return servers.length === 0 || servers.some(({ id }) => id === config.nodeId) ? "guest" : "needs a user";
 }

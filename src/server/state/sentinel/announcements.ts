@@ -6,7 +6,7 @@ import type { Client } from "../client.ts";
 import { addressOf, type Machine } from "./masters.ts";
 
 interface Server {
-  readonly clients: ReadonlySet<Client>;
+  readonly clients: { readonly redis: Iterable<Client> };
   readonly feed: ChangeFeed;
 }
 
@@ -26,7 +26,7 @@ function subscriptionsOf(client: Client, { subscriptions }: ChangeFeed): (string
 }
 
 export function hasListeners({ clients, feed }: Server): boolean {
-  for (const client of clients) if (subscriptionsOf(client, feed).length > 0) return true;
+  for (const client of clients.redis) if (subscriptionsOf(client, feed).length > 0) return true;
   return false;
 }
 
@@ -35,7 +35,7 @@ export function announce(
   { name, from, to }: Switch,
   isMeant: (client: Client) => boolean,
 ): void {
-  for (const client of [...clients].filter(isMeant)) {
+  for (const client of [...clients.redis].filter(isMeant)) {
     for (const pattern of subscriptionsOf(client, feed)) {
       const addresses = [from, to].map((one) => addressOf(one, client.mode)).map(({ host, port }) => `${host} ${port}`);
       const message = Buffer.from([name, ...addresses].join(" "));

@@ -12,7 +12,7 @@ const [READ_MS, FOLLOW_MS] = [50, 200];
 
 interface Server {
   readonly clock: Clock;
-  readonly clients: ReadonlySet<Client>;
+  readonly clients: { readonly redis: Iterable<Client> };
   readonly gate: CommandGate;
 }
 
@@ -31,7 +31,7 @@ export async function handOver({ clock, clients, gate }: Server, handover: Hando
   gate.beginHandover();
   let busyTick = clock.tick();
   const isQuiet = await waitUntil(clock, endTick, () => {
-    if ([...clients].some((client) => client.isInRequest)) busyTick = clock.tick();
+    if ([...clients.redis].some((client) => client.isInRequest)) busyTick = clock.tick();
     return clock.tick() >= busyTick + READ_MS;
   });
   if (isQuiet) handover.onQuiet();

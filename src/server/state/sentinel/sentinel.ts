@@ -46,7 +46,7 @@ interface Server {
   readonly config: ServerConfig;
   readonly layout: KnownMap;
   readonly port: number;
-  readonly clients: ReadonlySet<Client>;
+  readonly clients: { readonly redis: Iterable<Client> };
   readonly feed: ChangeFeed;
   readonly gate: CommandGate;
 }
@@ -233,7 +233,7 @@ export class Sentinel {
     this.#own = "drained";
     if (!vitals.isOnSickLeave || !this.#isAsked) return;
     background.after(CHECK_MS, () => {
-      for (const client of [...this.#server.clients])
+      for (const client of [...this.#server.clients.redis])
         if (vitals.isOnSickLeave && !client.knowsCluster && client.mode !== "sentinel" && client.subscriptions === 0)
           client.leave();
     });
@@ -283,7 +283,7 @@ export class Sentinel {
   #hasFollowers(): boolean {
     if (this.#peers === null || this.#own === "unavailable") return false;
     if (hasListeners(this.#server) || this.#peers.reports.some((report) => report.hasListeners)) return true;
-    return this.#isAsked && [...this.#server.clients].some(dropsCommands);
+    return this.#isAsked && [...this.#server.clients.redis].some(dropsCommands);
   }
 
   /** Has no effect during another handover. */
@@ -325,7 +325,7 @@ export class Sentinel {
     this.#dismissTick = clock.tick() + AGAIN_MS;
     // A question can have caused this check. Its connection's replies are still in the buffer that all connections share.
     clock.defer(() => {
-      for (const client of [...clients]) if (!client.knowsCluster) client.abandon();
+      for (const client of [...clients.redis]) if (!client.knowsCluster) client.abandon();
     });
   }
 
