@@ -13,7 +13,7 @@ import type { Loaded } from "../../executor/transactions/commits.ts";
 import type { Bytes } from "../../kv/bytes.ts";
 import type { PageQuery, RangePage } from "../../services/keys/ranges.ts";
 import type { UsageRow } from "../../services/keys/usage.ts";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
+import type { PrefixReceiver } from "./prefix-watches.ts";
 import type { ShownKind } from "../../values/content.ts";
 import type { KeyPage } from "../../values/key-lists.ts";
 import type { Append, Appended } from "../../values/structures/log.ts";
@@ -117,10 +117,10 @@ export interface Backend {
   maxValueBytes(): number;
   transaction<Result>(body: RunBody<Result>, timeoutMs: number | undefined): Promise<Committed<Result>>;
   /** Until the result is called, it reports at least the changes under the prefixes of `want`. A gap follows each that it misses. */
-  follow(receiver: ChangeReceiver): () => void;
+  follow(receiver: PrefixReceiver): () => void;
   /** The same without gaps. */
   hint(onKey: (key: Key) => void): () => void;
-  /** Returns the function that ends this wish. */
+  /** Returns the function that ends this wish. Throws a PlogError beyond the limit of a client. */
   want(prefix: Key): () => void;
   /** Why it learns of no changes now, or null. */
   whyUninformed(): PlogError | null;

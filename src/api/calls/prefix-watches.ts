@@ -1,18 +1,23 @@
 /** All watches of prefixes of one node or client. A key costs only those that it concerns, and an idle one has no timer or listener. */
 import type { Clock, TimerHandle } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
-import type { PlogError } from "../../base/plog-error.ts";
+import { PlogError } from "../../base/plog-error.ts";
 import { PrefixTree } from "../../services/keys/prefix-tree.ts";
 import type { PrefixWatch } from "../../services/keys/prefix-watch.ts";
 import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
 
 const CHECK_MS = 500;
 
+export interface PrefixReceiver extends ChangeReceiver {
+  /** With `prefix`, only reports for those who want exactly that one may be missing. */
+  onGap(prefix?: Key): void;
+}
+
 /** See `Backend`. */
 interface PrefixWatchesHost {
   readonly clock: Clock;
   readonly closed: AbortSignal;
-  follow(receiver: ChangeReceiver): () => void;
+  follow(receiver: PrefixReceiver): () => void;
   want(prefix: Key): () => void;
   whyUninformed(): PlogError | null;
 }
@@ -20,10 +25,10 @@ interface PrefixWatchesHost {
 /** Without a failure, the node was closed. It must lead to `delete`. */
 type End = (failure?: PlogError) => void;
 
-export class PrefixWatches implements ChangeReceiver {
+export class PrefixWatches implements PrefixReceiver {
   readonly #host: PrefixWatchesHost;
   readonly #byPrefix = new PrefixTree<PrefixWatch>();
-  readonly #all = new Map<PrefixWatch, { readonly end: End; readonly unwant: () => void }>();
+  readonly #all = new Map<PrefixWatch, { readonly prefix: Key; readonly end: End; readonly unwant: () => void }>();
   #following: { timer: TimerHandle; readonly unwatch: () => void } | null = null;
 
   constructor(host: PrefixWatchesHost) {
@@ -35,8 +40,14 @@ export class PrefixWatches implements ChangeReceiver {
 
   add(prefix: Key, watch: PrefixWatch, end: End): void {
     const { clock } = this.#host;
+    try {
+      this.#all.set(watch, { prefix, end, unwant: this.#host.want(prefix) });
+    } catch (error) {
+      if (!(error instanceof PlogError)) throw error;
+      end(error);
+      return;
+    }
     this.#byPrefix.add(prefix, watch);
-    this.#all.set(watch, { end, unwant: this.#host.want(prefix) });
     this.#following ??= { timer: clock.after(CHECK_MS, this.#check), unwatch: this.#host.follow(this) };
     const failure = this.#host.whyUninformed();
     if (failure !== null) end(failure);
@@ -55,8 +66,9 @@ export class PrefixWatches implements ChangeReceiver {
     for (const watch of this.#byPrefix.find(key)) watch.onChange(key, version);
   }
 
-  onGap(): void {
-    for (const watch of this.#all.keys()) watch.onGap();
+  onGap(prefix?: Key): void {
+    if (prefix === undefined) for (const watch of this.#all.keys()) watch.onGap();
+    else for (const watch of this.#byPrefix.find(prefix)) if (this.#all.get(watch)?.prefix === prefix) watch.onGap();
   }
 
   /**

@@ -4,8 +4,8 @@ import type { Clock } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { sleep, waitUntil } from "../../services/common/timers.ts";
-import type { ChangeReceiver } from "../../services/notifications/change-streams.ts";
 import type { Ask, Backend, Committed, Requests, RunBody } from "../calls/backend.ts";
+import type { PrefixReceiver } from "../calls/prefix-watches.ts";
 import { ruleOf } from "../calls/rules.ts";
 import { Changes } from "./changes.ts";
 import { Dispatcher } from "./dispatcher.ts";
@@ -126,7 +126,7 @@ export class ClientBackend implements Backend {
     return this.#nodes.maxValueBytes;
   }
 
-  follow(receiver: ChangeReceiver): () => void {
+  follow(receiver: PrefixReceiver): () => void {
     return this.#changes.follow(receiver);
   }
 

@@ -52,6 +52,8 @@ class Call implements Exchange {
   error: PlogError | null = null;
   /** Since when it has no node. */
   lostTick: number | null = null;
+  /** It is not sent while this returns true. */
+  isHeld: (() => boolean) | null = null;
   /** It was cancelled for this reason. */
   abort: { readonly reason: unknown } | null = null;
   resolve: (result: unknown) => void = ignore;
@@ -94,6 +96,8 @@ function ignore(): void {
 }
 
 export class Dispatcher {
+  /** Gives a new call its `isHeld`. */
+  holdOf: (name: RequestName, values: readonly unknown[]) => Call["isHeld"] = () => null;
   readonly #nodes: Nodes;
   readonly #lanes = new Map<Key, Lane>();
   /** The lanes that have nothing in flight, and no node. */
@@ -104,7 +108,6 @@ export class Dispatcher {
   #bytes = 0;
   #lastNumber = 0;
   #onIdle: (() => void)[] = [];
-  #isPaused = false;
 
   constructor(nodes: Nodes) {
     this.#nodes = nodes;
@@ -121,6 +124,7 @@ export class Dispatcher {
     }
     const { signal } = encoder;
     if (signal?.aborted === true) throw abortError(name, signal.reason);
+    const isHeld = this.holdOf(name, values);
     const lane = this.#laneOf(rule.key(values), rule.isOrdered && !waits);
     const [flow, sinceTick] = [flowOf(name, waits), this.#nodes.clock.tick()];
     const call = new Call(this, {
@@ -132,6 +136,7 @@ export class Dispatcher {
       lane,
       sinceTick,
     });
+    call.isHeld = isHeld;
     const result = new Promise((resolve, reject) => {
       call.resolve = resolve;
       call.reject = reject;
@@ -146,7 +151,7 @@ export class Dispatcher {
       call.unlisten = () => signal.removeEventListener("abort", onAbort);
     }
     if (lane.inFlight === 0 && !this.#parked.has(lane)) this.#flush(lane);
-    else if (lane.connection !== null && !this.#isPaused && lane.connection === this.#nodes.choose(lane.key, NOBODY))
+    else if (lane.connection !== null && isHeld === null && lane.connection === this.#nodes.choose(lane.key, NOBODY))
       this.#send(call, lane.connection);
     else lane.connection = null;
     return result;
@@ -160,13 +165,7 @@ export class Dispatcher {
     return lane;
   }
 
-  /** While it is paused, nothing new is sent. */
-  pause(isPaused: boolean): void {
-    this.#isPaused = isPaused;
-    this.resume();
-  }
-
-  /** Tries the lanes that had no node. */
+  /** Tries the lanes that had no node, or were held. */
   readonly resume = (): void => {
     for (const lane of [...this.#parked]) if (this.#parked.delete(lane)) this.#flush(lane);
   };
@@ -198,18 +197,20 @@ export class Dispatcher {
 
   /** Sends the calls of a lane that has none in flight. */
   #flush(lane: Lane): void {
+    let isHeld = false;
     for (const call of lane.calls) {
+      isHeld ||= call.isHeld?.() === true;
       // A later write has overtaken it.
       if (call.error !== null && !call.isRepeatable && call.number < lane.applied) this.#fail(call, call.error);
     }
     for (const first of lane.calls) {
-      const connection = this.#isPaused ? null : this.#nodes.choose(lane.key, first.tried);
+      const connection = isHeld ? null : this.#nodes.choose(lane.key, first.tried);
       if (connection !== null) {
         lane.connection = connection;
         for (const call of lane.calls) this.#send(call, connection);
         return;
       }
-      const error = this.#isPaused ? null : this.#whyHopeless(first);
+      const error = isHeld ? null : this.#whyHopeless(first);
       if (error === null) {
         this.#park(lane);
         return;

@@ -51,6 +51,10 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
     logs === "one" ? key === prefix : key.startsWith(prefix) && isUtf8(bufferOf(key));
   const application = new Application(options, ended.signal);
   const { clock } = host;
+  // It throws beyond the limit of a client, and then nothing has begun.
+  const stopHints = host.hint(prefix, (key) => {
+    if (isFollowed(key)) follower.hint(key);
+  });
   const follower = new Follower({
     ...pace,
     calls: followerCalls(host.ask),
@@ -62,9 +66,6 @@ export function startMachine(host: LogHost, options: StateMachineOptions, logs: 
       const isNoLog = failure.status === "thrown" && failure.error instanceof WrongKind;
       if (logs === "one" || !isNoLog) application.report(key, failure);
     },
-  });
-  const stopHints = host.hint(prefix, (key) => {
-    if (isFollowed(key)) follower.hint(key);
   });
   ended.signal.addEventListener("abort", () => {
     stopHints();
