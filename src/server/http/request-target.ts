@@ -39,8 +39,8 @@ export function mistakeInQuery({ query }: RequestTarget, known: readonly string[
   return null;
 }
 
+/** /livez is missing: no query changes its answer, and a refusal would make a supervisor restart a healthy node. */
 const CHECK_QUERIES = new Map([
-  ["/livez", ["verbose"]],
   ["/readyz", ["verbose", "settled"]],
   ["/metrics", []],
 ]);
