@@ -143,11 +143,7 @@ class DirectDevice : public BlockDevice {
     return Failure("cannot flush " + path_);
   }
 
-  uint64_t file_id() const override { return is_file_ ? FileIdOf(fd_.get()) : 0; }
-  uint64_t stamp() const override { return is_file_ ? StampOf(fd_.get()) : 0; }
-  void Stamp(uint64_t number) override {
-    if (is_file_) StampFile(fd_.get(), number);
-  }
+  FileOrigin* origin() override { return is_file_ ? &origin_ : nullptr; }
 
   Status PrepareForUnflushedWrites() override {
     if (mode_ == IoMode::kMemory) return Status::Ok();
@@ -224,6 +220,7 @@ class DirectDevice : public BlockDevice {
 
   FileDescriptor fd_;
   const std::string path_;
+  FileOrigin origin_{fd_.get(), path_};  // ends before the lock is released
   uint64_t bytes_;
   const IoMode mode_;
   const bool is_file_;

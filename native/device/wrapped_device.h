@@ -18,9 +18,7 @@ class WrappedDevice : public BlockDevice {
   Status Flush() override { return below_->Flush(); }
   Status Repeatable(const std::function<Status()>& steps) override { return below_->Repeatable(steps); }
   Status presence() const override { return below_->presence(); }
-  uint64_t file_id() const override { return below_->file_id(); }
-  uint64_t stamp() const override { return below_->stamp(); }
-  void Stamp(uint64_t number) override { below_->Stamp(number); }
+  FileOrigin* origin() override { return below_->origin(); }
   bool grows() const override { return below_->grows(); }
   Status Allocate(uint64_t offset, uint64_t bytes) override { return below_->Allocate(offset, bytes); }
   bool shares_blocks() const override { return below_->shares_blocks(); }

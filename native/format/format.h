@@ -159,6 +159,16 @@ struct AcceptedLoss {
 // For each volume of the store, a run that was durable (D45).
 using EndMarks = std::array<RunReference, 16>;
 
+// What stays with a file when it is renamed, and what its copies do not have (D47). 0 = unknown.
+struct FileIdentity {
+  uint64_t inode = 0;
+  uint64_t generation = 0;  // of the inode
+  uint64_t birth = 0;       // in nanoseconds since 1970
+
+  bool is_known() const { return *this != FileIdentity{}; }
+  bool operator==(const FileIdentity&) const = default;
+};
+
 // It fits into one sector, so a torn write leaves the old content or the new one.
 struct Superblock {
   uint64_t magic;
@@ -177,13 +187,16 @@ struct Superblock {
   std::array<char, 64> node_id;
   uint32_t reach;         // see reach.h
   uint32_t times_copied;  // D47
-  uint64_t file_id;       // of the file that had the volume at the last opening; 0 = unknown
+  uint64_t file_id;       // all that release 0.10.0 knows of `file`: its birth, or else its inode; 0 = unknown
   AcceptedLoss accepted;  // in volume 0
   EndMarks ends;
+  FileIdentity file;  // that had the volume at the last opening
+  FileIdentity mark;  // see device/file_origin.h
 };
 static_assert(offsetof(Superblock, times_copied) == 140 && offsetof(Superblock, file_id) == 144);
 static_assert(offsetof(Superblock, accepted) == 152 && offsetof(Superblock, ends) == 160);
-static_assert(sizeof(Superblock) == 416 && offsetof(Superblock, crc) == 8);
+static_assert(offsetof(Superblock, file) == 416 && offsetof(Superblock, mark) == 440);
+static_assert(sizeof(Superblock) == 464 && offsetof(Superblock, crc) == 8);
 static_assert(offsetof(Superblock, version) == 12 && offsetof(Superblock, copy) == 14);
 static_assert(offsetof(Superblock, store_id) == 16 && offsetof(Superblock, volume_bytes) == 32);
 static_assert(offsetof(Superblock, extent_bytes) == 40 && offsetof(Superblock, block_bytes) == 48);

@@ -43,9 +43,11 @@ void TakeNewerNotes(const Superblock& copy, Superblock* super) {
   for (size_t i = 0; i < copy.ends.size(); ++i) {
     if (copy.ends[i].first_id > super->ends[i].first_id) super->ends[i] = copy.ends[i];
   }
-  if (copy.times_copied < super->times_copied || copy.file_id == 0) return;
+  if (copy.times_copied < super->times_copied || (copy.file_id == 0 && !copy.file.is_known())) return;
   super->times_copied = copy.times_copied;
   super->file_id = copy.file_id;
+  super->file = copy.file;
+  super->mark = copy.mark;
 }
 
 // An unreadable copy counts as damaged.

@@ -11,6 +11,8 @@
 
 namespace plogdb {
 
+class FileOrigin;
+
 inline constexpr uint32_t kBlockBytes = 4096;
 
 enum class IoMode : uint8_t {
@@ -47,10 +49,8 @@ class BlockDevice {
   // An error once the disk has been away for too long. From then on, all reads, writes and flushes fail. Thread-safe.
   virtual Status presence() const { return Status::Ok(); }
 
-  // For noticing copies of a file: see device/file_origin.h. 0 = none.
-  virtual uint64_t file_id() const { return 0; }
-  virtual uint64_t stamp() const { return 0; }
-  virtual void Stamp(uint64_t /*number*/) {}
+  // For noticing copies of a file (D47). Null for anything else.
+  virtual FileOrigin* origin() { return nullptr; }
 
   // True for a file whose space is allocated in steps (D25). Then Allocate comes before the first write to a range.
   virtual bool grows() const { return false; }

@@ -86,7 +86,7 @@ StoreImpl::StoreImpl(const StoreOptions& options)
   if (options.guards_votes) index_.GuardVotes();
   shared_.durability = options.durability;
   shared_.echoes = options.echoes;
-  shared_.stamps = options.is_replica();
+  shared_.marks_files = options.is_replica();
   shared_.index = &index_;
   shared_.completions = &completions_;
   if (options.now_us != nullptr) shared_.clock.now_us = options.now_us;
@@ -158,7 +158,6 @@ Status StoreImpl::Format() {
     super.volume_bytes = bytes;
     super.extent_bytes = geometry.extent_bytes;
     super.reach = ReachFor(geometry, UsedExtents(0));
-    super.file_id = options_.is_replica() ? volume.device->file_id() : 0;
     volume.identity.super = super;
     Status status = WriteSuperblock(volume.device.get(), super);
     if (!status.ok()) return status;

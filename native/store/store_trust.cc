@@ -6,6 +6,7 @@
 
 #include "base/crc32c.h"
 #include "base/mutant.h"
+#include "device/file_origin.h"
 #include "store/store_impl.h"
 
 namespace plogdb {
@@ -28,6 +29,14 @@ bool Covers(const AcceptedLoss& accepted, const AcceptedLoss& found) {
   return (found.places == 0 || found.places == accepted.places) && found.without_place <= accepted.without_place;
 }
 
+// After a copy, the ids of runs are used a second time. So no other copy may find its mark again.
+void NoteOrigin(const BlockDevice& device, FileOrigin* origin, bool has_copy, Superblock* super) {
+  if (!has_copy && device.shares_blocks() && !origin->has_space()) return;  // writing the superblock could fail
+  super->file = origin->file();
+  super->file_id = super->file.birth;
+  if (has_copy || !super->mark.is_known()) super->mark = origin->AddMark();
+}
+
 }  // namespace
 
 // Writes nothing.
@@ -48,22 +57,32 @@ Status StoreImpl::RefuseLoss(const RecoveryResult& recovered) const {
   return Status(StatusCode::kLostWrites, text);
 }
 
-// Comes before the opening run, which would hide that the file was stamped with a later run than it has.
+// Comes before the opening run, which would hide that a mark names a later run than its volume has.
 Status StoreImpl::NoteTrust(const RecoveryResult& recovered, OpenReport* report) {
+  const auto origin_of = [this](size_t i) { return options_.is_replica() ? volumes_[i]->device->origin() : nullptr; };
+  bool has_copy = false;
+  uint32_t most_copied = 0;
+  for (size_t i = 0; i < volumes_.size(); ++i) {
+    const Superblock& super = volumes_[i]->identity.super;
+    if (FileOrigin* origin = origin_of(i)) has_copy |= origin->IsCopy(super, recovered.newest_runs[i].first_id);
+    most_copied = std::max(most_copied, super.times_copied);
+  }
   for (size_t i = 0; i < volumes_.size(); ++i) {
     TrackedDevice& device = *volumes_[i]->device;
     Superblock& super = volumes_[i]->identity.super;
-    const auto noted = [&super] { return std::tuple(super.accepted, super.file_id, super.times_copied); };
+    const auto noted = [&super] { return std::tuple(super.accepted, super.times_copied, super.file, super.mark); };
     const auto before = noted();
     if (i == 0 && options_.on_loss != OnLoss::kReport) super.accepted = LossOf(recovered);
-    if (options_.is_replica() && device.file_id() != 0) {
-      const bool is_other_file = super.file_id != 0 && super.file_id != device.file_id();
-      if (is_other_file || device.stamp() > recovered.newest_runs[i].first_id) ++super.times_copied;
-      super.file_id = device.file_id();
-    }
+    // All volumes count, or one that is put back twice would give the same sum twice. A new store may find the marks
+    // of a deleted one.
+    if (has_copy && !report->fresh) super.times_copied = most_copied + 1;
+    FileOrigin* const origin = origin_of(i);
+    if (origin != nullptr) NoteOrigin(device, origin, has_copy, &super);
     report->times_copied += super.times_copied;
-    if (noted() == before) continue;
-    if (Status status = RewriteSuperblock(&device, super); !status.ok()) return status;
+    if (noted() != before) {
+      if (Status status = RewriteSuperblock(&device, super); !status.ok()) return status;
+    }
+    if (origin != nullptr) origin->Follow(super.mark);
   }
   return Status::Ok();
 }

@@ -7,6 +7,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "device/file_origin.h"
 #include "format/reach.h"
 #include "format/superblock.h"
 
@@ -123,14 +124,13 @@ void VolumeWriter::MarkEnd(size_t copies) {
   }));
 }
 
-void VolumeWriter::StampFile() {
-  if (shared_->stamps) volume_.device->Stamp(shared_->sequencer->NewestRuns()[volume_.number].first_id);
+void VolumeWriter::AdvanceFileMark(const Run& run) {
+  FileOrigin* const origin = shared_->marks_files ? volume_.device->origin() : nullptr;
+  if (origin != nullptr) origin->Advance(run.found.reference.first_id);
 }
 
 void VolumeWriter::MarkFinalEnd() {
-  if (phase_ != Phase::kIdle) return;
-  MarkEnd(2);
-  StampFile();
+  if (phase_ == Phase::kIdle) MarkEnd(2);
 }
 
 // A bad block in the open extent has that extent sealed, so that merge can empty it. Once an extent with a bad block is
@@ -358,7 +358,10 @@ void VolumeWriter::FinishRun() {
     run->free_blocks_after = 0;
   }
   CountRun(*run, now);
-  if (run->records > 0) WantEndMark();
+  if (run->records > 0) {
+    WantEndMark();
+    AdvanceFileMark(*run);
+  }
   const bool freed = run->Apply(shared_->index, volume_, &summaries_);
   // Units of a run that was composed ahead are still reserved, so their blocks are not subtracted here.
   volume_.extents->SetFreeBlocks(run->free_blocks_after - std::min(run->free_blocks_after, summaries_.blocks()),
@@ -460,7 +463,6 @@ Status VolumeWriter::WriteOpeningRun() {
   if (at_.keep_first_extent && at_.extent != kNoExtent) volume_.extents->Keep(at_.extent);
   if (Status presence = volume_.device->presence(); !presence.ok()) return presence;
   if (phase_ == Phase::kFailed) return Status(StatusCode::kIoError, "the first write to the volume failed");
-  StampFile();
   return Status::Ok();
 }
 

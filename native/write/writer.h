@@ -93,8 +93,8 @@ class WriterObserver {
 // What all writers of a store share. It outlives them.
 struct WriterShared {
   Durability durability = Durability::kFlush;
-  bool echoes = false;  // D27
-  bool stamps = false;  // D47
+  bool echoes = false;       // D27
+  bool marks_files = false;  // D47
   Clock clock;
   KeyIndex* index = nullptr;
   Sequencer* sequencer = nullptr;
@@ -188,7 +188,7 @@ class VolumeWriter {
   void WantEndMark();
   bool IsEndMarkDue() const { return end_mark_us_ != UINT64_MAX && Now() >= end_mark_us_; }
   void MarkEnd(size_t copies);
-  void StampFile();
+  void AdvanceFileMark(const Run& run);
 
   bool TendBadBlocks();
   bool SealEarly();

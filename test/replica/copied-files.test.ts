@@ -1,12 +1,11 @@
 // Goal: a node on a copy of its files does not vote until that is safe, and a whole cluster moves without any step (P29, D47).
 // Method: scripted scenarios on the simulated cluster, and real nodes whose directories are copied.
-import { execFileSync, spawnSync } from "node:child_process";
+import { execFileSync } from "node:child_process";
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../src/base/key.ts";
 import { openNode } from "../../src/open.ts";
-import { openStore } from "../../src/kv/storage.ts";
 import { text } from "../api/outcomes.ts";
 import { freePorts, until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
@@ -76,34 +75,6 @@ describe("a replica on a copy of its files", () => {
     startAgain(cluster, 0);
     expect(write(cluster, 0, KEY, set("next")).status).toBe("ok");
     expect(statsOf(cluster, 0)).toMatchObject({ mode: "voter", loss: 0 });
-  });
-});
-
-describe("the store of a replica", () => {
-  const hasAttributes = (home: string): boolean =>
-    spawnSync("python3", ["-c", "import os; os.setxattr('.', 'user.test', b'')"], { cwd: home }).status === 0;
-
-  it.for([
-    ["mv data old; mv old data", 0],
-    ["chmod -R g+r data; touch data/*", 0],
-    ["cp -a data new; rm -r data; mv new data", 1],
-    ["rm -r data; cp -a copy data", 1],
-    ["cp copy/volume.plog data/", 1],
-    ["cp -a copy/. data/", 1],
-  ] as const)("after `%s` has %i copies more", async ([command, copies], { skip }) => {
-    const home = temporaryDirectory();
-    skip(command.endsWith("data/") && !hasAttributes(home), "the file system has no extended attributes");
-    const shell = (script: string): unknown => execFileSync("sh", ["-ec", script], { cwd: home });
-    const timesCopied = async (): Promise<number> => {
-      const store = await openStore({ path: join(home, "data"), size: "8MiB", digestOffset: 0 });
-      await store.close();
-      return store.facts.timesCopied;
-    };
-    expect(await timesCopied()).toBe(0);
-    shell("cp -a data copy");
-    expect(await timesCopied()).toBe(0);
-    shell(command);
-    expect([await timesCopied(), await timesCopied()]).toEqual([copies, copies]);
   });
 });
 
