@@ -128,9 +128,6 @@ function moduleOfLua(): object {
   return (compiled ??= new WebAssembly.Module(readFileSync(path)));
 }
 
-/** Never called. Tracers, such as that of Next.js, copy the file only if they see this form. */
-export const tracedFile = (): string => import.meta.resolve("wasmoon-lua5.1/dist/liblua5.1.wasm");
-
 export class LuaRuntime {
   readonly api: LuaExports;
   readonly maxBytes: number;
