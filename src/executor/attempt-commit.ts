@@ -8,7 +8,7 @@ import { STALLED, UNDECIDED } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
 import { hasPages } from "./guesses.ts";
 import { Offers } from "./hosts/guest.ts";
-import type { Job } from "./job.ts";
+import { areUnrelated, type Job } from "./job.ts";
 import { runTask } from "../base/task.ts";
 import type { ListGuard } from "./lists/list-guard.ts";
 import { Latch } from "./latch.ts";
@@ -107,6 +107,7 @@ export class AttemptCommit {
       joint,
       purpose: purposeOfRun(run),
       awaitsWrites: unwritten.length > 0,
+      awaitsIntents: !areUnrelated(jobs),
       onAnswer: () => steps.onAnswer("majority"),
       whenReady: (then) => {
         if (guard === undefined) whenOffered(then);

@@ -46,7 +46,7 @@ export class Job implements CallHandle {
   jointGroups: readonly number[] | null = null;
   /** It has joined its present batch without a common key. */
   isUnrelated = false;
-  /** False after a batch with unrelated calls would have made it depend on other groups than its own (C56). */
+  /** False after a batch with unrelated calls would have made it, or them, depend on keys of others (C57). */
   mayShareCommit = true;
   /** The index of the queue that held it back last. */
   heldAt = 0;

@@ -13,7 +13,7 @@ import {
 } from "../values/structures/tree.ts";
 import type { CallFailure, Meter } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
-import type { Commits, Loaded, LoadKind } from "./transactions/commits.ts";
+import { type Commits, HAS_INTENT, type IfIntent, type Loaded, type LoadKind } from "./transactions/commits.ts";
 import { STILL_LOCKED } from "./transactions/resolver.ts";
 import { LOAD_PORTION } from "./tuning.ts";
 import { isOutOfSpace } from "../values/operation.ts";
@@ -49,6 +49,8 @@ export class Loads implements PageSource {
   areJoint = false;
   /** Keys that could not be read, or whose pages could not. */
   readonly refused = new Map<Key, Refusal>();
+  /** Those of them that were refused for their intents. */
+  readonly withIntents: Key[] = [];
   /** They stay here, because the cache can drop them before the next run. */
   readonly pages = new Map<Key, Uint8Array>();
   readonly #commits: Commits;
@@ -56,9 +58,11 @@ export class Loads implements PageSource {
   readonly #meter: Meter | undefined;
   /** It learns of each portion that has arrived whole. */
   readonly #steps: Steps;
+  readonly #ifIntent: IfIntent;
   #bytes = 0;
 
-  constructor(commits: Commits, store: PageStore, meter: Meter | undefined, steps: Steps) {
+  constructor(commits: Commits, store: PageStore, meter: Meter | undefined, steps: Steps, ifIntent: IfIntent) {
+    this.#ifIntent = ifIntent;
     this.#commits = commits;
     this.#store = store;
     this.#meter = meter;
@@ -176,7 +180,7 @@ export class Loads implements PageSource {
       done(first, areJoint);
     };
     this.#meter?.begin();
-    if (typeof how === "string") this.#commits.load(keys, how, end);
+    if (typeof how === "string") this.#commits.load(keys, how, end, this.#ifIntent);
     else {
       this.#commits.claim(keys, how.ageMs, how.claimMs, (all) => {
         // A claim is a write. Calls that read or delete must work on a full disk too.
@@ -188,6 +192,7 @@ export class Loads implements PageSource {
   }
 
   #take(key: Key, loaded: Loaded | undefined, changed: Key[]): Refusal | null {
+    if (loaded === HAS_INTENT) this.withIntents.push(key);
     if (loaded?.status !== "ok") {
       const { code = "FAILED", message = "the answer was lost" } = loaded ?? {};
       return this.#refuse(key, {

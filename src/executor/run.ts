@@ -31,6 +31,8 @@ import { lowerPurpose, PURPOSE, type Purpose } from "../values/purpose.ts";
 export interface RunParts extends WorkspaceParts {
   readonly names: PageNames;
   readonly limits: TreeLimits;
+  /** The keys that a call has declared. Without it, a run ends after the first call that has seen a new stamp (C10). */
+  readonly keysOfCall?: (index: number) => readonly Key[];
 }
 
 export interface CallResult extends Footprint {
@@ -76,8 +78,8 @@ export interface RunResult extends Writes {
   readonly looks: Looks | null;
   readonly tasks: TaskReport | null;
   /**
-   * The indexes of calls that failed after a change. There is no rollback within a run, so the run is of no use, and
-   * each of these calls must run alone.
+   * The indexes of calls that failed after a change, or changed a key whose new stamp another call had seen. There is no
+   * rollback within a run, so the run is of no use, and each of these calls must run alone.
    */
   readonly spoilers: readonly number[];
   readonly events: readonly KeyEvent[];
@@ -91,7 +93,7 @@ export function runCalls(
 ): RunResult {
   const workspace = new Workspace(input, parts);
   let calls: CallResult[] = [];
-  while (calls.length < count && workspace.takesMoreCalls) {
+  while (calls.length < count && workspace.takesCall(parts.keysOfCall?.(calls.length))) {
     let value: unknown = null;
     let isThrown = false;
     try {
@@ -104,15 +106,17 @@ export function runCalls(
     calls.push({ keys, isChange, purpose, value, isThrown });
   }
   const missedLists = workspace.missedLists();
+  const spoils = (call: CallResult | undefined, at: number): boolean =>
+    isSpoiler(call) || workspace.overtakers.includes(at);
   let writes: Writes | null = null;
   try {
-    if (!workspace.isVoid && !calls.some(isSpoiler)) writes = sealAll(workspace, parts);
+    if (!workspace.isVoid && !calls.some(spoils)) writes = sealAll(workspace, parts);
   } catch (error) {
     calls = calls.map((call) => (call.isChange ? { ...call, value: error, isThrown: true } : call));
   }
   const { changes, pages, garbage } = writes ?? noWrites();
   const { missedKeys, guesses, missedPages, isVoid, usesStamps } = workspace;
-  const spoilers = writes !== null || calls.length === 1 ? [] : [...calls.keys()].filter((at) => isSpoiler(calls[at]));
+  const spoilers = writes !== null || calls.length === 1 ? [] : [...calls.keys()].filter((at) => spoils(calls[at], at));
   const events = writes === null ? [] : workspace.events;
   const usedKeys = [...workspace.drafts.keys()];
   const result = {

@@ -93,6 +93,8 @@ export class Workspace implements Keyspace {
   /** A result may depend on stamps, and not only on contents. */
   usesStamps = false;
   hasTooManyKeys = false;
+  /** The indexes of calls that have changed an undeclared key after another call had seen its new stamp. */
+  readonly overtakers: number[] = [];
   readonly #input: RunInput;
   readonly #parts: WorkspaceParts;
   #lists: RunLists | null = null;
@@ -110,7 +112,8 @@ export class Workspace implements Keyspace {
   #readBytes = 0;
   #writtenBytes = 0;
   #heldBytes = 0;
-  #hasShownNewStamp = false;
+  /** A call has seen their new stamps. A further change would get the same stamp. */
+  #shown: Set<Key> | null = null;
 
   constructor(input: RunInput, parts: WorkspaceParts) {
     this.nowMs = input.nowMs;
@@ -121,16 +124,20 @@ export class Workspace implements Keyspace {
     this.tasks = new RunTasks(input.tasks);
   }
 
-  /** False after a call has seen a new stamp: a further change of that key would get the same stamp. */
-  get takesMoreCalls(): boolean {
-    return !this.#hasShownNewStamp && this.#heldBytes < MAX_BATCH_BYTES && this.drafts.size < MAX_RUN_KEYS;
+  /** `keys`: those that the next call has declared, if they are known. */
+  takesCall(keys: readonly Key[] | undefined): boolean {
+    const shown = this.#shown;
+    if (shown !== null && (keys === undefined || keys.some((key) => shown.has(key)))) return false;
+    return this.#heldBytes < MAX_BATCH_BYTES && this.drafts.size < MAX_RUN_KEYS;
   }
 
   endCall(): Footprint {
     let isChange = false;
     for (const draft of this.#used) {
-      if (draft.isStampShown && draft.revision > 0) this.#hasShownNewStamp = true;
-      if (draft.revision === draft.revisionBefore) continue;
+      const isChanged = draft.revision !== draft.revisionBefore;
+      if (isChanged && this.#shown?.has(draft.key) === true) this.overtakers.push(this.#call);
+      if (draft.isStampShown && draft.revision > 0) (this.#shown ??= new Set()).add(draft.key);
+      if (!isChanged) continue;
       isChange = true;
       draft.changedBy = this.#call;
     }

@@ -1,5 +1,5 @@
 /** While a flush holds a database, new commits on its keys wait here. Those under way can end meanwhile (E2). */
-import { databaseOf } from "../../base/key.ts";
+import { databaseOf, type Key } from "../../base/key.ts";
 import type { Branch } from "./commits.ts";
 
 function maskOf(databases: Iterable<number>): number {
@@ -30,6 +30,10 @@ export class CommitHolds {
 
   isHeld(mask: number): boolean {
     return (mask & this.#held) !== 0;
+  }
+
+  heldAmong(keys: readonly Key[]): readonly Key[] {
+    return this.#held === 0 ? [] : keys.filter((key) => this.isHeld(1 << databaseOf(key)));
   }
 
   /** Calls `retry` when some database is free again. */
