@@ -1,9 +1,30 @@
 /** A joint commit that a node asks of a member of another group, and the answers (G1 to G5). */
+import { ByteReader, ByteWriter } from "../base/cursor.ts";
 import type { Key } from "../base/key.ts";
-import type { JointBranch, JointOutcome, JointRecord, SeenValue, ShareEnd } from "../values/joint-request.ts";
+import { copyOfBytes } from "../base/small-bytes.ts";
+import type {
+  JointAnswer,
+  JointBranch,
+  JointOutcome,
+  JointRecord,
+  SeenValue,
+  ShareEnd,
+} from "../values/joint-request.ts";
 import { readNext, type Transaction, writeNext, type Writer } from "../values/transaction-fields.ts";
 import { readDataKey, readOwnBytes } from "./fields.ts";
-import { blob, choice, dataKey, flag, type Format, list, optional, record, text, varint } from "./format.ts";
+import {
+  blob,
+  choice,
+  dataKey,
+  flag,
+  type Format,
+  list,
+  optional,
+  readMessage,
+  record,
+  text,
+  varint,
+} from "./format.ts";
 import { change, transaction, writer } from "./transactional.ts";
 
 export interface FinishedIds {
@@ -35,7 +56,9 @@ export type GroupCall =
       readonly keys: readonly Key[];
     }
   | { readonly type: "end-share"; readonly number: number; readonly isCommitted: boolean }
-  | { readonly type: "share-ended"; readonly number: number; readonly end: ShareEnd };
+  | { readonly type: "share-ended"; readonly number: number; readonly end: ShareEnd }
+  /** From level 19 on. A member that has kept the answer of this decision sends it as "joint-outcome" (G8). */
+  | { readonly type: "recall-answer"; readonly number: number; readonly transaction: string };
 
 /** A commit has many, so this format is written by hand. */
 const branch: Format<JointBranch> = {
@@ -87,7 +110,21 @@ export const GROUP_CALLS = {
   }),
   "end-share": record({ number: varint, isCommitted: flag }),
   "share-ended": record({ number: varint, end: choice<ShareEnd>(["commit", "abort", "intents", "unknown"]) }),
+  "recall-answer": record({ number: varint, transaction: text }),
 } as const;
+
+const ANSWER = record<JointAnswer>({ stamps: list(varint), positions: list(varint), seen: list(seenValue) });
+const scratch = new ByteWriter(4096);
+
+export function packAnswer(answer: JointAnswer): Uint8Array {
+  scratch.reset();
+  ANSWER.write(scratch, answer);
+  return copyOfBytes(scratch.view());
+}
+
+export function unpackAnswer(bytes: Uint8Array): JointAnswer | null {
+  return readMessage(ANSWER, new ByteReader(bytes));
+}
 
 export function isGroupCall(message: { readonly type: string }): message is GroupCall {
   return message.type in GROUP_CALLS;

@@ -1,4 +1,4 @@
-/** Joint commits as bytes: the commit itself, which is also the value of its record, the messages, and the list of verdicts. */
+/** Joint commits as bytes: the commit itself, which is also the value of its record, and the messages. */
 import { assert } from "../base/assert.ts";
 import { ByteReader, ByteWriter } from "../base/cursor.ts";
 import type { Key } from "../base/key.ts";
@@ -6,7 +6,20 @@ import { copyOfBytes } from "../base/small-bytes.ts";
 import type { ReplicaId } from "../paxos/ballot.ts";
 import { decodeEntry, type Entry, isAbsent } from "../paxos/entry.ts";
 import { readDataKey, readOwnBytes } from "./fields.ts";
-import { checked, choice, dataKey, flag, type Format, list, messages, readMessage, record, varint } from "./format.ts";
+import {
+  blob,
+  checked,
+  choice,
+  dataKey,
+  flag,
+  type Format,
+  list,
+  messages,
+  readMessage,
+  record,
+  text,
+  varint,
+} from "./format.ts";
 
 /** A place in the series of one coordinator's commits. A higher incarnation comes later. */
 export interface Serial {
@@ -53,8 +66,18 @@ export interface CommitFields {
   readonly intents: Uint8Array | null;
 }
 
+/** What the origin of a decision gets if that commits. The holders keep it in memory, in case the coordinator fails (G8). */
+export interface KeptAnswer {
+  /** The id of the transaction. */
+  readonly transaction: string;
+  /** By `packAnswer`. */
+  readonly bytes: Uint8Array;
+}
+
 export interface Commit extends CommitFields {
   readonly bytes: Uint8Array;
+  /** It is no part of `bytes`, and needs level 19. */
+  readonly answer?: KeptAnswer;
 }
 
 const FORMAT = 1;
@@ -97,6 +120,11 @@ export function makeCommit({ id, members, losses, sinceMs, expiryMs, isBlind, pa
 /** The commit of a group of one is neither stored nor sent, so it has no bytes (J9). */
 export function loneCommit({ id, members, losses, sinceMs, expiryMs, isBlind, parts }: CommitFields): Commit {
   return { id, members, losses, sinceMs, expiryMs, isBlind, parts, intents: null, bytes: NO_BYTES };
+}
+
+export function withAnswer(commit: Commit, answer: KeptAnswer): Commit {
+  const { id, members, losses, sinceMs, expiryMs, isBlind, parts, intents, bytes } = commit;
+  return { id, members, losses, sinceMs, expiryMs, isBlind, parts, intents, bytes, answer };
 }
 
 export function packEntries(entries: readonly Entry[]): Uint8Array {
@@ -163,7 +191,9 @@ export type Verdict = "abort" | "commit" | "intents";
 /** What a register has for a commit. "sure": the share has no verdict yet, but that cannot be "abort" (G2). */
 export type Ruling = Verdict | "sure";
 
-const ruling = choice<Ruling>(["abort", "commit", "intents", "sure"]);
+/** Their order is part of the formats. */
+export const RULINGS: readonly [Ruling, ...Ruling[]] = ["abort", "commit", "intents", "sure"];
+const ruling = choice(RULINGS);
 
 export type JointMessage =
   | { readonly type: "hold"; readonly commit: Commit }
@@ -183,12 +213,23 @@ const UNREADABLE: Commit = makeCommit({
   ...{ sinceMs: 0, expiryMs: 0, isBlind: false, parts: [], intents: null },
 });
 
+const keptAnswer = record<KeptAnswer>({ transaction: text, bytes: blob });
+
+/** No commit is empty. So an empty one announces an answer, behind which the commit follows. */
 const commitFormat: Format<Commit> = {
-  write: (out, { bytes }) => out.shared(bytes),
+  write: (out, { bytes, answer }) => {
+    if (answer !== undefined) {
+      out.blob(NO_BYTES);
+      keptAnswer.write(out, answer);
+    }
+    out.shared(bytes);
+  },
   read: (reader) => {
-    const commit = decodeCommit(readOwnBytes(reader));
+    const first = readOwnBytes(reader);
+    const answer = first.length === 0 ? keptAnswer.read(reader) : null;
+    const commit = decodeCommit(answer === null ? first : readOwnBytes(reader));
     if (commit === null) reader.failed = true;
-    return commit ?? UNREADABLE;
+    return commit === null ? UNREADABLE : answer === null ? commit : withAnswer(commit, answer);
   },
 };
 
@@ -214,27 +255,4 @@ export function decodeJoint(reader: ByteReader, replicas: number): JointMessage 
   if (message.type === "settled")
     return [message.reports, ...message.reports].every(({ length }) => length === replicas) ? message : null;
   return message.id.coordinator < replicas ? message : null;
-}
-
-/** The same verdict on successive commits of one coordinator. */
-export interface VerdictRun {
-  readonly incarnation: number;
-  readonly first: number;
-  readonly last: number;
-  readonly verdict: Ruling;
-}
-
-const RUNS = list(record<VerdictRun>({ incarnation: varint, first: varint, last: varint, verdict: ruling }));
-
-export function encodeVerdicts(runs: readonly VerdictRun[]): Uint8Array {
-  const out = new ByteWriter();
-  out.u8(FORMAT);
-  RUNS.write(out, runs);
-  return out.copy();
-}
-
-export function decodeVerdicts(bytes: Uint8Array): readonly VerdictRun[] | null {
-  const reader = new ByteReader(bytes);
-  const runs = reader.u8() === FORMAT ? readMessage(RUNS, reader) : null;
-  return reader.remaining === 0 ? runs : null;
 }

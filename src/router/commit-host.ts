@@ -2,7 +2,7 @@
 import type { Clock } from "../base/clock.ts";
 import { Generations } from "../base/generations.ts";
 import type { Key } from "../base/key.ts";
-import type { GroupCall } from "../codec/group-call.ts";
+import { type GroupCall, unpackAnswer } from "../codec/group-call.ts";
 import { type EndShare, JOINT_DECLINED, type JointCommitter, type JointOutcome } from "../values/joint-request.ts";
 
 type Of<Type> = Extract<GroupCall, { readonly type: Type }>;
@@ -12,6 +12,8 @@ export interface CommitHostParts {
   readonly requestTicks: number;
   /** Null unless all keys lie in one group, whose replica at this node can commit them now. */
   readonly committerOf: (keys: readonly Key[]) => JointCommitter | null;
+  /** See Ledger. */
+  readonly keptAnswerOf: (transaction: string) => Uint8Array | null;
   readonly send: (node: string, message: GroupCall) => void;
 }
 
@@ -43,7 +45,15 @@ export class CommitHost {
     }
     const finished = new Map(call.finished.map(({ key, ids }) => [key, ids]));
     const deadlineTick = clock.tick() + leftMs;
-    commit({ branches, writer, record, shareOf, mayWait, finished, deadlineTick, mayDecide: () => true, done });
+    const mayDecide = (): boolean => true;
+    commit({ branches, writer, record, shareOf, mayWait, isRemote: true, finished, deadlineTick, mayDecide, done });
+  }
+
+  /** The origin repeats its question, so a member without the answer stays silent (G8). */
+  onRecall(from: string, { number, transaction }: Of<"recall-answer">): void {
+    const bytes = this.#parts.keptAnswerOf(transaction);
+    const answer = bytes === null ? null : unpackAnswer(bytes);
+    if (answer !== null) this.#parts.send(from, { type: "joint-outcome", number, status: "ok", ...answer, keys: [] });
   }
 
   #answer(to: string, number: number, outcome: JointOutcome): void {

@@ -3,6 +3,7 @@
  * one member, because a second share of a transaction could be applied a second time (G1).
  */
 import type { Clock, TimerHandle } from "../base/clock.ts";
+import { PROTOCOL_19 } from "../base/levels.ts";
 import { TransientMap } from "../base/transient-map.ts";
 import type { GroupCall } from "../codec/group-call.ts";
 import {
@@ -31,8 +32,15 @@ export interface RemoteCommitsParts extends MemberOrderParts {
   readonly requestTicks: number;
   /** See RemoteKeysParts. */
   readonly firstCall: number;
+  readonly clusterLevel: () => number;
   /** See CallChannel. */
   readonly send: (node: string, message: GroupCall, onUnsent?: () => void) => void;
+}
+
+/** Asks the members of a group for the answer that they have kept (G8). */
+interface Recall {
+  readonly members: readonly string[];
+  readonly transaction: string;
 }
 
 /** A message that waits for its answer. */
@@ -43,6 +51,8 @@ interface Question {
   /** Another member can take the place of a sick one, but only this one has some answers. */
   readonly waits: "while healthy" | "while reached";
   reachedTick: number;
+  /** While it is set, any of these members can answer. */
+  recall: Recall | null;
   /** Null: no answer has come. */
   readonly done: (answer: Answer | null) => void;
 }
@@ -72,7 +82,7 @@ export class RemoteCommits {
     const reached = this.#members.of(members).filter((id) => this.#members.isReached(id));
     const member = reached.find((id) => id !== nodeId && !health.isAside(id) && tick >= (this.#avoided.get(id) ?? 0));
     if (member === undefined || 2 * reached.length <= members.length) return null;
-    return (request) => this.#commit(member, request);
+    return (request) => this.#commit(members, member, request);
   }
 
   #refresh(tick: number): void {
@@ -80,7 +90,7 @@ export class RemoteCommits {
     this.#refreshedTick = tick;
   }
 
-  #commit(member: string, request: JointRequest): void {
+  #commit(members: readonly string[], member: string, request: JointRequest): void {
     const { clock, send, requestTicks } = this.#parts;
     const { branches, writer, record, shareOf, mayWait, deadlineTick, done } = request;
     if (!request.mayDecide()) {
@@ -93,7 +103,7 @@ export class RemoteCommits {
     const untilTick = Math.min(deadlineTick, clock.tick() + requestTicks * SILENCE_SHARE);
     const question = this.#ask(number, member, untilTick, "while healthy", (answer) => {
       if (answer !== null || shareOf !== null) done(this.#outcomeOf(member, request, answer));
-      else done({ ...UNKNOWN_COMMIT, later: this.#keepWaiting(number, member, request) });
+      else done({ ...UNKNOWN_COMMIT, later: this.#keepWaiting(number, members, member, request) });
     });
     send(member, { type: "joint", number, branches, writer, record, shareOf, mayWait, finished, leftMs }, () => {
       this.#avoid(member, GONE_TICKS);
@@ -103,19 +113,36 @@ export class RemoteCommits {
     });
   }
 
-  /** Only the answer has the values that a decision has seen. */
-  #keepWaiting(number: number, member: string, request: JointRequest): (done: JointRequest["done"]) => void {
-    const { clock, requestTicks } = this.#parts;
+  /** Only the answer has the values that a decision has seen. The origin asks for it once the decision is known to be committed. */
+  #keepWaiting(
+    number: number,
+    members: readonly string[],
+    member: string,
+    request: JointRequest,
+  ): (done: JointRequest["done"]) => void {
+    const { clock, requestTicks, clusterLevel } = this.#parts;
     let outcome: JointOutcome | null = null;
     let waiter: JointRequest["done"] | null = null;
-    this.#ask(number, member, clock.tick() + 2 * requestTicks * SILENCE_SHARE, "while reached", (answer) => {
-      outcome = this.#outcomeOf(member, request, answer);
-      waiter?.(outcome);
-    });
+    const listen = (): Question =>
+      this.#ask(number, member, clock.tick() + 2 * requestTicks * SILENCE_SHARE, "while reached", (answer) => {
+        outcome = this.#outcomeOf(member, request, answer);
+        waiter?.(outcome);
+      });
+    listen();
     return (done) => {
-      if (outcome === null) waiter = done;
-      else done(outcome);
+      const transaction = request.record?.transaction.id;
+      waiter = done;
+      if (outcome?.status !== "ok" && transaction !== undefined && clusterLevel() >= PROTOCOL_19) {
+        const question = listen();
+        question.recall = { members, transaction };
+        this.#recall(number, question.recall);
+      } else if (outcome !== null) done(outcome);
     };
+  }
+
+  #recall(number: number, { members, transaction }: Recall): void {
+    for (const member of members.filter((id) => id !== this.#parts.nodeId && this.#members.isReached(id)))
+      this.#parts.send(member, { type: "recall-answer", number, transaction });
   }
 
   #outcomeOf(member: string, { shareOf }: JointRequest, answer: Answer | null): JointOutcome {
@@ -138,14 +165,17 @@ export class RemoteCommits {
 
   #ask(number: number, member: string, untilTick: number, waits: Question["waits"], done: Question["done"]): Question {
     const { clock } = this.#parts;
-    const question = { number, member, untilTick, waits, reachedTick: clock.tick(), done };
+    const question = { number, member, untilTick, waits, reachedTick: clock.tick(), recall: null, done };
     this.#open.set(number, question);
     this.#timer ??= clock.after(CHECK_TICKS, this.#checkAll);
     return question;
   }
 
   receive(from: string, answer: Answer): void {
-    if (this.#open.get(answer.number)?.member === from) this.#take(answer.number)?.done(answer);
+    const { member, recall = null } = this.#open.get(answer.number) ?? {};
+    const isRecalled =
+      answer.type === "joint-outcome" && answer.status === "ok" && recall?.members.includes(from) === true;
+    if (recall === null ? member === from : isRecalled) this.#take(answer.number)?.done(answer);
   }
 
   #take(number: number): Question | undefined {
@@ -163,7 +193,11 @@ export class RemoteCommits {
     const tick = clock.tick();
     this.#refresh(tick);
     for (const question of [...this.#open.values()]) {
-      const { number, member, untilTick, waits } = question;
+      const { number, member, untilTick, waits, recall } = question;
+      if (recall !== null && tick < untilTick) {
+        this.#recall(number, recall);
+        continue;
+      }
       const isSick = waits === "while healthy" && health.isAside(member);
       if (this.#members.isReached(member) && !isSick) question.reachedTick = tick;
       if (tick < untilTick && tick <= question.reachedTick + GONE_TICKS) continue;

@@ -37,20 +37,21 @@ export type ShareEnd = "commit" | "abort" | "intents" | "unknown";
 /** Gives a share the outcome of its transaction (G5). `done` is called once, and not during this call. */
 export type EndShare = (isCommitted: boolean, done: (end: ShareEnd) => void) => void;
 
+/** The stamp and the position of each branch's key after the commit. */
+export interface JointAnswer {
+  readonly stamps: readonly number[];
+  readonly positions: readonly number[];
+  readonly seen: readonly SeenValue[];
+}
+
 export type JointOutcome =
-  /** The stamp and the position of each branch's key after the commit. A share is only placed, and has `end` (G3). */
-  | {
-      readonly status: "ok";
-      readonly stamps: readonly number[];
-      readonly positions: readonly number[];
-      readonly seen: readonly SeenValue[];
-      readonly end?: EndShare;
-    }
+  /** A share is only placed, and has `end` (G3). */
+  | ({ readonly status: "ok"; readonly end?: EndShare } & JointAnswer)
   /** Not applied: these keys had other stamps, or other writers were at work there. None: `mayDecide` has refused. */
   | { readonly status: "lost"; readonly keys: readonly Key[] }
   /** Not applied: something is unusual, so the commit needs intents. */
   | { readonly status: "declined" }
-  /** `later` reports the outcome if a slow member still sends it, and otherwise "unknown" again. */
+  /** `later` reports the outcome if a member still sends it (G8), and otherwise "unknown" again. */
   | { readonly status: "unknown"; readonly message: string; readonly later?: (done: JointRequest["done"]) => void };
 
 export const JOINT_WITHDRAWN: JointOutcome = { status: "lost", keys: [] };
@@ -68,6 +69,8 @@ export interface JointRequest {
   readonly shareOf: Transaction | null;
   /** False: it must not wait for a share, because its transaction may hold keys of a later group (G7). */
   readonly mayWait: boolean;
+  /** It comes from another node, which can outlive the coordinator (G8). */
+  readonly isRemote?: boolean;
   /** The ids of the records that changed keys no longer need (T5). */
   readonly finished: ReadonlyMap<Key, readonly string[]>;
   readonly deadlineTick: number;

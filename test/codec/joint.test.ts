@@ -8,13 +8,13 @@ import {
   type Commit,
   type CommitFields,
   decodeCommit,
-  decodeVerdicts,
-  encodeVerdicts,
   type JointMessage,
   makeCommit,
   type Part,
 } from "../../src/codec/joint.ts";
+import { decodeVerdicts, encodeVerdicts } from "../../src/codec/verdicts.ts";
 import { isAbsent } from "../../src/paxos/entry.ts";
+import { compacted } from "../../src/replica/joint/verdict-runs.ts";
 import { IGNORED } from "../verification/ignored-frames.ts";
 import { entryAt, key, REPLICAS } from "./arbitraries.ts";
 
@@ -67,7 +67,11 @@ const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
   waiting: fc.record({ type: typed("waiting"), sinceMs: wide, keys: fc.array(key) }),
 };
 const messages = fc.array(fc.oneof(...Object.values(MESSAGES)), { minLength: 1, maxLength: 4 });
-const runs = fc.array(fc.record({ incarnation: wide, first: wide, last: wide, verdict }));
+const place = fc.oneof(fc.integer({ min: 1, max: 40 }), fc.integer({ min: 1, max: 2 ** 48 }));
+const runs = fc
+  .array(fc.record({ incarnation: fc.oneof(fc.nat(2), wide), first: place, length: place, verdict }))
+  .map((all) => all.map(({ length, ...run }) => ({ ...run, last: run.first + length - 1 })))
+  .map((all) => compacted(all, () => false));
 
 /** Valid bytes with a few changed, or random ones behind the first `kept`. */
 function damaged(valid: fc.Arbitrary<Uint8Array>, kept: number): fc.Arbitrary<Uint8Array> {
@@ -203,11 +207,11 @@ describe("a frame of joint commits", () => {
   });
 });
 
-describe("a list of verdicts", () => {
-  it("is read as it was written, but not if it was cut or extended", async () => {
+describe.each(["listed", "packed"] as const)("verdicts in the %s form", (form) => {
+  it("are read as they were written, but not if they were cut or extended", async () => {
     await fc.assert(
       fc.property(runs, fc.nat(), (all, cut) => {
-        const bytes = encodeVerdicts(all);
+        const bytes = encodeVerdicts(all, form);
         expect(decodeVerdicts(bytes)).toEqual(all);
         expect(decodeVerdicts(bytes.subarray(0, cut % bytes.length))).toBe(null);
         expect(decodeVerdicts(Uint8Array.of(...bytes, 0))).toBe(null);
@@ -215,13 +219,22 @@ describe("a list of verdicts", () => {
     );
   });
 
-  it("can be written again or is refused, whatever its bytes are", async () => {
+  it("can be written again or are refused, whatever their bytes are", async () => {
+    const valid = runs.map((all) => encodeVerdicts(all, form));
     await fc.assert(
-      fc.property(damaged(runs.map(encodeVerdicts), 1), (bytes) => {
+      fc.property(damaged(valid, 1), (bytes) => {
         const found = decodeVerdicts(bytes);
-        if (found !== null) expect(decodeVerdicts(encodeVerdicts(found))).toEqual(found);
+        const again = compacted(found ?? [], () => false);
+        expect(decodeVerdicts(encodeVerdicts(again, form))).toEqual(again);
       }),
       { numRuns: 500 },
     );
   });
+});
+
+it("reads a register as 0.10.0 has stored it", () => {
+  expect(decodeVerdicts(Uint8Array.of(1, 2, 3, 7, 9, 3, 3, 8, 8, 1))).toEqual([
+    { incarnation: 3, first: 7, last: 9, verdict: "sure" },
+    { incarnation: 3, first: 8, last: 8, verdict: "commit" },
+  ]);
 });

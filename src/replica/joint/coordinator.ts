@@ -2,7 +2,10 @@
  * Commits the requests of this node: it waits until their keys are free here, holds them, asks the peers to do the same,
  * and counts the votes (J3). An aborted commit is tried again, on the newest entries (J8).
  */
+import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { PROTOCOL_19 } from "../../base/levels.ts";
+import { packAnswer } from "../../codec/group-call.ts";
 import {
   type Commit,
   loneCommit,
@@ -11,6 +14,7 @@ import {
   type Refusal,
   type Ruling,
   type Verdict,
+  withAnswer,
 } from "../../codec/joint.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import { isSuspected, isSuspectedOrLagging } from "../../paxos/context.ts";
@@ -21,6 +25,7 @@ import {
   JOINT_DECLINED as DECLINED,
   UNKNOWN_COMMIT,
   JOINT_WITHDRAWN,
+  type JointAnswer,
   type JointOutcome,
   type JointRequest,
 } from "../../values/joint-request.ts";
@@ -31,6 +36,7 @@ import type { JointHost } from "./host.ts";
 import { dropOldValue, hasGoneBeyond, type KeyView, type KeyViews, votesAbove } from "./key-views.ts";
 import { newEntriesOf } from "./new-entries.ts";
 import { PlacedShare } from "./placed-share.ts";
+import { moveProposal, moveRound, type ProposalStage, type RoundStage } from "./round-stage.ts";
 import { type ExpectedCommits, PATIENCE_RETRY_TIMEOUTS } from "./expected-commits.ts";
 
 /** After so many aborts that no older commit has caused, a request takes intents. */
@@ -44,7 +50,7 @@ export interface Proposal {
   readonly turn: number;
   readonly untilTick: number;
   failures: number;
-  isAnswered: boolean;
+  stage: ProposalStage;
 }
 
 /** One try of a proposal. */
@@ -57,8 +63,7 @@ export interface Round {
   holders: number;
   refusers: number;
   hasMetOlder: boolean;
-  /** What the coordinator has proposed to the register. */
-  verdict: Ruling | null;
+  stage: RoundStage;
   /** Set when a share was reported as placed (G3). */
   share: PlacedShare | null;
   /** When it stops waiting for the last votes; Infinity until a majority holds. */
@@ -104,13 +109,14 @@ export class Coordinator {
       request.deadlineTick,
       clock.tick() + PATIENCE_RETRY_TIMEOUTS * context.retryTimeoutTicks,
     );
-    return { request, turn: context.turn + 1, untilTick, failures: 0, isAnswered: false };
+    return { request, turn: context.turn + 1, untilTick, failures: 0, stage: "queued" };
   }
 
   /** Null: the proposal has got its answer. */
   start(proposal: Proposal): Start {
     const { host, expected, views: loader } = this.#parts;
     const { request } = proposal;
+    assert(proposal.stage === "queued", "a request has one try at a time, and none after its answer");
     const members = this.#members();
     if (host.context.tick >= request.deadlineTick) return this.answer(proposal, DECLINED);
     if (!this.isPossible || countVotes(members) < majorityOf(host.context.replicas))
@@ -168,12 +174,16 @@ export class Coordinator {
    * Reports the keys of a blind request that waits to the members (J8). For a request that has its answer, the report has no
    * keys, and cancels the earlier one.
    */
-  announce({ request, isAnswered }: Proposal): void {
+  announce({ request, stage }: Proposal): void {
     const { host } = this.#parts;
     if (!isBlind(request)) return;
     const keys = request.branches.map(({ key }) => key);
     if (keys.reduce((bytes, key) => bytes + key.length, 0) > MOST_ANNOUNCED_BYTES) return;
-    const message = { type: "waiting", sinceMs: request.writer.sinceMs, keys: isAnswered ? [] : keys } as const;
+    const message = {
+      type: "waiting",
+      sinceMs: request.writer.sinceMs,
+      keys: stage === "answered" ? [] : keys,
+    } as const;
     const members = this.#members();
     for (const peer of host.context.peerOrder) if (hasVote(members, peer)) host.send(peer, message);
   }
@@ -186,18 +196,22 @@ export class Coordinator {
     if (made === null) return this.answer(proposal, DECLINED);
     const { parts, stamps, positions, seen, expiryMs, lost } = made;
     if (lost.length > 0) return this.answer(proposal, { status: "lost", keys: lost });
+    assert(parts.length === request.branches.length, "a commit has all keys of its request (J1)");
+    assert(hasVote(members, context.self), "the coordinator is a member of its commit (J1)");
+    assert(countVotes(members) >= majorityOf(context.replicas), "the members of a commit are a majority (J3)");
     const id = { coordinator: context.self, incarnation: context.incarnation, sequence: this.#sequence + 1 };
     const losses = context.suspected.map((_, replica) => host.boundLoss(replica));
     if (request.shareOf !== null && !this.#mayHoldShare(made.intents)) return this.answer(proposal, DECLINED);
     const intents = request.shareOf === null ? null : packEntries(made.intents);
     const { sinceMs } = request.writer;
     const fields = { id, members, losses, sinceMs, expiryMs, isBlind: isBlind(request), parts, intents };
-    const commit = context.replicas === 1 ? loneCommit(fields) : makeCommit(fields);
+    const outcome = { status: "ok", stamps, positions, seen } as const;
+    const commit = context.replicas === 1 ? loneCommit(fields) : this.keepAnswer(makeCommit(fields), request, outcome);
     if (!fits(commit)) return this.answer(proposal, DECLINED);
     if (!request.mayDecide()) return this.answer(proposal, JOINT_WITHDRAWN);
     this.#sequence++;
     for (const view of views) dropOldValue(view);
-    const outcome = { status: "ok", stamps, positions, seen } as const;
+    moveProposal(proposal, "trying");
     return {
       proposal,
       commit,
@@ -206,10 +220,17 @@ export class Coordinator {
       holders: 0,
       refusers: 0,
       hasMetOlder: false,
-      verdict: null,
+      stage: "collecting",
       share: null,
       lateTick: Infinity,
     };
+  }
+
+  /** The values that a decision has seen are gone after it, so more nodes than this one must have them (G8). */
+  keepAnswer(commit: Commit, { isRemote = false, record }: JointRequest, answer: JointAnswer): Commit {
+    if (!isRemote || record === null || answer.seen.length === 0 || this.#parts.host.context.level < PROTOCOL_19)
+      return commit;
+    return withAnswer(commit, { transaction: record.transaction.id, bytes: packAnswer(answer) });
   }
 
   /** A share needs a register, and its intents have the same limit as other entries of a joint commit. */
@@ -230,19 +251,25 @@ export class Coordinator {
     const { replicas, tick, lateTicks } = this.#parts.host.context;
     const { holders, refusers, commit } = round;
     const majority = majorityOf(replicas);
+    assert(round.stage !== "decided", "no vote counts after the verdict (J3)");
     if (this.isUnanimous(round)) return "unanimous";
-    if (round.verdict !== null) return null;
-    if (round.hasMetOlder || countVotes(commit.members & ~refusers) < majority) return (round.verdict = "abort");
+    if (round.stage !== "collecting") return null;
+    if (round.hasMetOlder || countVotes(commit.members & ~refusers) < majority) {
+      moveRound(round, "aborting");
+      return "abort";
+    }
     if (!this.hasEnoughHolders(round)) return null;
     round.lateTick = Math.min(round.lateTick, tick + lateTicks);
     const mayBecomeUnanimous = refusers === 0 && countVotes(commit.members) === replicas;
     if (mayBecomeUnanimous && tick < round.lateTick && holders !== commit.members) return null;
-    return (round.verdict = commit.intents === null ? "commit" : "sure");
+    assert(countVotes(holders) >= majority, "only a commit that a majority holds is proposed (J3)");
+    moveRound(round, "confirming");
+    return commit.intents === null ? "commit" : "sure";
   }
 
   /** Then no recovery can find a replica that does not hold the commit, and only the coordinator could have aborted it. */
-  isUnanimous({ holders, verdict }: Round): boolean {
-    return countVotes(holders) === this.#parts.host.context.replicas && verdict !== "abort";
+  isUnanimous({ holders, stage }: Round): boolean {
+    return countVotes(holders) === this.#parts.host.context.replicas && stage !== "aborting";
   }
 
   hasEnoughHolders({ holders }: Round): boolean {
@@ -251,8 +278,15 @@ export class Coordinator {
 
   /** From now on, only the origin of the share can make it abort (G3). */
   onPlaced(round: Round): void {
+    if (round.stage === "placed") return;
+    moveRound(round, "placed");
+    this.#reportPlaced(round);
+  }
+
+  #reportPlaced(round: Round): void {
     const { host, propose } = this.#parts;
-    if (round.proposal.isAnswered) return;
+    assert(round.commit.intents !== null, "only a share is placed (G3)");
+    if (round.proposal.stage === "answered") return;
     const share = (round.share = new PlacedShare(host.clock, (verdict) => propose(round.commit, verdict)));
     this.answer(round.proposal, { ...round.outcome, end: (isCommitted, done) => share.end(isCommitted, done) });
   }
@@ -261,15 +295,19 @@ export class Coordinator {
   onVerdict(round: Round, verdict: Verdict): boolean {
     const { context, counters } = this.#parts.host;
     const { proposal, outcome, hasMetOlder, commit } = round;
+    moveRound(round, "decided");
     if (verdict === "abort") counters.jointAborts++;
     else counters.jointCommits++;
-    if (verdict === "intents") this.onPlaced(round);
+    if (verdict === "intents") this.#reportPlaced(round);
     if (round.share !== null) round.share.onEnd(verdict);
     else if (verdict !== "abort") this.answer(proposal, outcome);
     else if (!hasMetOlder && ++proposal.failures >= MOST_FAILURES) this.answer(proposal, DECLINED);
     else if (context.tick >= proposal.untilTick && hasMetOlder)
       this.answer(proposal, { status: "lost", keys: commit.parts.slice(0, 1).map(({ key }) => key) });
-    return !proposal.isAnswered;
+    if (proposal.stage === "answered") return false;
+    assert(verdict === "abort", "only an aborted commit is tried again (J8)");
+    moveProposal(proposal, "queued");
+    return true;
   }
 
   /** The verdict has not come in time, or will not come here. */
@@ -279,12 +317,14 @@ export class Coordinator {
   }
 
   decline(proposal: Proposal): void {
+    assert(proposal.stage === "queued", "a request whose try can still commit is not declined");
     this.answer(proposal, DECLINED);
   }
 
   answer(proposal: Proposal, outcome: JointOutcome): null {
-    if (!proposal.isAnswered) this.#parts.host.afterTurn(() => proposal.request.done(outcome));
-    proposal.isAnswered = true;
+    if (proposal.stage === "answered") return null;
+    moveProposal(proposal, "answered");
+    this.#parts.host.afterTurn(() => proposal.request.done(outcome));
     return null;
   }
 }

@@ -90,7 +90,9 @@ export class JointCommits {
     const admission = (this.#admission = new Admission({ host, held, views, holds, ledger }));
     this.#lone = new LoneCommits(host, holds, ledger);
     const fits = (commit: Commit): boolean =>
-      host.context.replicas === 1 ? this.#lone.fits(commit) : ledger.mayAdd(commit.id) && admission.hasSpaceFor(commit);
+      host.context.replicas === 1
+        ? this.#lone.fits(commit)
+        : ledger.mayAdd(commit.id) && admission.hasSpaceFor(commit) && !this.#hasCrowdedRegister(commit);
     const expected = (this.#expected = new ExpectedCommits(host.context));
     const propose = (commit: Commit, verdict: Verdict): void => {
       const verdicts = this.#verdictsOf(commit);
@@ -237,7 +239,12 @@ export class JointCommits {
     if (count === "unanimous" && round.commit.intents === null) this.#decide(pending, "commit", true);
     else if (count === "unanimous") this.#coordinator.onPlaced(round);
     else if (count !== null) this.#verdictsOf(round.commit).propose(round.commit, count);
-    else if (round.verdict === null) this.#dueTick = Math.min(this.#dueTick, round.lateTick);
+    else if (round.stage === "collecting") this.#dueTick = Math.min(this.#dueTick, round.lateTick);
+  }
+
+  #hasCrowdedRegister(commit: Commit): boolean {
+    for (const verdicts of this.#verdicts.values()) if (verdicts.isCrowdedFor(commit)) return true;
+    return false;
   }
 
   #verdictsOf(commit: Commit): Verdicts {
@@ -269,8 +276,11 @@ export class JointCommits {
 
   #onVerdict(from: ReplicaId, id: CommitId, verdict: Ruling): void {
     const pending = this.#pendingOf(id);
+    const isOfShare = verdict === "sure" || verdict === "intents";
+    if (isOfShare && pending?.hold.commit.intents === null) return;
     if (verdict === "sure") {
-      if (pending !== undefined && pending.round !== null) this.#coordinator.onPlaced(pending.round);
+      const round = from === this.#host.context.self ? pending?.round : null;
+      if (round?.stage === "confirming") this.#coordinator.onPlaced(round);
       return;
     }
     if (pending !== undefined) {

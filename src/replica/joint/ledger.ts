@@ -5,7 +5,15 @@
 import { assert } from "../../base/assert.ts";
 import { type Key, nodeKey } from "../../base/key.ts";
 import { TransientMap } from "../../base/transient-map.ts";
-import { type Commit, type CommitId, decodeCommit, isAfter, NO_SERIAL, type Serial } from "../../codec/joint.ts";
+import {
+  type Commit,
+  type CommitId,
+  decodeCommit,
+  isAfter,
+  type KeptAnswer,
+  NO_SERIAL,
+  type Serial,
+} from "../../codec/joint.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import { hasVote } from "../../paxos/quorum.ts";
 import type { Store } from "../../storage/store.ts";
@@ -37,6 +45,7 @@ export interface Remembered extends Staged {
   readonly slot: number;
   /** The commit. Null if it was settled before the start. */
   readonly bytes: Uint8Array | null;
+  readonly answer: KeptAnswer | undefined;
   /** The loss numbers that it names. Empty if it was settled before the start. */
   readonly losses: readonly number[];
   /** The batch with its record. */
@@ -112,6 +121,11 @@ export function commitOf({ bytes }: Remembered): Commit | null {
 
 export function nameOf({ coordinator, incarnation, sequence }: CommitId): string {
   return `${sequence} ${coordinator} ${incarnation}`;
+}
+
+/** What the replica keeps of it. */
+function sizeOf({ bytes, answer }: Commit | Remembered): number {
+  return (bytes?.length ?? 0) + (answer?.bytes.length ?? 0);
 }
 
 function later(a: Serial, b: Serial): Serial {
@@ -204,6 +218,13 @@ export class Ledger {
     return this.#commits.get(nameOf(id));
   }
 
+  /** The answer to the origin of a transaction whose decision has committed here. Its aborted tries have other answers (G8). */
+  keptAnswerOf(transaction: string): Uint8Array | null {
+    for (const { answer, verdict } of this.#commits.values())
+      if (verdict === "commit" && answer?.transaction === transaction) return answer.bytes;
+    return null;
+  }
+
   #marksOf(coordinator: ReplicaId): Marks {
     return this.#marks[coordinator] as Marks; // the codec has checked the number
   }
@@ -214,13 +235,13 @@ export class Ledger {
   }
 
   /** While a member cannot settle, the commits must not fill the memory and the disks of the others. */
-  hasRoomFor({ bytes }: Commit): boolean {
-    return this.#bytes + bytes.length <= this.#mostBytes;
+  hasRoomFor(commit: Commit): boolean {
+    return this.#bytes + sizeOf(commit) <= this.#mostBytes;
   }
 
   /** The part of the ledger that the commit takes, of its slots or of its bytes. */
-  shareOf({ bytes }: Commit): number {
-    return Math.max(1 / SLOTS, bytes.length / this.#mostBytes);
+  shareOf(commit: Commit): number {
+    return Math.max(1 / SLOTS, sizeOf(commit) / this.#mostBytes);
   }
 
   /** The commit exists, so it will have to be settled. */
@@ -245,9 +266,10 @@ export class Ledger {
     const bytes = commit?.bytes ?? null;
     const losses = commit?.losses ?? [];
     const stage = commit === null ? "settled" : "held";
-    const remembered: Remembered = { id, members, slot, bytes, losses, token: 0, stage, verdict: null };
+    const answer = commit?.answer;
+    const remembered: Remembered = { id, members, slot, bytes, answer, losses, token: 0, stage, verdict: null };
     this.#commits.set(nameOf(id), remembered);
-    this.#bytes += bytes?.length ?? 0;
+    this.#bytes += sizeOf(remembered);
     this.see(id);
     return remembered;
   }
@@ -420,11 +442,11 @@ export class Ledger {
 
   #forgetFinished(): void {
     for (const remembered of [...this.#commits.values()]) {
-      const { id, members, slot, bytes } = remembered;
+      const { id, members, slot } = remembered;
       if (isAfter(id, this.finishedThrough(id.coordinator, members))) continue;
       enterStage(remembered, "finished");
       this.#commits.delete(nameOf(id));
-      this.#bytes -= bytes?.length ?? 0;
+      this.#bytes -= sizeOf(remembered);
       this.#outdated.push(slot);
     }
   }

@@ -2,28 +2,30 @@
  * A register: an ordinary key of the group, which decides each commit that not all replicas have held (J3). The first verdict
  * that is written counts. It also decides each share, which can be "sure" before that (G2). One write takes all proposals that have gathered.
  */
+import { assert } from "../../base/assert.ts";
 import { clusterKey, type Key } from "../../base/key.ts";
-import {
-  type Commit,
-  type CommitId,
-  decodeVerdicts,
-  encodeVerdicts,
-  type Ruling,
-  type Verdict,
-  type VerdictRun,
-} from "../../codec/joint.ts";
+import { PROTOCOL_19 } from "../../base/levels.ts";
+import { type Commit, isAfter, type Ruling, type Serial, type Verdict } from "../../codec/joint.ts";
+import { decodeVerdicts, encodeVerdicts, type VerdictRun } from "../../codec/verdicts.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import { countVotes, hasVote, majorityOf } from "../../paxos/quorum.ts";
 import { IGNORE_REPLIES } from "../../values/keys.ts";
 import { NO_EXPIRY, type ReadOutcome, type WriteOutcome } from "../../values/operation.ts";
 import type { JointHost } from "./host.ts";
 import type { Ledger } from "./ledger.ts";
+import { compacted, partAfter, rulingOn, runOf } from "./verdict-runs.ts";
 
 /**
  * A store that is short of space takes only a small register (D12). So a write then adds only the oldest verdicts, and a
  * later one leaves them out when their commits are finished.
  */
 const PROPOSALS_WITHOUT_SPACE = 8;
+
+/**
+ * While the verdicts of unfinished commits take more bytes, their coordinator begins no further commit. A full store takes twice
+ * as much, so the commits under way still get their verdicts there, even if a dead member lets none finish (J6).
+ */
+const CROWDED_BYTES = 256;
 
 /** A message names at most so many keys of a commit. */
 const NAMED_KEYS = 5;
@@ -78,6 +80,8 @@ export class Verdicts {
   readonly #proposals = new Map<Commit, Ruling>();
   /** Any past state is safe, because a write has the condition of its version. Null: it is known to be outdated. */
   #state: State | null = null;
+  /** The size of the last value that this replica has proposed. */
+  #bytes = 0;
   #isBusy = false;
 
   /** `commit`: any one that this register decides. */
@@ -89,8 +93,29 @@ export class Verdicts {
     this.#key = registerOf(commit);
   }
 
+  #decides({ id, members }: Commit): boolean {
+    return id.coordinator === this.#coordinator && members === this.#members;
+  }
+
+  /** The listed form is too large for this limit, which contended keys would meet all the time. */
+  isCrowdedFor(commit: Commit): boolean {
+    if (this.#bytes <= CROWDED_BYTES || !this.#decides(commit) || this.#host.context.level < PROTOCOL_19) return false;
+    const runs = this.#state?.runs.flatMap((run) => this.unfinished(run)) ?? [];
+    this.#bytes = encodeVerdicts(this.compacted(runs), "packed").length;
+    return this.#bytes > CROWDED_BYTES;
+  }
+
   /** The verdict, which can be another one, comes as a message of this replica to itself. */
   propose(commit: Commit, verdict: Ruling): void {
+    assert(this.#decides(commit), "one register decides a commit (J3)");
+    assert(
+      commit.intents !== null || verdict === "commit" || verdict === "abort",
+      "only a share gets another ruling (G2)",
+    );
+    assert(
+      isAfter(commit.id, this.#finishedThrough()),
+      "nobody proposes after the register may have dropped the verdict (J6)",
+    );
     if ((this.#proposals.get(commit) ?? "sure") === "sure") this.#proposals.set(commit, verdict);
   }
 
@@ -147,14 +172,21 @@ export class Verdicts {
   }
 
   #write({ version, runs: before }: State): void {
-    const runs = before.flatMap((run) => this.unfinished(run));
     const proposals = [...this.#proposals].sort(([a], [b]) => a.id.sequence - b.id.sequence);
-    const { space } = this.#host.context;
+    const { space, level } = this.#host.context;
     const most = space.mayPropose && space.hasEnough ? Infinity : PROPOSALS_WITHOUT_SPACE;
-    for (const [{ id }, verdict] of proposals.slice(0, most)) addTo(runs, id, verdict);
+    const added = proposals.slice(0, most).map(([{ id }, verdict]) => {
+      const found = rulingOn(id, before);
+      assert(found === null || found === "sure", "the first verdict counts (J3)");
+      assert(found === null || verdict !== "abort", "a share that is sure is not aborted (G2)");
+      return runOf(id, verdict);
+    });
+    const runs = this.compacted(before.flatMap((run) => this.unfinished(run)).concat(added));
+    const value = encodeVerdicts(runs, level >= PROTOCOL_19 ? "packed" : "listed");
+    this.#bytes = value.length;
     const operation = {
       kind: "set",
-      value: encodeVerdicts(runs),
+      value,
       expiryMs: NO_EXPIRY,
       condition: { kind: "version", version },
       returnOld: false,
@@ -169,12 +201,24 @@ export class Verdicts {
 
   /** The part of the run for which a holder may still ask (J6). */
   unfinished(run: VerdictRun): VerdictRun[] {
-    const { incarnation, sequence } = this.#ledger.finishedThrough(this.#coordinator, this.#members);
-    if (incarnation !== run.incarnation) return incarnation < run.incarnation ? [run] : [];
-    return sequence < run.last ? [{ ...run, first: Math.max(run.first, sequence + 1) }] : [];
+    return partAfter(this.#finishedThrough(), run);
+  }
+
+  #finishedThrough(): Serial {
+    return this.#ledger.finishedThrough(this.#coordinator, this.#members);
+  }
+
+  /** A commit that has committed without its register could get no other verdict there (J3). */
+  compacted(runs: readonly VerdictRun[]): VerdictRun[] {
+    const coordinator = this.#coordinator;
+    return compacted(
+      runs,
+      ({ incarnation, sequence }) => this.#ledger.get({ coordinator, incarnation, sequence })?.verdict === "commit",
+    );
   }
 
   #continue(state: State | null): void {
+    assert(this.#isBusy, "a register has one read or write at a time");
     this.#state = state;
     this.#isBusy = false;
     this.advance();
@@ -184,22 +228,4 @@ export class Verdicts {
     this.#proposals.clear();
     this.#state = null;
   }
-}
-
-function covers({ incarnation, first, last }: VerdictRun, id: CommitId): boolean {
-  return id.incarnation === incarnation && id.sequence >= first && id.sequence <= last;
-}
-
-/** A verdict takes the place of "sure", whose run stays. */
-function rulingOn(id: CommitId, runs: readonly VerdictRun[]): Ruling | null {
-  const all = runs.filter((run) => covers(run, id));
-  return (all.find(({ verdict }) => verdict !== "sure") ?? all[0])?.verdict ?? null;
-}
-
-function addTo(runs: VerdictRun[], { incarnation, sequence }: CommitId, verdict: Ruling): void {
-  const at = runs.findLastIndex(
-    (run) => run.last + 1 === sequence && run.incarnation === incarnation && run.verdict === verdict,
-  );
-  const run = { incarnation, first: runs[at]?.first ?? sequence, last: sequence, verdict };
-  runs[at < 0 ? runs.length : at] = run;
 }

@@ -77,7 +77,7 @@ describe("with one node dead", () => {
     });
   });
 
-  it("does not write the verdicts that wait for it again, so a full store can take later ones (J6)", () => {
+  it("keeps the verdicts that wait for it small enough for a full store, and does not write them again (J6)", () => {
     inScene((scene) => {
       scene.stops = /^n3>|>n3/;
       const commit = (): string => scene.answerOf(scene.commit("n1", [overwrites(A), overwrites(B)]));
@@ -86,7 +86,8 @@ describe("with one node dead", () => {
         propose(one, one.id.sequence % 2 === 0 ? verdict : "abort"),
       )();
       try {
-        for (let count = 0; count < 80; count++) expect(commit()).toBe("ok");
+        const outcomes = Array.from({ length: 140 }, commit);
+        expect([...new Set(outcomes)], "further commits would need further verdicts").toEqual(["ok", "declined"]);
       } finally {
         abortsEverySecond();
       }
@@ -95,7 +96,7 @@ describe("with one node dead", () => {
       expect(commit()).toBe("ok");
       const [waiting, later] = [registerBytes(scene, 7), registerBytes(scene, 3)];
       expect(waiting).toBeGreaterThan(later);
-      expect([waiting, later].map((bytes) => isSmallOfCluster(clusterKey(""), bytes))).toEqual([false, true]);
+      expect([waiting, later].map((bytes) => isSmallOfCluster(clusterKey(""), bytes))).toEqual([true, true]);
     });
   });
 

@@ -79,8 +79,8 @@ function freezesBesideHold(isKind: (part: KeyPart) => boolean): Apply {
 }
 
 function needsNoRegister(least: (replicas: number) => number): Apply {
-  return around(Coordinator, "isUnanimous", (_real, [{ holders, verdict, commit }]) => {
-    return countVotes(holders) >= least(commit.losses.length) && verdict !== "abort";
+  return around(Coordinator, "isUnanimous", (_real, [{ holders, stage, commit }]) => {
+    return countVotes(holders) >= least(commit.losses.length) && stage !== "aborting";
   });
 }
 
@@ -195,7 +195,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
     "unanimous-after-abort",
     "J3",
     scenes.refusedThenHeld,
-    around(Coordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, verdict: null })),
+    around(Coordinator, "isUnanimous", (isUnanimous, [round]) => isUnanimous({ ...round, stage: "collecting" })),
   ],
   [
     "commits-by-minority",

@@ -1,5 +1,6 @@
 /** Watches all joint commits of a run, and disturbs their messages: connections alone neither repeat nor reorder any. */
 import type { Commit, Verdict } from "../../../../src/codec/joint.ts";
+import { countVotes } from "../../../../src/paxos/quorum.ts";
 import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { JointCommits } from "../../../../src/replica/joint/joint-commits.ts";
@@ -50,7 +51,7 @@ export function checkVerdicts(world: Pick<World, "report" | "count" | "log">): (
       world.count(
         verdict === "abort"
           ? "aborted commits"
-          : round.verdict === null
+          : countVotes(round.holders) === round.commit.losses.length
             ? "unanimous commits"
             : "commits by a majority",
       );

@@ -67,8 +67,12 @@ function countShares(world: World): (() => () => void)[] {
     }),
     around(Coordinator, "onVerdict", (onVerdict, [round, verdict]) => {
       if (round.commit.intents !== null) world.count(`share: ${verdict}`);
-      if (round.verdict === "sure") world.count("share: sure");
       return onVerdict(round, verdict);
+    }),
+    around(Coordinator, "count", (count, [round]) => {
+      const found = count(round);
+      if (found === "sure") world.count("share: sure");
+      return found;
     }),
   ];
 }
