@@ -3,6 +3,7 @@
  * `failed` and returns zeros, and the caller checks that once at the end.
  */
 import { assert } from "./assert.ts";
+import { LONG_NAME } from "./hash.ts";
 
 const MAX_SAFE = Number.MAX_SAFE_INTEGER;
 
@@ -162,7 +163,8 @@ export class ByteWriter {
     this.#reserve(value.length);
     const bytes = this.#bytes;
     const at = this.#length;
-    for (let i = 0; i < value.length; i++) bytes[at + i] = value.charCodeAt(i);
+    if (value.length >= LONG_NAME) bufferOf(bytes, at, value.length).write(value, "latin1");
+    else for (let i = 0; i < value.length; i++) bytes[at + i] = value.charCodeAt(i);
     this.#length = at + value.length;
   }
 
@@ -326,7 +328,12 @@ export function shortText(bytes: Uint8Array, from: number, to: number): string |
   return to - from <= SHORT_TEXT ? textOf(bytes, from, to) : null;
 }
 
+function bufferOf({ buffer, byteOffset }: Uint8Array, from: number, length: number): Buffer {
+  return Buffer.from(buffer, byteOffset + from, length);
+}
+
 function textOf(bytes: Uint8Array, from: number, to: number): string {
+  if (to - from >= LONG_NAME) return bufferOf(bytes, from, to - from).toString("latin1");
   let text = "";
   while (from < to) {
     const codes = CODES[Math.min(to - from, MOST_CODES)] ?? [];

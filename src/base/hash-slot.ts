@@ -4,6 +4,7 @@
  * only the tag is hashed. Source: the Redis Cluster specification, "Key distribution model" and "Hash tags".
  */
 
+import { LONG_NAME, remembering } from "./hash.ts";
 import { isPageKey, type Key } from "./key.ts";
 
 export const SLOTS = 16_384;
@@ -27,6 +28,12 @@ export function slotOfKey(key: Uint8Array): number {
 
 /** The slot of a key in its internal form: one character per byte, after the letter of its namespace. */
 export function slotOfName(name: Key): number {
+  return name.length < LONG_NAME ? computeSlot(name) : slotOfLongName(name);
+}
+
+const slotOfLongName = remembering(computeSlot);
+
+function computeSlot(name: Key): number {
   if (isPageKey(name)) return ((name.charCodeAt(1) << 8) | name.charCodeAt(2)) % SLOTS;
   const open = name.indexOf("{", 1);
   const close = open < 0 ? -1 : name.indexOf("}", open + 1);

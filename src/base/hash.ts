@@ -6,6 +6,34 @@
 /** From this length on, reading whole words saves more than a DataView costs. */
 const VIEW_BYTES = 512;
 
+/** From this length on, JavaScript reads a name far more slowly than V8 copies it, or finds it in a map. */
+export const LONG_NAME = 256;
+/** V8 hashes longer strings by their length alone, so a map would compare each with all others. */
+const LONGEST_HASHED = 16_383;
+/** The names whose hashes are remembered have at most this size together. Then all are forgotten. */
+const REMEMBERED_BYTES = 8 << 20;
+
+/**
+ * `compute` with a memory of its recent results. A key is hashed again for each of its messages. For many long names that
+ * would take longer than a retry timeout, so each repeated message would cause further ones.
+ */
+export function remembering<Name extends string>(compute: (name: Name) => number): (name: Name) => number {
+  const results = new Map<Name, number>();
+  let bytes = 0;
+  const add = (name: Name): number => {
+    bytes += name.length;
+    return compute(name);
+  };
+  return (name) => {
+    if (name.length > LONGEST_HASHED) return compute(name);
+    if (bytes > REMEMBERED_BYTES) {
+      results.clear();
+      bytes = 0;
+    }
+    return results.getOrInsertComputed(name, add);
+  };
+}
+
 function scramble(h: number): number {
   h = Math.imul(h ^ (h >>> 16), 0x7feb352d);
   h = Math.imul(h ^ (h >>> 15), 0x846ca68b);
@@ -41,6 +69,12 @@ export function hashBytes(bytes: Uint8Array): number {
 
 /** 32-bit hash of a key (one character per byte). */
 export function hashKey(key: string): number {
+  return key.length < LONG_NAME ? computeHash(key) : hashOfLongKey(key);
+}
+
+const hashOfLongKey = remembering(computeHash);
+
+function computeHash(key: string): number {
   let h = 0x811c9dc5 ^ key.length;
   for (let i = 0; i < key.length; i++) {
     h = Math.imul(h ^ key.charCodeAt(i), 0x01000193);

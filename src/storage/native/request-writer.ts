@@ -5,6 +5,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
+import { LONG_NAME } from "../../base/hash.ts";
 import { LAYOUT } from "./layout.ts";
 import { HEADER_BYTES, MAX_DUE_SECOND } from "../store.ts";
 
@@ -116,8 +117,15 @@ export class RequestWriter {
   }
 }
 
+const ABOVE_A_BYTE = /[\u0100-\uffff]/;
+
 /** Writes a key into a buffer with enough space. */
 export function writeKey(bytes: Uint8Array, at: number, key: Key): void {
+  if (key.length >= LONG_NAME) {
+    assert(!ABOVE_A_BYTE.test(key), "every character of a key is a byte");
+    Buffer.from(bytes.buffer, bytes.byteOffset + at, key.length).write(key, "latin1");
+    return;
+  }
   let all = 0;
   for (let i = 0; i < key.length; i++) {
     const code = key.charCodeAt(i);
