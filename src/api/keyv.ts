@@ -5,6 +5,7 @@
  */
 import type { KvStore } from "../kv/storage.ts";
 import { refuseSurplus } from "../kv/no-options.ts";
+import { clearing, spare } from "./running-clears.ts";
 
 /** What Keyv calls. It sets `namespace`. */
 export interface KeyvAdapter {
@@ -43,6 +44,8 @@ export function keyvAdapter(store: KvStore): KeyvAdapter {
   // oxlint-disable-next-line prefer-rest-params -- a rest parameter would let the compiler accept them
   refuseSurplus("keyvAdapter", arguments, 1);
   let isVersion6 = false;
+  // The store lists their keys only when they have ended.
+  const unfinished = new Set<Promise<void>>();
   // Keyv's own prefix can be switched off, and `clear` must find exactly the keys of this namespace. Version 6 has neither
   // that prefix nor the default namespace, so both are added for it.
   const stored = (key: string): string => {
@@ -71,20 +74,34 @@ export function keyvAdapter(store: KvStore): KeyvAdapter {
       const value = await store.get(stored(key));
       return value === null ? undefined : Buffer.from(value).toString();
     },
-    set: (key, value, ttlMs) =>
-      store.put(stored(key), value, typeof ttlMs === "number" ? { ttlMs: Math.max(1, ttlMs) } : {}),
+    set: (key, value, ttlMs) => {
+      spare(store, stored(key));
+      const put = store.put(stored(key), value, typeof ttlMs === "number" ? { ttlMs: Math.max(1, ttlMs) } : {});
+      unfinished.add(put);
+      return put.finally(() => unfinished.delete(put));
+    },
     delete: async (key) => {
       const existed = store.has(stored(key));
       await store.delete(stored(key));
       return existed;
     },
-    clear: async () => {
-      const keys: Uint8Array[] = [];
-      for await (const key of store.keys({ prefix: stored("") })) {
-        if (keys.push(key) === CLEARED_AT_ONCE) await Promise.all(keys.splice(0).map((one) => store.delete(one)));
-      }
-      await Promise.all(keys.map((one) => store.delete(one)));
-    },
+    clear: () =>
+      clearing(store, async (isSpared) => {
+        const keys: Uint8Array[] = [];
+        const deleteListed = (): Promise<unknown> =>
+          Promise.all(
+            keys
+              .splice(0)
+              .filter((key) => !isSpared(key))
+              .map((key) => store.delete(key)),
+          );
+        const prefix = stored("");
+        await Promise.allSettled(unfinished);
+        for await (const key of store.keys({ prefix })) {
+          if (keys.push(key) === CLEARED_AT_ONCE) await deleteListed();
+        }
+        await deleteListed();
+      }),
   };
   // Only Keyv 6 asks for this, before its first call.
   return Object.defineProperty(adapter, "capabilities", { get: () => void (isVersion6 = true) });

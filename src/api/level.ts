@@ -16,6 +16,7 @@ import { type KvStore, openStore, type Snapshot, StoreError, type StoreOptions }
 import { readText } from "../storage/places/read-text.ts";
 import { queueMicrotask, setImmediate } from "../storage/real-timers.ts";
 import { takeArgumentsAtOnce, withOwnBytes } from "./level/arguments.ts";
+import { clearing, spare } from "./running-clears.ts";
 
 /** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
 export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}
@@ -35,15 +36,17 @@ const MANIFEST = {
   explicitSnapshots: true,
 };
 const LEVEL_NAMES = { keyEncoding: true, valueEncoding: true, createIfMissing: true, errorIfExists: true } as const;
+/** Any other option may be meant as a bound, without which `clear` would delete too much. Those from `keys` on have no effect. */
+const CLEAR_NAMES = Object.fromEntries(
+  ["gt", "gte", "lt", "lte", "reverse", "limit", "keyEncoding", "snapshot"]
+    .concat(["keys", "values", "valueEncoding", "signal", "sync", "fillCache", "highWaterMarkBytes"])
+    .map((name) => [name, true]),
+);
 const CLEARED_AT_ONCE = 512;
 const READ_AT_ONCE = 1024;
 
 function hasLevelDb(directory: string): boolean {
   return readText(join(directory, "CURRENT"))?.startsWith("MANIFEST-") === true;
-}
-
-function nameOf(key: Uint8Array): string {
-  return Buffer.from(key).toString("latin1");
 }
 
 /** A Level database in the directory `location`. It opens by itself. */
@@ -57,8 +60,6 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   /** Calls that take several steps. Closing waits for them. */
   readonly #running = new Set<Promise<unknown>>();
   #batches = 0;
-  /** For each running `clear`, the stored keys that were written since it began, with one character per byte. */
-  readonly #spared = new Set<Set<string>>();
 
   /**
    * Opens the database in the directory `location`, or creates it.
@@ -217,21 +218,20 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
   }
 
   #spare({ type, key }: Operation): void {
-    if (type === "put") for (const spared of this.#spared) spared.add(nameOf(storedKey(key)));
+    if (type === "put") spare(this.store, storedKey(key));
   }
 
   /** @internal */
   _clear(options: LevelRange): Promise<void> {
-    const spared = new Set<string>();
-    this.#spared.add(spared);
-    return this.#track(this.#clear(withOwnBytes(options), spared).finally(() => this.#spared.delete(spared)));
+    refuseUnknownOptions<object>("clear", options, CLEAR_NAMES);
+    return this.#track(clearing(this.store, (isSpared) => this.#clear(withOwnBytes(options), isSpared)));
   }
 
   /**
    * A snapshot of the whole range would have to keep every deleted value. So each step lists its keys in a new one. With
    * a limit, one step lists all, because later writes must not change which keys are the first.
    */
-  async #clear(options: LevelRange, spared: ReadonlySet<string>): Promise<void> {
+  async #clear(options: LevelRange, isSpared: (key: Uint8Array) => boolean): Promise<void> {
     let range = rangeOf(options);
     const hasLimit = Number.isFinite(range.limit);
     for (;;) {
@@ -239,7 +239,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
       const entries = await this.#withSnapshot(options, (snapshot) => snapshot.range(step).toArray());
       for (let at = 0; at < entries.length; at += CLEARED_AT_ONCE) {
         await this.store.drain();
-        const old = entries.slice(at, at + CLEARED_AT_ONCE).filter(({ key }) => !spared.has(nameOf(key)));
+        const old = entries.slice(at, at + CLEARED_AT_ONCE).filter(({ key }) => !isSpared(key));
         await Promise.all(old.map(({ key }) => this.store.delete(key)));
       }
       if (hasLimit || entries.length < CLEARED_AT_ONCE) return;

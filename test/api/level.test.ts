@@ -126,6 +126,30 @@ it("stores the entries of Keyv with their expiry, and clears one namespace", asy
   expect([await users.get("a"), await pages.get("a")]).toEqual([undefined, 1]);
 });
 
+it("lets Keyv's clear delete the earlier writes, and no later one", async () => {
+  const store = await openStore({ path: temporaryDirectory(), size: "16MiB" });
+  onTestFinished(() => store.close());
+  const [one, other] = [keyvAdapter(store), keyvAdapter(store)];
+  await Promise.all(Array.from({ length: 1200 }, (_, at) => one.set(`ä${at}`, "old")));
+  const earlier = one.set("earlier", "old");
+  const cleared = one.clear();
+  await Promise.all([earlier, cleared, one.set("ä0", "new"), other.set("ä999", "new"), one.set("later", "new")]);
+  expect(await Array.fromAsync(one.iterator())).toEqual(["later", "ä0", "ä999"].map((key) => [key, "new"]));
+});
+
+it.each([{ prefix: "a" }, { start: "a", end: "b" }, { gte: "a", LT: "b" }])(
+  "refuses to clear %o of Level",
+  async (bounds) => {
+    const db = new PlogLevel(temporaryDirectory(), { size: "16MiB" });
+    onTestFinished(() => db.close());
+    const people = db.sublevel("people");
+    await people.put("z", "stays");
+    for (const level of [db, people])
+      await expect(level.clear(bounds as object)).rejects.toThrow(/clear has no option/);
+    expect(await people.get("z")).toBe("stays");
+  },
+);
+
 /** The path of its module. The dependency is Keyv 6, so .ci/run installs this one. */
 const { KEYV_5 = "" } = process.env;
 
