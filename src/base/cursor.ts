@@ -328,7 +328,15 @@ export function shortText(bytes: Uint8Array, from: number, to: number): string |
   return to - from <= SHORT_TEXT ? textOf(bytes, from, to) : null;
 }
 
-function bufferOf({ buffer, byteOffset }: Uint8Array, from: number, length: number): Buffer {
+interface Latin1View {
+  toString(encoding: "latin1"): string;
+  write(text: string, encoding: "latin1"): number;
+}
+
+/** The language itself has no quick conversion of long texts with one character per byte. */
+declare const Buffer: { from(buffer: ArrayBufferLike, offset: number, length: number): Latin1View };
+
+function bufferOf({ buffer, byteOffset }: Uint8Array, from: number, length: number): Latin1View {
   return Buffer.from(buffer, byteOffset + from, length);
 }
 
