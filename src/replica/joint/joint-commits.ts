@@ -19,6 +19,7 @@ import {
 } from "../../codec/joint.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import { isAside } from "../../paxos/context.ts";
+import { MAX_SMALL_BYTES } from "../../paxos/learner.ts";
 import { hasVote } from "../../paxos/quorum.ts";
 import type { JointRequest } from "../../values/joint-request.ts";
 import { Admission } from "./admission.ts";
@@ -38,6 +39,8 @@ import { contradictionOf, registerOf, Verdicts } from "./verdicts.ts";
 const SETTLE = { ticks: 200, share: 1 / 8, idleTicks: 1000 } as const;
 /** Further commits of peers are refused. */
 const MAX_QUEUED = 1024;
+/** Without headroom, small entries are written only while all holds together have at most this size. */
+const MOST_BYTES_IN_RESERVE = 64 << 10;
 /** A wait that no message ends is examined again after this time. */
 const LOOK_TICKS = 2;
 
@@ -323,10 +326,13 @@ export class JointCommits {
     else this.#dueTick = Math.min(this.#dueTick, context.tick + context.retryTimeoutTicks);
   }
 
-  /** A batch that the store refuses would end the node. So the entries also wait until merge has made room (D12). */
+  /** A batch that the store refuses would end the node. So entries wait until merge has made room, unless its reserve takes them (D12). */
   #mayWrite(hold: Hold): boolean {
     const { context, store } = this.#host;
-    return !this.holds.waitsForFreeze(hold) && (context.space.hasEnough || store.headroomBytes() > 0);
+    if (this.holds.waitsForFreeze(hold)) return false;
+    if (context.space.hasEnough || store.headroomBytes() > 0) return true;
+    const areSmall = hold.parts.every(({ entry }) => (entry?.bytes.length ?? 0) <= MAX_SMALL_BYTES);
+    return areSmall && this.holds.bytes <= MOST_BYTES_IN_RESERVE;
   }
 
   #end({ remembered, hold }: Pending, isCommitted: boolean): void {
