@@ -9,6 +9,7 @@ import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.t
 import type { WallClocks } from "../group/wall-clocks.ts";
 import { AimedCrashes } from "./aimed-crashes.ts";
 import { DISK_FAULTS, DiskFaults } from "./disk-faults.ts";
+import { fillAbruptly, HEADROOMS } from "./full-store.ts";
 import type { NodesPlan, World } from "./profile.ts";
 
 export const NODE_FAULTS = [
@@ -305,6 +306,8 @@ export class Faults {
         return this.#undoLater(() => (host.slowness = 1));
       case "disk-lost":
         return this.#loseDisk(this.#disks?.expendable ?? host);
+      case "disk-full":
+        return this.#fillDisks(host);
       case "stall":
         return this.#stall(process);
       case "restart-storm":
@@ -324,6 +327,15 @@ export class Faults {
       default:
         if (this.#disks?.strikes.strike(kind) !== true) this.#cut(host, kind);
     }
+  }
+
+  /** Machines of one kind tend to fill at the same time. */
+  #fillDisks(host: Host): void {
+    const { members, hits } = this.#cluster;
+    const hosts = this.#random.chance(0.7) ? members.filter(() => this.#random.chance(0.8)) : [host];
+    const headroomBytes = oneOf(this.#random, HEADROOMS);
+    hits.hit("disk-full", hosts.length);
+    this.#undoLater(...hosts.map((one) => fillAbruptly(one, headroomBytes)));
   }
 
   /** Only some connections are hit, so messages between two nodes can overtake each other. */

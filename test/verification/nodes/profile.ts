@@ -21,6 +21,8 @@ export interface Profile {
   readonly mustOccur?: readonly string[];
   /** Patches of the product that only count. They hold during a run, and each returns the function that removes it. */
   readonly probes?: (world: World) => readonly (() => () => void)[];
+  /** Has the cluster to itself, after the last reads of the workload. It may run the time, and stop and start nodes. */
+  readonly epilogue?: ((world: World) => void) | undefined;
   readonly seedsForAll?: number;
   /** The seed of the short tests, by default 1. */
   readonly cheapSeed?: number;
@@ -59,6 +61,8 @@ export interface NodesPlan {
   /** Changes end in two or three groups instead of eight, and slots move in large ranges. Such a run costs a third. */
   readonly isCoarse: boolean;
   readonly faults: readonly FaultKind[];
+  /** Besides these faults, stores become full at once (full-store.ts). */
+  readonly fillsStores?: boolean;
   /** Average time between two faults. */
   readonly faultEveryMs: number;
   /** Most faults strike the newest machine, again and again. */

@@ -74,7 +74,9 @@ function drawPlan(random: Random, profile: Profile, options: NodesRunOptions): N
   };
   const own = profile.plan?.(random);
   const plan = { ...drawn, ...own, ...options, tuning: { ...drawn.tuning, ...own?.tuning, ...options.tuning } };
-  return { ...plan, faults: plan.faults.filter((kind) => options.without?.includes(kind) !== true) };
+  const fills = plan.fillsStores === true && options.faults === undefined && plan.faults.length > 0;
+  const faults: readonly FaultKind[] = fills ? [...plan.faults, "disk-full"] : plan.faults;
+  return { ...plan, faults: faults.filter((kind) => options.without?.includes(kind) !== true) };
 }
 
 function drawHardware(
@@ -116,6 +118,7 @@ class Run implements World {
   readonly #faults: Faults;
   readonly #operator: Operator;
   readonly #workload: Workload;
+  readonly #epilogue: Profile["epilogue"];
   readonly #clients: Clients;
 
   constructor(profile: Profile, seed: number, options: NodesRunOptions) {
@@ -146,6 +149,7 @@ class Run implements World {
     );
     this.#operator = new Operator(this.cluster, new Random(random.next32()), this.plan.isCoarse);
     this.#workload = profile.workload(this);
+    this.#epilogue = profile.epilogue;
     this.#clients = new Clients(this, this.#workload);
   }
 
@@ -253,6 +257,10 @@ class Run implements World {
     this.#await(() => cluster.whyNeeded());
     if (workload.finish !== undefined) this.#finish(workload.finish.bind(workload));
     this.#await(() => workload.waitsFor?.() ?? null);
+    if (this.#epilogue !== undefined && this.#violations.length === 0) {
+      this.#epilogue(this);
+      this.#await(() => (cluster.isServing ? cluster.whyNeeded() : "the cluster does not serve again"));
+    }
     this.#awaitAgreement();
     if (this.#violations.length === 0) workload.check();
   }

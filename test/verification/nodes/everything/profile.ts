@@ -11,6 +11,7 @@ import { around } from "../../swarm/mutants/replaced.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
 import { SMALL_STORES } from "../connections/ballast.ts";
 import { NODE_FAULTS } from "../faults.ts";
+import { drawOutage } from "../joint/outages.ts";
 import type { NodesPlan, Profile, World } from "../profile.ts";
 import { ShortLives } from "../short-lives.ts";
 import { checkSlotIndexes } from "./index-check.ts";
@@ -64,6 +65,7 @@ function plan(random: Random): Partial<NodesPlan> {
     hasEagerWriters: random.chance(0.7),
     starved: oneOf(random, [null, null, "flush", "flush", "flush", "collection", "repair", "expiry"] as const),
     pausesMoves: random.chance(0.7),
+    fillsStores: random.chance(0.3),
     clients: 2 + random.below(3),
     thinkMs: oneOf(random, [150, 400]),
     patienceMs: 2000 * DEFAULT_REPAIR.verifySeconds,
@@ -92,6 +94,7 @@ export const EVERYTHING: Profile = {
   plan,
   workload: (world) => new ShortLives(world, new EverythingWorkload(world)),
   probes,
+  epilogue: drawOutage,
   mustOccur: [
     ...["FLUSHDB", "ASYNC", "FLUSHALL", "MULTI", "backup", "collected key", "DISKFULL"],
     ...["burst of writes", "burst of deletions", "burst of expiring", "imported key", "indexed key"],

@@ -8,6 +8,7 @@ import { ShortLives } from "../short-lives.ts";
 import { drawCommits } from "../transactions/tuning.ts";
 import { TransactionWorkload } from "../transactions/workload.ts";
 import { JOINT_MUTANTS } from "./mutants.ts";
+import { drawOutage, OUTAGE_COUNTS } from "./outages.ts";
 import { checkVerdicts, disturbMessages, JOINT_COUNTS } from "./probes.ts";
 
 const ACTIONS = ["read", "read", "write", "write", "overwrite", "overwrite", "delete"] as const;
@@ -30,6 +31,7 @@ function plan(random: Random): Partial<NodesPlan> {
       { nodes: 6, changes: ["shrink"], thinkMs: 40 },
       { nodes: 3, changes: ["replace"], thinkMs: 30 },
     ]),
+    fillsStores: random.chance(0.4),
   };
 }
 
@@ -38,7 +40,9 @@ export const JOINT: Profile = {
   plan,
   workload: (world) => new ShortLives(world, new TransactionWorkload(world, ACTIONS)),
   probes: (world) => [...checkVerdicts(world), disturbMessages(world)],
+  epilogue: drawOutage,
   mustOccur: [
+    ...OUTAGE_COUNTS,
     ...JOINT_COUNTS,
     ...AIMED_COUNTS,
     "short life",

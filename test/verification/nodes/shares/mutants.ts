@@ -2,10 +2,12 @@
 import { WITHDRAWN } from "../../../../src/executor/transactions/commits.ts";
 import { isChange } from "../../../../src/executor/transactions/limits.ts";
 import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { countVotes } from "../../../../src/paxos/quorum.ts";
 import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { Holds } from "../../../../src/replica/joint/holds.ts";
 import { Recovery } from "../../../../src/replica/joint/recovery.ts";
+import { compacted } from "../../../../src/replica/joint/verdict-runs.ts";
 import { Verdicts } from "../../../../src/replica/joint/verdicts.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import { ignoresRegister } from "../joint/mutants.ts";
@@ -41,6 +43,8 @@ const endsBeforeDecision = around(Shares, "decide", (decide, [attempt], shares) 
   decide(attempt);
 });
 
+const loadsAwaitIntents = around(Transactions, "load", (load, [keys, how, done]) => load(keys, how, done, "ask"));
+
 const ROWS: readonly (readonly [name: string, rule: string, scenario: () => string | null, NodesMutant["apply"]])[] = [
   ["read-key-not-held", "G1", scenes.writeOfReadKey, holdsNoReadKey],
   ["read-key-gets-no-intent", "G1", scenes.writeOfReadKey, writesNoReadIntent],
@@ -58,6 +62,14 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ],
   ["ends-before-decision", "G5", scenes.lostDecision, endsBeforeDecision],
   ["drops-record-while-held", "G6", scenes.lostWord, around(Shares, "endShares", (_real, [, , onEnded]) => onEnded())],
+  ["keeps-no-answer", "G8", scenes.lostAnswer, around(Coordinator, "keepAnswer", (_real, [commit]) => commit)],
+  [
+    "register-has-gaps",
+    "J6",
+    scenes.longRegister,
+    around(Verdicts, "compacted", (_real, [runs]) => compacted(runs, () => false)),
+  ],
+  ["calls-share-their-fate", "C57", scenes.deadGroup, loadsAwaitIntents],
 ];
 
 export const SHARE_MUTANTS: readonly NodesMutant[] = ROWS.map(([name, rule, scenario, apply]) => ({

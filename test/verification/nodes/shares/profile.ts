@@ -14,6 +14,7 @@ import { SMALL_STORES } from "../connections/ballast.ts";
 import { CONNECTIONS } from "../connections/profile.ts";
 import { EVERYTHING } from "../everything/profile.ts";
 import { JOINT } from "../joint/profile.ts";
+import { GROUP_OUTAGE_COUNTS } from "../joint/outages.ts";
 import { checkVerdicts } from "../joint/probes.ts";
 import type { NodesPlan, Profile, World } from "../profile.ts";
 import { watchRunningProcess } from "../running-process.ts";
@@ -87,6 +88,7 @@ function withShares(name: string, base: Profile, mustOccur: readonly string[]): 
       return { ...plan, ...stores, ...drawCluster(random, plan), tuning: { ...plan.tuning, commits } };
     },
     workload: base.workload,
+    epilogue: base.epilogue,
     probes: (world) => [
       ...(base.probes?.(world) ?? []),
       ...(base === JOINT ? [] : checkVerdicts(world)),
@@ -101,7 +103,7 @@ export const SHARE_PROFILES: readonly Profile[] = [
   {
     ...withShares("shares", JOINT, [
       ...["several shares", "shares with guests", "shares without an answer"].map((kind) => `commits by ${kind}`),
-      ...[...AIMED_COUNTS, "restored holds", "testimony lost", "grow"],
+      ...[...AIMED_COUNTS, ...GROUP_OUTAGE_COUNTS, "restored holds", "testimony lost", "grow"],
     ]),
     mutants: SHARE_MUTANTS,
   },

@@ -1,9 +1,15 @@
 /** Scenes of commits by shares, each with the result that the rules demand. */
+import { type Key, userKey } from "../../../../src/base/key.ts";
+import { Random } from "../../../../src/base/random.ts";
 import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { REQUEST_MS } from "../../../../src/sim/nodes.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
-import { AMPLE_MS, reads, writes } from "../joint/scene.ts";
+import { fillAbruptly } from "../full-store.ts";
+import { besideDeadGroup, type Stage } from "../joint/outages.ts";
+import { AMPLE_MS, overwrites, reads, textOf, writes } from "../joint/scene.ts";
 import { DECIDED, inShareScene, READ, SHARED, type ShareScene } from "./scene.ts";
 
+const OTHER = userKey("{b}o");
 const BOTH = [writes(SHARED), writes(DECIDED)];
 /** The sweep ends all that a transaction has left within this time (T15). */
 const SWEPT_MS = 6000;
@@ -95,4 +101,63 @@ export const finishedByOthers = scenario("unknown,new,new", (scene) => {
   delayInquiries();
   for (const inquire of inquiries) scene.enter(scene.host("n1"), inquire);
   return `${scene.answerOf(answer)},${valuesOf(scene)}`;
+});
+
+function stageOf(cluster: ShareScene, seed: number, counted: string[]): Stage {
+  return { cluster, random: new Random(seed), requestMs: REQUEST_MS, count: (name) => void counted.push(name) };
+}
+
+/** The outage is repeated until it has left a key with an intent. */
+export const deadGroup = scenario("all succeed", (scene) => {
+  const counted: string[] = [];
+  for (let seed = 1; seed <= 10 && !counted.includes("key that waits for a dead group"); seed++) {
+    const wrong = besideDeadGroup(stageOf(scene, seed, counted));
+    if (wrong !== null) return wrong;
+    scene.until("the cluster serves", () => scene.isServing);
+    scene.run(AMPLE_MS);
+  }
+  return counted.includes("key that waits for a dead group") ? "all succeed" : "no key has kept an intent";
+});
+
+/** The coordinator of a decision dies with its answer. The pipeline has overwritten the value that its GET has found. */
+export const lostAnswer = scenario("old,OK,OK,null", (scene) => {
+  scene.set("n4", userKey("{a}k"), "old");
+  scene.serve();
+  scene.stopsCall = "joint-outcome";
+  const replies: string[] = [];
+  const line = scene.server("n1").connect((reply) => replies.push(textOf(reply)));
+  line.sendAtOnce([
+    ["GET", "{a}k"],
+    ["SET", "{a}k", "new"],
+    ["SET", "{b}k", "new"],
+    ["GET", "{a}none"],
+  ]);
+  scene.untilCallIsStopped();
+  scene.kill(scene.host("n4"));
+  scene.stopsCall = null;
+  scene.until("the pipeline is answered", () => replies.length === 4);
+  return replies.join();
+});
+
+/** n3 settles nothing, so the register keeps the verdicts of many shares, between commits that have needed none. */
+export const longRegister = scenario("new", (scene) => {
+  scene.stops = /n3>n. settled|n.>n3 settled/;
+  const commit = (...keys: Key[]): string =>
+    scene.answerOf(
+      scene.commit(
+        "n1",
+        keys.map((key) => overwrites(key)),
+      ),
+    );
+  for (let round = 0; round < 150; round++) {
+    if ([commit(READ, DECIDED), commit(READ, OTHER)].join() !== "ok,ok") return "a commit has failed";
+  }
+  scene.stopsCall = "joint";
+  const answer = scene.commit("n1", [writes(SHARED), overwrites(DECIDED)]);
+  scene.untilCallIsStopped();
+  for (const id of ["n1", "n2", "n3"]) fillAbruptly(scene.host(id), 0);
+  scene.kill(scene.host("n3"));
+  scene.deliverCalls("n4");
+  scene.answerOf(answer);
+  return scene.get("n2", SHARED);
 });
