@@ -147,3 +147,15 @@ describe("byte cursors", () => {
     expect([reader.u8(), reader.failed]).toEqual([5, false]);
   });
 });
+
+it.each([255, 256, 8000, 16_385])(
+  "writes and reads a name of %i bytes of any value, also within a larger buffer",
+  (length) => {
+    const name = String.fromCharCode(...Array.from({ length }, (_, at) => at % 256));
+    const out = new ByteWriter();
+    out.latin1(name);
+    out.u8(7);
+    const reader = new ByteReader(Uint8Array.of(1, ...out.view()).subarray(1));
+    expect([reader.latin1(), reader.u8(), reader.remaining]).toEqual([name, 7, 0]);
+  },
+);

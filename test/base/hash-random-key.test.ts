@@ -1,7 +1,7 @@
 /** Hashes, seeded random numbers, keys and assertions. Replicas compare the hashes and disks store them. */
 import { describe, expect, it } from "vitest";
 import { AssertionFailed, assert, unreachable } from "../../src/base/assert.ts";
-import { hashBytes, hashKey } from "../../src/base/hash.ts";
+import { hashBytes, hashKey, remembering } from "../../src/base/hash.ts";
 import {
   clientBytes,
   clusterKey,
@@ -111,4 +111,16 @@ it("gives long bytes at an odd offset the hashes that 0.6.0 has stored", () => {
   expect([511, 512, 515, 5998].map((length) => hashBytes(bytes.subarray(1, 1 + length)))).toEqual([
     6179765005427754, 1659640191653481, 4904015879161077, 7266118244689868,
   ]);
+});
+
+it("hashes a long name once, however many messages it has, and remembers only a bounded size", () => {
+  let computed = 0;
+  const hashOf = remembering((name: string) => (computed++, Number.parseInt(name, 10)));
+  const hashAll = (count: number): number[] =>
+    Array.from({ length: count }, (_, at) => hashOf(`${at}`.padEnd(8000, "k")));
+  expect(hashAll(400)).toEqual(hashAll(400));
+  expect(computed).toBe(400);
+  expect(hashAll(1200)).toEqual([...Array(1200).keys()]);
+  hashAll(1);
+  expect(computed).toBe(1201);
 });

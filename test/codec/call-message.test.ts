@@ -76,6 +76,7 @@ const message: fc.Arbitrary<CallMessage> = fc.oneof(
   }),
   fc.record({ type: is("end-share"), number, isCommitted: flag }),
   fc.record({ type: is("share-ended"), number, end: is("commit", "abort", "intents", "unknown") }),
+  fc.record({ type: is("recall-answer"), number, transaction: fc.string() }),
 );
 
 function encoded(one: CallMessage): Uint8Array {

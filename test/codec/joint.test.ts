@@ -11,6 +11,7 @@ import {
   type JointMessage,
   makeCommit,
   type Part,
+  withAnswer,
 } from "../../src/codec/joint.ts";
 import { decodeVerdicts, encodeVerdicts } from "../../src/codec/verdicts.ts";
 import { isAbsent } from "../../src/paxos/entry.ts";
@@ -47,10 +48,13 @@ const commit = fc
     intents,
   })
   .map(makeCommit);
+const commitWithAnswer = fc
+  .tuple(commit, fc.record({ transaction: fc.string(), bytes: fc.uint8Array() }, plain))
+  .map((both) => withAnswer(...both));
 
 const typed = <Type extends string>(type: Type) => fc.constant(type);
 const MESSAGES: Record<JointMessage["type"], fc.Arbitrary<JointMessage>> = {
-  hold: fc.record({ type: typed("hold"), commit }),
+  hold: fc.record({ type: typed("hold"), commit: fc.oneof(commit, commitWithAnswer) }),
   vote: fc.record({ type: typed("vote"), id, vote: fc.constantFrom("held", "older", "changed", "unfit") }),
   verdict: fc.record({ type: typed("verdict"), id, verdict }),
   inquiry: fc.record({ type: typed("inquiry"), id, loss: wide }),

@@ -1,6 +1,6 @@
 /** Other files take the free space of a machine at once. Only the store's reports change, so it refuses no batch by itself. */
 import type { Host } from "../../../src/sim/nodes.ts";
-import { all, replaced } from "../swarm/mutants/replaced.ts";
+import { replaced } from "../swarm/mutants/replaced.ts";
 
 /** What can be left for the values that are under way. */
 export const HEADROOMS = [0, 4 << 10, 64 << 10];
@@ -12,13 +12,13 @@ export function fillAbruptly({ process }: Host, headroomBytes: number): () => vo
   const store = process?.store ?? null;
   if (store === null || filled.has(store)) return () => undefined;
   filled.add(store);
-  const restore = all(
+  const restores = [
     replaced(store, "isOutOfSpace", () => () => true),
     replaced(store, "isLowOnSpace", () => () => true),
     replaced(store, "headroomBytes", (real) => () => Math.min(real.call(store), headroomBytes)),
-  )();
+  ];
   return () => {
     filled.delete(store);
-    restore();
+    for (const restore of restores) restore();
   };
 }

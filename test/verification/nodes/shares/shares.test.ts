@@ -6,7 +6,9 @@ import { OverwriteCommit } from "../../../../src/executor/overwrites.ts";
 import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
 import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
 import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Coordinator as JointCoordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
+import type { Keyspace } from "../../../../src/values/keyspace.ts";
 import { engineMedium } from "../../swarm/engine-medium.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { Words } from "../connections/server.ts";
@@ -172,7 +174,7 @@ describe.each(["n1", "n4"])("at %s", (id) => {
 
 it.each([
   ["is late, a GET waits for its value", true, /^old$/],
-  ["is lost, a GET is refused and not taken for absent", false, /^BUSY/],
+  ["is lost from all members, a GET is refused and not taken for absent", false, /^BUSY/],
 ])("if the answer of a decision %s (G4)", (_, isDelivered, expected) => {
   withServers((scene) => {
     expect(pipeline(scene, "n4", [["SET", "{a}read", "old"]])).toEqual(["OK"]);
@@ -192,6 +194,60 @@ it.each([
     scene.until("the pipeline is answered", () => replies.length === 3);
     expect(replies).toEqual(["OK", "OK", expect.stringMatching(expected)]);
     expect(pipeline(scene, "n5", [["MGET", "{a}", "{b}"]])).toEqual(["new,new"]);
+  });
+});
+
+it.each([1, 2])("calls that see their new stamps, %i on each pair of keys, wait for no other pair (C57)", (rivals) => {
+  inShareScene((scene) => {
+    const timeOf = (pairs: number): number => {
+      const [stamps, fromUs] = [new Set<string>(), scene.time.nowUs];
+      scene.enter(scene.host("n1"), ({ executor }) => {
+        for (let at = 0; at < pairs * rivals; at++) {
+          const keys = ["lock", "queue"].map((kind) => userKey(`{a}${kind} ${pairs} ${Math.floor(at / rivals)}`));
+          const run = (keyspace: Keyspace): string =>
+            keys.map((key) => (keyspace.setString(key, Uint8Array.of(at)), `${key} ${keyspace.stampOf(key)}`)).join();
+          executor.submit({ keys, access: "write", run }, (outcome) => {
+            if (outcome.status === "ok") stamps.add(outcome.result);
+          });
+        }
+      });
+      scene.until("each call has a stamp of its own", () => stamps.size === pairs * rivals);
+      return scene.time.nowUs - fromUs;
+    };
+    expect(timeOf(30)).toBeLessThan(4 * timeOf(1));
+  });
+});
+
+it("a holder gives the answer of no try but the one that has committed (G8)", () => {
+  withServers((scene) => {
+    const tries: Round[] = [];
+    const abortsFirstDecision = around(JointCoordinator, "onVote", (onVote, [round, from, vote]) => {
+      if (round.commit.answer !== undefined && !tries.includes(round)) tries.push(round);
+      onVote(round, from, round === tries[0] ? "older" : vote);
+    });
+    const marksFirstAnswer = around(JointCoordinator, "keepAnswer", (keepAnswer, [commit, request, answer]) => {
+      const seen = answer.seen.map(({ key }) => ({ key, content: null }));
+      return keepAnswer(
+        commit,
+        request,
+        tries.length === 0 && request.isRemote === true ? { ...answer, seen } : answer,
+      );
+    });
+    expect(pipeline(scene, "n4", [["SET", "{a}read", "old"]])).toEqual(["OK"]);
+    for (const patch of [abortsFirstDecision, marksFirstAnswer]) onTestFinished(patch());
+    scene.stopsCall = "joint-outcome";
+    const replies: string[] = [];
+    const line = scene.server("n1").connect((reply) => replies.push(textOf(reply)));
+    line.sendAtOnce([
+      ["SET", "{a}", "new"],
+      ["SET", "{b}", "new"],
+      ["GET", "{a}read"],
+    ]);
+    scene.untilCallIsStopped();
+    scene.kill(scene.host("n4"));
+    scene.stopsCall = null;
+    scene.until("the pipeline is answered", () => replies.length === 3);
+    expect([tries.length, ...replies]).toEqual([2, "OK", "OK", "old"]);
   });
 });
 
