@@ -39,7 +39,7 @@ export function lockAnswers(
         });
       };
       // A life cannot begin while the time of the cluster is unknown.
-      return calls.run({ keys, access: "write", run }, nowMs);
+      return calls.runInOrder({ keys, access: "write", run }, nowMs);
     },
     "lock.renew": async (key, value, ttlMs) => {
       // An earlier renewal can arrive after this one, and must not shorten the life.

@@ -1,5 +1,6 @@
 /** The way of a node's calls to its executor, in a real node and in a simulated one. */
 import type { Clock } from "../../base/clock.ts";
+import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.ts";
 import type { Reach, ReachedParts } from "../../executor/reach.ts";
@@ -10,6 +11,7 @@ import { callError } from "../errors.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import type { KeyTurns } from "./key-turns.ts";
 import type { RunOnKey, Waiting } from "./structures/common.ts";
+import type { WriteOrder } from "./write-order.ts";
 import { abortedBy } from "../calls/watch.ts";
 
 const DOWN = { status: "not-applied", code: "LOADING", message: "the node does not serve" } as const;
@@ -18,6 +20,7 @@ const DIED = { status: "unknown", message: "the node died before it answered" } 
 export interface CallsHost {
   readonly reach: Reach;
   readonly clock: Clock;
+  readonly order: WriteOrder;
   /** Throws a PlogError if the node takes no more calls. Otherwise the node stays open until `run` ends. */
   readonly admit: <T>(access: Call["access"], run: () => Promise<T>) => Promise<T>;
   /** Calls `run` behind all earlier calls. See `Backlog.pass`. */
@@ -52,7 +55,7 @@ export class ExecutorCalls {
       if (ending.status !== "ok") throw callError(ending, call.access); // for the entrance
       return ending;
     };
-    const outcome = call.wait === undefined ? this.#admitted(call, run) : run();
+    const outcome = call.wait === undefined ? this.#inOrder(call, run) : run();
     outcome.then(done, (error: unknown) => done(ending ?? { status: "thrown", error }));
     return { cancel: () => handle?.cancel() };
   };
@@ -60,15 +63,22 @@ export class ExecutorCalls {
   /** A write waits for the transactions of this node that have reserved its key. Rejects with a PlogError. */
   readonly onKey: RunOnKey = (key, access, step, waiting) => {
     const call = { keys: [key], access, run: (keyspace: Keyspace) => step(keyspace, () => keyspace.nowMs) };
-    const { enqueue } = this.host;
-    const begin = (): Promise<ReturnType<typeof step>> => {
-      if (waiting === undefined) return enqueue(call, () => this.#resultOf(call));
-      // It begins in its order, but gives its place up at once: what it waits for may be queued behind it.
-      const begun = enqueue(call, () => Promise.resolve({ result: this.#awaited(call, waiting) }));
-      return begun.then(({ result }) => result);
+    const { admit, enqueue, order } = this.host;
+    const inOrder = <T>(run: () => Promise<T>): Promise<T> => {
+      const begin = (): Promise<T> => enqueue(call, run);
+      return access === "read" ? order.behind(key, begin) : order.run(key, "turn", () => this.turns.after(key, begin));
     };
-    return this.host.admit(access, () => (access === "read" ? begin() : this.turns.after(key, begin)));
+    return admit(access, () => {
+      if (waiting === undefined) return inOrder(() => this.#resultOf(call));
+      // It begins in its order, but gives its place up at once: what it waits for may be queued behind it.
+      return inOrder(() => Promise.resolve({ result: this.#awaited(call, waiting) })).then(({ result }) => result);
+    });
   };
+
+  /** For the second step of a write that is admitted, and has its place among the writes of its key. */
+  inTurn<Result>(key: Key, call: Call<Result>): Promise<Result> {
+    return this.turns.after(key, () => this.host.enqueue(call, () => this.#resultOf(call)));
+  }
 
   /** A run that is under way when the wait is ended can still succeed. Its result is returned, so nothing is lost (C23). */
   async #awaited<Result>(call: Call<Result>, { timeoutMs, signal, until }: Waiting<Result>): Promise<Result> {
@@ -116,6 +126,24 @@ export class ExecutorCalls {
       const all = typeof answer === "string" ? null : answer.all;
       return all?.every(({ kind }) => kind === "string") === true ? show(all) : this.#resultOf(call);
     });
+  }
+
+  /** Like `run`, in the order of the writes on the call's first key. */
+  runInOrder<Result>(call: Call<Result>, prepare: () => void): Promise<Result> {
+    return this.#inOrder(call, () => {
+      prepare();
+      return this.#resultOf(call);
+    });
+  }
+
+  #inOrder<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
+    const { admit, enqueue, order } = this.host;
+    const [key] = call.keys;
+    const begin = (): Promise<T> => enqueue(call, run);
+    if (key === undefined) return admit(call.access, begin);
+    return admit(call.access, () =>
+      call.access === "read" ? order.behind(key, begin) : order.run(key, "call", begin),
+    );
   }
 
   #admitted<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {

@@ -11,6 +11,7 @@ import type { CallsHost } from "./calls.ts";
 import type { ServingNode } from "./serving.ts";
 import type { OpenNode } from "./open-node.ts";
 import type { StartGate } from "./start-gate.ts";
+import { WriteOrder } from "./write-order.ts";
 import { abortedBy } from "../calls/watch.ts";
 
 /** What the error of a refused call says about its outcome. A read has none. */
@@ -25,6 +26,7 @@ function heldError({ access }: EnteringCall): PlogError {
 
 export class Lifetime {
   readonly gate: StartGate;
+  readonly order = new WriteOrder();
   readonly #open: OpenNode;
   readonly #node: ServingNode;
   readonly #backlog: Backlog;
@@ -75,21 +77,16 @@ export class Lifetime {
     return call;
   }
 
-  /** Runs a call behind all earlier ones. */
-  run<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
-    this.admit(call.access === "write" ? "not-applied" : undefined);
-    return this.count(this.#enqueue(call, run));
-  }
-
   /**
    * For calls of the executor. Those of running transactions are taken for a while after `close`. Those of a transaction
    * that has reserved its keys pass the backlog, because the calls that wait for these keys can hold all places.
    */
   entranceOf(
     users: "calls" | "transactions" | "reservations",
-  ): Pick<CallsHost, "closed" | "admit" | "enqueue" | "checkHold"> {
+  ): Pick<CallsHost, "closed" | "order" | "admit" | "enqueue" | "checkHold"> {
     return {
       closed: this.closed,
+      order: this.order,
       admit: async (access, run) => {
         if (users === "calls" || this.#endsTransactions) this.admit(access === "write" ? "not-applied" : undefined);
         return this.count(run());
@@ -97,7 +94,7 @@ export class Lifetime {
       enqueue: (call, run) =>
         users === "reservations"
           ? this.#node.entrance.begin(call, this.#unlessHeld(call, run))
-          : this.#enqueue(call, run),
+          : this.enqueue(call, run),
       checkHold: (call) => {
         if (this.#node.restoreHold.stops(call)) throw heldError(call);
       },
@@ -172,7 +169,8 @@ export class Lifetime {
     };
   }
 
-  #enqueue<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): Promise<T> {
+  /** Runs an admitted call behind all earlier ones. */
+  enqueue<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): Promise<T> {
     const begin = this.#unlessHeld(call, run);
     return this.#backlog.pass(call, this.gate.isOpen ? begin : () => this.gate.pass(begin));
   }

@@ -14,6 +14,8 @@ import {
   valueBytes,
   type WriteOutcome,
 } from "../../values/operation.ts";
+import { needsString } from "../../values/evaluate.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
 import { writeOutcomeOf } from "../../values/steps.ts";
 import { closedError, failureError, readError, writeError } from "../errors.ts";
 import { type Expiry, valueOf } from "./arguments.ts";
@@ -73,17 +75,26 @@ export class SingleKeys {
     given: (Operation & Step) | (() => Operation & Step),
     bytes = typeof given === "function" ? 0 : valueBytes(given),
   ): Promise<WriteAnswer> {
-    let outcome = await this.#life.run({ access: "write", keys: [key], bytes }, async () => {
-      const operation = typeof given === "function" ? given() : given;
-      return answerOf(await this.#send(key, operation));
-    });
-    if (typeof given !== "function" && needsPages(given, outcome))
-      outcome = answerOf(
-        await this.#calls.onKey(key, "write", (keyspace) => writeOutcomeOf(keyspace.apply(key, given), 0)),
+    const life = this.#life;
+    life.admit("not-applied");
+    const send = (): Promise<WriteAnswer> =>
+      life.enqueue({ access: "write", keys: [key], bytes }, async () =>
+        answerOf(await this.#send(key, typeof given === "function" ? given() : given)),
       );
+    const outcome = await life.count(
+      typeof given !== "function" && needsString(given)
+        ? life.order.run(key, "part", async () => this.#inPages(key, given, await send()))
+        : life.order.run(key, "operation", send),
+    );
     const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
     if (error !== null) throw error;
     return outcome;
+  }
+
+  async #inPages(key: Key, operation: Operation & Step, outcome: WriteAnswer): Promise<WriteAnswer> {
+    if (!needsPages(operation, outcome)) return outcome;
+    const run = (keyspace: Keyspace): WriteOutcome => writeOutcomeOf(keyspace.apply(key, operation), 0);
+    return answerOf(await this.#calls.inTurn(key, { keys: [key], access: "write", run }));
   }
 
   #send(key: Key, operation: Operation & Step): Promise<WriteOutcome> {
@@ -138,7 +149,11 @@ export class SingleKeys {
           outcome.status === "refused" ? reject(readError(outcome)) : resolve(outcome);
         this.#node.service.read(key, { onRead, onWrite: () => undefined }, 0);
       });
-    return this.#life.run({ access: "read", keys: [key] }, () => this.#shortLives.after(key, read));
+    const life = this.#life;
+    life.admit();
+    const enter = (): Promise<ReadAnswer> =>
+      life.enqueue({ access: "read", keys: [key] }, () => this.#shortLives.after(key, read));
+    return life.count(life.order.behind(key, enter));
   }
 }
 
