@@ -19,7 +19,10 @@ import { takeArgumentsAtOnce, withOwnBytes } from "./level/arguments.ts";
 import { clearing, spare } from "./running-clears.ts";
 
 /** The options of abstract-level and of `openStore`. The default `size` is 16 GiB; the file grows with its contents. */
-export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {}
+export interface PlogLevelOptions<K, V> extends AbstractDatabaseOptions<K, V>, Partial<Omit<StoreOptions, "path">> {
+  /** The name that classic-level has for `cache`. */
+  readonly cacheSize?: number | undefined;
+}
 
 type Operation =
   | { readonly type: "put"; readonly key: Buffer; readonly value: Buffer }
@@ -35,7 +38,13 @@ const MANIFEST = {
   implicitSnapshots: true,
   explicitSnapshots: true,
 };
-const LEVEL_NAMES = { keyEncoding: true, valueEncoding: true, createIfMissing: true, errorIfExists: true } as const;
+const LEVEL_NAMES = {
+  keyEncoding: true,
+  valueEncoding: true,
+  createIfMissing: true,
+  errorIfExists: true,
+  cacheSize: true,
+} as const;
 /** Any other option may be meant as a bound, without which `clear` would delete too much. Those from `keys` on have no effect. */
 const CLEAR_NAMES = Object.fromEntries(
   ["gt", "gte", "lt", "lte", "reverse", "limit", "keyEncoding", "snapshot"]
@@ -79,7 +88,7 @@ export class PlogLevel<K = string, V = string> extends AbstractLevel<string | Bu
     if (typeof location !== "string" || location === "") throw new TypeError("`location` is the name of a directory");
     refuseUnknownOptions<object>("PlogLevel", options, { ...STORE_NAMES, ...LEVEL_NAMES });
     super(MANIFEST, Object.fromEntries(Object.entries(options).filter(([name]) => !(name in STORE_NAMES))));
-    this.#options = options;
+    this.#options = options.cacheSize === undefined ? options : { cache: options.cacheSize, ...options };
     this.location = location;
     this.#path = resolve(location);
     // The base class opens the database in a microtask, which Jest's fake timers hold back.

@@ -39,6 +39,7 @@ export function refuseSurplusArguments<T extends object>(prototype: T, counts: A
 export function takenArguments(call: string, values: unknown[], count: number): unknown[] {
   if (values.length === 3 && (count <= 1 || count === Infinity) && isFromLoop(values))
     values.length = Math.min(1, count);
+  if (call === "close" && isFromSignal(values)) values.length = 0;
   refuseSurplus(call, values, count);
   return values;
 }
@@ -58,4 +59,11 @@ function isFromLoop([element, place, all]: readonly unknown[]): boolean {
   return Array.isArray(all)
     ? typeof place === "number" && all[place] === element
     : all instanceof Set || all instanceof Map;
+}
+
+/** `process.on` passes the name of a signal, and its number. */
+function isFromSignal([name, number, ...rest]: readonly unknown[]): boolean {
+  return (
+    typeof name === "string" && /^SIG[A-Z\d]+$/.test(name) && typeof (number ?? 0) === "number" && rest.length === 0
+  );
 }

@@ -7,6 +7,7 @@ import type { TimerHandle } from "../../base/clock.ts";
 import type { Key } from "../../base/key.ts";
 import { PlogError } from "../../base/plog-error.ts";
 import { type RequestName, ruleOf } from "../calls/rules.ts";
+import { checkCallLimits } from "./call-limits.ts";
 import { type Connection, type Exchange, lostError } from "./connection.ts";
 import type { Nodes } from "./nodes.ts";
 import { type Flow, flowOf, REQUEST_HEAD } from "./protocol.ts";
@@ -118,6 +119,8 @@ export class Dispatcher {
     const rule = ruleOf(name);
     const encoder = new Encoder(REQUEST_HEAD, "request");
     const [bytes, writes, waits] = [encoder.encode([name, values]), rule.writes(values), rule.waits?.(values) === true];
+    const { callLimits, maxValueBytes } = this.#nodes;
+    if (callLimits !== null) checkCallLimits({ name, values, bytes: bytes.length }, callLimits, maxValueBytes);
     if (this.#bytes > 0 && this.#bytes + CALL_BYTES + bytes.length > MAX_WAITING_BYTES) {
       const text = `waiting calls take ${Math.round(this.#bytes / 2 ** 20)} MiB; await some before you make more`;
       throw new PlogError("BUSY", text, writes ? "not-applied" : undefined);

@@ -1,6 +1,8 @@
 // What a client can leave at a node: no call of an earlier run, and no more memory than its limits allow.
 import { expect, it, onTestFinished, vi } from "vitest";
+import { checkCallLimits } from "../../../src/api/client/call-limits.ts";
 import { ruleOf } from "../../../src/api/calls/rules.ts";
+import { Connection } from "../../../src/api/client/connection.ts";
 import { Dispatcher } from "../../../src/api/client/dispatcher.ts";
 import { Drafts, MOST_DRAFT_BYTES } from "../../../src/api/sessions/drafts.ts";
 import { simulate } from "../../../src/api/simulation.ts";
@@ -78,3 +80,31 @@ it("fetches the large value that ends a wait through its window, and a small one
     expect(await requestsFor("small", 100)).toEqual(["waitForChange", "set"]);
     expect(await requestsFor("large", 20_000)).toEqual(["waitForChange", "set", "get"]);
   }));
+
+it("refuses a call beyond the limits of the nodes before it is sent", async () => {
+  await simulate({ faults: [] }, async (sim) => {
+    const db = await sim.connect();
+    const sent = vi.spyOn(Connection.prototype, "send");
+    onTestFinished(() => sent.mockRestore());
+    const puts = Array.from({ length: 2 ** 18 + 1 }, (_, at) => ({ type: "put", key: `k${at}`, value: "" }) as const);
+    await expect(db.batch(puts)).rejects.toMatchObject({ code: "TOO_LARGE", outcome: "not-applied" });
+    expect(sent).not.toHaveBeenCalled();
+  });
+});
+
+it("counts each key of a call once, and its last value", () => {
+  const check = (name: "batch" | "getMany", items: readonly unknown[]) => () =>
+    checkCallLimits({ name, values: [items, false], bytes: 100 }, { keys: 2, bytes: 5 }, 4);
+  const put = (key: string, value: string) => ({ type: "put", key, value });
+  expect(check("getMany", ["ua", "ub", "uc"])).toThrow("at most 2 keys");
+  expect(check("batch", [put("a", "123"), put("b", "456")])).toThrow("limits.maxCallSize");
+  expect(check("batch", [put("a", "123"), put("b", "456"), put("a", "7")])).not.toThrow();
+});
+
+it("closes as the handler of a signal", async () => {
+  await simulate({ faults: [] }, async (sim) => {
+    const db = await sim.connect();
+    await Reflect.apply(db.close.bind(db), undefined, ["SIGTERM", 15]);
+    await expect(db.get("key")).rejects.toThrow("closed");
+  });
+});
