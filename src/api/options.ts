@@ -88,10 +88,12 @@ export interface NodeOptions {
   };
   /**
    * Nodes prove with it that they belong to the cluster, and encrypt their connections. Give all of them the same random text
-   * of at least 16 characters. Any but a loopback address needs this or `peerTls`. Of a list, a node dials with the first
-   * secret, and accepts each.
+   * of at least 16 characters. Any but a loopback address needs this or `peerTls`. Of a list, a node accepts each secret,
+   * and tries each.
    */
   readonly secret?: string | readonly string[] | undefined;
+  /** In place of `secret`: a file with it, or with one in each line. The node follows its changes. */
+  readonly secretFile?: string | undefined;
   /** PEM files for TLS between the nodes, in place of `secret`: certificate (O = cluster, CN = node), key, and the common authority. */
   readonly peerTls?: { readonly cert: string; readonly key: string; readonly ca: string };
   /** Time limit of a request in ms; default 3000. A request that is not decided by then ends with an error. */
@@ -142,6 +144,7 @@ const NODE_NAMES: OptionNames<NodeOptions> = {
     scrub: SCRUB_NAMES,
   },
   secret: true,
+  secretFile: true,
   peerTls: { cert: true, key: true, ca: true },
   requestMs: true,
   repair: { keysPerSecond: true, bytesPerSecond: true, verifySeconds: true },
@@ -198,6 +201,7 @@ const optionsShape = z.object({
     })
     .nullish(),
   secret: read(parseSecrets, "the output of `openssl rand -hex 24`").optional(),
+  secretFile: filePath('"/run/secrets/plogdb"').optional(),
   peerTls: z.object({ cert: pem, key: pem, ca: pem }).optional(),
   requestMs: positive.nullish(),
   repair: z
@@ -253,6 +257,7 @@ export function settingsOf(options: NodeOptions): NodeSettings {
     data: given.data.map((path) => resolve(path)),
     peer,
     ...(given.secret === undefined ? {} : { secret: given.secret }),
+    ...(given.secretFile === undefined ? {} : { secretFile: resolve(given.secretFile) }),
     nodes,
     ...(join === undefined ? {} : { join }),
     placement,
@@ -272,10 +277,12 @@ export function settingsOf(options: NodeOptions): NodeSettings {
   };
 }
 
-function checkProtection({ secret, peerTls, protectedMode = true }: NodeOptions, peer: Address): void {
+function checkProtection(options: NodeOptions, peer: Address): void {
+  const { protectedMode = true } = options;
   if (typeof protectedMode !== "boolean") refuse("protectedMode", "is true or false");
-  if (secret !== undefined && peerTls !== undefined) refuse("secret", "peerTls does the same; remove one of the two");
-  if (!protectedMode || isLoopback(peer.host) || (secret ?? peerTls) !== undefined) return;
+  const [proof, other] = (["secret", "secretFile", "peerTls"] as const).filter((key) => options[key] !== undefined);
+  if (proof !== undefined && other !== undefined) refuse(proof, `${other} does the same; remove one of the two`);
+  if (!protectedMode || isLoopback(peer.host) || proof !== undefined) return;
   const ways = `${SECRET_ADVICE}, or set protectedMode: false where the whole network is trusted`;
   refuse("secret", `is missing, so whoever reaches ${formatAddress(peer)} could read and change all keys; ${ways}`);
 }

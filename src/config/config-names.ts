@@ -32,6 +32,7 @@ export const CONFIG_NAMES: OptionNames<ServerConfig> = {
   httpTls: true,
   peerTls: true,
   secret: true,
+  secretFile: true,
   storage: {
     sizeBytes: true,
     keepsSize: true,

@@ -29,6 +29,7 @@ import { workerEntries } from "./workers.ts";
 import { doubtsAboutNodes, doubtsAboutValues } from "./doubts.ts";
 
 const BLOCK_BYTES = 4096;
+const INDENTED_SECRET = "must be a map; the `secret` of the cluster begins its line, without indentation";
 
 type Source = Pick<YamlSource, "value" | "typedAt" | "locate">;
 
@@ -126,6 +127,12 @@ function problemsOf(
   const problems: ConfigProblem[] = [];
   for (const issue of issues) {
     const path = issue.path.map((part) => (typeof part === "symbol" ? String(part) : part));
+    const secretAt = path.findIndex((part, at) => at > 0 && part === "secret");
+    if (secretAt > 0 && issue.code === "invalid_type") {
+      const place = path.slice(0, secretAt + 1);
+      problems.push({ where: source.locate(place), key: shownKey(place), message: INDENTED_SECRET });
+      continue;
+    }
     if (issue.code === "unrecognized_keys") {
       for (const key of issue.keys) problems.push(unknownKey([...path, key], source));
       continue;
@@ -251,6 +258,7 @@ function assemble(file: ConfigFile, baseDir: string, source: Source): ServerConf
     httpTls: tlsFiles(file.httpTls, baseDir),
     peerTls: peerTlsFiles(file, baseDir),
     ...(file.secret === undefined ? {} : { secret: file.secret }),
+    ...(file.secretFile === undefined ? {} : { secretFile: resolve(baseDir, file.secretFile) }),
     storage: storageOf(file),
     repair: {
       keysPerSecond: file.repair?.keys ?? DEFAULT_REPAIR.keysPerSecond,

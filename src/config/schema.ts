@@ -170,6 +170,7 @@ const shape = mapOf({
   httpTls: tlsShape.optional(),
   peerTls: peerTlsShape.optional(),
   secret: read(parseSecrets, "the output of `openssl rand -hex 24`").optional(),
+  secretFile: filePath("/run/secrets/plogdb").optional(),
   storage: storageShape.optional(),
   repair: repairShape.optional(),
   collection: collectionShape.optional(),
@@ -317,7 +318,10 @@ const GUARDS: Readonly<Record<"listen" | "peer" | "http", { holds: (file: Config
     holds: ({ users, tls }) => Object.keys(users ?? {}).length > 0 || tls?.clientCa !== undefined,
     fix: "name users, or ",
   },
-  peer: { holds: ({ peerTls, secret }) => (peerTls ?? secret) !== undefined, fix: `${SECRET_ADVICE}, or ` },
+  peer: {
+    holds: ({ peerTls, secret, secretFile }) => (peerTls ?? secret ?? secretFile) !== undefined,
+    fix: `${SECRET_ADVICE}, or `,
+  },
   http: {
     holds: ({ httpTls }) => httpTls?.clientCa !== undefined,
     fix: "name certificates and a clientCa under httpTls, or ",
@@ -326,8 +330,8 @@ const GUARDS: Readonly<Record<"listen" | "peer" | "http", { holds: (file: Config
 
 function checkExposure(file: ConfigFile, report: Report): void {
   if (file.httpTls !== undefined && file.http === undefined) report(["httpTls"], "is for the HTTP port; add http");
-  if (file.secret !== undefined && file.peerTls !== undefined)
-    report(["secret"], "peerTls does the same; remove one of the two");
+  const [proof, other] = (["secret", "secretFile", "peerTls"] as const).filter((key) => file[key] !== undefined);
+  if (proof !== undefined && other !== undefined) report([proof], `${other} does the same; remove one of the two`);
   if (file.protectedMode === false) return;
   const hasPeers = Object.keys(file.nodes).length > 1 || file.join !== undefined || (file.workers ?? 1) > 1;
   if (hasPeers && Object.keys(file.users ?? {}).length > 0 && isLoopback(file.peer.host) && !GUARDS.peer.holds(file))

@@ -140,8 +140,10 @@ export interface ServerConfig {
   readonly httpTls: TlsFiles | null;
   /** TLS 1.3 between nodes, each with its own certificate; null = plain TCP. */
   readonly peerTls: PeerTlsFiles | null;
-  /** TLS 1.3 between nodes without certificates. A node dials with the first secret, and accepts each; null = plain TCP. */
+  /** TLS 1.3 between nodes without certificates. A node accepts each secret, and tries each; null = plain TCP. */
   readonly secret?: readonly (string | null)[];
+  /** In place of `secret`. The node follows the changes of this file. */
+  readonly secretFile?: string;
   readonly storage: {
     readonly sizeBytes: number;
     /** The size was not given, so an existing store keeps its own. */

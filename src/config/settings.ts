@@ -83,6 +83,7 @@ export const SETTINGS: readonly Setting[] = [
 
 /** It has no flag, because every user of a machine can see command lines. */
 const SECRET_VARIABLE = "PLOGDB_SECRET";
+const SECRET_FILE_VARIABLE = "PLOGDB_SECRET_FILE";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 export type FlagValues = Readonly<Record<string, unknown>>;
@@ -107,7 +108,7 @@ export interface Override {
  * PLOGDB_* variables for a service named plogdb.
  */
 export function overridesFrom(environment: Environment, flags: FlagValues): readonly Override[] {
-  const names = [...SETTINGS.map((one) => one.variable), SECRET_VARIABLE];
+  const names = [...SETTINGS.map((one) => one.variable), SECRET_VARIABLE, SECRET_FILE_VARIABLE];
   for (const name of Object.keys(environment)) {
     const meant = name.startsWith("PLOGDB_") && !names.includes(name) ? nearest(name, names) : undefined;
     if (meant !== undefined) {
@@ -117,6 +118,8 @@ export function overridesFrom(environment: Environment, flags: FlagValues): read
   const overrides: Override[] = [];
   const secret = environment[SECRET_VARIABLE] ?? "";
   if (secret !== "") overrides.push({ path: ["secret"], where: SECRET_VARIABLE, value: secret });
+  const file = environment[SECRET_FILE_VARIABLE] ?? "";
+  if (file !== "") overrides.push({ path: ["secretFile"], where: SECRET_FILE_VARIABLE, value: resolve(file) });
   for (const one of SETTINGS) {
     const given = environment[one.variable];
     if (given === undefined || given === "") continue;

@@ -38,9 +38,16 @@ export function show(input: unknown): string {
   return json.length > 60 ? `${json.slice(0, 57)}...` : json;
 }
 
-/** Hides what stands before an @, and after a word such as `password:` or `requirepass`. */
+/** Hexadecimal digits or base64. Unlike a name or a number, such a text changes often between digits and letters. */
+const RANDOM_TEXT = /[A-Za-z\d+/=]{16,}/g;
+const hideIfRandom = (word: string): string => (/\d\D+\d+\D+\d/.test(word.slice(0, 200)) ? "***" : word);
+
+/** Hides what stands before an @ or after a word such as `password:`, and what looks like a random secret or a key. */
 export function withoutPassword(text: string): string {
-  return text.replace(/^(\w+:\/\/)?.*@/s, "$1***@").replace(/((?:pass|password|auth)[\s:=]).*/is, "$1***");
+  return text
+    .replace(/^(\w+:\/\/)?.*@/s, "$1***@")
+    .replace(/((?:pass|password|auth|secret)[\s:=]|-----BEGIN).*/is, "$1***")
+    .replaceAll(RANDOM_TEXT, hideIfRandom);
 }
 
 /**

@@ -67,8 +67,13 @@ export const dialled = (example: string) =>
     return { ok: false, problem: `${show(input)} names no port; others must be able to dial it, as in ${example}` };
   }, example);
 
+/** PEM, PEM in base64, or its body alone. */
+const KEY_TEXT = /-----(?:BEGIN|END)|^\s*LS0tLS1|^\s*M[A-Za-z\d+/=\s]{60,}$/;
+
 export const filePath = (example: string) =>
   read((input): Parsed<string> => {
+    if (typeof input === "string" && KEY_TEXT.test(input))
+      return { ok: false, problem: `is the text of a key or certificate; name its file, such as ${example}` };
     if (typeof input === "string" && !input.includes("\0")) return { ok: true, value: input };
     return { ok: false, problem: `${show(input)} is not a path; write text such as ${example}` };
   }, example);

@@ -68,7 +68,7 @@ export interface PeerTls {
   readonly ca: Buffer;
 }
 
-/** A node dials with the first key, and accepts each. Null stands for plain TCP, while a cluster gets its first secret. */
+/** A node accepts each key, and tries each. Null stands for plain TCP, while a cluster gets its first secret. */
 export interface PeerSecrets {
   readonly keys: readonly (SecretKey | null)[];
 }

@@ -4,11 +4,19 @@
  * of its own node. Host names are not compared, because addresses may change. Workers use the certificate of their machine.
  * With a secret instead (secret-tls.ts), a peer proves only that it belongs to the cluster.
  */
-import { connect, createServer, type PeerCertificate, type Server, type TlsOptions, TLSSocket } from "node:tls";
-import type { LookupFunction, Socket } from "node:net";
-import { ByteStream } from "./byte-stream.ts";
-import type { PeerProof, PeerSecrets, PeerTls } from "./options.ts";
-import { acceptingOptions, diallingOptions } from "./secret-tls.ts";
+import { X509Certificate } from "node:crypto";
+import {
+  createSecureContext,
+  createServer,
+  type PeerCertificate,
+  type Server,
+  type TlsOptions,
+  TLSSocket,
+} from "node:tls";
+import type { Socket } from "node:net";
+import type { DialProof } from "./dial.ts";
+import type { PeerProof, PeerTls } from "./options.ts";
+import { acceptingOptions, type SecretKey } from "./secret-tls.ts";
 import type { Proof } from "./sockets.ts";
 import type { Hello } from "./transport.ts";
 import { machineOf } from "../base/workers.ts";
@@ -21,24 +29,24 @@ export function secureContextOf({ cert, key, ca }: PeerTls): Pick<TlsOptions, "c
   return { cert, key, ca, minVersion: "TLSv1.3" };
 }
 
+/** `findKey`: among the secrets that the node has at that moment. */
 export function createSecureServer(
-  proof: PeerTls | PeerSecrets,
+  proof: PeerTls | { readonly findKey: (identity: string) => SecretKey | undefined },
   handshakeMs: number,
   onSocket: (socket: Socket) => void,
 ): Server {
   const options =
-    "keys" in proof
-      ? acceptingOptions(proof.keys.filter((key) => key !== null))
+    "findKey" in proof
+      ? acceptingOptions(proof.findKey)
       : { ...secureContextOf(proof), requestCert: true, rejectUnauthorized: true };
   return createServer({ ...options, handshakeTimeout: handshakeMs }, onSocket);
 }
 
-export function dialPeer(proof: PeerProof, host: string, port: number, lookup?: LookupFunction): ByteStream {
-  const own = proof !== null && "keys" in proof ? (proof.keys[0] ?? null) : proof;
-  if (own === null) return ByteStream.dial(host, port, lookup);
-  const options =
-    "psk" in own ? diallingOptions(own) : { ...secureContextOf(own), checkServerIdentity: () => undefined };
-  return ByteStream.over(connect({ ...options, host, port, lookup }));
+export function dialProofsOf(proof: PeerProof): readonly DialProof[] {
+  if (proof === null || "keys" in proof) return proof?.keys ?? [null];
+  const { subject } = new X509Certificate(proof.cert).toLegacyObject() as { subject?: { O?: unknown } }; // it can be missing
+  const cluster = typeof subject?.O === "string" ? subject.O : undefined;
+  return [{ context: createSecureContext(secureContextOf(proof)), cluster }];
 }
 
 /** The first record of TLS is a handshake of version 3.x. A plain connection begins with a length, which is smaller. */

@@ -3,7 +3,8 @@
  * the secret, and neither needs a certificate. The secret itself never travels.
  */
 import { createHmac, scryptSync } from "node:crypto";
-import type { ConnectionOptions, TlsOptions } from "node:tls";
+import type { Socket } from "node:net";
+import type { TlsOptions } from "node:tls";
 
 export interface SecretKey {
   /** Tells a server with several keys which one is meant. */
@@ -13,24 +14,34 @@ export interface SecretKey {
 
 const KEY_BYTES = 32;
 /** OpenSSL ties a key that it gets from a callback to SHA-256. */
-const COMMON = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
+export const SECRET_TLS = { minVersion: "TLSv1.3", ciphers: "TLS_AES_128_GCM_SHA256" } as const;
 
-/** It is slow on purpose, because whoever records a handshake can test guesses of the secret. */
+/** Enough for two rotations at once. The oldest key is forgotten. */
+const MOST_KEPT_KEYS = 8;
+const keptKeys = new Map<string, SecretKey>();
+const identities = new WeakMap<Socket, string>();
+
+/** Deriving is slow on purpose, because whoever records a handshake can test guesses of the secret. So the last keys are kept. */
 export function keyOfSecret(secret: string, clusterId: string): SecretKey {
-  const psk = scryptSync(secret, `plogdb ${clusterId}`, KEY_BYTES);
-  return { identity: createHmac("sha256", psk).update("identity").digest("hex").slice(0, 16), psk };
+  const key = keptKeys.getOrInsertComputed(`${clusterId} ${secret}`, () => {
+    const psk = scryptSync(secret, `plogdb ${clusterId}`, KEY_BYTES);
+    return { identity: createHmac("sha256", psk).update("identity").digest("hex").slice(0, 16), psk };
+  });
+  if (keptKeys.size > MOST_KEPT_KEYS) keptKeys.delete(keptKeys.keys().next().value ?? "");
+  return key;
 }
 
-/** A server with these options has no certificate, so no handshake succeeds without one of the keys. */
-export function acceptingOptions(keys: readonly SecretKey[]): TlsOptions {
-  return { ...COMMON, pskCallback: (_socket, identity) => keys.find((key) => key.identity === identity)?.psk ?? null };
-}
-
-export function diallingOptions(key: SecretKey): ConnectionOptions {
-  return {
-    ...COMMON,
-    pskCallback: () => key,
-    // Node asks this only if the server has ignored the key, and presents a certificate instead.
-    checkServerIdentity: () => new Error("the server does not have the secret"),
+/** A server with these options has no certificate, so no handshake succeeds without a key that `find` has. */
+export function acceptingOptions(find: (identity: string) => SecretKey | undefined): TlsOptions {
+  const pskCallback = (socket: Socket, identity: string): Buffer | null => {
+    const key = find(identity);
+    if (key !== undefined) identities.set(socket, identity);
+    return key?.psk ?? null;
   };
+  return { ...SECRET_TLS, pskCallback };
+}
+
+/** The key with which an accepted socket has proved itself. One that resumes an earlier session has none. */
+export function identityOf(socket: Socket): string | undefined {
+  return identities.get(socket);
 }

@@ -2,9 +2,14 @@
 import { createServer, type LookupFunction, type Server, type Socket } from "node:net";
 import { type Server as SecureServer, TLSSocket } from "node:tls";
 import { assert } from "../base/assert.ts";
+import type { Clock } from "../base/clock.ts";
 import { ByteStream } from "./byte-stream.ts";
-import { DEFAULT_LIMITS, type PeerProof, type PeerTls } from "./options.ts";
-import { beginsTls, createSecureServer, dialPeer, judgeCertificate, proofOf, secureContextOf } from "./peer-tls.ts";
+import type { Target } from "./dial.ts";
+import { DialledWire } from "./dialled-wire.ts";
+import { DEFAULT_LIMITS, type PeerProof, type PeerSecrets, type PeerTls } from "./options.ts";
+import { beginsTls, createSecureServer, dialProofsOf, judgeCertificate, proofOf, secureContextOf } from "./peer-tls.ts";
+import { type Proved, ProvedConnections } from "./proved-connections.ts";
+import { identityOf, type SecretKey } from "./secret-tls.ts";
 import type { Acceptor, DialledAddress, Proof, Sockets, Wire, WireSink } from "./sockets.ts";
 import type { Hello } from "./transport.ts";
 
@@ -22,15 +27,24 @@ export class TcpSockets implements Sockets {
   readonly #server: Server;
   readonly #secure: SecureServer | null;
   #proof: PeerProof;
+  /** Null: the node has no secret. */
+  readonly #proved: ProvedConnections | null;
   #acceptor: Acceptor | null = null;
   #listening: ((error: Error | null) => void) | null = null;
 
   /** `address`: where the node listens. */
-  constructor(address: DialledAddress, proof: PeerProof = null, handshakeMs = DEFAULT_LIMITS.handshakeMs) {
+  constructor(
+    address: DialledAddress,
+    clock: Clock,
+    proof: PeerProof = null,
+    handshakeMs = DEFAULT_LIMITS.handshakeMs,
+  ) {
     this.#address = address;
     this.#proof = proof;
-    const secure = proof && createSecureServer(proof, handshakeMs, (socket) => this.#accept(ByteStream.over(socket)));
-    const takesBoth = proof !== null && "keys" in proof && proof.keys.includes(null);
+    this.#proved = proof !== null && "keys" in proof ? new ProvedConnections(proof, clock) : null;
+    const findKey = (identity: string): SecretKey | undefined => this.#proved?.keyNamed(identity);
+    const onSocket = (socket: Socket): void => this.#accept(ByteStream.over(socket));
+    const secure = proof && createSecureServer("keys" in proof ? { findKey } : proof, handshakeMs, onSocket);
     secure?.on("tlsClientError", (error, socket) => {
       socket.destroy();
       this.#acceptor?.onProblem(`TLS handshake with a client failed: ${this.#explain(error)}`);
@@ -38,7 +52,7 @@ export class TcpSockets implements Sockets {
     this.#secure = secure;
     if (secure === null)
       this.#server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(ByteStream.accept(socket)));
-    else this.#server = takesBoth ? createServer((socket) => this.#sort(socket, handshakeMs)) : secure;
+    else this.#server = this.#proved !== null ? createServer((socket) => this.#sort(socket, handshakeMs)) : secure;
     this.#server.on("error", (error) => {
       if (this.#listening === null) this.#acceptor?.onProblem(`listening: ${error.message}`);
       else this.#reportListening(error);
@@ -46,11 +60,20 @@ export class TcpSockets implements Sockets {
   }
 
   #accept(stream: ByteStream): void {
-    this.#acceptor?.onWire(this.#incoming(stream));
+    const identity = stream.socket instanceof TLSSocket ? (identityOf(stream.socket) ?? "") : null;
+    if (this.#proved?.takes(identity) !== false) this.#acceptor?.onWire(this.#incoming(stream, identity));
+    else {
+      stream.socket.destroy();
+      this.#acceptor?.onProblem("the other side has not proved a secret that counts now");
+    }
   }
 
   /** Its first bytes show whether a connection uses TLS. */
   #sort(socket: Socket, handshakeMs: number): void {
+    if (this.#proved?.takes(null) !== true) {
+      this.#secure?.emit("connection", socket);
+      return;
+    }
     socket.on("error", () => socket.destroy()).setTimeout(handshakeMs, () => socket.destroy());
     socket.once("data", (bytes: Buffer) => {
       socket.setTimeout(0).pause().unshift(bytes);
@@ -59,8 +82,8 @@ export class TcpSockets implements Sockets {
     });
   }
 
-  #incoming(stream: ByteStream): Wire {
-    const wire = this.#wireOf(stream);
+  #incoming(stream: ByteStream, identity: Proved): Wire {
+    const wire = this.#wireOf(stream, identity);
     wire.whyNoPeer = () => this.whyClosed();
     wire.proofOf = (clusterId) => proofOf(stream.socket, this.#proof, clusterId);
     const count = (change: number): void => {
@@ -74,6 +97,12 @@ export class TcpSockets implements Sockets {
     const { onBytes } = stream;
     stream.onBytes = (first, isBorrowed) => {
       stream.onBytes = onBytes;
+      const answer = this.#proved?.answer(first, identity) ?? null;
+      if (answer !== null) {
+        wire.release();
+        stream.socket.end(answer, () => stream.socket.destroy());
+        return;
+      }
       // The second byte of a peer belongs to the length of a short frame.
       if (this.onCommands === null || !/^\*\d/.test(first.toString("latin1", 0, 2))) {
         onBytes(first, isBorrowed);
@@ -86,14 +115,16 @@ export class TcpSockets implements Sockets {
     return wire;
   }
 
-  #wireOf(stream: ByteStream): TcpWire {
+  #wireOf(stream: ByteStream, identity: Proved, target?: Target): TcpWire {
     const hasCertificates = this.#proof !== null && "cert" in this.#proof;
-    return new TcpWire(stream, hasCertificates, (error) => this.#explain(error));
+    const wire = new TcpWire(stream, hasCertificates, (error) => this.#explain(error));
+    this.#proved?.add({ socket: stream.socket, target, sendAway: () => wire.sendAway() }, identity);
+    return wire;
   }
 
   /** OpenSSL reports another secret as a missing certificate, or as a bare alert. */
   #explain({ name, message, code }: NodeJS.ErrnoException): string {
-    const isSecret = this.#proof !== null && "keys" in this.#proof && code?.startsWith("ERR_SSL_") === true;
+    const isSecret = this.#proved !== null && code?.startsWith("ERR_SSL_") === true;
     return isSecret ? `the other side does not have the same secret and cluster name (${code})` : message || name;
   }
 
@@ -122,7 +153,18 @@ export class TcpSockets implements Sockets {
   }
 
   dial({ host, port }: DialledAddress): Wire {
-    return this.#wireOf(dialPeer(this.#proof, host, port, this.lookup));
+    const target = { host, port, lookup: this.lookup };
+    return new DialledWire(target, dialProofsOf(this.#proof), {
+      wireOf: (stream, proof) => this.#wireOf(stream, proof !== null && "psk" in proof ? proof.identity : null, target),
+      explain: (error) => this.#explain(error),
+    });
+  }
+
+  /** Ends the connections that have proved none of these secrets. Whoever has one of them connects again. */
+  renewSecrets(secrets: PeerSecrets): void {
+    assert(this.#proved !== null, "a node gets its first secret at a start");
+    this.#proof = secrets;
+    this.#proved.renew(secrets);
   }
 
   /** Applies to new connections; open ones stay, also for new channels. Throws if certificate and key do not belong together. */
@@ -133,6 +175,7 @@ export class TcpSockets implements Sockets {
   }
 
   close(done: () => void): void {
+    this.#proved?.close();
     this.#server.close(() => done());
   }
 }
@@ -152,7 +195,6 @@ export class TcpWire implements Wire {
     const { socket } = stream;
     socket.setNoDelay(true);
     stream.onBytes = (piece) => this.#sink?.onBytes(piece);
-    socket.once(socket instanceof TLSSocket ? "secureConnect" : "connect", () => this.#sink?.onConnected());
     socket.on("error", (error) => this.#sink?.onBroken(explain(error)));
     socket.on("end", () => this.#sink?.onBroken("the peer closed the connection"));
     socket.on("close", () => this.#sink?.onClosed());
@@ -177,6 +219,13 @@ export class TcpWire implements Wire {
     this.#isReleased = true;
     this.#sink?.onClosed();
     this.#sink = null;
+  }
+
+  /** False: its sink cannot end it in good order. */
+  sendAway(): boolean {
+    if (this.#sink?.onRevoked === undefined) return false;
+    this.#sink.onRevoked();
+    return true;
   }
 
   attach(sink: WireSink): void {

@@ -72,7 +72,7 @@ export async function openWithPorts(
     if (peerTls !== null) replica.renewCertificates(peerTls);
     if (httpTls !== null) http.renewCertificates(httpTls);
   };
-  watchCertificates({ config: () => config, renew, vitals, log, clock: services.background });
+  watchCertificates({ config: () => config, renew, secrets: replica.secrets, vitals, log, clock: services.background });
   every(services.background, FADE_MS, () => vitals.hotKeys.fade(clock.tick()));
   const close = async (): Promise<void> => {
     feed.close();

@@ -1,8 +1,9 @@
-/** The settings that change while a server runs: by a new configuration, or by renewed certificate files. */
+/** The settings that change while a server runs: by a new configuration, or by renewed files of certificates and secrets. */
 import type { Logger } from "pino";
 import { changedKeys } from "../config/changed-keys.ts";
 import type { ServerConfig } from "../config/index.ts";
 import { limitsFrom } from "../redis/limits.ts";
+import { type SecretSettings, secretsOf } from "../services/common/tls.ts";
 import { watchCertificates } from "../services/monitoring/certificate-watch.ts";
 import { checkRenewal, type Files } from "../services/monitoring/certificates.ts";
 import type { RunningNode } from "../services/replica.ts";
@@ -14,7 +15,7 @@ import { OpenError } from "../services/common/open-error.ts";
 
 interface Parts {
   readonly context: ServerContext;
-  readonly replica: Pick<RunningNode, "renewCertificates">;
+  readonly replica: Pick<RunningNode, "renewCertificates" | "secrets">;
   readonly resp: RespListener;
   readonly http: HttpListener | null;
   readonly log: Logger;
@@ -31,13 +32,16 @@ export function followSettings({ context, replica, resp, http, log }: Parts): Re
     if (httpTls !== null) http?.renewCertificates(httpTls);
   };
   const { vitals, node } = context;
-  if (node !== null) watchCertificates({ config: () => inUse, renew, vitals, log, clock: node.background });
+  const { secrets } = replica;
+  if (node !== null) watchCertificates({ config: () => inUse, renew, secrets, vitals, log, clock: node.background });
   return (next) => {
     const [before, after] = [inUse, withChangeable(inUse, next)];
     if (after.users.length > 0 && !mayDemandLogins(context))
       throw new OpenError("CONFIG", `users: ${OPEN_PEER_PORT}, and restart them`);
     const certificates = checkRenewal(before, after);
+    const nextSecrets = secretsOf(after);
     context.users.replace(after.users);
+    if (nextSecrets !== null) secrets?.renew(nextSecrets);
     renew(after);
     vitals.certificates = certificates;
     context.layout.readdress(after.nodes);
@@ -58,5 +62,19 @@ function withChangeable(running: ServerConfig, next: ServerConfig): ServerConfig
     return other === undefined ? node : { ...other, zone: node.zone, replica: node.replica };
   });
   const limits = { ...running.limits, maxClients: next.limits.maxClients };
-  return { ...running, users, tls, httpTls, peerTls, logLevel, nodes, limits };
+  return { ...withSecretOf(running, next), users, tls, httpTls, peerTls, logLevel, nodes, limits };
+}
+
+const hasSecret = ({ secret, secretFile }: SecretSettings): boolean => (secret ?? secretFile) !== undefined;
+
+/** Whether the port of the peers asks for a secret at all is decided at the start. */
+function withSecretOf(running: ServerConfig, next: ServerConfig): ServerConfig {
+  if (!hasSecret(running) || !hasSecret(next)) return running;
+  const { secret: _secret, secretFile: _secretFile, ...others } = running;
+  const { secret, secretFile } = next;
+  return {
+    ...others,
+    ...(secret === undefined ? {} : { secret }),
+    ...(secretFile === undefined ? {} : { secretFile }),
+  };
 }

@@ -34,7 +34,10 @@ import { isPeerPortOpen, mayDemandLogins, OPEN_PEER_PORT } from "./state/access/
 
 /** The parts of a replica that a server uses. */
 export type OpenNode = ServedNode &
-  Pick<RunningNode, "facts" | "failed" | "renewCertificates" | "closePeerPortIf" | "port" | "sockets" | "close">;
+  Pick<
+    RunningNode,
+    "facts" | "failed" | "renewCertificates" | "secrets" | "closePeerPortIf" | "port" | "sockets" | "close"
+  >;
 
 /** Opens the replica of a configuration. Rejects with an OpenError. */
 export type NodeOpener = (config: ServerConfig, log: Logger) => Promise<OpenNode>;

@@ -132,7 +132,12 @@ export async function start(
     options.nodes ??
     known.map((replica) => ({ replica, nodeId: `n${replica}`, host: "127.0.0.1", port: ports[replica] ?? 1 }));
   const limits = { ...QUICK, ...options.limits };
-  const sockets = new TcpSockets({ host: "127.0.0.1", port: options.port ?? 0 }, options.tls, limits.handshakeMs);
+  const sockets = new TcpSockets(
+    { host: "127.0.0.1", port: options.port ?? 0 },
+    new SystemClock(),
+    options.tls,
+    limits.handshakeMs,
+  );
   const peerPort = options.on?.peerPort ?? new PeerPort(sockets, new SystemClock(), limits);
   const sharesGroups = (): boolean => options.isShared === true;
   const transport = new TcpTransport({ self, nodes, random: new Random(self + 1), sharesGroups }, peerPort);

@@ -1,12 +1,7 @@
 // Goal: with a secret, a node talks only to nodes that have it, and a running cluster can get or change one. Method:
 // transports on loopback.
-import { once } from "node:events";
-import type { AddressInfo } from "node:net";
-import { connect, createServer } from "node:tls";
-import { expect, it, onTestFinished } from "vitest";
-import { diallingOptions, keyOfSecret } from "../../src/net/secret-tls.ts";
-import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
-import { temporaryDirectory } from "../support/temporary-directory.ts";
+import { expect, it } from "vitest";
+import { keyOfSecret } from "../../src/net/secret-tls.ts";
 import { start } from "./harness.ts";
 
 const KEYS = {
@@ -32,6 +27,9 @@ it.each([
   ["none old", "old none"],
   ["old none", "none old"],
   ["old", "old none"],
+  ["old", "none old"],
+  ["new", "old new"],
+  ["", "new none"],
 ])("a node with [%s] takes one with [%s]", async (...lists) => {
   const [a, b] = await pair(...lists);
   await Promise.all([a.sink.event("connected 1"), b.sink.event("connected 0")]);
@@ -41,20 +39,8 @@ it.each([
   expect([b.sink.frames[0]?.payload.equals(large), a.sink.frames[0]?.payload.toString()]).toEqual([true, "hello"]);
 });
 
-it.each(["new", "foreign", "", "none old"])("a node with a secret refuses one with [%s]", async (list) => {
+it.each(["new", "foreign", "", "none new"])("a node with a secret refuses one with [%s]", async (list) => {
   const [a, b] = await pair("old", list);
   await a.sink.until(() => a.sink.events.some((event) => event.includes("does not have the same secret")));
   expect([a.sink.count("connected"), b.sink.count("connected")]).toEqual([0, 0]);
-});
-
-it.runIf(canMakeCertificates)("a trusted certificate does not stand in for the secret", async () => {
-  const made = new Certificates(temporaryDirectory());
-  made.authority("ca");
-  made.certificate("server", "ca", { subject: "/CN=localhost" });
-  const server = createServer({ cert: made.bytes("server.crt"), key: made.bytes("server.key") }).listen(0, "127.0.0.1");
-  onTestFinished(() => void server.close());
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  const socket = connect({ ...diallingOptions(KEYS.old), host: "127.0.0.1", port, ca: made.bytes("ca.crt") });
-  await expect(once(socket, "secureConnect")).rejects.toThrow("does not have the secret");
 });

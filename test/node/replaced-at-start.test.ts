@@ -30,7 +30,7 @@ it("is reported by a replica that is still starting", async () => {
   const connect = () =>
     new TcpTransport(
       { self: 0, nodes, random },
-      new PeerPort(new TcpSockets({ ...address, port: 0 }), new SystemClock()),
+      new PeerPort(new TcpSockets({ ...address, port: 0 }, new SystemClock()), new SystemClock()),
     );
   const problem = await new Promise((resolve) => {
     startReplica(facts, store, relay, connect, random, new SystemClock(), resolve);

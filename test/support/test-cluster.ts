@@ -7,7 +7,7 @@ import { userKey } from "../../src/base/key.ts";
 import { loadConfig, type ServerConfig } from "../../src/config/index.ts";
 import { limitsFrom, type ServerLimits } from "../../src/redis/limits.ts";
 import { openRunningNode, type RunningNode } from "../../src/services/replica.ts";
-import { type RunningServer, startServer } from "../../src/server/server.ts";
+import { startServer } from "../../src/server/server.ts";
 import type { MemoryDisk } from "../../src/sim/store/memory-disk.ts";
 import { openClient, silent } from "../server/harness.ts";
 import { freshDisk, memoryOpener } from "../server/memory-replica.ts";
@@ -15,6 +15,8 @@ import { freePorts, until } from "./processes.mjs";
 import { RespClient } from "./resp-client.mjs";
 import { temporaryDirectory } from "./temporary-directory.ts";
 import { PATIENT_MS } from "./patience.mjs";
+
+type RunningServer = Awaited<ReturnType<typeof startServer>>;
 
 export interface TestClusterOptions {
   /** The zones of further nodes, which know the cluster only by `join`. */

@@ -1,21 +1,18 @@
 /** `connect`: the options of a client, and the real machine on which it runs. */
-import { readFileSync } from "node:fs";
-import { connect as connectTls, createSecureContext } from "node:tls";
+import { resolve } from "node:path";
 import { z } from "zod";
-import { PlogError } from "../../base/plog-error.ts";
 import { isOptions, type OptionNames, refuseUnknownOptions } from "../../config/known-options.ts";
 import { parseSecrets } from "../../config/secret.ts";
 import { dialled, filePath, name, read } from "../../config/value-shapes.ts";
 import { refuseSurplus } from "../../kv/no-options.ts";
-import { ByteStream } from "../../net/byte-stream.ts";
-import { dialPeer } from "../../net/peer-tls.ts";
-import { keyOfSecret, type SecretKey } from "../../net/secret-tls.ts";
-import type { DialledAddress } from "../../net/sockets.ts";
+import { UNPROVEN } from "../../net/dial.ts";
+import { DialledWire } from "../../net/dialled-wire.ts";
 import { TcpWire } from "../../net/tcp-sockets.ts";
 import { SystemClock } from "../../node/system-clock.ts";
 import { PlogDatabase } from "../database.ts";
 import { ClientBackend } from "./client-backend.ts";
 import type { ClientMachine } from "./nodes.ts";
+import { proofsOf, refuse } from "./proofs.ts";
 import { CLIENT_PROTOCOL } from "./protocol.ts";
 
 export interface ClientOptions {
@@ -26,13 +23,20 @@ export interface ClientOptions {
    * need the `secret` if the cluster has one. Or the Redis ports of servers, which need a `user` if the cluster has users.
    */
   readonly nodes: readonly string[];
-  /** The secret of the cluster. It gives all rights, and encrypts. Of a list, the first one counts. */
+  /** The secret of the cluster. It gives all rights, and encrypts. Of a list, each one is tried. */
   readonly secret?: string | readonly string[] | undefined;
+  /** A file with the secret, or with one in each line. It is read for each new connection. */
+  readonly secretFile?: string | undefined;
   /** The rules of this user apply to each call. */
   readonly user?: string | undefined;
   readonly password?: string | undefined;
-  /** PEM files for a port with certificates: the authority of the nodes, and the client's own certificate if they ask for one. */
-  readonly tls?: { readonly ca: string; readonly cert?: string; readonly key?: string } | undefined;
+  /**
+   * For a port with certificates: the authority of the nodes, and the client's own certificate if they ask for one. Each is the
+   * path of a PEM file, which is read for each new connection, or the PEM itself.
+   */
+  readonly tls?:
+    | { readonly ca: string | Uint8Array; readonly cert?: string | Uint8Array; readonly key?: string | Uint8Array }
+    | undefined;
   /** For how long `connect` and each call look for a node, and a node may be silent, in ms. Default: 3000. */
   readonly requestMs?: number | undefined;
 }
@@ -49,28 +53,34 @@ const NAMES: OptionNames<ClientOptions> = {
   cluster: true,
   nodes: true,
   secret: true,
+  secretFile: true,
   user: true,
   password: true,
   tls: { ca: true, cert: true, key: true },
   requestMs: true,
 };
 
-const pem = filePath("./tls/ca.crt");
+/** A later change of the working directory must not change the file. */
+const path = (example: string) => filePath(example).transform((given) => resolve(given));
+const pem = z.unknown().transform((given, context): string | Buffer => {
+  if (given instanceof Uint8Array) return Buffer.from(given);
+  if (typeof given === "string" && given.includes("-----BEGIN")) return Buffer.from(given);
+  const { data, error } = path("./tls/ca.crt").safeParse(given);
+  context.issues.push(...(error?.issues ?? []).map(({ message }) => ({ code: "custom" as const, message, input: "" })));
+  return data ?? z.NEVER;
+});
 const text = z.string({ error: "is a text of 1 to 512 characters" }).min(1).max(512);
 const optionsShape = z.object({
   cluster: name('"demo"'),
   nodes: z.array(dialled('"10.0.0.1:7101"'), { error: 'is a list of addresses, such as ["10.0.0.1:7101"]' }).min(1),
   secret: read(parseSecrets, "the output of `openssl rand -hex 24`").optional(),
+  secretFile: path("/run/secrets/plogdb").optional(),
   user: text.optional(),
   password: text.optional(),
   tls: z.object({ ca: pem, cert: pem.optional(), key: pem.optional() }).optional(),
   requestMs: z.int({ error: "is a whole number from 1" }).min(1).default(3000),
 });
 type Checked = z.infer<typeof optionsShape>;
-
-function refuse(option: string, problem: string): never {
-  throw new PlogError("CONFIG", `${option}: ${problem}`);
-}
 
 /**
  * Connects to a cluster, and resolves when a node has accepted the client. Rejects with a PlogError: DENIED for a wrong secret or
@@ -105,39 +115,16 @@ export async function connect(options: ClientOptions, ...surplus: never[]): Prom
 }
 
 function machineOf(options: Checked): ClientMachine {
-  const open = openerOf(options);
-  const dial: ClientMachine["dial"] = (address, onDenied) =>
-    new TcpWire(open(address), false, ({ name, message, code, syscall }: NodeJS.ErrnoException) => {
+  const proofs = proofsOf(options);
+  const dial: ClientMachine["dial"] = (address, onDenied) => {
+    const explain = ({ name, message, code, syscall }: NodeJS.ErrnoException): string => {
+      if (code === UNPROVEN) onDenied(message);
       // The errors of the network have a system call, or are a reset during the handshake.
-      if (syscall === undefined && code !== undefined && !/^E[A-Z]+$/.test(code))
-        onDenied("TLS has failed: check `secret` or `tls`, and the name of the cluster");
+      else if (syscall === undefined && code !== undefined && !/^E[A-Z]+$/.test(code))
+        onDenied(`TLS has failed (${code}): check \`secret\` or \`tls\`, and the name of the cluster`);
       return message || code || name;
-    });
+    };
+    return new DialledWire(address, proofs(), { wireOf: (stream) => new TcpWire(stream, false, explain), explain });
+  };
   return { clock: new SystemClock(), random: Math.random, dial };
-}
-
-let lastKey: { readonly secret: string; readonly cluster: string; readonly key: SecretKey } | null = null;
-
-/** Deriving a key blocks the process for a moment, so further clients of a cluster share it. */
-function keyOf(secret: string, cluster: string): SecretKey {
-  if (lastKey?.secret !== secret || lastKey.cluster !== cluster)
-    lastKey = { secret, cluster, key: keyOfSecret(secret, cluster) };
-  return lastKey.key;
-}
-
-function openerOf({ cluster, secret: [secret = null] = [], tls }: Checked): (address: DialledAddress) => ByteStream {
-  if (tls === undefined) {
-    const proof = secret === null ? null : { keys: [keyOf(secret, cluster)] };
-    return ({ host, port }) => dialPeer(proof, host, port);
-  }
-  if (secret !== null) refuse("tls", "a port takes either certificates or a `secret`");
-  try {
-    const [ca, cert, key] = [tls.ca, tls.cert, tls.key ?? tls.cert].map((path) => path && readFileSync(path));
-    const secureContext = createSecureContext({ ca, cert, key, minVersion: "TLSv1.3" });
-    // As between nodes, the authority vouches for a node, and its addresses may change.
-    return (address) =>
-      ByteStream.over(connectTls({ ...address, secureContext, checkServerIdentity: () => undefined }));
-  } catch (error) {
-    return refuse("tls", error instanceof Error ? error.message : String(error));
-  }
 }

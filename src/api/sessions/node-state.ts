@@ -24,10 +24,13 @@ export class NodeStates {
   async prepare(isReady: boolean): Promise<void> {
     const { clients, clock } = this.#node;
     if (clients.lineage.name !== null || !isReady) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const timer = clock.after(LINEAGE_WAIT_MS, resolve);
-    await Promise.race([clients.lineage.learn(), promise]);
-    timer.cancel();
+    await new Promise<void>((resolve) => {
+      const timer = clock.after(LINEAGE_WAIT_MS, resolve);
+      void clients.lineage.learn().then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
   }
 
   next(routesVersion: unknown, isReady: boolean): NodeState {

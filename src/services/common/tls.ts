@@ -1,9 +1,10 @@
-/** Reads the certificates and keys for TLS, at the start and on reload, and converts them to options of node:tls. */
+/** Reads the secrets, certificates and keys for TLS, at the start and on reload, and converts them to options of node:tls. */
 import { readFileSync } from "node:fs";
 import type { TlsOptions } from "node:tls";
 import { createSecureContext } from "node:tls";
 import type { PeerTlsFiles, ServerConfig, TlsFiles } from "../../config/index.ts";
-import type { PeerProof, PeerTls } from "../../net/options.ts";
+import { readSecrets, type Secrets } from "../../config/secret.ts";
+import type { PeerSecrets, PeerTls } from "../../net/options.ts";
 import { keyOfSecret } from "../../net/secret-tls.ts";
 import { OpenError } from "./open-error.ts";
 
@@ -33,16 +34,24 @@ export function peerTlsOf(files: PeerTlsFiles): PeerTls {
   return tls;
 }
 
-/** Throws an OpenError. */
-export function peerProofOf({
-  peerTls,
-  secret,
-  clusterId,
-}: Pick<ServerConfig, "peerTls" | "secret" | "clusterId">): PeerProof {
-  if (peerTls !== null) return peerTlsOf(peerTls);
-  return secret === undefined
-    ? null
-    : { keys: secret.map((one) => (one === null ? null : keyOfSecret(one, clusterId))) };
+export interface NodeSecrets {
+  readonly inUse: Secrets;
+  /** Also ends the connections that have proved none of them. */
+  renew(secrets: Secrets): void;
+}
+
+export type SecretSettings = Pick<ServerConfig, "secret" | "secretFile">;
+
+/** Null: the node has no secret. Throws an OpenError. */
+export function secretsOf({ secret, secretFile }: SecretSettings): Secrets | null {
+  if (secretFile === undefined) return secret ?? null;
+  const read = readSecrets(secretFile);
+  if (read.ok) return read.value;
+  throw new OpenError("CONFIG", `secretFile: ${read.problem}`);
+}
+
+export function peerSecretsOf(secrets: Secrets, clusterId: string): PeerSecrets {
+  return { keys: secrets.map((one) => (one === null ? null : keyOfSecret(one, clusterId))) };
 }
 
 function check(name: string, files: { readonly cert: string; readonly key: string }, options: TlsOptions): void {

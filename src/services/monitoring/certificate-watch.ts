@@ -1,12 +1,14 @@
 /**
- * Notices renewed certificate files. It compares their contents, because Kubernetes and certbot swap links, for which the
+ * Notices renewed files of certificates and secrets. It compares their contents, because Kubernetes and certbot swap links, for which the
  * files get no event. Each section of the configuration is renewed by itself, and only with files that pass all checks.
  */
 import { createHash } from "node:crypto";
 import { readFile } from "node:fs/promises";
+import { isDeepStrictEqual } from "node:util";
 import type { Logger } from "pino";
 import type { Clock } from "../../base/clock.ts";
 import { OpenError } from "../common/open-error.ts";
+import { type NodeSecrets, type SecretSettings, secretsOf } from "../common/tls.ts";
 import { certificatesOf, checkFiles, type Files, type Names, pathsOf, SECTIONS } from "./certificates.ts";
 import type { Vitals } from "./vitals.ts";
 
@@ -14,7 +16,8 @@ import type { Vitals } from "./vitals.ts";
 const LOOK_MS = 1000;
 
 export interface CertificateUser {
-  readonly config: () => Files & Names;
+  readonly config: () => Files & Names & SecretSettings;
+  readonly secrets?: NodeSecrets | undefined;
   /** Takes the sections that are not null into use. Throws an OpenError. */
   readonly renew: (files: Files) => void;
   readonly vitals: Pick<Vitals, "certificates">;
@@ -25,32 +28,58 @@ export interface CertificateUser {
 
 export function watchCertificates(user: CertificateUser): void {
   for (const section of SECTIONS) if (user.config()[section] !== null) watchSection(section, user);
+  if (user.secrets !== undefined) watchSecrets(user.secrets, user);
 }
 
-function watchSection(section: keyof Files, { config, renew, vitals, clock, log }: CertificateUser): void {
+function watchSection(section: keyof Files, user: CertificateUser): void {
+  const { config, renew, vitals, log } = user;
+  const use = (isRenewal: boolean): void => {
+    const files = { ...config(), tls: null, httpTls: null, peerTls: null, [section]: config()[section] };
+    checkFiles(files);
+    const reports = certificatesOf(files);
+    renew(files);
+    vitals.certificates = vitals.certificates.map(
+      (old) => reports.find(({ setting }) => setting === old.setting) ?? old,
+    );
+    if (isRenewal) log.info(`${section}: new connections use the renewed certificate files`);
+  };
+  watchFiles(user, "certificates", () => pathsOf(config()[section]), use);
+}
+
+function watchSecrets(secrets: NodeSecrets, user: CertificateUser): void {
+  const { config, log } = user;
+  const use = (): void => {
+    const next = secretsOf(config());
+    if (next === null || isDeepStrictEqual(next, secrets.inUse)) return;
+    secrets.renew(next);
+    log.info("secretFile: the node uses the changed secrets");
+  };
+  watchFiles(user, "secrets", () => [config().secretFile ?? []].flat(), use);
+}
+
+/** `use` throws an OpenError if it refuses the files. */
+function watchFiles(
+  { clock, log }: CertificateUser,
+  what: string,
+  paths: () => readonly string[],
+  use: (isRenewal: boolean) => void,
+): void {
   // The files can have changed during the start, so none count as used yet.
   let [seen, used, refused] = ["", "", ""];
-  const use = (): void => {
-    const files = { ...config(), tls: null, httpTls: null, peerTls: null, [section]: config()[section] };
+  const tryThem = (): void => {
     try {
-      checkFiles(files);
-      const reports = certificatesOf(files);
-      renew(files);
-      vitals.certificates = vitals.certificates.map(
-        (old) => reports.find(({ setting }) => setting === old.setting) ?? old,
-      );
-      if (used !== "" || refused !== "") log.info(`${section}: new connections use the renewed certificate files`);
+      use(used !== "" || refused !== "");
       used = seen;
     } catch (error) {
       if (!(error instanceof OpenError)) throw error;
-      if (refused !== seen) log.warn(`the node keeps the certificates that it has: ${error.message}`);
+      if (refused !== seen) log.warn(`the node keeps the ${what} that it has: ${error.message}`);
       refused = seen; // they are tried again, because a certificate can become valid later
     }
   };
   const look = async (): Promise<void> => {
     const before = seen;
-    seen = await digestOf(pathsOf(config()[section]));
-    if (seen === before && seen !== used) use();
+    seen = await digestOf(paths());
+    if (seen === before && seen !== used) tryThem();
     clock.after(LOOK_MS, () => void look());
   };
   void look();

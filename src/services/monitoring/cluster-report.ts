@@ -118,6 +118,8 @@ export interface NodeCondition {
   readonly isWarming: boolean;
   /** The certificates in use. */
   readonly certificates: readonly CertificateReport[];
+  /** A node of 0.10.0 does not report them. */
+  readonly secrets?: SecretsReport;
   /** Resident memory of the process, and what the machine or the control group allows. */
   readonly memory: {
     readonly usedBytes: number;
@@ -383,4 +385,11 @@ export interface UsageReport {
     readonly keys: number;
     readonly bytes: number;
   }[];
+}
+
+/** The entries of a node's `secret`. */
+export interface SecretsReport {
+  readonly count: number;
+  /** One of them is `none`. */
+  readonly takesNone: boolean;
 }

@@ -26,6 +26,7 @@ export function replicaStatus({ service, map, layout, vitals }: ReportedNode): N
     isOnSickLeave: vitals.isOnSickLeave,
     isWarming: vitals.isWarming,
     certificates: vitals.certificates,
+    secrets: vitals.secrets(),
     memory: memoryOf(stats, vitals),
     placeWarnings: vitals.placeWarnings,
     badBlocks: vitals.badBlocks,

@@ -6,7 +6,7 @@ import type { KeyService } from "../../replica/service.ts";
 import type { BadBlock } from "../../storage/native/bad-blocks.ts";
 import type { PlaceWarning } from "../../storage/places/place.ts";
 import type { Platform } from "../common/platform.ts";
-import type { CertificateReport, Failures, NodeReport } from "./cluster-report.ts";
+import type { CertificateReport, Failures, NodeReport, SecretsReport } from "./cluster-report.ts";
 import { Histogram } from "./histogram.ts";
 import { HotKeys } from "./hot-keys.ts";
 import { LoadHistory } from "./load-history.ts";
@@ -23,6 +23,7 @@ export class Vitals {
   readonly hotKeys: HotKeys;
   /** The certificates in use. */
   certificates: readonly CertificateReport[] = [];
+  secrets = (): SecretsReport => ({ count: 0, takesNone: false });
   placeWarnings: readonly PlaceWarning[] = [];
   badBlocks: readonly BadBlock[] = [];
   /** The server has restarted, and clients should not return yet (S6). */

@@ -167,7 +167,7 @@ export function loginRefusal(error: string): string | null {
 }
 
 /** If all addresses of a host name fail, Node.js reports an AggregateError without a message. */
-function reasonOf(error: unknown): string {
+export function reasonOf(error: unknown): string {
   if (error instanceof AggregateError) return error.errors.map(reasonOf).join("; ");
   return error instanceof Error && error.message !== "" ? error.message : String(error);
 }

@@ -1,11 +1,18 @@
 /** Sends one RESP command to one node and returns the reply as text, for the commands of operators. */
+import { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { connect, type Socket } from "node:net";
-import { connect as connectTls, type SecureContext } from "node:tls";
-import { diallingOptions, type SecretKey } from "../../net/secret-tls.ts";
-import { type Address, formatAddress, hasClientPort, type NodeEntry, type ServerConfig } from "../../config/index.ts";
+import { atEachDial, dial, type DialProof, type Trust } from "../../net/dial.ts";
+import {
+  type Address,
+  formatAddress,
+  hasClientPort,
+  type NodeEntry,
+  type ServerConfig,
+  type TlsFiles,
+} from "../../config/index.ts";
 import type { Word } from "./command-writer.ts";
-import { Connection, ConnectionLost } from "./connection.ts";
+import { Connection, ConnectionLost, reasonOf } from "./connection.ts";
 import { CommandError, errorCodeOf, EXIT } from "./exit.ts";
 import { type Reply, ReplyError } from "./reply-parser.ts";
 import { readSecretFile, secureContextOf } from "./secrets.ts";
@@ -28,7 +35,8 @@ export interface Access {
   readonly user: string | null;
   /** One character per byte. */
   readonly password: string;
-  readonly tls: SecureContext | SecretKey | null;
+  /** Reads the proofs for a dial. */
+  readonly tls: (() => readonly DialProof[]) | null;
   /** The tool comes through the ports of the peers, so it also reaches nodes inside programs. */
   readonly usesPeers?: boolean;
 }
@@ -37,19 +45,30 @@ export function canAsk(node: Pick<NodeEntry, "client" | "peer">, { usesPeers }: 
   return usesPeers === true || hasClientPort(node);
 }
 
+/** A node that works accepts a connection in this time. */
+export const DIAL_MS = 5000;
+
 const NO_ACCESS: Access = { user: null, password: "", tls: null };
 
 /** Trusts the certificate of the configured node, and every authority that its configuration trusts. */
 export function clientTlsOf(
-  { tls, peerTls }: Pick<ServerConfig, "tls" | "peerTls">,
-  { clientCert, clientKey }: ClientCertificate = {},
-): SecureContext | null {
+  config: Pick<ServerConfig, "clusterId" | "tls" | "peerTls">,
+  certificate: ClientCertificate = {},
+): Access["tls"] {
+  const [{ tls }, { clientCert, clientKey }] = [config, certificate];
   if (clientKey !== undefined && clientCert === undefined)
     throw new CommandError(EXIT.usage, "--client-key needs --client-cert");
   if (tls === null) {
     if (clientCert === undefined) return null;
     throw new CommandError(EXIT.usage, "--client-cert needs a configuration with tls");
   }
+  return atEachDial(() => [trustOf({ ...config, tls }, certificate)]);
+}
+
+function trustOf(
+  { clusterId, tls, peerTls }: Pick<ServerConfig, "clusterId" | "peerTls"> & { readonly tls: TlsFiles },
+  { clientCert, clientKey }: ClientCertificate,
+): Trust {
   const trusted = [tls.cert, tls.ca ?? null, tls.clientCa, peerTls?.ca ?? null].filter((path) => path !== null);
   const own =
     clientCert === undefined
@@ -58,11 +77,12 @@ export function clientTlsOf(
           cert: readSecretFile("--client-cert", clientCert),
           key: readSecretFile("--client-key", clientKey ?? clientCert),
         };
-  return secureContextOf({ ...own, ca: trusted.map((path) => readFileSync(path)), minVersion: "TLSv1.3" });
+  const context = secureContextOf({ ...own, ca: trusted.map((path) => readFileSync(path)), minVersion: "TLSv1.3" });
+  return { context, cluster: clusterId, fingerprint: new X509Certificate(readFileSync(tls.cert)).fingerprint256 };
 }
 
 /** Often only the node's own user can read its key. Other users need none, unless the node asks for a certificate. */
-function certificateOfNode({ cert, key, clientCa }: NonNullable<ServerConfig["tls"]>): { cert?: Buffer; key?: Buffer } {
+function certificateOfNode({ cert, key, clientCa }: TlsFiles): { cert?: Buffer; key?: Buffer } {
   try {
     return { cert: readFileSync(cert), key: readFileSync(key) };
   } catch (error) {
@@ -72,13 +92,29 @@ function certificateOfNode({ cert, key, clientCa }: NonNullable<ServerConfig["tl
   }
 }
 
-/**
- * Connects to a node. The host name is not checked against the certificate: certificates made by hand often have none.
- */
-export function dial({ host, port }: Address, tls: Access["tls"]): Socket {
-  if (tls === null) return connect({ port, host });
-  if ("psk" in tls) return connectTls({ ...diallingOptions(tls), host, port });
-  return connectTls({ host, port, secureContext: tls, checkServerIdentity: () => undefined });
+/** Rejects with ConnectionLost. */
+export function dialNode(address: Address, tls: Access["tls"], timeoutMs: number): Promise<Socket> {
+  const { host, port } = address;
+  return new Promise((resolve, reject) => {
+    const fail = (why: string): void => {
+      clearTimeout(timer);
+      reject(new ConnectionLost(formatAddress(address), why));
+    };
+    const giveUp = dial<Socket>({ host, port }, tls?.() ?? [null], {
+      plain: () => connect({ port, host }),
+      secure: (socket) => socket,
+      socketOf: (socket) => socket,
+      onOpen: (socket) => {
+        clearTimeout(timer);
+        resolve(socket.on("error", () => socket.destroy()));
+      },
+      onFailure: (error) => fail(reasonOf(error)),
+    });
+    const timer = setTimeout(() => {
+      fail(`no reply within ${timeoutMs} ms`);
+      giveUp();
+    }, timeoutMs);
+  });
 }
 
 /** The first command on a connection. */
@@ -98,8 +134,21 @@ export async function askNode(
   timeoutMs: number,
   access: Access = NO_ACCESS,
 ): Promise<Answer> {
-  const connection = new Connection(dial(address, access.tls), formatAddress(address));
-  const timer = setTimeout(() => connection.close(`no reply within ${timeoutMs} ms`), timeoutMs);
+  const untilMs = performance.now() + timeoutMs;
+  let connection: Connection;
+  try {
+    connection = new Connection(
+      await dialNode(address, access.tls, Math.min(timeoutMs, DIAL_MS)),
+      formatAddress(address),
+    );
+  } catch (error) {
+    if (error instanceof ConnectionLost) return { kind: "silent", text: error.why };
+    throw error;
+  }
+  const timer = setTimeout(
+    () => connection.close(`no reply within ${timeoutMs} ms`),
+    Math.max(1, untilMs - performance.now()),
+  );
   const ping = async (): Promise<void> => {
     const { kind, text } = await askNode(address, ["PING"], ALIVE_MS, access);
     if (kind === "silent") connection.close(`PING: ${text}`);

@@ -1,8 +1,9 @@
 /** How a tool finds a cluster that has no configuration file, and proves itself at the ports of its peers. */
 import type { NodeEntry } from "../../config/index.ts";
-import { parseSecrets } from "../../config/secret.ts";
+import { parseSecrets, readSecrets, type Secrets } from "../../config/secret.ts";
 import { dialled } from "../../config/value-shapes.ts";
 import type { Placement } from "../../map/index.ts";
+import { atEachDial, type DialProof, type Trust } from "../../net/dial.ts";
 import { keyOfSecret } from "../../net/secret-tls.ts";
 import { CommandError, EXIT } from "./exit.ts";
 import { type Access, askNode, type ClientCertificate } from "./node-client.ts";
@@ -39,22 +40,28 @@ export function peerProofOf(options: PeerOptions & ClientCertificate): Pick<Acce
       : usage("--cluster, --secret-file and --peer-ca need --peers");
   if (cluster === undefined) usage("--peers needs --cluster");
   if (peerCa !== undefined) {
-    const cert = readSecretFile("--client-cert", clientCert ?? usage("--peer-ca needs --client-cert"));
-    const [key, ca] = [
-      clientKey === undefined ? cert : readSecretFile("--client-key", clientKey),
-      readSecretFile("--peer-ca", peerCa),
-    ];
-    return { tls: secureContextOf({ cert, key, ca, minVersion: "TLSv1.3" }), usesPeers: true };
+    const trust = (): Trust => {
+      const cert = readSecretFile("--client-cert", clientCert ?? usage("--peer-ca needs --client-cert"));
+      const key = clientKey === undefined ? cert : readSecretFile("--client-key", clientKey);
+      const ca = readSecretFile("--peer-ca", peerCa);
+      return { context: secureContextOf({ cert, key, ca, minVersion: "TLSv1.3" }), cluster };
+    };
+    return { tls: atEachDial(() => [trust()]), usesPeers: true };
   }
-  const given =
-    secretFile === undefined
-      ? (process.env["PLOGDB_SECRET"] ?? "")
-      : String(readSecretFile("--secret-file", secretFile));
-  if (given === "" && secretFile === undefined) return { tls: null, usesPeers: true };
-  const secrets = parseSecrets(given.replace(/^\ufeff/, ""));
-  if (!secrets.ok) usage(`the secret ${secrets.problem}`);
-  const [first = null] = secrets.value;
-  return { tls: first === null ? null : keyOfSecret(first, cluster), usesPeers: true };
+  const keys = (): DialProof[] => secretsOf(secretFile).map((one) => (one === null ? null : keyOfSecret(one, cluster)));
+  return { tls: atEachDial(keys), usesPeers: true };
+}
+
+function secretsOf(secretFile: string | undefined): Secrets {
+  const { PLOGDB_SECRET: text = "", PLOGDB_SECRET_FILE: path = "" } = process.env;
+  if (secretFile === undefined && text === "" && path === "") return [null];
+  const [source, secrets] =
+    secretFile !== undefined
+      ? ["--secret-file:", readSecrets(secretFile)]
+      : text === ""
+        ? ["PLOGDB_SECRET_FILE:", readSecrets(path)]
+        : ["the secret", parseSecrets(text)];
+  return secrets.ok ? secrets.value : usage(`${source} ${secrets.problem}`);
 }
 
 /** Asks the first of the peers that answers. */

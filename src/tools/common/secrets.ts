@@ -38,7 +38,7 @@ export function secureContextOf(options: SecureContextOptions): SecureContext {
 
 /** Forms of an argument with a password: what stands before it, the password, and what follows it. */
 const WITH_PASSWORD = [
-  /(password=|^--[\w-]*(?:pass|auth)\w*=|^-a)(.+)()/is,
+  /(password=|^--[\w-]*(?:pass|auth|secret)\w*=|^-a)(.+)()/is,
   /:\/\/[^:]*(:)(.+)(@)/s,
   /:\/(\/)(.+)(@)/s,
   /(:)(.+)(@)/s,

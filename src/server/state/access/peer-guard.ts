@@ -15,8 +15,8 @@ export interface PeerFacts {
   readonly layout: KnownMap;
 }
 
-export function isPeerPortOpen({ secret, peerTls, protectedMode }: ServerConfig): boolean {
-  return secret === undefined && peerTls === null && protectedMode !== false;
+export function isPeerPortOpen({ secret, secretFile, peerTls, protectedMode }: ServerConfig): boolean {
+  return (secret ?? secretFile) === undefined && peerTls === null && protectedMode !== false;
 }
 
 /** A single node needs no secret: it takes no peers while it restricts its clients. */

@@ -4,7 +4,8 @@
  */
 import { statSync } from "node:fs";
 import { connect, isIP, type Socket } from "node:net";
-import { connect as connectTls, type SecureContext } from "node:tls";
+import type { SecureContext } from "node:tls";
+import { dialTls } from "../../../net/dial.ts";
 import { Connection, ConnectionLost } from "../../common/connection.ts";
 import { CommandError, EXIT } from "../../common/exit.ts";
 import { ReplyError } from "../../common/reply-parser.ts";
@@ -147,9 +148,7 @@ export function nameOf({ host, port }: Pick<RedisAddress, "host" | "port">): str
 export function dialRedis({ host, port, tls }: RedisAddress): Socket {
   if (port === 0) return connect({ path: host });
   if (tls === null) return connect({ host, port });
-  const servername = tls.serverName ?? host;
-  // RFC 6066 forbids an IP address as the name of a server.
-  return connectTls({ host, port, secureContext: tls.context, ...(isIP(servername) === 0 ? { servername } : {}) });
+  return dialTls({ host, port }, { context: tls.context, serverName: tls.serverName ?? host });
 }
 
 /** Rejects with a CommandError. */
