@@ -192,3 +192,13 @@ it("refuses the directory of a LevelDB, instead of looking empty", async () => {
   await expect(new PlogLevel(dir).open()).rejects.toMatchObject({ cause: { code: "foreign" } });
   expect(readdirSync(dir)).toEqual(["CURRENT"]);
 });
+
+it("takes the `cacheSize` of classic-level", async () => {
+  const db = new PlogLevel(temporaryDirectory(), { cacheSize: 8 << 20 });
+  onTestFinished(() => db.close());
+  await db.put("key", "value");
+  expect(await db.get("key")).toBe("value");
+  await expect(new PlogLevel(temporaryDirectory(), { cacheSize: -1 }).open()).rejects.toMatchObject({
+    cause: { message: expect.stringContaining("cache") },
+  });
+});
