@@ -1,4 +1,5 @@
 /** What a holder does when the verdict does not come: it asks all replicas whether they have held the commit (J4, J7). */
+import { assert } from "../../base/assert.ts";
 import type { Commit, CommitId, Testimony, Verdict } from "../../codec/joint.ts";
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import { isAside } from "../../paxos/context.ts";
@@ -55,6 +56,7 @@ export class Recovery {
 
   ask({ id, losses }: Commit, inquiry: Inquiry): void {
     const { context, counters } = this.#host;
+    assert(this.#ledger.get(id)?.stage === "held", "only a holder without a verdict inquires (J4)");
     if (inquiry.count++ === 0) {
       counters.jointRecoveries++;
       inquiry.askedTick = context.tick;
@@ -68,8 +70,16 @@ export class Recovery {
   /** `loss`: the loss number that the commit names for this replica. */
   onInquiry(from: ReplicaId, id: CommitId, loss: number): void {
     const [host, ledger] = [this.#host, this.#ledger];
-    const testify = (testimony: Testimony): void => host.send(from, { type: "testimony", id, testimony });
     const remembered = ledger.get(id);
+    const token = remembered?.token ?? 0;
+    const testify = (testimony: Testimony): void => {
+      if (testimony === "held") assert(host.batches.hasEnded(token), "a replica testifies only to a durable hold (J1)");
+      if (testimony === "not-held") {
+        assert(ledger.get(id) === undefined, "a replica does not deny a commit that it holds (J4)");
+        assert(!ledger.mayAdd(id), "a replica never holds a commit that it has denied (J4)");
+      }
+      host.send(from, { type: "testimony", id, testimony });
+    };
     const verdict = remembered?.verdict ?? null;
     if (verdict !== null) host.send(from, { type: "verdict", id, verdict });
     else if (remembered !== undefined) ledger.whenDurable(remembered.token, () => testify("held"));
