@@ -9,7 +9,7 @@ import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.t
 import type { WallClocks } from "../group/wall-clocks.ts";
 import { AimedCrashes } from "./aimed-crashes.ts";
 import { DISK_FAULTS, DiskFaults } from "./disk-faults.ts";
-import { fillAbruptly, HEADROOMS } from "./full-store.ts";
+import { fillAbruptly, HEADROOMS } from "./joint/full-store.ts";
 import type { NodesPlan, World } from "./profile.ts";
 
 export const NODE_FAULTS = [

@@ -61,7 +61,7 @@ export interface NodesPlan {
   /** Changes end in two or three groups instead of eight, and slots move in large ranges. Such a run costs a third. */
   readonly isCoarse: boolean;
   readonly faults: readonly FaultKind[];
-  /** Besides these faults, stores become full at once (full-store.ts). */
+  /** Besides these faults, stores become full at once (joint/full-store.ts). */
   readonly fillsStores?: boolean;
   /** Average time between two faults. */
   readonly faultEveryMs: number;

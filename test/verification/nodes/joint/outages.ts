@@ -10,7 +10,7 @@ import { IGNORE_REPLIES, type ReplySink } from "../../../../src/values/keys.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";
 import { oneOf } from "../../draw.ts";
 import { DISK_FAULTS } from "../disk-faults.ts";
-import { fillAbruptly, HEADROOMS } from "../full-store.ts";
+import { fillAbruptly, HEADROOMS } from "./full-store.ts";
 import type { World } from "../profile.ts";
 
 export interface Stage {

@@ -4,7 +4,7 @@ import { Random } from "../../../../src/base/random.ts";
 import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
 import { REQUEST_MS } from "../../../../src/sim/nodes.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
-import { fillAbruptly } from "../full-store.ts";
+import { fillAbruptly } from "../joint/full-store.ts";
 import { besideDeadGroup, type Stage } from "../joint/outages.ts";
 import { AMPLE_MS, overwrites, reads, textOf, writes } from "../joint/scene.ts";
 import { DECIDED, inShareScene, READ, SHARED, type ShareScene } from "./scene.ts";

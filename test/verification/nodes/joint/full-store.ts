@@ -1,6 +1,6 @@
 /** Other files take the free space of a machine at once. Only the store's reports change, so it refuses no batch by itself. */
-import type { Host } from "../../../src/sim/nodes.ts";
-import { replaced } from "../swarm/mutants/replaced.ts";
+import type { Host } from "../../../../src/sim/nodes.ts";
+import { replaced } from "../../swarm/mutants/replaced.ts";
 
 /** What can be left for the values that are under way. */
 export const HEADROOMS = [0, 4 << 10, 64 << 10];
