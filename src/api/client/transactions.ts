@@ -15,8 +15,11 @@ const MOST_RUNNING = 2000;
 const MOST_NODES = 3;
 const CHECK_MS = 20;
 
-/** A connection that has died while the process was frozen says nothing about its node. */
-const counts = ({ isThawing }: Connection): boolean => !isThawing;
+/**
+ * A connection that has died while the process was frozen says nothing about its node. Neither does one that was sent away:
+ * CLIENT KILL USER does that at all nodes, one after the other.
+ */
+const counts = ({ isThawing, isLeaving }: Connection): boolean => !isThawing && !isLeaving;
 
 export class Transactions {
   /** Those that have not ended. */
