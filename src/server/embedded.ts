@@ -18,7 +18,7 @@ import { COMMANDS } from "./commands/commands.ts";
 import { Dispatcher } from "./commands/dispatch.ts";
 import { RespListener } from "./connection/listener.ts";
 import { HttpListener } from "./http/http.ts";
-import { connectNode, hostedBy, probesOf } from "./server.ts";
+import { connectNode, guardPeerPort, hostedBy, probesOf } from "./server.ts";
 import { ServerContext } from "./state/server-context.ts";
 
 /** As in a configuration file. */
@@ -67,6 +67,7 @@ export async function openWithPorts(
   await Promise.all([users, pause, restoreHold].map((part) => part.open({ ...services, notes: replica.notes })));
   context.node = services;
   const resp = new RespListener(context, new Dispatcher(context, commands), log);
+  guardPeerPort(context, replica);
   resp.serveTools(replica.sockets);
   const renew = ({ httpTls, peerTls }: Files): void => {
     if (peerTls !== null) replica.renewCertificates(peerTls);

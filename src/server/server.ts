@@ -141,7 +141,8 @@ export async function startServer(
     await close();
     throw new OpenError("CONFIG", `secret: ${OPEN_PEER_PORT}`);
   }
-  guardPeerPort(context, replica, resp);
+  guardPeerPort(context, replica);
+  if (!isPeerPortOpen(config)) resp.serveTools(replica.sockets);
   return {
     client,
     clusterClients,
@@ -157,12 +158,10 @@ export async function startServer(
   };
 }
 
-/** A port that asks for proof also takes tools. An open one takes no peers while the cluster restricts its clients. */
-function guardPeerPort(context: ServerContext, replica: OpenNode, resp: RespListener): void {
-  const whyClosed = (): string | null =>
-    context.users.restrictsAnyone && mayDemandLogins(context) ? OPEN_PEER_PORT : null;
-  if (isPeerPortOpen(context.config)) replica.closePeerPortIf?.(whyClosed);
-  else resp.serveTools(replica.sockets);
+/** A port that asks for no proof takes no peers while a single node restricts its clients. */
+export function guardPeerPort(context: ServerContext, replica: Pick<OpenNode, "closePeerPortIf">): void {
+  if (!isPeerPortOpen(context.config)) return;
+  replica.closePeerPortIf?.(() => (context.users.restrictsAnyone && mayDemandLogins(context) ? OPEN_PEER_PORT : null));
 }
 
 /** Ends the recovery once the stored users are known. `detach` ends the node's services. */

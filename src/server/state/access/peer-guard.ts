@@ -38,6 +38,7 @@ export function standingOf(
   if (proof === "none") return "guest";
   if (proof === "secret") return "peer";
   if (proof !== "client" && layout.nodes.some(({ id }) => machineOf(id) === proof.machine)) return "peer";
-  const servers = layout.nodes.filter(hasClientPort);
-  return servers.length === 0 || servers.some(({ id }) => id === config.nodeId) ? "guest" : "needs a user";
+  if (hasClientPort({ client: config.listen, peer: config.peer })) return "guest";
+  // A node that has joined learns of the others only with the map.
+  return layout.groups.length > 0 && !layout.nodes.some(hasClientPort) ? "guest" : "needs a user";
 }
