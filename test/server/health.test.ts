@@ -71,7 +71,7 @@ it("answers nothing but the probes on their own port", async () => {
   const port = await freePort();
   await startHttpNode({ probes: { host: "127.0.0.1", port } });
   const answers = await Promise.all(
-    ["livez", "readyz?verbose", "metrics"].map((path) => ask(`http://127.0.0.1:${port}/${path}`)),
+    ["livez?ts=1", "readyz?verbose", "metrics"].map((path) => ask(`http://127.0.0.1:${port}/${path}`)),
   );
   expect(answers).toMatchObject([{ status: 200 }, { status: 200, text: "ready\n" }, { status: 404 }]);
 });

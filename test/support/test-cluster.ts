@@ -113,7 +113,7 @@ export class TestCluster {
     return node;
   }
 
-  async open(node: number): Promise<RunningServer> {
+  async open(node: number): ReturnType<typeof startServer> {
     const member = this.#member(node);
     const { store, change, limits, onOpened } = this.#options;
     const config = { ...loadConfig(join(this.directory, `${member.id}.yaml`), {}, {}), ...change };
@@ -128,8 +128,9 @@ export class TestCluster {
       onOpened?.(member.node);
       return member.node;
     };
-    member.server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits });
-    return member.server;
+    const server = await startServer(config, silent, open, { ...limitsFrom(config), ...limits });
+    member.server = server;
+    return server;
   }
 
   /** Opens the node on an empty disk, with a configuration that lists no other nodes, only addresses to join. */
