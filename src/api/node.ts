@@ -83,7 +83,7 @@ export class PlogNode extends PlogDatabase {
 
   /**
    * Writes the keys of a backup into the cluster, compares them, and resolves with their number. A restore of all keys needs an
-   * empty cluster, `replace` or `keepNewer`. A damaged backup is rejected with DAMAGED before anything changes. Other calls on
+   * empty cluster, or a choice such as `exact`. A damaged backup is rejected with DAMAGED before anything changes. Other calls on
    * the restored keys are rejected with LOADING until a restore of them has ended, so repeat the call after an interruption.
    * All later versions and tokens lie above those that the saved cluster has given, or the call rejects with REFUSED.
    *

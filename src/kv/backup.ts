@@ -8,7 +8,9 @@ import { tmpdir } from "node:os";
 import { BackupError } from "../backup/backup-error.ts";
 import { openBackup, type OpenedBackup, verifyBackup } from "../backup/directory.ts";
 import type { Manifest } from "../backup/manifest.ts";
-import { chooseBackup, keepOf, rotate, timeOf } from "../backup/rotation.ts";
+import { chooseBackup } from "../backup/restore/choice.ts";
+import { keepOf, rotate } from "../backup/rotation.ts";
+import { beforeOf } from "../backup/times.ts";
 import { SpooledMap } from "../backup/spooled-map.ts";
 import { itemsOf } from "../backup/items.ts";
 import { hashOfRecords, readStoreItem, type StoreItem, writeStoreItem } from "../backup/store-record.ts";
@@ -52,8 +54,8 @@ export interface BackupResult {
 export interface RestoreOptions {
   /** Overwrites keys that the store has. Without it, a store with keys is refused. */
   readonly replace?: boolean;
-  /** The directory is a folder that `keep` has filled. Takes its last backup that was finished by this time. */
-  readonly before?: Date;
+  /** The directory is a folder that `keep` has filled. Takes its last backup that was finished by this time, or that of this name. */
+  readonly before?: Date | { readonly epochMilliseconds: number } | string;
   /** Accepts a backup that lacks damaged keys. */
   readonly allowMissing?: boolean;
 }
@@ -84,9 +86,11 @@ export function backupStore(present: PresentView, given: string, options: Backup
     const path = fixed(given);
     const [keep, allowMissing] = [keepOf(options.keep, options.since), options.allowMissing === true];
     const write = (to: string, since: string | undefined) => new StoreBackup(present).run(to, since ?? null);
+    const identity = present.writer.store.facts.storageId;
+    const source = { name: `store ${identity}`, identity, nowMs: () => Date.now() };
     const { manifest, keysRead, directory } = await (keep === undefined
       ? write(path, options.since && fixed(options.since))
-      : rotate(path, `store ${present.writer.store.facts.storageId}`, { keep, allowMissing }, write));
+      : rotate(path, source, { keep, allowMissing }, write));
     const { keys, unreadable } = manifest;
     if (unreadable === 0 || allowMissing) return { keys, keysRead, unreadable };
     const text = `${directory} lacks keys that are damaged (${unreadable}), and has all others`;
@@ -275,7 +279,7 @@ async function saveCorrections(writer: BackupWriter, items: SpooledMap): Promise
 export function restoreStore(target: Writer, path: string, options: RestoreOptions): Promise<number> {
   return withStoreErrors(async () => {
     const { gate, turn } = target;
-    const backup = openBackup(chooseBackup(fixed(path), timeOf(options.before)));
+    const backup = openBackup(chooseBackup(fixed(path), beforeOf(options.before)));
     let after = turn.restore;
     if (after !== "interrupted" || turn.closed) turn.check();
     turn.restore = "running";

@@ -62,7 +62,9 @@ export async function openWithPorts(
     throw error;
   }
   const services = connectNode(context, replica, log);
-  if (address === null) services.backups.needsLogin = null; // its other ports serve nobody without the proof of a peer
+  // Without such a proof, clients of the library come in at the port of the peers.
+  const demandsProof = config.secret !== undefined || config.peerTls !== null;
+  if (address === null && (demandsProof || replica.port === undefined)) services.backups.needsLogin = null;
   // Servers of the cluster can have stored users, whose rules hold at this port too.
   await Promise.all([users, pause, restoreHold].map((part) => part.open({ ...services, notes: replica.notes })));
   context.node = services;

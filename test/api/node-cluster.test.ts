@@ -210,7 +210,7 @@ it("lists, watches and backs up several groups, also without one node", SLOW, as
   expect((await first.status()).problems.map(({ kind }) => kind)).toContain("node-missing");
 
   const { config, servers, peers, directory } = await openServers(1);
-  expect(await restoreCluster({ config, from: later, policy: "missing", prefix: "", rate: 0 }, new Printed())).toBe(0);
+  expect(await restoreCluster({ config, from: later, policy: "missing", rate: 0 }, new Printed())).toBe(0);
   await servers[0]?.close();
   const restored = await open({ node: "n1", nodes: { n1: peers[0] ?? "" }, data: join(directory, "n1") });
   expect(await sorted(restored.keys())).toEqual([...keys, ...others]);
@@ -229,7 +229,7 @@ it("backs up a log with its snapshot and request ids, while transactions run", a
   expect(await backup).toMatchObject({ keys: 3, unreadable: 0 });
 
   const { config, servers, peers, directory } = await openServers(1);
-  expect(await restoreCluster({ config, from, policy: "missing", prefix: "", rate: 0 }, new Printed())).toBe(0);
+  expect(await restoreCluster({ config, from, policy: "missing", rate: 0 }, new Printed())).toBe(0);
   await servers[0]?.close();
   const restored = await open({ node: "n1", nodes: { n1: peers[0] ?? "" }, data: join(directory, "n1") });
   const stateAt = ({ logs }: PlogNode) =>

@@ -173,7 +173,7 @@ describe("a restore", () => {
     expect(await restore(cluster, from)).toMatchObject({ code: 1, written: 1, different: 2 });
     expect(await restore(cluster, from, { policy: "keep" })).toMatchObject({ code: 0, written: 0, different: 2 });
     expect(await cluster.ask(0, "MGET", "a:1", "a:2", "b:1")).toEqual(["new", "old", "new"].map(bulk));
-    const one = await restore(cluster, from, { policy: "replace", prefix: "a:" });
+    const one = await restore(cluster, from, { policy: "replace", prefixes: ["a:"] });
     expect(one).toMatchObject({ code: 0, keys: 2, written: 1, different: 0 });
     expect(await cluster.ask(0, "MGET", "a:1", "b:1")).toEqual(["old", "new"].map(bulk));
   });

@@ -17,7 +17,7 @@ export async function backup(
 
 export async function restore(cluster: TestCluster, from: string, options: Partial<RestoreOptions> = {}) {
   const printed = new Printed();
-  const all: RestoreOptions = { config: cluster.config, from, policy: "missing", prefix: "", rate: 0, ...options };
+  const all: RestoreOptions = { config: cluster.config, from, policy: "missing", rate: 0, ...options };
   const code = await restoreCluster(all, printed);
   return { code, ...printed.events.find(({ event }) => event === "restore") };
 }

@@ -57,7 +57,7 @@ function randomCommand(random: Random): string[] {
 async function read(
   path: string,
 ): Promise<{ keys: Record<string, unknown>; left: Record<string, string>; unread: string | undefined }> {
-  const source = new SourceFiles(path, 1 << 20);
+  const source = new SourceFiles(path, 1 << 20, Date.now());
   const [keys, left]: [Record<string, unknown>, Record<string, string>] = [{}, {}];
   try {
     await source.load(() => Promise.resolve());

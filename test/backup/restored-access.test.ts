@@ -18,7 +18,7 @@ const refused = (code: string) => ({ error: expect.stringMatching(`^${code} `) a
 
 async function restore(target: TestCluster, from: string, options: Partial<RestoreOptions> = {}) {
   const printed = new Printed();
-  const all = { config: target.config, from, policy: "missing", prefix: "", rate: 0, ...options } as const;
+  const all = { config: target.config, from, policy: "missing", rate: 0, ...options } as const;
   return { code: await restoreCluster(all, printed), text: printed.lines.join("\n"), events: printed.events };
 }
 
@@ -34,7 +34,7 @@ it("users return with their rules, and one that exists is treated like a key", a
   const [source, from] = await backupAfter(["ACL", "SETUSER", ...SHOP], ["SET", "shop:1", "paid"]);
   const target = await TestCluster.start(1);
   expect((await restore(target, from, { users: false })).text).toContain("Left out: 1 user");
-  expect(await restore(target, from, { prefix: "shop:" })).toMatchObject({ code: 0 });
+  expect(await restore(target, from, { prefixes: ["shop:"] })).toMatchObject({ code: 0 });
   expect(await target.ask(0, "ACL", "GETUSER", "shop")).toBeNull();
   expect(await restore(target, from)).toMatchObject({
     code: 0,
@@ -74,7 +74,7 @@ it("a cluster that needed a login is restored closed, or not at all", async () =
   await backupCluster({ config: source.config, passwordFile, to: join(dir, "stored"), rate: 0 }, new Printed());
 
   await expect(restore(target, join(dir, "stored"), { users: false })).rejects.toThrow(/would let anyone in/);
-  await expect(restore(target, join(dir, "stored"), { prefix: "s" })).rejects.toThrow(/would let anyone in/);
+  await expect(restore(target, join(dir, "stored"), { prefixes: ["s"] })).rejects.toThrow(/would let anyone in/);
   expect(await target.ask(0, "GET", "secret")).toBeNull();
   expect((await restore(await TestCluster.start(1), join(dir, "stored"), { users: false, allowOpen: true })).code).toBe(
     0,

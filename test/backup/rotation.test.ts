@@ -2,7 +2,8 @@
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, symlinkSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { backupsIn, Rotation } from "../../src/backup/rotation.ts";
+import { backupsIn } from "../../src/backup/backup-list.ts";
+import { Rotation } from "../../src/backup/rotation.ts";
 import { checkBackups } from "../../src/tools/transfer/backup/check.ts";
 import { backupCluster } from "../../src/tools/transfer/backup/cluster-backup.ts";
 import { TestCluster } from "../support/test-cluster.ts";
@@ -43,8 +44,12 @@ it("keeps the last good backup through failed runs and a FLUSHALL", async () => 
     await expect(next()).rejects.toThrow("another backup is writing");
     throw new Error("the disk is full");
   };
-  await expect(Rotation.use(to, "test", (rotation) => rotation.add(fail))).rejects.toThrow("the disk is full");
-  await expect(Rotation.use(to, "other", (rotation) => rotation.add(fail))).rejects.toThrow("of the cluster test");
+  await expect(
+    Rotation.use(to, { name: "test", identity: undefined, nowMs: Date.now }, (rotation) => rotation.add(fail)),
+  ).rejects.toThrow("the disk is full");
+  await expect(
+    Rotation.use(to, { name: "other", identity: undefined, nowMs: Date.now }, (rotation) => rotation.add(fail)),
+  ).rejects.toThrow("of the cluster test");
   expect(readdirSync(to)).toEqual(before);
   await cluster.connect(0).must("FLUSHALL");
   await next();
@@ -86,7 +91,7 @@ it("restores named keys or one database, and nothing in a dry run", async () => 
   await expect(restore(cluster, to)).rejects.toThrow(from);
   expect(await restore(cluster, from, { dryRun: true, exclusive: true, policy: "replace" })).toEqual({ code: 0 });
   expect(await keys()).toEqual([0, 0]);
-  expect(await restore(cluster, from, { database: 2 })).toMatchObject({ code: 0, written: 1 });
+  expect(await restore(cluster, from, { databases: [2] })).toMatchObject({ code: 0, written: 1 });
   expect(await keys()).toEqual([0, 1]);
   expect(await restore(cluster, from, { keys: ["ä", "mistyped"] })).toMatchObject({ code: 1, written: 1 });
   expect(await keys()).toEqual([1, 1]);

@@ -12,7 +12,7 @@ it.each([
   ["xadd s nomkstream maxlen 1 * keepref keepref", "keepref keepref", 0],
   ["xadd s idmp acked 7 maxlen 1 3-0 limit 3", "limit 3", 1],
 ])("replays %s", (last, words, losses) => {
-  const space = new ReplayedKeys(1 << 20);
+  const space = new ReplayedKeys(1 << 20, Date.now());
   for (const line of ["xadd s 1-0 a 1", "xadd s 2-0 b 2", last]) {
     expect(replay(space, new LoggedCommand(line.split(" ").map((word) => Buffer.from(word))))).toBeNull();
   }

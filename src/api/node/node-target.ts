@@ -70,6 +70,12 @@ class NodeKeys implements KeyAccess {
     this.maxValueBytes = node.maxValueBytes;
   }
 
+  /** Without the time of the cluster, every key is written. */
+  nowMs(): number {
+    const { wallMs, refusal } = this.#node.services.service.now();
+    return refusal === null ? wallMs : 0;
+  }
+
   ask(_about: Place, request: BackupRequest, bytes?: Uint8Array): Promise<BackupAnswer> {
     const ask = async (): Promise<BackupAnswer> => {
       const answer = decodeCall(answerShape, await this.#node.services.backups.serve(request, bytes));
@@ -113,6 +119,10 @@ export class NodeTarget implements RestoreTarget {
   readonly ways = {
     allowOpen: "`allowOpen: true`",
     allowOldVersions: "`allowOldVersions: true`",
+    allowOtherCluster: "`allowOtherCluster: true`",
+    allowMissing: "`allowMissing: true`",
+    exact: "`exact: true`",
+    keepExtra: "`keepExtra: true`",
     noUsers: "`allowMissing: true`",
     notExclusive: "`exclusive: false`",
     end: "`endRestore()`",
@@ -125,15 +135,17 @@ export class NodeTarget implements RestoreTarget {
     this.keys = new NodeKeys(node);
   }
 
-  /** Without the time of the cluster, every key is written. */
+  readonly ask = (request: BackupRequest): Promise<BackupAnswer> => this.keys.ask({ database: 0, key: "" }, request);
+
   nowMs(): number {
-    const { wallMs, refusal } = this.#node.services.service.now();
-    return refusal === null ? wallMs : 0;
+    return this.keys.nowMs();
   }
 
   async survey(): Promise<readonly RestoreAnswer[]> {
-    const isOpen = (await this.#node.services.backups.askLogins()).includes(false);
-    return [{ ...this.#answer(), isOpen, staysOpen: isOpen }];
+    const answers = await this.#node.services.backups.askNodes();
+    const isOpen = answers.some(({ needsLogin }) => needsLogin === false);
+    const knowsExact = answers.every(({ nowMs }) => nowMs !== undefined);
+    return [{ ...this.#answer(), knowsExact, isOpen, staysOpen: isOpen }];
   }
 
   order({ step, versions, isDry = false, only, releases }: RestoreRequest): Promise<RestoreAnswer> {
@@ -163,7 +175,7 @@ export class NodeTarget implements RestoreTarget {
 
   #answer(): RestoreAnswer {
     const { keys, isHeld } = this.#node.hold;
-    const heldFor = keys === null || keys.isAll ? undefined : keys.options;
+    const heldFor = keys === null || keys.isAll ? undefined : keys.stored;
     return { isHeld, heldFor, isOpen: false, staysOpen: false, different: [], hidden: [] };
   }
 }

@@ -6,6 +6,8 @@ import { z } from "zod";
 import { isPageKey, isUserKey, type Key, rawKey } from "../../base/key.ts";
 import { DIGEST_BUCKETS } from "../../storage/store.ts";
 import { KINDS } from "../../values/content.ts";
+import { RANKS } from "../../values/key-lists.ts";
+import { FORMAT } from "../manifest.ts";
 import { savedUsersShape } from "../saved-users.ts";
 
 /** Most keys or pages of one request. */
@@ -39,7 +41,7 @@ const order = z.object({ session, buckets: z.string().max(DIGEST_BUCKETS) });
 const buckets = z
   .object({
     call: z.literal("buckets"),
-    /** Nodes of 0.9.0 demand it before they send a structure. */
+    /** The newest format that the caller knows. Nodes of 0.10.0 demand the field. */
     format: whole,
     group: z.int(),
     first: bucket,
@@ -48,9 +50,11 @@ const buckets = z
     withLibraries: z.boolean().optional(),
     /** With the libraries. */
     withUsers: z.boolean().optional(),
+    /** With the libraries: a cluster without a lineage gets none. */
+    isRestore: z.boolean().optional(),
     /** Asks for `flushes` instead. */
     withFlushes: z.boolean().optional(),
-    /** Asks for `needsLogin` instead. plogdb 0.9.0 ignores it. */
+    /** Asks for `needsLogin` instead. */
     withLogin: z.boolean().optional(),
     /** Null asks for the digests. */
     page: z
@@ -66,6 +70,10 @@ export const requestShape = z.union([
     z.object({ call: z.literal("read"), keys: namesOf(isUserKey), waitMs: whole.optional() }),
     // The answer has the first of these pages, each with its length. A freed page is empty.
     z.object({ call: z.literal("pages"), keys: namesOf(isPageKey) }),
+    // The answer has the next `keys` with this prefix, from a rank on, and the `next` rank (values/key-lists.ts).
+    z.object({ call: z.literal("names"), prefix: keyOf(isUserKey), from: whole.lt(RANKS) }),
+    // Deletes the keys that still have their stamps. A restore must hold them all.
+    z.object({ call: z.literal("delete"), keys: namesOf(isUserKey), stamps: z.array(whole).max(MOST_NAMES) }),
     // Round 0 begins a session. Each further round has the keys that may have changed since the round before, from `from` on.
     z.object({ call: z.literal("intents"), group: z.int(), session, round: whole, from: whole }),
     // The writes of all nodes wait for so long; 0 ends that.
@@ -102,6 +110,10 @@ export const answerShape = z.object({
   mapVersion: z.int().default(0),
   /** The newest format of backups that the member knows. */
   format: whole.default(1),
+  /** The time of the cluster. Nodes of 0.10.0 do not send it, and know neither "names" nor "delete". */
+  nowMs: z.number().optional(),
+  /** Why that time is only an upper bound. */
+  timeDoubt: z.string().optional(),
   /** Begins with an error code. */
   problem: z.string().optional(),
   isComplete: z.boolean().default(false),
@@ -113,7 +125,7 @@ export const answerShape = z.object({
   count: z.int().default(0),
   damaged: z.int().default(0),
   keys: z.array(keyOf(isUserKey)).default([]),
-  /** With round 0 of "intents". plogdb 0.9.0 notes only the keys of transactions. */
+  /** With round 0 of "intents". The command of 0.10.0 demands it. */
   notesAllWrites: z.boolean().optional(),
   libraries: z.array(z.string()).optional(),
   users: savedUsersShape.optional(),
@@ -135,6 +147,12 @@ export const answerShape = z.object({
 export type BackupAnswer = z.infer<typeof answerShape> & { readonly bytes: Buffer };
 /** An answer without the fields that have their defaults. */
 export type ShortAnswer = z.input<typeof answerShape> & { readonly bytes?: Uint8Array };
+
+const ABOUT = { call: "buckets", format: FORMAT, group: 0, first: 0, end: 1, page: null } as const;
+/** Any node answers it at once, with `needsLogin` and the time. */
+export const ABOUT_NODE: BackupRequest = { ...ABOUT, withLogin: true };
+/** Any node answers it with the `lineage`, and changes nothing. */
+export const ABOUT_CLUSTER: BackupRequest = { ...ABOUT, withLibraries: true, isRestore: true };
 
 /** Sends a request to a member of one group, and to others while that fails. */
 export type AskGroup = (request: BackupRequest) => Promise<BackupAnswer>;

@@ -15,7 +15,6 @@ import { sleep } from "../../storage/real-timers.ts";
 
 const RETRY_MS = 200;
 const PURPOSE = "changes";
-const OLDER = "runs plogdb 0.9.0, which cannot show one moment: upgrade it, or back up with that release";
 
 /** Too many members have lost their sessions at once, so the backup must begin again. */
 export class ReportsLost extends Error {
@@ -158,11 +157,7 @@ export class ChangeReports {
 
   async #open(member: Member): Promise<void> {
     const [group, asked, id] = [this.#group, ++this.#clock, randomUUID()];
-    const { notesAllWrites } = await this.#ask(member.id, { call: "intents", group, session: id, round: 0, from: 0 });
-    if (notesAllWrites !== true) {
-      await this.#ask(member.id, { call: "end", session: id });
-      throw new NotNow(OLDER);
-    }
+    await this.#ask(member.id, { call: "intents", group, session: id, round: 0, from: 0 });
     member.session = { id, since: ++this.#clock, round: 0, asked: null };
     member.until = asked;
   }

@@ -8,8 +8,10 @@ import { ByteWriter } from "../../base/cursor.ts";
 import { databaseKey } from "../../base/key.ts";
 import { isStringItem, isStructure, type KeyValue, readKeyValue, writeKeyValue } from "../../codec/key-value.ts";
 import type { Manifest } from "../manifest.ts";
+import type { RotatedSource } from "../rotation.ts";
 import { Spool } from "../spool.ts";
 import { isLastPart, partsOf } from "../structure-parts.ts";
+import { timeText } from "../times.ts";
 import { BackupWriter, type ItemFile } from "../writer.ts";
 import { type BucketRange, StepSize } from "./bucket-ranges.ts";
 import type { AskGroup } from "./calls.ts";
@@ -36,8 +38,19 @@ export interface BackupSource extends Members {
   /** The groups that hold slots, each once. */
   readonly groups: readonly MemberGroup[];
   readonly placement: { readonly digest: number };
+  /** The time of the cluster, once `readTime` has resolved. */
+  nowMs(): number;
+  /** Asks the cluster for its time. */
+  readTime(): Promise<number>;
   /** Runs `read`. Rejects if a key can have changed its group meanwhile. */
   whileSlotsStay(read: () => Promise<void>): Promise<void>;
+}
+
+/** The cluster as a folder of backups knows it. Throws like `sharedPartsOf`. */
+export async function identify(nodes: BackupSource): Promise<RotatedSource> {
+  const { parts } = await sharedPartsOf(nodes);
+  await nodes.readTime();
+  return { name: nodes.clusterId, identity: parts.lineage, nowMs: () => nodes.nowMs() };
 }
 
 interface Options {
@@ -89,16 +102,18 @@ export class ClusterBackup {
   }
 
   async #copy(): Promise<Manifest> {
-    const startedAt = new Date().toISOString();
+    const startedAt = timeText(await this.#nodes.readTime());
     const { groups, clusterId, placement } = this.#nodes;
     const { workers, to } = this.#options;
     const corrections = new Corrections(this.#nodes, groups, to);
     let shared: SharedParts = {};
+    let finishedAt = startedAt;
     const read = async (): Promise<void> => {
       await corrections.begin();
       const plan = await planReading(this.#nodes, groups, workers);
       await shareWork(plan.ranges, plan.workers, this.#readRange.bind(this));
       shared = await this.#settle(corrections);
+      finishedAt = timeText(await this.#nodes.readTime());
     };
     this.#unreadable = 0;
     try {
@@ -112,7 +127,7 @@ export class ClusterBackup {
         cluster: clusterId,
         placement: placement.digest,
         startedAt,
-        finishedAt: new Date().toISOString(),
+        finishedAt,
         unreadable: this.#unreadable + corrections.damaged.size,
         storageId: "",
         watermark: 0,
@@ -244,8 +259,10 @@ export class ClusterBackup {
   }
 }
 
-function createWriter(nodes: BackupSource, { to, since }: Options): Promise<BackupWriter> {
-  const isComparable = ({ kind, placement }: Manifest): boolean =>
-    kind === "cluster" && placement === nodes.placement.digest;
+/** Equal digests stand for equal values only within one cluster. */
+async function createWriter(nodes: BackupSource, { to, since }: Options): Promise<BackupWriter> {
+  const own = since === undefined ? undefined : (await sharedPartsOf(nodes)).parts.lineage;
+  const isComparable = ({ kind, placement, lineage }: Manifest): boolean =>
+    kind === "cluster" && placement === nodes.placement.digest && own !== undefined && lineage === own;
   return BackupWriter.create(to, nodes.groups.length, since ?? null, isComparable);
 }

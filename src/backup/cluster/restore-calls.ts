@@ -13,7 +13,7 @@ export const restoreRequestShape = z.object({
   /** check: changes nothing. hold: keeps clients out. versions: raises them. finish: stores the users. */
   step: z.enum(["check", "hold", "versions", "finish"]),
   versions: savedVersionsShape.optional(),
-  /** With "check": sets the mark of an import from this source. Null removes it. plogdb 0.9.0 has no marks. */
+  /** With "check": sets the mark of an import from this source. Null removes it. */
   importing: z.string().max(8192).nullable().optional(),
   /** With "versions": raises none, and answers as if it had. */
   isDry: z.boolean().optional(),
@@ -32,6 +32,8 @@ export const restoreRequestShape = z.object({
 export type RestoreRequest = z.infer<typeof restoreRequestShape>;
 
 export const restoreAnswerShape = z.object({
+  /** Absent at a node of 0.10.0, which lists no extra keys, and holds only one prefix and one database. */
+  knowsExact: z.boolean().optional(),
   /** Clients are kept from all keys, or from some. */
   isHeld: z.boolean(),
   heldFor: selectionShape.optional(),

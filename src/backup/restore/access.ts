@@ -10,10 +10,13 @@ import type { Policy } from "./key-writer.ts";
 import type { Selection } from "./selection.ts";
 
 const LOGGED_CHARACTERS = 500;
+export const UPGRADE = "finish the upgrade first";
 export const NO_REQUEST: RestoreRequest = { step: "check", users: [], policy: "missing", releases: false };
 
 export interface AccessOptions {
   readonly policy: Policy;
+  /** With the policy "replace": also deletes the selected keys that the backup lacks. */
+  readonly exact?: boolean | undefined;
   /** By default, clients are kept from the selected keys. True: from all, until a restore succeeds. False: from none. */
   readonly exclusive?: boolean | undefined;
   /** False leaves the users of the backup out. */
@@ -30,7 +33,16 @@ interface Options extends AccessOptions {
 }
 
 /** What the texts of refusals name. */
-export type Way = "allowOpen" | "allowOldVersions" | "noUsers" | "notExclusive" | "end";
+export type Way =
+  | "allowOpen"
+  | "allowOldVersions"
+  | "allowOtherCluster"
+  | "allowMissing"
+  | "noUsers"
+  | "notExclusive"
+  | "exact"
+  | "keepExtra"
+  | "end";
 
 export interface AccessTarget {
   /** Asks each node that can be reached, because each has its own configuration. */
@@ -56,7 +68,7 @@ export class OldVersions extends BackupError {
   }
 }
 
-function refusal(why: string): BackupError {
+export function refusal(why: string): BackupError {
   return new BackupError("refused", `nothing was restored: ${why}`);
 }
 
@@ -72,6 +84,8 @@ export class RestoreAccess {
   /** False: clients stay out whatever the result. */
   mayRelease = true;
   isOpen = false;
+  /** A node of 0.10.0 has answered. */
+  hasOldNode = false;
 
   constructor(target: AccessTarget, manifest: Manifest, selection: Selection, options: Options) {
     this.#target = target;
@@ -97,6 +111,8 @@ export class RestoreAccess {
     const answers = await target.survey(this.#request);
     const staysOpen = answers.some((one) => one.staysOpen);
     this.isOpen = answers.some((one) => one.isOpen);
+    this.hasOldNode = answers.some((one) => one.knowsExact !== true);
+    if (this.hasOldNode) this.#checkOldNodes();
     if (this.#manifest.needsLogin === true && staysOpen && !allowOpen) {
       const fix = `name users in the configuration of its nodes, or pass ${ways.allowOpen}`;
       throw refusal(`the saved cluster needed a login, and this one would let anyone in; ${fix}`);
@@ -116,6 +132,13 @@ export class RestoreAccess {
     return hold;
   }
 
+  #checkOldNodes(): void {
+    const { prefixes, databases } = this.#selection.stored;
+    if (this.#options.exact === true) throw refusal(`${this.#target.ways.exact} needs 0.11.0 at all nodes; ${UPGRADE}`);
+    if (prefixes !== undefined || databases !== undefined)
+      throw refusal(`nodes of 0.10.0 hold only one prefix and one database; restore them one by one, or ${UPGRADE}`);
+  }
+
   #planHold(answers: readonly RestoreAnswer[], holdsAll: boolean): RestoreRequest | null {
     const selection = this.#selection;
     const heldFor = answers.find((one) => one.heldFor !== undefined)?.heldFor;
@@ -124,22 +147,24 @@ export class RestoreAccess {
     this.#hold = isAllHeld || heldFor !== undefined ? "found" : "none";
     this.#needsSuccess = holdsAll || isAllHeld;
     this.mayRelease = coversAll || !isAllHeld;
-    if (isAllHeld) return null;
+    // The nodes delete only under a stored hold, and that of `awaitRestore` is none.
+    if (isAllHeld) return this.#options.exact === true ? { ...NO_REQUEST, step: "hold" } : null;
     if (heldFor !== undefined && !coversAll && !selection.equals(heldFor))
       throw refusal(`a restore of other keys has not ended; repeat it, or end it with ${this.#target.ways.end}`);
     if (this.#options.exclusive === false && !holdsAll) return null;
-    return { ...NO_REQUEST, step: "hold", ...(coversAll ? {} : { only: selection.options }) };
+    return { ...NO_REQUEST, step: "hold", ...(coversAll ? {} : { only: selection.stored }) };
   }
 
-  /** Comes before the first write. If it throws, no key has changed. */
-  async begin(versions: SavedVersions): Promise<void> {
-    const [target, hold] = [this.#target, await this.check(versions)];
-    const how = this.#options.policy === "replace" ? ", with --replace" : "";
-    const begins = `all keys${this.#selection.text.slice(0, LOGGED_CHARACTERS)} from the backup of ${this.#manifest.startedAt}${how}`;
+  /** Comes before the first write, with the result of `check`. `checkHeld` can still refuse. If it throws, no key has changed. */
+  async begin(hold: RestoreRequest | null, versions: SavedVersions, checkHeld: () => Promise<void>): Promise<void> {
+    const [target, { exact, policy }] = [this.#target, this.#options];
+    const how = exact === true ? ", with --exact" : policy === "replace" ? ", with --replace" : "";
+    const begins = `all keys${this.#selection.text.slice(0, LOGGED_CHARACTERS)} from the backup of ${this.#manifest.finishedAt}${how}`;
     await target.survey({ ...NO_REQUEST, begins });
     try {
       if (hold !== null && this.#hold === "none") this.#hold = "own";
       if (hold !== null) await target.order(hold);
+      await checkHeld();
       await this.#checkVersions({ ...NO_REQUEST, step: "versions", versions });
     } catch (error) {
       // If this fails too, the caller reports that clients are kept out.

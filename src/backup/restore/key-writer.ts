@@ -83,6 +83,8 @@ export interface KeyAccess {
   readonly smallStructures: SmallStructures;
   /** For work that needs much memory. */
   readonly largeTasks: FewTasks;
+  /** The time of the cluster, by which keys expire. */
+  nowMs(): number;
   /** Sends a request that concerns the key or its pages. */
   ask(about: Place, request: BackupRequest, bytes?: Uint8Array, route?: Route): Promise<BackupAnswer>;
   /** "other": the key has another kind of value. */
@@ -95,13 +97,13 @@ export interface KeyAccess {
   ): Promise<void>;
 }
 
-/** Largest expected difference between the clocks of this machine and of the cluster. */
+/** Largest expected error of the time that a tool has from the cluster. */
 export const CLOCK_MS = 2000;
 const MOST_WRITES = 8;
 const RETRY_MS = 100;
 
-export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, marginMs = 0): boolean {
-  return expiryMs !== 0 && expiryMs <= Date.now() + marginMs;
+export function isExpired({ expiryMs }: Pick<KeyValue, "expiryMs">, nowMs: number): boolean {
+  return expiryMs !== 0 && expiryMs <= nowMs;
 }
 
 /** Compares two expiry times; 0 = none. */
@@ -146,7 +148,7 @@ export async function compareKey(client: KeyAccess, given: Item, toleranceMs = 0
   const comparison = await (item.kind === "string"
     ? compareString(client, item, toleranceMs)
     : compareStructure(client, item, toleranceMs));
-  return comparison === "absent" && isExpired(item, CLOCK_MS) ? "equal" : comparison;
+  return comparison === "absent" && isExpired(item, client.nowMs() + CLOCK_MS) ? "equal" : comparison;
 }
 
 async function compareString(client: KeyAccess, item: StringItem, toleranceMs: number): Promise<Comparison> {

@@ -1,16 +1,32 @@
-/** Which keys of a backup a restore takes. */
+/** Which keys a restore concerns. It changes and holds no others. */
 import { z } from "zod";
 import { DATABASES } from "../../base/key.ts";
 
+const database = z.int().min(0).lt(DATABASES);
+
+/**
+ * The stored form of a hold. 0.10.0 drops `prefixes` and `databases`, so `prefix` and `database` alone describe all
+ * selected keys, and perhaps more.
+ */
 export const selectionShape = z.object({
-  /** Only keys that begin with this text; "" = all. */
+  /** All keys begin with this text. */
   prefix: z.string(),
-  /** Only these keys. */
+  prefixes: z.array(z.string()).readonly().optional(),
   keys: z.array(z.string()).readonly().optional(),
-  /** Default: 0 with `keys`, and otherwise all. */
-  database: z.int().min(0).lt(DATABASES).optional(),
+  database: database.optional(),
+  databases: z.array(database).readonly().optional(),
 });
-export type SelectionOptions = Readonly<z.infer<typeof selectionShape>>;
+export type StoredSelection = Readonly<z.infer<typeof selectionShape>>;
+
+/** An empty list is the same as none. */
+export interface SelectionOptions {
+  /** Only keys that begin with one of these texts. */
+  readonly prefixes?: readonly string[] | undefined;
+  /** Only these keys. */
+  readonly keys?: readonly string[] | undefined;
+  /** Default: 0 with `keys`, and otherwise all. */
+  readonly databases?: readonly number[] | undefined;
+}
 
 interface Named {
   readonly database: number;
@@ -18,31 +34,69 @@ interface Named {
   readonly key: string;
 }
 
+const ALL_DATABASES = Array.from({ length: DATABASES }, (_, number) => number);
+const MOST_QUOTED = 3;
+
 const bytesOf = (text: string): string => Buffer.from(text).toString("latin1");
 export const textOf = (key: string): string => Buffer.from(key, "latin1").toString();
+
+/** Sorted, and without those that begin with another one. */
+function shortest(prefixes: readonly string[]): string[] {
+  const kept: string[] = [];
+  for (const prefix of prefixes.map((one) => one.toWellFormed()).sort())
+    if (kept.length === 0 || !prefix.startsWith(kept.at(-1) ?? "")) kept.push(prefix);
+  return kept;
+}
+
+function commonStart(sorted: readonly string[]): string {
+  const [first, last] = [[...(sorted[0] ?? "")], [...(sorted.at(-1) ?? "")]];
+  const end = first.findIndex((character, at) => character !== last[at]);
+  return first.slice(0, end < 0 ? undefined : end).join("");
+}
+
+function quoted(texts: readonly string[]): string {
+  const first = texts.slice(0, MOST_QUOTED).map((text) => JSON.stringify(text));
+  return first.concat(texts.length > MOST_QUOTED ? `${texts.length - MOST_QUOTED} more` : []).join(" or ");
+}
 
 export class Selection {
   /** Only then does a restore include users and libraries. */
   readonly isAll: boolean;
   /** Follows the word "keys" in a sentence. */
   readonly text: string;
-  readonly database: number | undefined;
-  readonly options: SelectionOptions;
-  readonly #prefix: string;
-  /** For each named key, whether it was found. */
-  readonly #named: Map<string, boolean>;
+  readonly stored: StoredSelection;
+  readonly databases: readonly number[];
+  /** Each selected name begins with exactly one of these. Like `names`, they have one character per byte. */
+  readonly prefixes: readonly string[];
+  /** Empty unless keys are selected by their names. */
+  readonly names: ReadonlySet<string>;
+  /** The named keys that were found, by database. */
+  readonly #found = new Map<number, Set<string>>();
 
-  constructor({ prefix, keys = [], database = keys.length > 0 ? 0 : undefined }: SelectionOptions) {
-    this.#prefix = bytesOf(prefix);
-    this.#named = new Map(keys.map((key) => [bytesOf(key), false]));
-    this.database = database;
-    this.options = { prefix, keys: keys.toSorted(), database };
-    this.isAll = prefix === "" && database === undefined;
-    const others = keys.length > 1 ? ` or ${keys.length - 1} other name${keys.length > 2 ? "s" : ""}` : "";
+  constructor(options: SelectionOptions) {
+    const [prefixes, keys] = [shortest(options.prefixes ?? []), [...new Set(options.keys)].sort()];
+    const given = ALL_DATABASES.filter((number) => options.databases?.includes(number));
+    const databases = given.length === 0 && keys.length > 0 ? [0] : given;
+    const prefix = commonStart(prefixes);
+    const hasPrefix = prefix !== "" || prefixes.length > 1;
+    this.prefixes = hasPrefix ? prefixes.map(bytesOf) : [""];
+    this.names = new Set(keys.map(bytesOf));
+    this.databases = databases.length > 0 ? databases : ALL_DATABASES;
+    this.isAll = !hasPrefix && databases.length === 0;
+    this.stored = {
+      prefix,
+      keys,
+      ...(prefixes.length > 1 ? { prefixes } : {}),
+      ...(databases.length > 1 ? { databases } : { database: databases[0] }),
+    };
     this.text =
-      (prefix === "" ? "" : ` that begin with ${JSON.stringify(prefix)}`) +
-      (keys.length === 0 ? "" : ` with the name ${JSON.stringify(keys[0])}${others}`) +
-      (database === undefined ? "" : ` in database ${database}`);
+      (hasPrefix ? ` that begin with ${quoted(prefixes)}` : "") +
+      (keys.length === 0 ? "" : ` with the name ${quoted(keys)}`) +
+      (databases.length === 0 ? "" : ` in database ${databases.join(" or ")}`);
+  }
+
+  static of({ prefix, prefixes = [prefix], keys, database, databases }: StoredSelection): Selection {
+    return new Selection({ prefixes, keys, databases: databases ?? (database === undefined ? [] : [database]) });
   }
 
   has({ database, key }: Named): boolean {
@@ -50,29 +104,32 @@ export class Selection {
   }
 
   hasDatabase(database: number): boolean {
-    return database === (this.database ?? database);
+    return this.databases.includes(database);
   }
 
   hasName(key: string): boolean {
-    return key.startsWith(this.#prefix) && (this.#named.size === 0 || this.#named.has(key));
+    return this.prefixes.some((prefix) => key.startsWith(prefix)) && (this.names.size === 0 || this.names.has(key));
   }
 
   /** From `low` on, and below `high`. Null: there is no upper bound. */
   hasNameBetween(low: string, high: string | null): boolean {
     const isBelow = (name: string): boolean => high === null || name < high;
-    if (this.#named.size > 0) return [...this.#named.keys()].some((name) => name >= low && isBelow(name));
-    return isBelow(this.#prefix) && (low < this.#prefix || low.startsWith(this.#prefix));
+    if (this.names.size > 0) return this.names.values().some((name) => name >= low && isBelow(name));
+    return this.prefixes.some((prefix) => isBelow(prefix) && (low < prefix || low.startsWith(prefix)));
   }
 
-  equals(other: SelectionOptions): boolean {
-    return JSON.stringify(new Selection(other).options) === JSON.stringify(this.options);
+  equals(other: StoredSelection): boolean {
+    return JSON.stringify(Selection.of(other).stored) === JSON.stringify(this.stored);
   }
 
   onFound(found: readonly Named[]): void {
-    if (this.#named.size > 0) for (const { key } of found) this.#named.set(key, true);
+    if (this.names.size === 0) return;
+    for (const { database, key } of found) this.#found.getOrInsertComputed(database, () => new Set()).add(key);
   }
 
+  /** The named keys that none of the selected databases has. */
   get notFound(): string[] {
-    return [...this.#named].flatMap(([key, isFound]) => (isFound ? [] : [textOf(key)]));
+    const found = [...this.#found.values()];
+    return [...this.names].filter((key) => !found.some((keys) => keys.has(key))).map(textOf);
   }
 }

@@ -35,8 +35,9 @@ function answerTo(request: RestoreRequest, { users, restoreHold }: Server, diffe
   const saved = request.users.find(([name]) => name === "default")?.[1];
   const isReplaced = saved !== undefined && (request.policy === "replace" || !users.isStored("default"));
   return {
+    knowsExact: true,
     isHeld: restoreHold.isHeld,
-    heldFor: restoreHold.isHeld ? undefined : restoreHold.keys?.options,
+    heldFor: restoreHold.isHeld ? undefined : restoreHold.keys?.stored,
     importing: restoreHold.importing,
     isOpen,
     staysOpen: isReplaced && !users.areConfigured ? saved.isOn && saved.passwords === null : isOpen,

@@ -5,7 +5,7 @@
  * It also has the mark of an unfinished import, which lasts only while nobody else writes.
  */
 import { z } from "zod";
-import { Selection, type SelectionOptions, selectionShape } from "../../backup/restore/selection.ts";
+import { Selection, selectionShape, type StoredSelection } from "../../backup/restore/selection.ts";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
@@ -15,8 +15,8 @@ import { sleep } from "../common/timers.ts";
 const RETRY_MS = 250;
 const SETTING = "restore";
 
-/** A node of 0.9.0 does not know `only`, and holds all keys. */
 const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional(), importing: z.string().optional() });
+type State = z.infer<typeof stateShape>;
 
 /**
  * By a strong read, whether a restore holds any keys, and a version that each start and end of a hold changes. A string
@@ -27,6 +27,16 @@ export async function readHold(
 ): Promise<{ readonly isRestoring: boolean; readonly holdVersion: number } | string> {
   const read = await readSetting(service, SETTING, stateShape);
   return typeof read === "string" ? read : { isRestoring: read.value?.isHeld === true, holdVersion: read.generation };
+}
+
+/** By a strong read, the keys that a restore holds, or null. A string is an error. */
+export async function readHeldKeys(service: SettingHost["service"]): Promise<Selection | null | string> {
+  const read = await readSetting(service, SETTING, stateShape);
+  return typeof read === "string" ? read : heldKeysOf(read.value);
+}
+
+function heldKeysOf(state: State | undefined): Selection | null {
+  return state?.isHeld === true ? Selection.of(state.only ?? { prefix: "" }) : null;
 }
 
 export interface UsedKeys {
@@ -47,7 +57,7 @@ export class KeyHold {
   #isStored = false;
   #importing: string | undefined;
   #isUnmarking = false;
-  #setting: SharedSetting<z.infer<typeof stateShape>> | null = null;
+  #setting: SharedSetting<State> | null = null;
 
   /** `awaitsRestore`: the configuration keeps clients out of a new cluster before its restore has begun. */
   constructor(awaitsRestore = false) {
@@ -56,9 +66,9 @@ export class KeyHold {
 
   async open(host: SettingHost): Promise<void> {
     this.#clock = host.clock;
-    this.#setting = new SharedSetting(SETTING, stateShape, host, ({ isHeld, only = { prefix: "" }, importing }) => {
-      this.#importing = importing;
-      this.keys = isHeld ? new Selection(only) : null;
+    this.#setting = new SharedSetting(SETTING, stateShape, host, (state) => {
+      this.#importing = state.importing;
+      this.keys = heldKeysOf(state);
       this.#isStored = true;
       this.onChange();
     });
@@ -112,7 +122,7 @@ export class KeyHold {
   }
 
   /** Without `only`, it concerns all keys. Resolves with null or an error. */
-  set(isHeld: boolean, only?: SelectionOptions): Promise<string | null> {
+  set(isHeld: boolean, only?: StoredSelection): Promise<string | null> {
     assert(this.#setting !== null, "only an open node keeps clients out");
     return this.#setting.update(() => ({ isHeld, ...(only === undefined ? {} : { only }) }));
   }

@@ -37,7 +37,7 @@ it("has each record that is handed on, while other keys are read and expire", { 
   await Promise.all(working);
   for (const directory of [full, later]) {
     const target = await TestCluster.start(1);
-    expect(await restore(target, directory, { prefix: "record:" })).toMatchObject({ code: 0 });
+    expect(await restore(target, directory, { prefixes: ["record:"] })).toMatchObject({ code: 0 });
     for (const worker of WORKERS) {
       const names = (await target.connect(0).must("KEYS", `record:${worker}:*`)) as string[];
       const steps = names.map((name) => Number(name.split(":")[2])).sort((a, b) => a - b);

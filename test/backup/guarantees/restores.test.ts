@@ -6,7 +6,7 @@ import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { NodeTarget } from "../../../src/api/node/node-target.ts";
 import { Corrections } from "../../../src/backup/cluster/corrections.ts";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.ts";
-import { backupsIn } from "../../../src/backup/rotation.ts";
+import { backupsIn } from "../../../src/backup/backup-list.ts";
 import { KeyClient } from "../../../src/tools/transfer/backup/key-client.ts";
 import { connect, loadConfig, openServer, type PlogClient } from "../../../src/index.ts";
 import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.ts";
@@ -47,14 +47,16 @@ describe("the command", { tags: "slow" }, () => {
     await client.must("MSET", "orders:1", "wrong", "users:1", "newer");
     const spy = vi.spyOn(KeyClient.prototype, "setStrings").mockRejectedValue(new Error("interrupted"));
     onTestFinished(() => spy.mockRestore());
-    const options = { prefix: "orders:", database: 0, policy: "replace" } as const;
+    const options = { prefixes: ["orders:"], databases: [0], policy: "replace" } as const;
     await expect(restore(cluster, from, options)).rejects.toThrow("interrupted");
     spy.mockRestore();
     for (const words of ["GET orders:1", "MGET users:1 orders:1", "SET orders:2 v", "KEYS *", "EVAL return 0"])
       await expect(client.must(...words.split(" "))).rejects.toThrow("LOADING");
     await other.must("SELECT", "1");
     expect([await client.must("GET", "users:1"), await other.must("GET", "orders:1")]).toEqual(["newer", null]);
-    await expect(restore(cluster, from, { prefix: "users:" })).rejects.toThrow("a restore of other keys has not ended");
+    await expect(restore(cluster, from, { prefixes: ["users:"] })).rejects.toThrow(
+      "a restore of other keys has not ended",
+    );
     expect(await restore(cluster, from, options)).toMatchObject({ code: 0, written: 1 });
     expect(await client.must("MGET", "orders:1", "users:1")).toEqual(["saved", "newer"]);
   });

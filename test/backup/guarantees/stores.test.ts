@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { readManifest } from "../../../src/backup/manifest.ts";
-import { backupsIn } from "../../../src/backup/rotation.ts";
+import { backupsIn } from "../../../src/backup/backup-list.ts";
 import { headerWithExpiry } from "../../../src/kv/expiry.ts";
 import { type KvStore, openStore, type Transaction } from "../../../src/kv/storage.ts";
 import { openCluster } from "../../api/real-nodes.ts";

@@ -1,7 +1,7 @@
 /** `plogdb backup --check`: reads a backup, or all of a rotation, without a cluster. */
 import { BackupError } from "../../../backup/backup-error.ts";
 import { openBackup, verifyBackup } from "../../../backup/directory.ts";
-import { backupsIn } from "../../../backup/rotation.ts";
+import { backupsIn } from "../../../backup/backup-list.ts";
 import { EXIT, type ExitCode } from "../../common/exit.ts";
 import { counted, type Output } from "../../common/output.ts";
 
@@ -14,10 +14,10 @@ export async function checkBackups(folder: string, output: Output): Promise<Exit
     try {
       const backup = openBackup(directory);
       await verifyBackup(backup);
-      const { keys, unreadable, startedAt } = backup.manifest;
+      const { keys, unreadable, startedAt, finishedAt } = backup.manifest;
       const missing = unreadable === 0 ? "" : `; it lacks ${counted(unreadable, "key")}, damaged when it was made`;
-      output.event("checked", { directory, keys, unreadable, startedAt });
-      output.line(`${directory} is intact: ${counted(keys, "key")} of ${startedAt}${missing}`);
+      output.event("checked", { directory, keys, unreadable, startedAt, finishedAt });
+      output.line(`${directory} is intact: ${counted(keys, "key")} of ${finishedAt}${missing}`);
       if (unreadable > 0) code = EXIT.failed;
     } catch (error) {
       if (!(error instanceof BackupError)) throw error;

@@ -1,7 +1,7 @@
 /** `plogdb backup`: reads a running cluster through its Redis ports, and shows the progress and the result. */
 import { formatSize } from "../../../config/units.ts";
 import { workerCount } from "../../../backup/cluster/bucket-ranges.ts";
-import { ClusterBackup } from "../../../backup/cluster/cluster-backup.ts";
+import { ClusterBackup, identify } from "../../../backup/cluster/cluster-backup.ts";
 import { reportCompletion } from "../../../backup/cluster/completion.ts";
 import { type HoldOptions, withMovesHeld } from "../../../backup/cluster/move-hold.ts";
 import { rotate, type Rotated } from "../../../backup/rotation.ts";
@@ -12,6 +12,7 @@ import type { AdminOptions } from "../../common/access.ts";
 import { SlotsMoved } from "../../common/cluster-nodes.ts";
 import { EXIT, type ExitCode } from "../../common/exit.ts";
 import { counted, type Output } from "../../common/output.ts";
+import type { ClusterClock } from "./cluster-clock.ts";
 import { askNode, Nodes } from "./nodes.ts";
 import { Progress } from "./progress.ts";
 
@@ -38,7 +39,11 @@ export function backupCluster(options: BackupOptions, output: Output): Promise<E
 }
 
 /** Calls `read` while no slots move, perhaps several times. The groups are known only then. */
-export async function whileResting<T>(options: AdminOptions, read: (nodes: Nodes) => Promise<T>): Promise<T> {
+export async function whileResting<T>(
+  options: AdminOptions,
+  read: (nodes: Nodes) => Promise<T>,
+  clock?: ClusterClock,
+): Promise<T> {
   const nodes = await Nodes.of(options);
   const hold: HoldOptions = {
     ask: (request) => Promise.any(nodes.entries.map(async ({ id }) => askNode(await nodes.connect(id), request))),
@@ -46,7 +51,7 @@ export async function whileResting<T>(options: AdminOptions, read: (nodes: Nodes
   };
   try {
     return await withMovesHeld(hold, async () => {
-      const resting = await Nodes.of(options);
+      const resting = await Nodes.of(options, clock);
       return read(resting).finally(() => resting.close());
     });
   } finally {
@@ -63,19 +68,23 @@ async function backUp(nodes: Nodes, options: BackupOptions, output: Output): Pro
   };
   const written: Written & Partial<Rotated> = await (keep === undefined
     ? writeBackup(nodes, options, output)
-    : rotate(options.to, nodes.clusterId, { keep, full, allowMissing, onUseless }, (to, since) =>
+    : rotate(options.to, await identify(nodes), { keep, full, allowMissing, onUseless }, (to, since) =>
         writeBackup(nodes, { ...options, to, since }, output),
       ));
   const isGood = isWhole(written.manifest) || allowMissing;
   if (isGood) await reportCompletion(nodes, written.manifest);
   report(written, output);
-  const { removed = [], spared = [], writer } = written;
+  const { removed = [], spared = [], ofOthers = 0, writer } = written;
   if (keep !== undefined) {
     output.line(`It is in ${writer.directory}`);
-    output.event("rotated", { removed, spared });
+    output.event("rotated", { removed, spared, ofOthers });
   }
   for (const path of removed) output.line(`Deleted: ${path}`);
   for (const path of spared) output.line(`Not deleted, because it has other contents now: ${path}`);
+  if (ofOthers > 0)
+    output.line(
+      `The folder also has ${counted(ofOthers, "backup")} of another cluster with this name, or from before 0.10.0. This cluster never deletes them.`,
+    );
   return isGood ? EXIT.ok : EXIT.failed;
 }
 
@@ -88,7 +97,9 @@ export async function writeBackup(
   const workers = workerCount(nodes.entries.length);
   const backup = await ClusterBackup.create(nodes, { ...options, workers, onProblem: progress.onProblem });
   if (options.since !== undefined && backup.writer.earlier === null) {
-    output.line("the nodes of the cluster have changed since the earlier backup, so this one reads all keys");
+    output.line(
+      "the nodes of the cluster have changed since the earlier backup, or it may be of another cluster, so this one reads all keys",
+    );
   }
   const all = nodes.groups.length * DIGEST_BUCKETS;
   const done = () => ({
@@ -112,6 +123,7 @@ function report({ manifest, writer, seconds }: Written, output: Output): void {
     unreadable,
     seconds,
     startedAt,
+    finishedAt,
   });
   const what = earlier === null ? "" : `, ${keysRead} of them read again`;
   output.line(`${counted(keys, "key")}${what} (${formatSize(bytesRead)}) in ${seconds} s`);

@@ -1,24 +1,20 @@
 /** `plogdb restore`: runs a restore through the Redis ports of a cluster, and shows its progress and its result. */
 import type { RestoreAnswer } from "../../../backup/cluster/restore-calls.ts";
 import { NO_REQUEST } from "../../../backup/restore/access.ts";
-import type { Place } from "../../../backup/restore/key-writer.ts";
 import {
-  type Finding,
   Restore,
   type RestoreObserver,
   type RestoreOptions as Settings,
   type RestoreOutcome,
 } from "../../../backup/restore/restore.ts";
-import { textOf } from "../../../backup/restore/selection.ts";
 import type { AdminOptions } from "../../common/access.ts";
 import { EXIT, type ExitCode } from "../../common/exit.ts";
 import { counted, type Output } from "../../common/output.ts";
+import { Findings } from "./findings.ts";
 import { Nodes } from "./nodes.ts";
 import { PortsTarget } from "./ports-target.ts";
 import { Progress } from "./progress.ts";
 
-/** So many keys that differ are named. With --json, all are. */
-const MOST_NAMED = 100;
 const IS_OPEN = "This cluster lets anyone in without a login.";
 
 export interface RestoreOptions extends AdminOptions, Settings {
@@ -26,9 +22,16 @@ export interface RestoreOptions extends AdminOptions, Settings {
 }
 
 export async function restoreCluster(options: RestoreOptions, output: Output): Promise<ExitCode> {
-  const nodes = await Nodes.of(options);
+  const nodes = await Nodes.withTime(options);
   try {
-    return await new RestoreCommand(nodes, options, output).run();
+    const [progress, findings] = [new Progress(output), new Findings(output)];
+    const restore = await Restore.open(new PortsTarget(nodes, options, progress, output), options, {
+      during: progress.during.bind(progress),
+      onKey: (finding, place) => findings.add(finding, place),
+      onBegun: (access) => command.onBegun(access),
+    });
+    const command: RestoreCommand = new RestoreCommand(restore, findings, options, output);
+    return await command.run();
   } finally {
     await nodes.close();
   }
@@ -55,43 +58,35 @@ function reportClients(output: Output, areKeptOut: boolean): void {
   output.line(areKeptOut ? `Clients are still kept out. ${ways}` : "Clients are let in.");
 }
 
-class RestoreCommand implements RestoreObserver {
-  readonly during: RestoreObserver["during"];
+class RestoreCommand {
   readonly #options: RestoreOptions;
   readonly #output: Output;
   readonly #restore: Restore;
-  readonly #named: string[] = [];
-  #findings = 0;
+  readonly #findings: Findings;
   #wasHeld = false;
 
-  constructor(nodes: Nodes, options: RestoreOptions, output: Output) {
-    const progress = new Progress(output);
-    this.during = progress.during.bind(progress);
+  constructor(restore: Restore, findings: Findings, options: RestoreOptions, output: Output) {
+    this.#restore = restore;
+    this.#findings = findings;
     this.#options = options;
     this.#output = output;
-    this.#restore = new Restore(new PortsTarget(nodes, options, progress, output), options, this);
   }
 
   async run(): Promise<ExitCode> {
     const { directory, manifest } = this.#restore.backup;
     if (this.#options.before !== undefined) {
       this.#output.event("chosen", { directory, finishedAt: manifest.finishedAt });
-      this.#output.line(`The last backup before that time is ${directory}, finished at ${manifest.finishedAt}.`);
+      this.#output.line(`The last backup up to that time is ${directory}, finished at ${manifest.finishedAt}.`);
+    }
+    if (this.#restore.isOfOtherCluster) {
+      this.#output.event("other-cluster", { cluster: manifest.cluster });
+      this.#output.line(`This is the backup of another cluster, named ${JSON.stringify(manifest.cluster)}.`);
     }
     try {
       return await (this.#options.dryRun === true ? this.#dryRun() : this.#write());
     } finally {
       this.#restore.close();
     }
-  }
-
-  onKey(finding: Finding, place: Place): void {
-    const [key, { database }] = [textOf(place.key), place];
-    const isResult = finding === "different" || finding === "missing";
-    if (isResult) this.#output.event("different", { key, database, isMissing: finding === "missing" });
-    else this.#output.event("would", { action: finding, key, database });
-    if (++this.#findings <= MOST_NAMED)
-      this.#named.push(`${isResult ? "  " : "would "}${finding}: ${JSON.stringify(key)} in database ${database}`);
   }
 
   onBegun({ isHeld, mayRelease }: Parameters<RestoreObserver["onBegun"]>[0]): void {
@@ -103,11 +98,15 @@ class RestoreCommand implements RestoreObserver {
   async #dryRun(): Promise<ExitCode> {
     const [{ access, libraries }, output] = [this.#restore, this.#output];
     const outcome = await this.#restore.dryRun();
-    const { create, replace, keep, equal, expired } = outcome;
+    const { create, replace, keep, equal, expired, extra } = outcome;
     output.event("dry-run", { ...outcome, users: access.userCount, libraries: libraries.length });
-    this.#reportNamed();
+    this.#findings.print();
     output.line(`Nothing was written. The restore would create ${counted(create, "key")} and replace ${replace}.`);
     output.line(`Kept with another value: ${keep}. Equal: ${equal}. Expired since the backup: ${expired}.`);
+    if (this.#options.exact === true)
+      output.line(`It would delete ${counted(outcome.delete, "key")} that the backup lacks.`);
+    const choice = this.#restore.needsChoice ? " The restore needs --exact, which deletes them, or --keep-extra." : "";
+    if (extra > 0) output.line(`Not in the backup: ${counted(extra, "key")}.${choice}`);
     if (access.userCount + libraries.length > 0)
       output.line(`Also in the restore, and not compared: users ${access.userCount}, libraries ${libraries.length}.`);
     return this.#reportAbsent() ? EXIT.ok : EXIT.failed;
@@ -122,25 +121,22 @@ class RestoreCommand implements RestoreObserver {
       if (selection.isAll) this.#reportUsers(outcome.answer);
       return outcome.isComplete ? EXIT.ok : EXIT.failed;
     } catch (error) {
-      this.#reportNamed();
+      this.#findings.print();
       throw error;
     } finally {
       if (this.#wasHeld || access.isHeld) reportClients(this.#output, access.isHeld);
     }
   }
 
-  #reportNamed(): void {
-    for (const line of this.#named.toSorted()) this.#output.line(line);
-    if (this.#findings > MOST_NAMED) this.#output.line(`and ${this.#findings - MOST_NAMED} more, which --json names`);
-  }
-
   /** Reports what the backup lacks. True: nothing, or the user has allowed it. */
   #reportAbsent(): boolean {
-    const { notFound, database = 0 } = this.#restore.selection;
+    const { notFound, databases } = this.#restore.selection;
     const { unreadable } = this.#restore.backup.manifest;
     for (const key of notFound) {
-      this.#output.event("not-found", { key, database });
-      this.#output.line(`Not in the backup, or expired since: ${JSON.stringify(key)} in database ${database}`);
+      this.#output.event("not-found", { key, database: databases[0] });
+      this.#output.line(
+        `Not in the backup, or expired since: ${JSON.stringify(key)} in database ${databases.join(" or ")}`,
+      );
     }
     if (unreadable > 0)
       this.#output.line(
@@ -149,17 +145,24 @@ class RestoreCommand implements RestoreObserver {
     return notFound.length === 0 && (unreadable === 0 || this.#options.allowMissing === true);
   }
 
-  #reportKeys({ keys, written, expired, different, missing }: RestoreOutcome, seconds: number): void {
+  #reportKeys(outcome: RestoreOutcome, seconds: number): void {
+    const { keys, written, deleted, extra, expired, different, missing } = outcome;
     const [{ backup, selection }, output] = [this.#restore, this.#output];
     const facts = { from: backup.directory, keys, written, expired, different: different + missing, missing };
-    output.event("restore", { ...facts, unreadable: backup.manifest.unreadable, seconds });
+    output.event("restore", { ...facts, deleted, extra, unreadable: backup.manifest.unreadable, seconds });
     const rest = expired === 0 ? "" : `; expired since the backup: ${expired}`;
     output.line(`${counted(keys, "key")} in ${seconds} s, ${written} of them written${rest}`);
     if (keys === 0) output.line(`Nothing was restored: the backup has no keys${selection.text}.`);
+    else if (different + missing === 0 && this.#options.exact === true && extra === 0)
+      output.line(
+        `Verified: the keys${selection.text} are exactly those of the backup, with its values and expiry times.`,
+      );
     else if (different + missing === 0)
       output.line(
         `Verified: the cluster has all keys of the backup${selection.text}, with its values and expiry times.`,
       );
+    if (deleted > 0) output.line(`Deleted, because the backup lacks them: ${counted(deleted, "key")}.`);
+    if (extra > 0) output.line(`Not in the backup, and still in the cluster: ${counted(extra, "key")}.`);
     const why = {
       keep: "The cluster had them already, or they have changed since.",
       replace: "They have changed since they were written.",
@@ -167,7 +170,7 @@ class RestoreCommand implements RestoreObserver {
     }[this.#options.policy];
     if (different > 0) output.line(`Different from the backup: ${counted(different, "key")}. ${why}`);
     if (missing > 0) output.line(`Missing: ${counted(missing, "key")}, deleted during the restore. Run it again.`);
-    this.#reportNamed();
+    this.#findings.print();
   }
 
   #reportUsers(answer: RestoreAnswer | null): void {

@@ -1,7 +1,9 @@
 /** The subcommands `backup` and `restore`, and their options. */
 import { availableParallelism, constants, getPriority, loadavg, setPriority } from "node:os";
-import type { Command } from "commander";
+import { type Command, InvalidArgumentError } from "commander";
 import { MOST_KEPT } from "../../../backup/rotation.ts";
+import type { SelectionOptions } from "../../../backup/restore/selection.ts";
+import { type Before, parseBefore, TIME_ADVICE } from "../../../backup/times.ts";
 import { DATABASES } from "../../../base/key.ts";
 import { parseSize } from "../../../config/index.ts";
 import { type ClusterFlags, withClusterOptions } from "../../common/cluster-options.ts";
@@ -35,37 +37,62 @@ interface RestoreFlags extends CommonFlags {
   readonly before?: string;
   readonly replace?: boolean;
   readonly keepNewer?: boolean;
-  readonly prefix?: string;
+  readonly exact?: boolean;
+  readonly keepExtra?: boolean;
+  readonly allowOtherCluster?: boolean;
+  readonly prefix?: readonly string[];
   readonly key?: readonly string[];
-  readonly database?: string;
+  readonly database?: readonly string[];
   readonly dryRun?: boolean;
+}
+
+/** Otherwise the last one would count, without a word. */
+function once(value: string, earlier?: string): string {
+  if (earlier !== undefined) throw new InvalidArgumentError("The option may be given only once.");
+  return value;
+}
+
+function repeated(value: string, earlier: readonly string[] = []): readonly string[] {
+  return [...earlier, value];
 }
 
 export function addBackup(program: Command): void {
   withCommonOptions(program.command("backup"))
     .description("write all keys of a running cluster into a directory")
-    .option("--to <directory>", "new directory for the backup")
-    .option("--since <directory>", "earlier backup: only changed parts are read, unchanged files are shared with it")
-    .option("--keep <count>", "make the next backup inside the directory of --to, and keep so many there")
+    .option("--to <directory>", "new directory for the backup", once)
+    .option(
+      "--since <directory>",
+      "earlier backup: only changed parts are read, unchanged files are shared with it",
+      once,
+    )
+    .option("--keep <count>", "make the next backup inside the directory of --to, and keep so many there", once)
     .option("--full", "with --keep: share no files with the last backup")
-    .option("--check <directory>", "only check the files of a backup, or of all that --keep has made; needs no cluster")
+    .option(
+      "--check <directory>",
+      "only check the files of a backup, or of all that --keep has made; needs no cluster",
+      once,
+    )
     .option("--allow-missing", "succeed without keys that are damaged, or users that this login may not list")
     .action(async (flags: BackupFlags) => finish(await backup(flags)));
   withCommonOptions(program.command("restore"))
     .description("write the keys of a backup into a running cluster; repeat it to continue after an interruption")
-    .option("--from <directory>", "directory of the backup")
+    .option("--from <directory>", "directory of the backup", once)
     .option(
       "--before <time>",
-      "--from is a folder of --keep: take its last backup up to this time, such as 2027-01-31T14:05Z",
+      "--from is a folder of --keep: take its last backup up to this time, such as 2027-01-31T14:05Z, or that of this name",
+      once,
     )
+    .option("--exact", "make the selected keys equal to the backup: like --replace, and delete those that it lacks")
+    .option("--keep-extra", "keep selected keys that the backup lacks")
     .option("--replace", "overwrite keys that the cluster has with other values")
     .option("--keep-newer", "keep such keys: what was written to the cluster counts as newer than the backup")
-    .option("--prefix <text>", "restore only keys that begin with this text")
-    .option("--key <name>", "restore only this key; can be repeated", (key: string, keys?: string[]) => [
-      ...(keys ?? []),
-      key,
-    ])
-    .option("--database <number>", "restore only keys of this database (default: all, and 0 with --key)")
+    .option("--prefix <text>", "restore only keys that begin with this text; can be repeated", repeated)
+    .option("--key <name>", "restore only this key; can be repeated", repeated)
+    .option(
+      "--database <number>",
+      "restore only keys of this database; can be repeated (default: all, and 0 with --key)",
+      repeated,
+    )
     .option("--dry-run", "write nothing, and name the keys that would change")
     .option(
       "--exclusive",
@@ -79,8 +106,12 @@ export function addBackup(program: Command): void {
       "--allow-old-versions",
       "restore into a database with keys, although versions of the saved cluster can match again",
     )
+    .option(
+      "--allow-other-cluster",
+      "let --before choose the backup of another cluster, and --exact delete keys because of one",
+    )
     .option("--allow-missing", "succeed although the backup lacks keys that were damaged")
-    .action(async (flags: RestoreFlags) => finish(await restore(flags)));
+    .action(async (flags: RestoreFlags, command: Command) => finish(await restore(flags, command)));
 }
 
 async function backup({ to, check, ...flags }: BackupFlags): Promise<ExitCode> {
@@ -107,23 +138,23 @@ function numberOf(option: string, text: string | undefined, least: number, most:
   throw new CommandError(EXIT.usage, `--${option}: give a whole number from ${least} to ${most}`);
 }
 
-async function restore({ from, end, key: keys, ...flags }: RestoreFlags): Promise<ExitCode> {
+async function restore({ from, end, ...flags }: RestoreFlags, command: Command): Promise<ExitCode> {
   exclude({ from, end });
+  // It would end the hold of any keys, and not only of these.
+  exclude({ end, prefix: flags.prefix });
+  exclude({ end, key: flags.key });
+  exclude({ end, database: flags.database });
+  exclude({ exact: flags.exact, "keep-extra": flags.keepExtra });
+  exclude({ exact: flags.exact, "no-exclusive": flags.exclusive === false || undefined });
   exclude({ "dry-run": flags.dryRun, end });
-  exclude({ key: keys, prefix: flags.prefix });
   if (end === true) return (await import("./cluster-restore.ts")).letClientsIn(flags, makeOutput(flags));
   if (from === undefined) throw new CommandError(EXIT.usage, "required option '--from <directory>' not specified");
   refuseAddresses(from);
-  const selection = {
-    keys,
-    prefix: flags.prefix ?? "",
-    database: numberOf("database", flags.database, 0, DATABASES - 1),
-  };
   const options = {
     ...flags,
-    ...selection,
+    ...selectionOf(flags, command),
     from,
-    before: timeOf(flags.before),
+    before: beforeOf(flags.before),
     policy: policyOf(flags),
     rate: rateOf(flags),
   };
@@ -161,24 +192,30 @@ function withCommonOptions(command: Command): Command {
   );
 }
 
-const TIME = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d(?::\d\d(?:\.\d{1,9})?)?) ?(Z|UTC|[+-]\d\d:?\d\d)$/i;
-
-/** A time without a zone is refused: a machine in another zone than its operator would restore another backup. */
-function timeOf(text: string | undefined): number | undefined {
-  if (text === undefined) return undefined;
-  const [, day = "", time = "", zone = ""] = TIME.exec(text.trim()) ?? [];
-  const ms = Date.parse(`${day}T${time}${/^[+-]/.test(zone) ? zone.replace(/:?(\d\d)$/, ":$1") : "Z"}`);
-  // Date.parse takes 30 February for a day in March.
-  if (Number.isFinite(ms) && new Date(`${day}T00:00Z`).toISOString().startsWith(day)) return ms;
-  throw new CommandError(
-    EXIT.usage,
-    "--before: give a day, a time and a zone, such as 2027-01-31T14:05Z or 2027-01-31T15:05:30+01:00",
+/** An unset variable leaves an empty value in a command line. Without quotes, it makes the next option the value. */
+function selectionOf({ prefix, key, database }: RestoreFlags, command: Command): SelectionOptions {
+  exclude({ key, prefix });
+  if (prefix?.includes("") === true)
+    throw new CommandError(EXIT.usage, "--prefix is empty: to restore all keys, leave the option out");
+  const option = [...(prefix ?? []), ...(key ?? [])].find((text) =>
+    command.options.some(({ long }) => long === text.split("=")[0]),
   );
+  if (option !== undefined)
+    throw new CommandError(EXIT.usage, `--${key === undefined ? "prefix" : "key"} has no value before ${option}`);
+  const databases = database?.flatMap((text) => numberOf("database", text, 0, DATABASES - 1) ?? []);
+  return { prefixes: prefix, keys: key, databases };
 }
 
-function policyOf({ replace, keepNewer }: RestoreFlags): Policy {
+function beforeOf(text: string | undefined): Before | undefined {
+  const before = text === undefined ? undefined : parseBefore(text);
+  if (before === null) throw new CommandError(EXIT.usage, `--before: ${TIME_ADVICE}`);
+  return before;
+}
+
+function policyOf({ exact, replace, keepNewer }: RestoreFlags): Policy {
   exclude({ replace, "keep-newer": keepNewer });
-  return replace === true ? "replace" : keepNewer === true ? "keep" : "missing";
+  exclude({ exact, "keep-newer": keepNewer });
+  return exact === true || replace === true ? "replace" : keepNewer === true ? "keep" : "missing";
 }
 
 function rateOf({ rate }: CommonFlags): number {

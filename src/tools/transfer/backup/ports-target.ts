@@ -1,4 +1,5 @@
 /** A cluster as the target of a restore, reached through its Redis ports. */
+import type { BackupAnswer, BackupRequest } from "../../../backup/cluster/calls.ts";
 import {
   RESTORE_CLIENT,
   type RestoreAnswer,
@@ -11,7 +12,7 @@ import type { Output } from "../../common/output.ts";
 import { readAllKeys } from "./all-keys.ts";
 import { KeyClient } from "./key-client.ts";
 import { copyLibraries, subcommandsOf, librariesOf } from "./libraries.ts";
-import { askPort, insist, type Nodes, transientProblem } from "./nodes.ts";
+import { askNode, askPort, insist, type Nodes, transientProblem } from "./nodes.ts";
 import type { Progress } from "./progress.ts";
 
 /** If the cluster has more than this many times the keys of the backup, the verification reads only those of the backup. */
@@ -25,6 +26,10 @@ export class PortsTarget implements RestoreTarget {
   readonly ways = {
     allowOpen: "--allow-open",
     allowOldVersions: "--allow-old-versions",
+    allowOtherCluster: "--allow-other-cluster",
+    allowMissing: "--allow-missing",
+    exact: "--exact",
+    keepExtra: "--keep-extra",
     noUsers: "--no-users",
     notExclusive: "--no-exclusive",
     end: "`plogdb restore --end`",
@@ -35,6 +40,7 @@ export class PortsTarget implements RestoreTarget {
   readonly #output: Output;
   /** The nodes that have answered the last survey. */
   #answering: readonly string[] = [];
+  #turn = 0;
 
   constructor(nodes: Nodes, options: Options, progress: Progress, output: Output) {
     nodes.clientName = RESTORE_CLIENT;
@@ -51,8 +57,16 @@ export class PortsTarget implements RestoreTarget {
   }
 
   nowMs(): number {
-    return Date.now();
+    return this.#nodes.nowMs();
   }
+
+  /** Stays with a node until it fails. */
+  readonly ask = (request: BackupRequest): Promise<BackupAnswer> =>
+    insist(async (attempt) => {
+      const ids = this.#answering.length > 0 ? this.#answering : this.#nodes.withPorts;
+      if (attempt > 0) this.#turn++;
+      return askNode(await this.#nodes.connect(ids[this.#turn % ids.length] ?? ""), request);
+    });
 
   survey(request: RestoreRequest): Promise<readonly RestoreAnswer[]> {
     return insist(async () => {

@@ -178,7 +178,7 @@ export class SideComparison {
       return comparison === "equal" ? null : comparison === "absent" ? "missing" : "different";
     }
     const expiryMs = Number(await this.#client.call(database, key, "PEXPIRETIME"));
-    const isAbsent = expiryMs === -2 || (expiryMs > 0 && isExpired({ expiryMs }, CLOCK_MS));
+    const isAbsent = expiryMs === -2 || (expiryMs > 0 && isExpired({ expiryMs }, this.#nodes.nowMs() + CLOCK_MS));
     return isAbsent ? null : "additional";
   }
 }

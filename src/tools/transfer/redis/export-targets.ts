@@ -53,6 +53,7 @@ export class ServerTarget implements ExportTarget {
   /** Pages of the acknowledged items, with digests in place of their values. */
   readonly #written: Buffer[] = [];
   readonly #replaces: boolean;
+  readonly #nowMs: () => number;
   readonly #lost = new Tally();
   #kept = 0;
   #expired = 0;
@@ -60,13 +61,15 @@ export class ServerTarget implements ExportTarget {
   #evicted = 0;
   #lacksLibrary = false;
 
-  private constructor(address: RedisAddress, replaces: boolean) {
+  private constructor(address: RedisAddress, replaces: boolean, nowMs: () => number) {
+    this.#nowMs = nowMs;
     this.#replaces = replaces;
-    this.#servers = new RedisServers(address, Number.POSITIVE_INFINITY);
+    this.#servers = new RedisServers(address, Number.POSITIVE_INFINITY, nowMs);
   }
 
-  static async open(address: RedisAddress, replaces: boolean): Promise<ServerTarget> {
-    const target = new ServerTarget(address, replaces);
+  /** `nowMs`: the time of the cluster. */
+  static async open(address: RedisAddress, replaces: boolean, nowMs: () => number): Promise<ServerTarget> {
+    const target = new ServerTarget(address, replaces, nowMs);
     try {
       target.#evictedBefore = await target.#checkMasters();
       if (!replaces) await target.#refuseKeys();
@@ -166,7 +169,7 @@ export class ServerTarget implements ExportTarget {
     else if (found.kind === "value" && "load" in found.item && found.item.load().isTooLarge)
       this.#lost.add("written, but too large to read back", item);
     else if (found.kind !== "absent") this.#lost.add("changed at the server", item);
-    else if (isExpired(item, CLOCK_MS)) this.#expired++;
+    else if (isExpired(item, this.#nowMs() + CLOCK_MS)) this.#expired++;
     else this.#lost.add("evicted or deleted at the server", item);
   }
 

@@ -26,8 +26,8 @@ const GROUP_BYTES = 4 << 20;
 const GROUPS_AT_ONCE = 4;
 
 export async function importFromFile(options: ImportOptions, output: Output): Promise<ExitCode> {
-  const nodes = await Nodes.of(options);
-  const source = new SourceFiles(options.from, MAX_STRING_BYTES);
+  const nodes = await Nodes.withTime(options);
+  const source = new SourceFiles(options.from, MAX_STRING_BYTES, nodes.nowMs());
   try {
     const [running, mark] = [new FileImport(nodes, source, output), new ImportMark(nodes, resolve(options.from))];
     await running.check();
@@ -148,7 +148,7 @@ class FileImport {
   /** Null: the key is copied. */
   #whyLeft(item: SourceKey): string | null {
     if (item.kind === "string" && item.value.length > MAX_STRING_BYTES) return TOO_LARGE;
-    return whyNoPlace(item) ?? (isExpired(item) ? "expired" : null);
+    return whyNoPlace(item) ?? (isExpired(item, this.#nodes.nowMs()) ? "expired" : null);
   }
 
   /** Calls `step` for all keys that can be copied, many at a time. `leave` gets the others. */

@@ -18,6 +18,7 @@ import { EXIT, type ExitCode } from "../../common/exit.ts";
 import { counted, type Output } from "../../common/output.ts";
 import { exitNow, watchStopSignals } from "../../common/stop-signal.ts";
 import { whileResting, writeBackup } from "../backup/cluster-backup.ts";
+import { ClusterClock } from "../backup/cluster-clock.ts";
 import { librariesOf } from "../backup/libraries.ts";
 import { Progress } from "../backup/progress.ts";
 import { isRedisAddress, parseRedisAddress, type RedisFlags } from "./address.ts";
@@ -40,14 +41,15 @@ export interface ExportOptions extends AdminOptions, RedisFlags {
 export async function exportCluster(options: ExportOptions, output: Output): Promise<ExitCode> {
   const { to, replace = false, allowMissing = false } = options;
   const address = isRedisAddress(to) ? parseRedisAddress(to, options) : null;
-  const target = address === null ? await FileTarget.open(to) : await ServerTarget.open(address, replace);
+  const clock = new ClusterClock();
+  const target = address === null ? await FileTarget.open(to) : await ServerTarget.open(address, replace, clock.nowMs);
   try {
     const startedMs = performance.now();
-    const copy = new ExportCopy(target);
+    const copy = new ExportCopy(target, clock);
     const { users = [], lacksUsers } = await withTemporaryDirectory(
       address === null ? dirname(to) : tmpdir(),
       async (directory) => {
-        await whileResting(options, (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output));
+        await whileResting(options, (nodes) => writeBackup(nodes, { to: directory, rate: 0 }, output), clock);
         const backup = openBackup(directory);
         await copy.run(backup, output);
         return backup.manifest;
@@ -90,16 +92,19 @@ class ExportCopy {
   keys = 0;
   bytes = 0;
   readonly #target: ExportTarget;
+  readonly #clock: ClusterClock;
   readonly #large = new FewTasks();
 
-  constructor(target: ExportTarget) {
+  constructor(target: ExportTarget, clock: ClusterClock) {
+    this.#clock = clock;
     this.#target = target;
   }
 
   async run(backup: OpenedBackup, output: Output): Promise<void> {
     const [saved, progress, { directory, manifest }] = [new SavedState(backup), new Progress(output), backup];
     const take = async (all: readonly SavedKey[], bytes: number): Promise<void> => {
-      const items = all.filter((item) => !isExpired(item));
+      const nowMs = this.#clock.nowMs();
+      const items = all.filter((item) => !isExpired(item, nowMs));
       await this.#write(items.flatMap((item) => (item.kind === "string" ? { ...item, kind: item.kind } : [])));
       const structures = items.filter(isStructure).map((item) => {
         const write = (): Promise<void> => this.#writeStructure(item, directory);

@@ -43,8 +43,8 @@ interface Source {
 
 export async function importFromRedis(options: ImportOptions, output: Output): Promise<ExitCode> {
   const address = parseRedisAddress(options.from, options);
-  const nodes = await Nodes.of(options);
-  const servers = new RedisServers(address, MAX_STRING_BYTES);
+  const nodes = await Nodes.withTime(options);
+  const servers = new RedisServers(address, MAX_STRING_BYTES, () => nodes.nowMs());
   const running = new RedisImport(nodes, servers, new ImportMark(nodes, nameOf(address)), options, output);
   try {
     return await running.run();

@@ -29,6 +29,7 @@ export type Found =
 export class RedisKeys {
   readonly address: RedisAddress;
   readonly #maxValueBytes: number;
+  readonly #nowMs: () => number;
   readonly #pool = new ConnectionPool();
   /** By database. */
   readonly #connections: Connection[] = [];
@@ -36,7 +37,9 @@ export class RedisKeys {
   #hasExactExpiries = true;
   #identity: string | null = null;
 
-  constructor(address: RedisAddress, maxValueBytes: number) {
+  /** `nowMs`: the time of the cluster, from which a time to live counts. */
+  constructor(address: RedisAddress, maxValueBytes: number, nowMs: () => number) {
+    this.#nowMs = nowMs;
     this.address = address;
     this.#maxValueBytes = maxValueBytes;
   }
@@ -117,9 +120,9 @@ export class RedisKeys {
     const commands: Word[][] = [];
     for (const key of keys) commands.push(["GET", key], [isExact ? "PEXPIRETIME" : "PTTL", key]);
     const connection = await this.connect(database);
-    const sentMs = Date.now();
+    const sentMs = this.#nowMs();
     const replies = await connection.callAll(commands);
-    const nowMs = Date.now();
+    const nowMs = this.#nowMs();
     const isVague = !isExact && nowMs - sentMs > MOST_VAGUE_MS;
     return keys.map((key, at) => {
       const value = replies[2 * at];
@@ -198,7 +201,7 @@ export class RedisKeys {
         this.#hasExactExpiries = false;
       }
     }
-    return expiryOf(Number(await ask("PTTL")), Date.now());
+    return expiryOf(Number(await ask("PTTL")), this.#nowMs());
   }
 
   close(): Promise<void> {

@@ -26,12 +26,15 @@ export interface Master {
 export class RedisServers {
   readonly #first: RedisKeys;
   readonly #maxValueBytes: number;
+  readonly #nowMs: () => number;
   readonly #byName = new Map<string, RedisKeys>();
   /** The master that had the slot last. */
   readonly #bySlot = new Map<number, RedisKeys>();
   isCluster = false;
 
-  constructor(first: RedisAddress, maxValueBytes: number) {
+  /** `nowMs`: the time of the cluster. */
+  constructor(first: RedisAddress, maxValueBytes: number, nowMs: () => number) {
+    this.#nowMs = nowMs;
     this.#maxValueBytes = maxValueBytes;
     this.#first = this.#at(first);
   }
@@ -109,7 +112,7 @@ export class RedisServers {
 
   #at(address: RedisAddress): RedisKeys {
     const name = nameOf(address);
-    return this.#byName.getOrInsertComputed(name, () => new RedisKeys(address, this.#maxValueBytes));
+    return this.#byName.getOrInsertComputed(name, () => new RedisKeys(address, this.#maxValueBytes, this.#nowMs));
   }
 
   /** `to`: host:port. A node that does not know its own address reports an empty host. */

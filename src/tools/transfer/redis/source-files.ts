@@ -40,7 +40,7 @@ export class SourceFiles {
   readonly #touched = new KeySet();
   #touchesAll = false;
   /** Fields that expire later are part of every pass over the keys. */
-  readonly #openedMs = Date.now();
+  readonly #openedMs: number;
   #reader: RdbBytes | null = null;
   /** Contents of the snapshot that are no keys. */
   readonly skippedParts = new Tally();
@@ -49,11 +49,12 @@ export class SourceFiles {
   /** Describes bytes at the end that Redis ignores too, but that can stand for lost changes. */
   unreadEnd: string | null = null;
 
-  /** Throws a CommandError. */
-  constructor(path: string, maxValueBytes: number) {
+  /** `nowMs`: the time of the cluster. Throws a CommandError. */
+  constructor(path: string, maxValueBytes: number, nowMs: number) {
+    this.#openedMs = nowMs;
     this.#path = path;
     this.#files = filesOfSource(path).map(openFile);
-    this.#space = new ReplayedKeys(maxValueBytes);
+    this.#space = new ReplayedKeys(maxValueBytes, nowMs);
   }
 
   close(): void {

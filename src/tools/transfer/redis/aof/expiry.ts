@@ -4,8 +4,8 @@ import { expiryTimeOf } from "../import-target.ts";
 export const TIMES = ["ex", "px", "exat", "pxat"];
 
 /** `form`: one of TIMES. A relative time counts from now, as when Redis loads the file. */
-export function timeOf(form: string, amount: bigint): number {
-  return expiryTimeOf(Number(amount) * (form.startsWith("ex") ? 1000 : 1) + (form.endsWith("at") ? 0 : Date.now()));
+export function timeOf(form: string, amount: bigint, nowMs: number): number {
+  return expiryTimeOf(Number(amount) * (form.startsWith("ex") ? 1000 : 1) + (form.endsWith("at") ? 0 : nowMs));
 }
 
 /** Evaluates NX, XX, GT and LT. `oldMs`: 0 = none. */

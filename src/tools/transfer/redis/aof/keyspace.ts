@@ -43,6 +43,8 @@ export function mayBeAbsent(entry: Entry): boolean {
 }
 
 export class ReplayedKeys {
+  /** Relative times count from this one. */
+  readonly nowMs: number;
   readonly #maxValueBytes: number;
   readonly #databases = new Map<number, Database>();
   #isSnapshotFlushed = false;
@@ -50,7 +52,8 @@ export class ReplayedKeys {
   readonly libraries = new Map<string, string>();
   selected = 0;
 
-  constructor(maxValueBytes: number) {
+  constructor(maxValueBytes: number, nowMs: number) {
+    this.nowMs = nowMs;
     this.#maxValueBytes = maxValueBytes;
   }
 

@@ -168,7 +168,11 @@ function setAll(space: ReplayedKeys, command: LoggedCommand, all: readonly Pair[
     // The expiry time stays only if the collection still had elements, which is not tracked.
     if (kept !== 0 && old?.kind === "collection") throw new BadCommand("keeps the deadline of a key of another type");
     if (options.has("keepttl") && old?.kind === "opaque" && old.isOdd === true) continue; // its expiry time is unknown
-    space.set(key, command.bytes(valueAt), time === undefined ? kept : timeOf(time[0], command.integer(time[1])));
+    space.set(
+      key,
+      command.bytes(valueAt),
+      time === undefined ? kept : timeOf(time[0], command.integer(time[1]), space.nowMs),
+    );
   }
 }
 
@@ -185,7 +189,7 @@ function conditionHolds(space: ReplayedKeys, command: LoggedCommand, key: string
 
 function expireBy(form: string): Effect {
   return (space, command) => {
-    const [entry, ms] = [space.keys().get(command.key(1)), timeOf(form, command.integer(2))];
+    const [entry, ms] = [space.keys().get(command.key(1)), timeOf(form, command.integer(2), space.nowMs)];
     const options = command.options(3, ["nx", "xx", "gt", "lt"]);
     if (entry === undefined) return;
     if (allowsExpiry(options, entry.expiryMs, ms) || entry.kind === "collection") entry.expiryMs = ms;
@@ -233,7 +237,7 @@ function copy(space: ReplayedKeys, command: LoggedCommand): void {
 function restore(space: ReplayedKeys, command: LoggedCommand): void {
   const options = command.options(4, ["replace", "absttl"], ["idletime", "freq"]);
   const [key, time] = [command.key(1), command.integer(2)];
-  const expiryMs = time === 0n ? 0 : timeOf(options.has("absttl") ? "pxat" : "px", time);
+  const expiryMs = time === 0n ? 0 : timeOf(options.has("absttl") ? "pxat" : "px", time, space.nowMs);
   const item = itemOfDump({ database: space.selected, key, expiryMs }, command.bytes(3));
   if (item === null) throw new BadCommand("has a value of an unknown type");
   if (options.has("replace") || space.existing(key) === undefined) space.load(item);

@@ -71,7 +71,7 @@ export function replayOnStructure(space: ReplayedKeys, command: LoggedCommand): 
   if (words.length > 0) run(space, words);
   const after = space.keys().get(key);
   if (after?.kind !== "structure") return null;
-  if (name.startsWith("h")) noteFieldExpiries(after.structure, command);
+  if (name.startsWith("h")) noteFieldExpiries(after.structure, command, space.nowMs);
   if (name === "xidmprecord" || (name === "xadd" && namesProducer(command))) {
     after.structure.losses.add(PRODUCERS_LOST);
   }
@@ -122,7 +122,7 @@ function fieldsOf(command: LoggedCommand, wordsPerField: number): { words: reado
 }
 
 /** A cluster keeps no expiry times of fields. They are followed to leave out the fields that have expired. */
-function noteFieldExpiries({ fieldExpiries }: SourceStructure, command: LoggedCommand): void {
+function noteFieldExpiries({ fieldExpiries }: SourceStructure, command: LoggedCommand, nowMs: number): void {
   const { name } = command;
   const change = (words: readonly Buffer[], step: number, next: (oldMs: number) => number): void => {
     for (let at = 0; at < words.length; at += step) {
@@ -137,14 +137,14 @@ function noteFieldExpiries({ fieldExpiries }: SourceStructure, command: LoggedCo
   else if (name === "hpersist" || name === "hgetdel") change(fieldsOf(command, 1).words, 1, () => 0);
   else if (name === "hpexpireat") {
     const { words, rest } = fieldsOf(command, 1);
-    const [ms, options] = [timeOf("pxat", rest.integer(2)), rest.options(3, ["nx", "xx", "gt", "lt"])];
+    const [ms, options] = [timeOf("pxat", rest.integer(2), nowMs), rest.options(3, ["nx", "xx", "gt", "lt"])];
     change(words, 1, (oldMs) => (allowsExpiry(options, oldMs, ms) ? ms : oldMs));
   } else if (name === "hsetex") {
     const { words, rest } = fieldsOf(command, 2);
     const options = rest.options(2, ["nx", "xx", "fnx", "fxx", "keepttl"], TIMES);
     const time = [...options].find(([option]) => TIMES.includes(option));
     if (!options.has("keepttl"))
-      change(words, 2, () => (time === undefined ? 0 : timeOf(time[0], rest.integer(time[1]))));
+      change(words, 2, () => (time === undefined ? 0 : timeOf(time[0], rest.integer(time[1]), nowMs)));
   }
 }
 
@@ -170,7 +170,7 @@ function unused(): never {
 
 /** The selected database as one command sees it. Unlike the executor's workspace, it has no limits and no expiry. */
 class CommandKeys implements Keyspace {
-  readonly nowMs = Date.now();
+  readonly nowMs: number;
   readonly maxValueBytes = REDIS_VALUE_BYTES;
   readonly #space: ReplayedKeys;
   readonly #opened = new Set<Key>();
@@ -188,6 +188,7 @@ class CommandKeys implements Keyspace {
   readonly hold = (): void => undefined;
 
   constructor(space: ReplayedKeys) {
+    this.nowMs = space.nowMs;
     this.#space = space;
   }
 

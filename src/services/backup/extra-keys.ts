@@ -1,0 +1,58 @@
+/** A node's part in an exact restore: it lists the keys of a prefix, and deletes those that the backup lacks. */
+import type { RequestOf, ShortAnswer } from "../../backup/cluster/calls.ts";
+import type { Clock } from "../../base/clock.ts";
+import { clientBytes, databaseOf } from "../../base/key.ts";
+import { runTask } from "../../base/task.ts";
+import type { CallOutcome } from "../../executor/call.ts";
+import type { ListProblem } from "../../executor/lists/list-loads.ts";
+import type { ReachedParts } from "../../executor/reach.ts";
+import type { KeyService } from "../../replica/service.ts";
+import type { RankedPage } from "../../values/key-lists.ts";
+import type { Keyspace } from "../../values/keyspace.ts";
+import type { ClusterKeys } from "../keys/cluster-keys.ts";
+import { readHeldKeys } from "./restore-hold.ts";
+
+const PAGE_NAMES = 2000;
+
+export interface ExtraKeysHost {
+  readonly clock: Clock;
+  readonly service: KeyService & Pick<ReachedParts, "executor">;
+  readonly clusterKeys: Pick<ClusterKeys, "page">;
+}
+
+export async function listNames(host: ExtraKeysHost, { prefix, from }: RequestOf<"names">): Promise<ShortAnswer> {
+  const filter = { database: databaseOf(prefix), pattern: `${clientBytes(prefix).replaceAll(/[\\*?[\]]/g, "\\$&")}*` };
+  const page = await new Promise<RankedPage | ListProblem>((resolve) =>
+    runTask(host.clock, host.clusterKeys.page(filter, from, PAGE_NAMES), resolve),
+  );
+  return "code" in page
+    ? { problem: `${page.code} ${page.message}` }
+    : { keys: [...page.keys], next: String(page.next) };
+}
+
+/**
+ * The stamps were read before the hold is checked here. So a request that comes late, or after somebody has ended the hold,
+ * deletes nothing that a client has written since.
+ */
+export async function deleteHeld(
+  { service }: ExtraKeysHost,
+  { keys, stamps }: RequestOf<"delete">,
+): Promise<ShortAnswer> {
+  const held = await readHeldKeys(service);
+  if (typeof held === "string") return { problem: held };
+  if (!keys.every((key) => held?.has({ database: databaseOf(key), key: clientBytes(key) })))
+    return { problem: "ERR clients were let in during the restore, so it deletes no further keys: run it again" };
+  const run = (keyspace: Keyspace): void => {
+    for (const [at, key] of keys.entries())
+      if (keyspace.isUnchanged(key, stamps[at] ?? -1) && keyspace.delete(key)) keyspace.notify(key, "g", "del");
+  };
+  const outcome = await new Promise<CallOutcome<void>>((resolve) =>
+    service.executor.submit({ keys, access: "write", run }, resolve),
+  );
+  return outcome.status === "ok" ? {} : { problem: problemOf(outcome) };
+}
+
+export function problemOf(outcome: Exclude<CallOutcome<unknown>, { status: "ok" }>): string {
+  if (outcome.status === "thrown") return `ERR ${String(outcome.error)}`;
+  return `${"code" in outcome ? outcome.code : "UNKNOWN"} ${outcome.message}`;
+}
