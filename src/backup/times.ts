@@ -19,7 +19,8 @@ const FORMS = [
   String.raw`${WEEKDAY}${MONTH} +(?<day>\d\d?) (?:${TIME} (?<year>\d{4})|(?<year>\d{4}) ${TIME}) ${ZONE}(?: \([^()]*\))?`,
 ].map((form) => new RegExp(`^${form}$`, "i"));
 
-const NAME = /^\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
+/** Alone, or at the end of a path. */
+const NAME = /(?:^|[\\/])(\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z)[\\/]?$/;
 
 export const TIME_ADVICE =
   "give a day, a time and a zone, such as 2027-01-31T14:05Z or 2027-01-31 15:05:30+01, or the name of a backup";
@@ -30,7 +31,8 @@ export type Before = number | { readonly name: string };
 /** Null: no valid time. One without a zone is none, because a machine in another zone than its operator would take another backup. */
 export function parseBefore(given: string): Before | null {
   const text = given.trim();
-  if (NAME.test(text)) return { name: text };
+  const name = NAME.exec(text)?.[1];
+  if (name !== undefined) return { name };
   const parts = FORMS.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
   if (parts === undefined) return null;
   const { year, month = "", day = "", time, sign, hours = "", minutes = "00", region = "" } = parts;

@@ -148,14 +148,15 @@ export class NodeTarget implements RestoreTarget {
     return [{ ...this.#answer(), knowsExact, isOpen, staysOpen: isOpen }];
   }
 
-  order({ step, versions, isDry = false, only, releases }: RestoreRequest): Promise<RestoreAnswer> {
+  order(request: RestoreRequest): Promise<RestoreAnswer> {
+    const { step, versions, isDry = false, releases } = request;
     const { services, hold } = this.#node;
     // A hold that was set before an abort must still be ended.
     const node = step === "finish" ? { ...this.#node, signal: new AbortController().signal } : this.#node;
     return insist(node, async () => {
       const low = versions === undefined ? [] : await raiseVersions(services, versions, isDry);
       if (typeof low === "string") throw errorOf(low);
-      const problem = step === "hold" ? await hold.set(true, only) : releases ? await hold.set(false) : null;
+      const problem = step === "hold" ? await hold.begin(request) : releases ? await hold.end(request) : null;
       if (problem !== null) throw errorOf(problem);
       return { ...this.#answer(), lowDatabases: low };
     });

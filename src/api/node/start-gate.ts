@@ -1,6 +1,6 @@
 /**
- * Holds the calls of a node that has just opened, until it has met the others. The calls keep their order. One that has
- * waited for its time limit goes on, and gets the node's own refusal.
+ * Holds the calls of a node that has just opened, until it has met the others, and those of one that asks whether a restore
+ * has begun. The calls keep their order. One that has waited for its time limit goes on, and gets the node's own refusal.
  */
 import type { TimerHandle } from "../../base/clock.ts";
 import type { ServingNode } from "./serving.ts";
@@ -18,17 +18,17 @@ export class StartGate {
   /** The last time at which the node was seen waiting for its first contact. */
   #waitedMs: number;
   #timer: TimerHandle | null = null;
-  #isOpen: boolean;
+  #hasStarted: boolean;
 
   constructor(node: ServingNode) {
     this.#node = node;
     this.#waitedMs = node.clock.tick();
-    this.#isOpen = node.startWaitMs === 0;
+    this.#hasStarted = node.startWaitMs === 0;
   }
 
   get isOpen(): boolean {
-    if (!this.#isOpen && this.#timer === null) this.#look();
-    return this.#isOpen;
+    if (!this.#hasStarted && this.#timer === null) this.#look();
+    return this.#hasStarted && this.#held.length === 0 && !this.#node.restoreHold.isAsking;
   }
 
   pass<T>(run: () => Promise<T>): Promise<T> {
@@ -46,8 +46,9 @@ export class StartGate {
     const dueMs = nowMs - node.startWaitMs;
     if (node.service.stats().state === "waiting") this.#waitedMs = nowMs;
     // A group that stays without a majority must not delay the keys of the others. A spare waits for an operator.
-    this.#isOpen = node.isReady() || this.#waitedMs <= dueMs || !node.holdsKeys();
-    const later = this.#isOpen ? -1 : this.#held.findIndex(({ sinceMs }) => sinceMs > dueMs);
+    this.#hasStarted ||= node.isReady() || this.#waitedMs <= dueMs || !node.holdsKeys();
+    const isAsking = node.restoreHold.isAsking;
+    const later = this.#held.findIndex(({ sinceMs }) => isAsking || (!this.#hasStarted && sinceMs > dueMs));
     this.#timer = later < 0 ? null : node.clock.after(READY_POLL_MS, () => this.#look());
     for (const { begin } of this.#held.splice(0, later < 0 ? Infinity : later)) begin();
   }

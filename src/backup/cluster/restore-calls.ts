@@ -1,6 +1,6 @@
 /** What a restore asks of a node with REPLICA RESTORE, apart from keys: users, and whether clients are kept out. */
 import { z } from "zod";
-import { selectionShape } from "../restore/selection.ts";
+import { DATABASES } from "../../base/key.ts";
 import { savedUsersShape } from "../saved-users.ts";
 import { savedVersionsShape } from "../saved-versions.ts";
 
@@ -8,6 +8,22 @@ import { savedVersionsShape } from "../saved-versions.ts";
 export const RESTORE_CLIENT = "plogdb-restore";
 /** Writes of other connections remove the mark of an unfinished import. */
 export const IMPORT_CLIENT = "plogdb-import";
+
+const database = z.int().min(0).lt(DATABASES);
+
+/**
+ * The keys of a hold (restore/selection.ts). 0.10.0 drops `prefixes` and `databases`, so `prefix` and `database` alone
+ * describe all selected keys, and perhaps more.
+ */
+export const selectionShape = z.object({
+  /** All keys begin with this text. */
+  prefix: z.string(),
+  prefixes: z.array(z.string()).readonly().optional(),
+  keys: z.array(z.string()).readonly().optional(),
+  database: database.optional(),
+  databases: z.array(database).readonly().optional(),
+});
+export type StoredSelection = Readonly<z.infer<typeof selectionShape>>;
 
 export const restoreRequestShape = z.object({
   /** check: changes nothing. hold: keeps clients out. versions: raises them. finish: stores the users. */
@@ -17,8 +33,10 @@ export const restoreRequestShape = z.object({
   importing: z.string().max(8192).nullable().optional(),
   /** With "versions": raises none, and answers as if it had. */
   isDry: z.boolean().optional(),
-  /** With "hold": clients are kept from these keys only. */
+  /** With "hold": clients are kept from these keys only. With "finish": a hold of other keys stays. */
   only: selectionShape.optional(),
+  /** With `only`: each node can check the commands of a script, which a node of 0.10.0 cannot. */
+  admitsScripts: z.boolean().optional(),
   users: savedUsersShape,
   /** What happens to a stored user with other rules. */
   policy: z.enum(["missing", "keep", "replace"]),

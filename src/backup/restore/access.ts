@@ -3,11 +3,11 @@
  * leaves a closed cluster open, and lets no old version match again.
  */
 import { BackupError } from "../backup-error.ts";
-import type { RestoreAnswer, RestoreRequest } from "../cluster/restore-calls.ts";
+import type { RestoreAnswer, RestoreRequest, StoredSelection } from "../cluster/restore-calls.ts";
 import type { Manifest } from "../manifest.ts";
 import type { SavedVersions } from "../saved-versions.ts";
 import type { Policy } from "./key-writer.ts";
-import type { Selection } from "./selection.ts";
+import { Selection } from "./selection.ts";
 
 const LOGGED_CHARACTERS = 500;
 export const UPGRADE = "finish the upgrade first";
@@ -79,6 +79,8 @@ export class RestoreAccess {
   readonly #selection: Selection;
   readonly #request: RestoreRequest;
   #hold: Hold = "none";
+  /** Undefined: the hold concerns all keys. */
+  #only: StoredSelection | undefined;
   /** Only a complete restore ends the hold. Otherwise one that has tried all its keys does. */
   #needsSuccess = false;
   /** False: clients stay out whatever the result. */
@@ -149,10 +151,13 @@ export class RestoreAccess {
     this.mayRelease = coversAll || !isAllHeld;
     // The nodes delete only under a stored hold, and that of `awaitRestore` is none.
     if (isAllHeld) return this.#options.exact === true ? { ...NO_REQUEST, step: "hold" } : null;
-    if (heldFor !== undefined && !coversAll && !selection.equals(heldFor))
-      throw refusal(`a restore of other keys has not ended; repeat it, or end it with ${this.#target.ways.end}`);
+    if (heldFor !== undefined && !coversAll && !selection.equals(heldFor)) {
+      const fix = `repeat it for the keys${Selection.of(heldFor).text}, or end it with ${this.#target.ways.end}`;
+      throw refusal(`a restore of other keys has not ended; ${fix}`);
+    }
+    this.#only = coversAll ? undefined : selection.stored;
     if (this.#options.exclusive === false && !holdsAll) return null;
-    return { ...NO_REQUEST, step: "hold", ...(coversAll ? {} : { only: selection.stored }) };
+    return { ...NO_REQUEST, step: "hold", only: this.#only, admitsScripts: !this.hasOldNode };
   }
 
   /** Comes before the first write, with the result of `check`. `checkHeld` can still refuse. If it throws, no key has changed. */
@@ -192,8 +197,9 @@ export class RestoreAccess {
   }
 
   async #end(request: RestoreRequest): Promise<RestoreAnswer> {
-    const answer = await this.#target.order({ ...request, step: "finish" });
-    if (!answer.isHeld && answer.heldFor === undefined) this.#hold = "none";
+    const answer = await this.#target.order({ ...request, step: "finish", only: this.#only });
+    if (!answer.isHeld && (answer.heldFor === undefined || !this.#selection.equals(answer.heldFor)))
+      this.#hold = "none";
     return answer;
   }
 }

@@ -46,7 +46,12 @@ export function chooseBackup(from: string, before: Before | undefined, cluster?:
   const isInTime = ({ name, finishedAt }: Entry): boolean =>
     finishedAt === undefined ? name <= nameAt(before) : msOf(finishedAt) <= before;
   const last = all.findLast(isInTime);
-  if (last === undefined) throw usage(`${none}; the first one is ${join(from, all[0]?.name ?? "")}`);
+  if (last === undefined) {
+    const { name, finishedAt } = all[0] ?? newest;
+    throw usage(
+      `${none}; the first one is ${join(from, name)}${finishedAt === undefined ? "" : `, finished at ${finishedAt}`}`,
+    );
+  }
   const chosen = cluster === undefined ? last : candidatesOf(all, cluster).findLast(isInTime);
   if (chosen !== undefined) return join(from, chosen.name);
   const other = `To take that of another cluster, or one of an unknown cluster, name it, such as ${join(from, last.name)}`;

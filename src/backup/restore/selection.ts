@@ -1,22 +1,6 @@
 /** Which keys a restore concerns. It changes and holds no others. */
-import { z } from "zod";
 import { DATABASES } from "../../base/key.ts";
-
-const database = z.int().min(0).lt(DATABASES);
-
-/**
- * The stored form of a hold. 0.10.0 drops `prefixes` and `databases`, so `prefix` and `database` alone describe all
- * selected keys, and perhaps more.
- */
-export const selectionShape = z.object({
-  /** All keys begin with this text. */
-  prefix: z.string(),
-  prefixes: z.array(z.string()).readonly().optional(),
-  keys: z.array(z.string()).readonly().optional(),
-  database: database.optional(),
-  databases: z.array(database).readonly().optional(),
-});
-export type StoredSelection = Readonly<z.infer<typeof selectionShape>>;
+import type { StoredSelection } from "../cluster/restore-calls.ts";
 
 /** An empty list is the same as none. */
 export interface SelectionOptions {
@@ -109,6 +93,11 @@ export class Selection {
 
   hasName(key: string): boolean {
     return this.prefixes.some((prefix) => key.startsWith(prefix)) && (this.names.size === 0 || this.names.has(key));
+  }
+
+  hasNameWithStart(start: string): boolean {
+    if (this.names.size > 0) return this.names.values().some((name) => name.startsWith(start));
+    return this.prefixes.some((prefix) => prefix.startsWith(start) || start.startsWith(prefix));
   }
 
   /** From `low` on, and below `high`. Null: there is no upper bound. */

@@ -1,5 +1,6 @@
 /** A script as a part of a program: its arguments, and what it reports besides its reply. */
 import type { Denial } from "../access/rights.ts";
+import type { StoredSelection } from "../../backup/cluster/restore-calls.ts";
 import type { Key } from "../../base/key.ts";
 
 export const NO_FUNCTION = "ERR Function not found";
@@ -18,6 +19,8 @@ export interface ScriptCall {
   readonly writeRefusal: string | null;
   /** `Rights.portable` of its user. */
   readonly rights: string | null;
+  /** The keys that a restore holds. */
+  readonly held?: StoredSelection | undefined;
   /** Some client has sent MONITOR. */
   readonly isMonitored: boolean;
   /** The client caches what the script reads. */

@@ -17,12 +17,15 @@ import { TraceRecorder } from "./script-trace.ts";
 import { ReceiverCounts } from "../../base/receiver-counts.ts";
 import { MISSING_COMMANDS } from "../commands/missing-commands.ts";
 import type { Key } from "../../base/key.ts";
+import { Selection } from "../../backup/restore/selection.ts";
+import { HELD, mayUse } from "../access/held-keys.ts";
 import { Rights } from "../access/rights.ts";
 import type { CommandRule } from "../plans/command-rule.ts";
 import { ScriptPurposes } from "../calls/purposes.ts";
 
 const UNKNOWN = "ERR Unknown Redis command called from script";
 const WRONG_ARITY = "ERR Wrong number of args calling Redis command from script";
+const RESTORING = `LOADING ${HELD}`;
 const NOT_ALLOWED = "ERR This Redis command is not allowed from script";
 
 /** The commands without a key that scripts can call, with their numbers of arguments. */
@@ -79,9 +82,10 @@ export class ScriptCommands {
   readonly #keyspace: Keyspace;
   #writeRefusal: string | null;
   readonly #rights: Rights | null;
+  readonly #held: Selection | null;
   #database: number;
   #fruitless = 0;
-  /** The error of the last refused command, if the scripts of Redis can call it. */
+  /** The error of the last refused command, if Redis would have run it. */
   #failure: string | null = null;
   #publishedBytes = 0;
 
@@ -91,6 +95,7 @@ export class ScriptCommands {
     this.#keyspace = keyspace;
     this.#writeRefusal = writeRefusal;
     this.#rights = call.rights === null ? null : Rights.from(call.rights);
+    this.#held = call.held === undefined ? null : Selection.of(call.held);
     this.#database = call.database;
   }
 
@@ -102,7 +107,7 @@ export class ScriptCommands {
     const refusal = this.#refusal(command, name, args);
     if (refusal !== null) {
       const isLacking = refusal === NOT_ALLOWED ? !this.#environment.noscript.has(name) : MISSING_COMMANDS.has(name);
-      this.#failure = isLacking ? refusal : null;
+      this.#failure = isLacking || refusal === RESTORING ? refusal : null;
       this.trace.onRejected(refusal === UNKNOWN ? null : name, refusal);
       return { error: refusal };
     }
@@ -159,6 +164,7 @@ export class ScriptCommands {
     if (command === null) return name.endsWith("publish") ? this.#writeRefusal : null;
     const { flags } = command.spec;
     if (showsVersion(command) || flags.includes("no_multi")) return NOT_ALLOWED;
+    if (this.#held !== null && mayUse(this.#held, command.rule, args, this.#database)) return RESTORING;
     return flags.includes("write") ? this.#writeRefusal : null;
   }
 

@@ -43,6 +43,7 @@ export interface ServerFacts extends DataFacts {
     "areKnown" | "doubtAbout" | "areConfigured" | "all" | "find" | "firstRules" | "initial" | "isStored" | "mayRun"
   >;
   readonly commands: ServerContext["commands"];
+  readonly restoreHold: Pick<ServerContext["restoreHold"], "keysHeldFrom">;
   readonly redisVersion: string;
   readonly node: { readonly publisher: { readonly streams: { readonly isCongested: boolean } } } | null;
   /** The index of the keys that this node holds; null during recovery. */

@@ -72,7 +72,7 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
   if (request.importing !== undefined) return (await mark(request.importing, server)) ?? answerTo(request, server, []);
   if (restrictsAfter(request, server) && !mayDemandLogins(server)) return `ERR ${OPEN_PEER_PORT}`;
   let different: string[] = [];
-  let problem = request.step === "hold" ? await restoreHold.set(true, request.only) : null;
+  let problem = request.step === "hold" ? await restoreHold.begin(request) : null;
   if (request.step === "finish") {
     const add = (stored: Map<string, UserRules>): null => {
       different = addUsers(stored, request);
@@ -82,7 +82,7 @@ async function carryOut(request: RestoreRequest, server: Server): Promise<Restor
       problem = await new Promise((resolve) => runTask(server.clock, users.update([], add), resolve));
     const isWhole =
       problem === null && (different.length === 0 || request.policy === "keep" || request.isLenient === true);
-    if (isWhole && request.releases) problem = await restoreHold.set(false);
+    if (isWhole && request.releases) problem = await restoreHold.end(request);
   }
   return problem ?? answerTo(request, server, different);
 }

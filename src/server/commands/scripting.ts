@@ -34,7 +34,7 @@ function writeRefusal({ user }: ClientFacts, isReadOnly: boolean): string | null
 
 /** The plan of a script whose text or SHA-1 is the first argument. */
 export function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
-  return (args, client) => {
+  return (args, client, { restoreHold }) => {
     const count = keyCount(args);
     if (typeof count !== "number") return count;
     const given = isBySha ? null : args.bytes(1);
@@ -49,6 +49,7 @@ export function evaluation(isReadOnly: boolean, isBySha: boolean): Handler {
       writeRefusal: writeRefusal(client, isReadOnly),
       isTracked: client.tracker?.isCaching === true,
       rights: client.user?.rights.portable ?? null,
+      held: restoreHold.keysHeldFrom(client.name),
       resp3: client.resp3,
       isLoad: false,
     };

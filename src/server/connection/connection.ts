@@ -24,6 +24,7 @@
  * A client may read only after it has sent a whole pipeline. So a connection that reads no more because of unread replies
  * borrows memory for further ones. If they exceed their limit, it closes. Acknowledged writes are not affected.
  */
+import type { Key } from "../../base/key.ts";
 import type { Socket } from "node:net";
 import { ownCopy, packedCopy } from "../../buffers/kept-buffers.ts";
 import type { ByteStream } from "../../net/byte-stream.ts";
@@ -215,6 +216,12 @@ export class Connection extends Session implements Flushable, HeldConnection, Pi
 
   get isBlocked(): boolean {
     return this.#pipeline.work.isBlocked;
+  }
+
+  get awaitedKeys(): readonly Key[] {
+    const begun = this.#pipeline.replies.flatMap(({ program, isDone }) => (isDone || program === null ? [] : program));
+    const programs = this.#plan?.kind === "program" ? [this.#plan, ...begun] : begun;
+    return programs.flatMap(({ keys, timeoutMs }) => (timeoutMs === null ? [] : keys));
   }
 
   get mayBlock(): boolean {

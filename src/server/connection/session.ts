@@ -55,6 +55,10 @@ export class Session {
     return this.#context.clock.tick() - this.connectedTick;
   }
 
+  get queued(): Transaction["queued"] {
+    return this.transaction?.queued ?? [];
+  }
+
   get queuedCommands(): number | null {
     return this.transaction?.queued.length ?? null;
   }

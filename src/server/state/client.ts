@@ -3,6 +3,8 @@
  * that executes a plan gets the `Client`, but no access to the node. `AnyClient` is what the connections of all entrances share.
  */
 import type { Key } from "../../base/key.ts";
+import type { Command } from "../../redis/plans/command-table.ts";
+import type { Arguments } from "../../redis/resp/stored-arguments.ts";
 import type { Subscriber, Audience } from "../../services/notifications/subscriptions.ts";
 import type { Tracker } from "./tracker.ts";
 import type { WrittenKeys } from "./written-keys.ts";
@@ -101,8 +103,10 @@ export interface ClientFacts extends AnyClientFacts {
   readonly isInRequest: boolean;
   /** A blocking command has found nothing, and waits. */
   readonly isBlocked: boolean;
-  /** A blocking command is accepted, and has not ended. */
-  readonly mayBlock: boolean;
+  /** The keys of the blocking commands that are accepted, and have not ended. */
+  readonly awaitedKeys: readonly Key[];
+  /** The commands since MULTI. */
+  readonly queued: readonly { readonly command: Command; readonly args: Arguments; readonly database: number }[];
   /** Bytes of commands that are not complete. */
   readonly pendingInputBytes: number;
   readonly pendingOutputBytes: number;

@@ -7,7 +7,7 @@
  * | starting      | wait   | the node starts, for the time of one request of each connection |
  * | handover      | wait   | Sentinel clients are sent to another node                       |
  * | stopping      | wait   | the node stops, and the client might not await the reply        |
- * | asking        | wait   | the node asks whether the stored user has changed               |
+ * | asking        | wait   | the node asks whether the user has changed, or a restore begun  |
  * | unconfirmed   | refuse | it has got no answer                                            |
  * | users unknown | refuse | the stored users might forbid the command                       |
  * | recovering    | refuse | the node reads its disk                                         |
@@ -116,11 +116,12 @@ export class CommandGate {
     return { action: "wait", reason };
   }
 
-  #refusal(client: Asker, command: Command, args: Arguments, database: number | null): RefusalReason | null {
+  #refusal(client: Asker, command: Command, args: Arguments, database: number | null): Obstacle | null {
     const { service, layout, restoreHold } = this.#server;
     if (command.runsDuringRecovery) return null;
     if (service === null) return "recovering";
     if (layout.groups.length === 0) return "no groups";
+    if (restoreHold.asksBefore(command, client.name)) return "asking";
     return restoreHold.refuses(command, args, client.name, database) ? "restoring" : null;
   }
 

@@ -178,6 +178,9 @@ export class ServerContext {
     this.users.onChange = () => {
       for (const client of this.clients) client.onUsersChanged();
     };
+    this.restoreHold.onAnswer = () => this.gate.wakeAll();
+    this.vitals.heldKeys = () =>
+      this.restoreHold.keys === null ? undefined : this.restoreHold.isHeld ? "all" : "some";
     this.users.onDoubt = () => {
       this.gate.wakeAll();
       for (const client of this.clients) if (client.user?.isShared === true) client.onUsersDoubt();

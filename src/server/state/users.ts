@@ -7,14 +7,13 @@ import { timingSafeEqual } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { type SavedUsers, savedUsersShape, USERS_SETTING } from "../../backup/saved-users.ts";
 import { assert } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
 import { runTask, type Task } from "../../base/task.ts";
 import type { Role, UserEntry } from "../../config/index.ts";
 import type { PasswordHash } from "../../config/password.ts";
 import { Rights } from "../../redis/access/rights.ts";
 import { hashOf, newRules, type UserRules } from "../../redis/access/rules.ts";
 import type { Command, CommandTable } from "../../redis/plans/command-table.ts";
-import { type Doubt, Lease, LEASE_OVER_MS } from "../../services/common/lease.ts";
+import type { Doubt, Lease } from "../../services/common/lease.ts";
 import { type SettingHost, SharedSetting } from "../../services/common/shared-setting.ts";
 import { configuredRules } from "./access/configured-rules.ts";
 import { PasswordChecks } from "./access/password-checks.ts";
@@ -46,7 +45,6 @@ const BEFORE_USERS: ReadonlySet<string> = new Set([
 
 export const UNCONFIRMED =
   "this node cannot confirm the rights of the user, because no majority of the nodes that store the users answers";
-const POLL_MS = 50;
 
 export class Users {
   /** Called after users were changed or removed. */
@@ -63,7 +61,6 @@ export class Users {
   #all = new Map<string, User>();
   #setting: SharedSetting<SavedUsers> | null = null;
   #lease: Lease | null = null;
-  #clock: Clock | null = null;
   /** Logins that wait for the lease. */
   readonly #waiting: (() => void)[] = [];
 
@@ -81,15 +78,6 @@ export class Users {
 
   /** Ends when the stored users are known. */
   *load(host: SettingHost): Task<void> {
-    const { clock } = host;
-    this.#clock = clock;
-    this.#lease = new Lease({
-      clock,
-      patienceMs: this.#patienceMs,
-      isCutOff: () => host.service.isCutOff,
-      read: (done) => setting.refresh(done),
-      onChange: () => this.#onLease(),
-    });
     const setting: SharedSetting<SavedUsers> = new SharedSetting(
       USERS_SETTING,
       savedUsersShape,
@@ -106,6 +94,7 @@ export class Users {
       },
     );
     this.#setting = setting;
+    this.#lease = setting.newLease(this.#patienceMs, () => this.#onLease());
     yield* setting.load();
   }
 
@@ -154,25 +143,17 @@ export class Users {
 
   /** Changes the stored users of these names. `change` and the result are null, or an error. */
   *update(names: readonly string[], change: (users: Map<string, UserRules>) => string | null): Task<string | null> {
-    const [setting, clock] = [this.#setting, this.#clock];
-    assert(setting !== null && clock !== null, "users change only at an open node");
+    const setting = this.#setting;
+    assert(setting !== null, "users change only at an open node");
     const problem = yield* setting.change((stored) => {
       const users = new Map(stored);
       return change(users) ?? [...users];
     });
     if (problem !== null) return problem;
-    const lacking = yield* this.outlastLeases(setting, clock);
+    const lacking = yield* setting.outlastLeases();
     // A node that has never stored "default" lets everybody in, and keeps no lease for that.
     if (lacking.length === 0 || !names.includes("default") || this.areConfigured) return null;
     return `UNKNOWN the change is stored, but ${lacking.join(", ")} may still admit clients as "default"; repeat it when all nodes answer`;
-  }
-
-  /** Waits until each node has the change, or no lease from before it. Returns the nodes that may lack it. */
-  *outlastLeases(setting: SharedSetting<SavedUsers>, clock: Clock): Task<readonly string[]> {
-    const untilUs = clock.microseconds() + 1000 * LEASE_OVER_MS;
-    while (setting.lacking().length > 0 && clock.microseconds() < untilUs)
-      yield (resume) => clock.after(POLL_MS, resume);
-    return setting.lacking();
   }
 
   /** Also true if the configuration hides the stored user. */

@@ -5,17 +5,26 @@
  * It also has the mark of an unfinished import, which lasts only while nobody else writes.
  */
 import { z } from "zod";
-import { Selection, selectionShape, type StoredSelection } from "../../backup/restore/selection.ts";
+import { type RestoreRequest, selectionShape } from "../../backup/cluster/restore-calls.ts";
+import { Selection } from "../../backup/restore/selection.ts";
 import { assert } from "../../base/assert.ts";
 import type { Clock } from "../../base/clock.ts";
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
+import { runTask } from "../../base/task.ts";
+import { type Lease, LEASE_MS } from "../common/lease.ts";
 import { readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.ts";
 import { sleep } from "../common/timers.ts";
 
 const RETRY_MS = 250;
+const ASK_POLL_MS = 10;
 const SETTING = "restore";
 
-const stateShape = z.object({ isHeld: z.boolean(), only: selectionShape.optional(), importing: z.string().optional() });
+const stateShape = z.object({
+  isHeld: z.boolean(),
+  only: selectionShape.optional(),
+  admitsScripts: z.boolean().optional(),
+  importing: z.string().optional(),
+});
 type State = z.infer<typeof stateShape>;
 
 /**
@@ -48,15 +57,20 @@ export interface UsedKeys {
 export class KeyHold {
   /** Null: no key is held. */
   keys: Selection | null = null;
+  /** Scripts may run beside a hold of some keys. */
+  admitsScripts = false;
   /** Until it resolves, the node may lack the state that it has stored. */
   opening: Promise<void> | null = null;
   onChange: () => void = () => undefined;
+  /** Called when `isAsking` may have become false. */
+  onAnswer: () => void = () => undefined;
   /** Null unless it is open. */
   #clock: Clock | null = null;
   readonly #awaitsRestore: boolean;
   #isStored = false;
   #importing: string | undefined;
   #isUnmarking = false;
+  #lease: Lease | null = null;
   #setting: SharedSetting<State> | null = null;
 
   /** `awaitsRestore`: the configuration keeps clients out of a new cluster before its restore has begun. */
@@ -69,16 +83,35 @@ export class KeyHold {
     this.#setting = new SharedSetting(SETTING, stateShape, host, (state) => {
       this.#importing = state.importing;
       this.keys = heldKeysOf(state);
+      this.admitsScripts = state.admitsScripts === true;
       this.#isStored = true;
       this.onChange();
     });
     this.opening = this.#setting.open();
     await this.opening;
     this.opening = null;
+    if (this.#clock === null) return;
+    this.#lease = this.#setting.newLease(LEASE_MS, () => this.onAnswer());
+    this.#lease.keep(true);
+  }
+
+  /**
+   * True while the node may have missed a hold, and asks for it (C53). Calls on keys must wait then. If no answer comes, its
+   * copy counts: each peer updates that on contact, and the loss of one group must not stop the keys of the others.
+   */
+  get isAsking(): boolean {
+    return this.#lease?.doubt === "asking";
+  }
+
+  /** Waits while `isAsking`. */
+  async confirm(): Promise<void> {
+    while (this.#clock !== null && this.isAsking) await sleep(this.#clock, ASK_POLL_MS);
   }
 
   close(): void {
     this.#clock = null;
+    this.#lease?.keep(false);
+    this.#lease = null;
     this.#setting?.close();
   }
 
@@ -121,9 +154,29 @@ export class KeyHold {
     this.#isUnmarking = false;
   }
 
-  /** Without `only`, it concerns all keys. Resolves with null or an error. */
-  set(isHeld: boolean, only?: StoredSelection): Promise<string | null> {
-    assert(this.#setting !== null, "only an open node keeps clients out");
-    return this.#setting.update(() => ({ isHeld, ...(only === undefined ? {} : { only }) }));
+  /** Without `only`, it concerns all keys. Resolves when no node lets a client in unasked, with null, or with an error. */
+  async begin({ only, admitsScripts }: Pick<RestoreRequest, "only" | "admitsScripts">): Promise<string | null> {
+    const [setting, clock] = [this.#setting, this.#clock];
+    assert(setting !== null, "only an open node keeps clients out");
+    const problem = await setting.update((state) =>
+      isOfOtherKeys(state, only)
+        ? "ERR a restore of other keys has begun meanwhile"
+        : { isHeld: true, only, admitsScripts },
+    );
+    if (problem === null && clock !== null)
+      await new Promise((resolve) => runTask(clock, setting.outlastLeases(), resolve));
+    return problem;
   }
+
+  /** With `only`, a hold of other keys stays. Resolves with null or an error. */
+  end({ only }: Pick<RestoreRequest, "only">): Promise<string | null> {
+    assert(this.#setting !== null, "only an open node lets clients in");
+    return this.#setting.update((state) =>
+      state !== undefined && isOfOtherKeys(state, only) ? state : { isHeld: false },
+    );
+  }
+}
+
+function isOfOtherKeys(state: State | undefined, only: RestoreRequest["only"]): boolean {
+  return only !== undefined && heldKeysOf(state)?.equals(only) === false;
 }

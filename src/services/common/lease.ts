@@ -32,6 +32,8 @@ export class Lease {
   #check: TimerHandle | null = null;
   #isKept = false;
   #isReading = false;
+  /** The node has been cut off since its last lease. */
+  #wasCutOff = false;
   /** Null while the lease is valid, or nobody has noticed its end. */
   #doubt: Doubt | null = null;
 
@@ -51,7 +53,10 @@ export class Lease {
   /** Null: each change that has been acknowledged is in the copy. */
   get doubt(): Doubt | null {
     if (this.isValid()) return null;
+    // A node that has found its peers again can get an answer now.
+    if (this.#doubt === "refused" && this.#wasCutOff && !this.#host.isCutOff()) this.#doubt = null;
     if (this.#doubt === null) {
+      this.#wasCutOff = false;
       this.#doubt = "asking";
       this.#await(this.#host.clock.tick() + this.#host.patienceMs);
     }
@@ -69,6 +74,7 @@ export class Lease {
   }
 
   #change(doubt: Doubt | null): void {
+    this.#wasCutOff = doubt === "refused" && this.#host.isCutOff();
     if (doubt === this.#doubt) return;
     this.#check?.cancel();
     this.#doubt = doubt;
@@ -89,6 +95,7 @@ export class Lease {
     this.#host.read((hasSucceeded) => {
       this.#isReading = false;
       if (hasSucceeded) this.#since = since;
+      else this.#wasCutOff ||= this.#host.isCutOff();
       if (this.#isKept)
         this.#timer = clock.after(hasSucceeded && this.isValid() ? RENEW_MS : RETRY_MS, () => this.#renew());
       if (this.isValid()) this.#change(null);

@@ -144,6 +144,8 @@ export interface NodeCondition {
   };
   /** Why the log cannot be written, null = it can. */
   readonly logFailure: string | null;
+  /** The keys from which a restore keeps clients. */
+  readonly heldKeys?: "all" | "some" | undefined;
   /** What was wrong with the places of the volumes at the start. */
   readonly placeWarnings: readonly { readonly kind: string; readonly text: string }[];
   /** The first blocks of each volume that could not be read, since the start. */

@@ -31,6 +31,7 @@ export function replicaStatus({ service, map, layout, vitals }: ReportedNode): N
     placeWarnings: vitals.placeWarnings,
     badBlocks: vitals.badBlocks,
     logFailure: vitals.logFailure(),
+    heldKeys: vitals.heldKeys(),
   };
   return { ...status, problems: problemsOf(status, clock.wallMs()) };
 }

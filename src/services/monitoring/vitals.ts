@@ -32,6 +32,8 @@ export class Vitals {
   isOnSickLeave = false;
   /** Why the log cannot be written, null = it can. */
   logFailure: () => string | null = () => null;
+  /** The keys from which a restore keeps clients. */
+  heldKeys: () => "all" | "some" | undefined = () => undefined;
   /** A node inside a program has no clients. */
   countClients = (): Pick<NodeReport, "clients" | "refusedBusy" | "flow"> => ({ clients: 0, refusedBusy: 0 });
   countFailures = (): Failures => ({ refused: 0, unknown: 0 });

@@ -50,7 +50,7 @@ describe("the command", { tags: "slow" }, () => {
     const options = { prefixes: ["orders:"], databases: [0], policy: "replace" } as const;
     await expect(restore(cluster, from, options)).rejects.toThrow("interrupted");
     spy.mockRestore();
-    for (const words of ["GET orders:1", "MGET users:1 orders:1", "SET orders:2 v", "KEYS *", "EVAL return 0"])
+    for (const words of ["GET orders:1", "MGET users:1 orders:1", "SET orders:2 v", "KEYS *", "EVAL return 1 orders:1"])
       await expect(client.must(...words.split(" "))).rejects.toThrow("LOADING");
     await other.must("SELECT", "1");
     expect([await client.must("GET", "users:1"), await other.must("GET", "orders:1")]).toEqual(["newer", null]);

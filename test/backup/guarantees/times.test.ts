@@ -38,7 +38,8 @@ it("reads each form of a time as that time", () => {
   fc.assert(
     fc.property(seconds, offsetMinutes, (second, minutes) => {
       for (const text of printed(second, minutes)) expect(parseBefore(text), text).toBe(1000 * second);
-      expect(parseBefore(nameAt(1000 * second))).toEqual({ name: nameAt(1000 * second) });
+      const name = nameAt(1000 * second);
+      for (const text of [name, `/backups/${name}/`]) expect(parseBefore(text)).toEqual({ name });
     }),
   );
 });

@@ -5,7 +5,7 @@
 import { ListGuard } from "../../../../src/executor/lists/list-guard.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { ClusterTime } from "../../../../src/replica/common/cluster-time.ts";
-import { Users } from "../../../../src/server/state/users.ts";
+import { SharedSetting } from "../../../../src/services/common/shared-setting.ts";
 import { Lease } from "../../../../src/services/common/lease.ts";
 import { ListWatch } from "../../../../src/services/keys/list-watch.ts";
 import type { Host, NodeProcess } from "../../../../src/sim/nodes.ts";
@@ -250,7 +250,7 @@ const MUTANTS: readonly NodesMutant[] = [
     name: "change-ignores-leases",
     rule: "C53",
     scenario: userDeletedDuringPartition,
-    apply: around(Users, "outlastLeases", function* () {
+    apply: around(SharedSetting, "outlastLeases", function* () {
       yield* [];
       return [];
     }),
