@@ -112,7 +112,7 @@ function selectionOf(options: NodeRestoreOptions): SelectionOptions {
     database === undefined ? [] : [database].flat(),
   ];
   const areTexts = (all: unknown): boolean =>
-    Array.isArray(all) && all.length > 0 && [...all].every((one) => typeof one === "string");
+    Array.isArray(all) && all.length > 0 && all.values().every((one) => typeof one === "string");
   const isDatabase = (number: number): boolean => Number.isInteger(number) && number >= 0 && number < DATABASES;
   const isUnset = (name: keyof NodeRestoreOptions): boolean => name in options && options[name] === undefined;
   const namesKeys = prefix !== undefined || keys !== undefined;

@@ -33,7 +33,7 @@ function shortest(prefixes: readonly string[]): string[] {
 }
 
 function commonStart(sorted: readonly string[]): string {
-  const [first, last] = [[...(sorted[0] ?? "")], [...(sorted.at(-1) ?? "")]];
+  const [first, last] = [Array.from(sorted[0] ?? ""), Array.from(sorted.at(-1) ?? "")];
   const end = first.findIndex((character, at) => character !== last[at]);
   return first.slice(0, end < 0 ? undefined : end).join("");
 }

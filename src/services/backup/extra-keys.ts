@@ -52,7 +52,7 @@ export async function deleteHeld(
   return outcome.status === "ok" ? {} : { problem: problemOf(outcome) };
 }
 
-export function problemOf(outcome: Exclude<CallOutcome<unknown>, { status: "ok" }>): string {
+export function problemOf(outcome: Exclude<CallOutcome, { status: "ok" }>): string {
   if (outcome.status === "thrown") return `ERR ${String(outcome.error)}`;
   return `${"code" in outcome ? outcome.code : "UNKNOWN"} ${outcome.message}`;
 }

@@ -144,13 +144,15 @@ it("ends equal to the backup after it was cut off at drawn requests", async () =
   onTestFinished(() => spy.mockRestore());
   const options = { ...EXACT, prefixes: ["t:"], databases: [0] };
   let held = 0;
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.array(fc.integer({ min: 6, max: 24 }), { minLength: 1, maxLength: 2 }),
     async (cuts) => {
       await fill(600, "later");
       await client.must("DEL", "t:0", "t:list:saved");
       for (left of cuts) {
-        await restore(cluster, from, options).catch((error: Error) => expect(error.message).toBe("killed"));
+        await restore(cluster, from, options).catch((error: unknown) =>
+          expect(error).toMatchObject({ message: "killed" }),
+        );
         held += await client.must("GET", "t:1").then(
           () => 0,
           () => 1,

@@ -45,7 +45,9 @@ it("lets BullMQ and a lock run through the restore of another prefix", { tags: "
   const worker = new Worker("mail", async ({ name }) => void done.push(name), { connection });
   worker.on("error", (error) => errors.push(error)).on("failed", (_job, error) => errors.push(error));
   const db = await connect({ cluster: "test", nodes: [`127.0.0.1:${port}`], requestMs: 20_000 });
-  onTestFinished(async () => void (await Promise.all([worker.close(true), queue.close(), db.close()])));
+  onTestFinished(async () => {
+    await Promise.all([worker.close(true), queue.close(), db.close()]);
+  });
   const lock = await db.lock("b:lock", { ttlMs: 600_000 });
   const run = async (name: string): Promise<void> => {
     await queue.add(name, {});
@@ -71,7 +73,7 @@ it("keeps scripts, lists, waits and transactions from the held keys only", { tag
   await expect.poll(() => client.must("INFO", "clients"), PATIENT).toContain("blocked_clients:2");
   for (const one of [queuing, heldQueuing]) await one.must("MULTI");
   await Promise.all([queuing.must("SET", "b:key", "queued"), heldQueuing.must("SET", "a:key", "queued")]);
-  const problems = async (): Promise<string> => String(await client.must("REPLICA", "STATUS"));
+  const problems = async (): Promise<string> => JSON.stringify(await client.must("REPLICA", "STATUS"));
   await withHold(cluster, from, async () => {
     const write = "redis.call('SET', 'b:first', 1) return redis.call('SET', ARGV[1], 1)";
     for (const words of [
@@ -109,7 +111,7 @@ async function lonelyNode() {
       clock.defer(() => (all.at(-1) as (got: Map<string, never>) => void)(new Map<string, never>())),
   };
   const hold = new KeyHold();
-  const pass = (ms: number): void => void time.runUntil(time.nowUs + 1000 * ms);
+  const pass = (ms: number): void => time.runUntil(time.nowUs + 1000 * ms);
   const opening = hold.open({ clock, service, calls, others: () => ["n1", "n2"] } as unknown as SettingHost);
   pass(1);
   await opening;

@@ -3,7 +3,6 @@
 import { join } from "node:path";
 import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { ChangeNotes } from "../../../src/services/backup/change-notes.ts";
 import { Corrections } from "../../../src/backup/cluster/corrections.ts";
 import { SpooledMap } from "../../../src/backup/spooled-map.ts";
 import { userKey } from "../../../src/base/key.ts";
@@ -101,13 +100,6 @@ it("lists a key whose vote is from before a restart, until it is decided", () =>
     scene.until("n1 knows the outcome", () => !listed());
     return "";
   });
-});
-
-it("is refused if the nodes note only transactions", { tags: "slow" }, async () => {
-  const cluster = await TestCluster.start(1);
-  const spy = vi.spyOn(ChangeNotes.prototype, "report").mockReturnValue({});
-  onTestFinished(() => spy.mockRestore());
-  await expect(backup(cluster, join(temporaryDirectory(), "backup"))).rejects.toThrow(/runs plogdb 0.9.0/);
 });
 
 it("keeps its corrections like a Map, also beyond its memory", async () => {

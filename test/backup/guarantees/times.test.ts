@@ -34,8 +34,8 @@ function printed(second: number, minutes: number): string[] {
   ];
 }
 
-it("reads each form of a time as that time", () => {
-  fc.assert(
+it("reads each form of a time as that time", async () => {
+  await fc.assert(
     fc.property(seconds, offsetMinutes, (second, minutes) => {
       for (const text of printed(second, minutes)) expect(parseBefore(text), text).toBe(1000 * second);
       const name = nameAt(1000 * second);
@@ -44,8 +44,8 @@ it("reads each form of a time as that time", () => {
   );
 });
 
-it("gives a time or null for any damaged text", () => {
-  fc.assert(
+it("gives a time or null for any damaged text", async () => {
+  await fc.assert(
     fc.property(seconds, offsetMinutes, fc.nat(45), fc.string({ maxLength: 2 }), (second, minutes, at, put) => {
       for (const text of printed(second, minutes)) {
         const parsed = parseBefore(text.slice(0, at) + put + text.slice(at + 1));
