@@ -10,11 +10,16 @@ function run(names: readonly string[], declared: readonly string[] | null = name
   const states = new Map(names.map((name) => [userKey(name), ABSENT]));
   const input = { states, nowMs: 1, maxValueBytes: 100, seed: 1, stopsAtMiss: false, recordsEvents: false };
   const keysOfCall = (at: number) => [userKey(declared?.[at] ?? "")];
-  return runCalls(input, (declared === null ? {} : { keysOfCall }) as RunParts, names.length, (at, keyspace) => {
-    const key = userKey(names[at] ?? "");
-    keyspace.setString(key, Uint8Array.of(at));
-    return keyspace.stampOf(key);
-  });
+  return runCalls(
+    input,
+    { ...({} as RunParts), ...(declared !== null && { keysOfCall }) },
+    names.length,
+    (at, keyspace) => {
+      const key = userKey(names[at] ?? "");
+      keyspace.setString(key, Uint8Array.of(at));
+      return keyspace.stampOf(key);
+    },
+  );
 }
 
 it("ends a run only before the next call on a key whose new stamp was seen", () => {
