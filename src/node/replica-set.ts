@@ -114,6 +114,10 @@ export class ReplicaSet {
     this.get(home)?.readStored(clusterMapKey(home), each);
   }
 
+  alarm(text: string): void {
+    this.#parts.facts.events.onAlarm(text);
+  }
+
   /** See Replica. */
   suspend(reason: string | null): void {
     for (const [, replica] of this.all) replica.suspend(reason);

@@ -8,6 +8,14 @@ import type { ReplicaId } from "./ballot.ts";
 import type { HandoffLog } from "./handoffs.ts";
 import type { Space } from "./space/space.ts";
 
+/**
+ * What other replicas may conclude from the answers of a replica (P29, P30).
+ * - "voter": it votes, and vouches for its disk.
+ * - "witness": it gives no new votes. But its disk has all earlier ones, so it still vouches for that.
+ * - "unproven": its disk may lack what it has acknowledged. So what it does not have proves nothing.
+ */
+export type Voice = "voter" | "witness" | "unproven";
+
 export interface Context {
   readonly self: ReplicaId;
   /** Size of the group, an odd number. */
@@ -36,7 +44,8 @@ export interface Context {
   wallMs: number;
   /** The time may be later by this much, because clocks differ or are not known yet. */
   doubtMs: number;
-  /** False while the replica waits for its bootstrap, and for a learner of all keys (P29, P30). */
+  voice: Voice;
+  /** The voice is "voter". */
   mayVote: boolean;
   /** Number of this replica's last loss of state. Its peers have to bind this number (P31). */
   loss: number;

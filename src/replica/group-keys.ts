@@ -93,8 +93,8 @@ export class GroupKeys {
 
   /** True if the replica has lost no vote, so that every write that it acknowledged is in its index (P31). */
   get isComplete(): boolean {
-    const { state, mode, restoring, lossOpen } = this.#stats();
-    return state === "serving" && mode === "voter" && !restoring && !lossOpen;
+    const { mayVote, lossOpen } = this.#parts.context;
+    return mayVote && !lossOpen && !this.#stats().restoring;
   }
 
   #listStored(place: bigint, limit: number, visit: (key: Key) => void): NamePage {

@@ -336,6 +336,7 @@ function newContext(
     turn: 0,
     wallMs,
     doubtMs: 0,
+    voice: "unproven",
     mayVote: false,
     loss: 0,
     lossAll: 0,

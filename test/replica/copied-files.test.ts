@@ -10,7 +10,7 @@ import { text } from "../api/outcomes.ts";
 import { freePorts, until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import type { SimulatedCluster } from "../verification/group/cluster.ts";
-import { memoryDisk, read, set, started, statsOf, textOf, write } from "./harness.ts";
+import { breakRecords, memoryDisk, read, set, started, statsOf, textOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 
@@ -54,6 +54,26 @@ describe("a replica on a copy of its files", () => {
     expect(statsOf(cluster, 0)).toMatchObject({ mode: "voter", loss: 1 });
     cluster.kill(2);
     expect(textOf(read(cluster, 0, KEY))).toBe("new");
+  });
+
+  // n2 would reveal the copy, but cannot reach it. So only the copy could tell n3 of the write that n2 has missed.
+  it.each(["its disk", "the key"])("gives no vote back to a replica that has lost %s", (lost) => {
+    const cluster = started(5);
+    write(cluster, 0, KEY, set("old"));
+    cluster.run(1500);
+    const copy = Object.assign(memoryDisk(cluster, 0).copy(), { timesCopied: 1 });
+    startAgain(cluster, 0);
+    cluster.kill(1);
+    expect(write(cluster, 0, KEY, set("new")).status).toBe("ok");
+    for (const replica of [0, 2]) cluster.kill(replica);
+    cluster.disks[0] = copy;
+    cluster.network.cut([0], [1]);
+    cluster.network.cut([1], [0]);
+    if (lost === "its disk") cluster.wipe(2);
+    else breakRecords(cluster, 2, KEY);
+    for (const replica of [0, 1, 2]) cluster.start(replica);
+    cluster.run(8000);
+    expect(read(cluster, 1, KEY).status).not.toBe("ok");
   });
 
   it("serves the old value if the copy leaves no trace, and reports that when it is unmasked", () => {

@@ -245,12 +245,13 @@ export class Shares {
     verdict: "committed" | "aborted",
     onEnded: () => void,
   ): void {
-    const { resolver } = this.#parts;
+    const { host, resolver } = this.#parts;
     resolver.remember(id, verdict);
     const endOne = (share: Portion, done: (isEnded: boolean) => void): void => {
       endOf(share)(verdict === "committed", (end) => {
         assert(end !== "commit" || verdict === "committed", "only the word of its origin commits a share (G5)");
         // A committed transaction can find "abort" only if most replicas of that group have lost their disks (J7).
+        if (end === "abort" && verdict === "committed") host.onAlarm(lossOf(share));
         if (end === "commit" || end === "abort") done(true);
         else resolver.resolveAll(id, keysOf(share.branches), verdict, done);
       });
@@ -259,6 +260,14 @@ export class Shares {
       if (!areEnded.includes(false)) onEnded();
     });
   }
+}
+
+function lossOf({ group, branches }: Portion): string {
+  const key = JSON.stringify(branches[0]?.key.slice(1));
+  return (
+    `a transaction has committed, but group ${group} has aborted its part, which has the key ${key}. ` +
+    "The writes of that part are lost. Unless most nodes of the group have lost their disks, report this fault"
+  );
 }
 
 /** By rising groups. */

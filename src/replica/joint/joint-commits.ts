@@ -271,7 +271,7 @@ export class JointCommits {
   }
 
   #proposeFinding({ hold: { commit }, inquiry: { finding, proposeTick } }: Pending): void {
-    if (finding === null) return;
+    if (finding === null || !this.#recovery.mayPropose()) return;
     if (this.#host.context.tick >= proposeTick)
       this.#verdictsOf(commit).propose(commit, this.#recovery.verdictFor(commit, finding));
     else this.#dueTick = Math.min(this.#dueTick, proposeTick);

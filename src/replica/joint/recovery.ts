@@ -4,6 +4,7 @@ import type { Commit, CommitId, Testimony, Verdict } from "../../codec/joint.ts"
 import type { ReplicaId } from "../../paxos/ballot.ts";
 import { isAside } from "../../paxos/context.ts";
 import { addVote, countVotes, hasVote, majorityOf } from "../../paxos/quorum.ts";
+import { vouches } from "../peers/voice.ts";
 import type { JointHost } from "./host.ts";
 import type { Ledger } from "./ledger.ts";
 
@@ -87,9 +88,14 @@ export class Recovery {
     else if (this.mayDeny()) ledger.close(id, () => testify("not-held"));
   }
 
-  /** A replica without a vote may run on an old copy of its files, which lacks a commit that it has held (J4, P29). */
+  /** An old copy of the files lacks a commit that the replica has held (J4, P30). */
   mayDeny(): boolean {
-    return this.#host.context.mayVote;
+    return vouches(this.#host.context);
+  }
+
+  /** An old copy can also hold a commit that is finished, and whose register has dropped the verdict (J6, P30). */
+  mayPropose(): boolean {
+    return vouches(this.#host.context);
   }
 
   /**

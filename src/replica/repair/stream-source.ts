@@ -9,6 +9,7 @@ import { newestRecord } from "../../storage/loaded-key.ts";
 import { keysIn } from "../../storage/read-records.ts";
 import { DIGEST_BUCKETS, type LoadedKey } from "../../storage/store.ts";
 import { completePage, draftPage, type EntryName, PAGE } from "../common/page-reader.ts";
+import { vouches } from "../peers/voice.ts";
 import type { AntiEntropyHost } from "./host.ts";
 
 /** Pages of a stream that are under way. The engine merges the reads that wait together. */
@@ -83,7 +84,7 @@ export class StreamSource {
     const { position: top, header } = newestRecord(records);
     const held = heldState(top, header, context, () => ranges.horizonOf(key));
     if (held === null || held.chosenHash === 0 || held.chosenPosition > top) return null;
-    if (!held.votes || held.chosenPosition < top) unsettled.push(key);
+    if (!held.votes || !vouches(context) || held.chosenPosition < top) unsettled.push(key);
     return { key, position: held.chosenPosition, hash: held.chosenHash };
   }
 

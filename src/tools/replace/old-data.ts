@@ -175,8 +175,9 @@ export function setAside(path: string, output: Output): void {
   const aside = `${stem}-${number}`;
   if (stays) {
     makeDirectory(aside);
-    for (const name of readdirSync(path).filter((one) => one === VOLUME_FILE || countInDirectory(one) !== null))
-      renameSync(join(path, name), join(aside, name));
+    const isOfStore = (name: string): boolean =>
+      name === VOLUME_FILE || name === `${VOLUME_FILE}.mark` || countInDirectory(name) !== null;
+    for (const name of readdirSync(path).filter(isOfStore)) renameSync(join(path, name), join(aside, name));
   } else renameSync(path, aside);
   output.event("set-aside", { from: path, to: aside });
   output.line(`the old data are in ${aside}; delete them when the node votes`);

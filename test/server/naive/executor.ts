@@ -37,6 +37,9 @@ export function naiveExecutor(
   const alone = {
     hasSeveralGroups: () => false,
     isOfLateNode: () => false,
+    onAlarm: (text) => {
+      throw new Error(text);
+    },
     hasSlowDisk: () => false,
     readMany: ((all, how, done) =>
       clock.defer(() =>

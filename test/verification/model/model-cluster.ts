@@ -138,6 +138,7 @@ export class ModelCluster {
       stallTicks: 0,
       turn: 0,
       wallMs: 0,
+      voice: "voter",
       mayVote: true,
       loss: 0,
       lossAll: 0,

@@ -8,6 +8,7 @@ import { oneOf, shuffled } from "../draw.ts";
 import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.ts";
 import type { WallClocks } from "../group/wall-clocks.ts";
 import { AimedCrashes } from "./aimed-crashes.ts";
+import { CopiedFiles } from "./copied-files.ts";
 import { DISK_FAULTS, DiskFaults } from "./disk-faults.ts";
 import { fillAbruptly, HEADROOMS } from "./joint/full-store.ts";
 import type { NodesPlan, World } from "./profile.ts";
@@ -71,6 +72,7 @@ export class Faults {
   isBusy = false;
   /** Null: no crash is aimed. */
   readonly aimed: AimedCrashes | null;
+  readonly #copiedFiles: CopiedFiles;
 
   constructor({ cluster, plan, clocks, report, count }: World, random: Random, meanFlushUs: number) {
     this.#meanFlushUs = meanFlushUs;
@@ -84,6 +86,7 @@ export class Faults {
     const kill = (host: Host): void => (mayKill() ? this.#kill(host) : this.#reboot(host));
     const isAimed = plan.faults.includes("kill") && random.chance(AIMED.share);
     this.aimed = isAimed ? new AimedCrashes({ cluster, random, count, mayKill, kill }) : null;
+    this.#copiedFiles = new CopiedFiles({ cluster, random, count, onLost: (host) => this.#wiped.add(host) });
   }
 
   explainsAlarm(host: Host, text: string): boolean {
@@ -125,6 +128,10 @@ export class Faults {
     this.#strikeAgain();
     if (this.aimed !== null) this.#aimAgain(this.aimed);
     if ((this.#plan.slowDiskMs ?? 0) > 0) this.#within(SLOW_DISK_AFTER_US, () => this.#slowDown());
+    // Other damage, or a change of the members, would add a second loss (P31).
+    const { putsCopyBack, nodes, changes, faultyMs } = this.#plan;
+    if (putsCopyBack === true && nodes > 1 && changes.length === 0 && this.#disks === null)
+      this.#within(faultyMs * 500, () => this.#beAlone((done) => this.#copiedFiles.strike(this.#drawHost(), done)));
   }
 
   #strikeAgain(): void {

@@ -65,6 +65,8 @@ export interface NodesPlan {
   readonly fillsStores?: boolean;
   /** Average time between two faults. */
   readonly faultEveryMs: number;
+  /** Once, a node starts on an old copy of its files, which it recognizes (copied-files.ts). */
+  readonly putsCopyBack?: boolean;
   /** Most faults strike the newest machine, again and again. */
   readonly hasVictim?: boolean;
   /** While faults occur, each step of one disk takes about this long. */

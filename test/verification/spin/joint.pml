@@ -48,6 +48,10 @@
 #define LOSSES 0 /* 1: a disk is lost. The first commit is from before that, and the second one from after it */
 #endif
 
+#ifndef COPIES
+#define COPIES 0 /* 1: the lost disk is first an unconfirmed copy, from before the first commit or from while it was held */
+#endif
+
 #define ALL (N * GROUPS)
 #define MAJORITY (N / 2 + 1)
 #define COMMIT 1
@@ -73,6 +77,7 @@
 #define RESTORED 512
 #define FENCED 1024
 #define POLLED_EMPTY 2048
+#define UNCONFIRMED 4096
 
 short state[3 * ALL];
 #define ofCommit(c, r) state[3 * (r) + (c)]
@@ -86,7 +91,7 @@ typedef Commit { byte inRegister; byte verdict; bool hasProposedAbort; bool isUn
 Commit commits[2];
 #define THIS commits[c]
 byte decided; /* the places whose entry is chosen */
-bool isPlainChosen, isReading, hasLoss, isMemberLost;
+bool isPlainChosen, isReading, hasLoss, hasCopy, isMemberLost;
 hidden int i, j, spare, count, inFirst, inSecond;
 
 #define placesAt(r) (GROUPS == 1 -> 7 : ((r) < N -> 5 : 2))
@@ -202,7 +207,18 @@ hidden int i, j, spare, count, inFirst, inSecond;
 #endif
 
 /* J7. Only the losses of members count. */
-#define votes(r) ((ofKeys(r) & (LOST | RESTORED)) != LOST)
+#define votes(r) ((ofKeys(r) & (LOST | RESTORED)) != LOST && !is(ofKeys(r), UNCONFIRMED))
+/* P30 */
+#ifdef JOINT_COPY_TESTIFIES
+#define mayDeny(r) true
+#else
+#define mayDeny(r) !is(ofKeys(r), UNCONFIRMED)
+#endif
+#ifdef JOINT_COPY_RECOVERS
+#define mayRecover(r) true
+#else
+#define mayRecover(r) !is(ofKeys(r), UNCONFIRMED)
+#endif
 #ifdef JOINT_LOST_DISK_TESTIFIES
 #define canTell(c, r) true
 #else
@@ -342,6 +358,14 @@ inline loseDisk() {
   clear(ofCommit(0, r), REMEMBERED)
 }
 
+/* The copy does not know yet that it is old. It stays without a vote until a peer reveals that. */
+inline startOnCopy() {
+  hasCopy = true;
+  ofKeys(r) = ofKeys(r) & (SAW_OLD | NO_MEMBER) | UNCONFIRMED;
+  clear(ofCommit(0, r), REMEMBERED);
+  if :: is(ofCommit(0, r), SENT_HELD) -> set(ofCommit(0, r), HOLDS | HAS_RECORD) :: true fi
+}
+
 #define isAfter(a, b) (ofKeys(a) != ofKeys(b) -> ofKeys(a) > ofKeys(b) : \
   (ofCommit(0, a) != ofCommit(0, b) -> ofCommit(0, a) > ofCommit(0, b) : ofCommit(1, a) > ofCommit(1, b)))
 
@@ -377,12 +401,12 @@ active proctype world() {
     :: is(OWN, HOLDS) -> set(OWN, DROPPED_READS)
 #endif
     /* J3 and J4 */
-    :: is(OWN, HOLDS) && !THIS.isUnanimous -> coordinate()
-    :: RECOVERS && exists(c) && !is(OWN, HAS_RECORD) && canTell(c, r) -> set(OWN, TESTIFIED)
+    :: is(OWN, HOLDS) && !THIS.isUnanimous && !is(ofKeys(r), UNCONFIRMED) -> coordinate()
+    :: RECOVERS && exists(c) && !is(OWN, HAS_RECORD) && canTell(c, r) && mayDeny(r) -> set(OWN, TESTIFIED)
 #ifdef JOINT_TESTIFIES_BEFORE_FLUSH
     :: is(OWN, CLOSED) -> clear(OWN, CLOSED)
 #endif
-    :: RECOVERS && is(OWN, HOLDS) -> recover()
+    :: RECOVERS && is(OWN, HOLDS) && mayRecover(r) -> recover()
     /* J5 */
 #ifdef JOINT_RELEASES_BY_TIME
     :: is(OWN, HOLDS) -> clear(OWN, HOLDS)
@@ -403,7 +427,8 @@ active proctype world() {
     :: c == 0 && isReading && is(placesAt(r), READ) && votes(r) && answersRead(r) &&
        !is(shown(r), CHOSEN(READ) | VOTED(READ)) -> answerWithOldEntry()
     /* J7 and P31: fence, poll, vote. If a peer has an entry, the replica never votes for these places. */
-    :: c == 0 && LOSSES && !hasLoss -> loseDisk()
+    :: c == 0 && COPIES && !hasCopy -> startOnCopy()
+    :: c == 0 && LOSSES && !hasLoss && (!COPIES || is(ofKeys(r), UNCONFIRMED)) -> loseDisk()
     :: c == 0 && hasLoss && !is(ofKeys(r), LOST) -> set(ofKeys(r), FENCED)
     :: c == 0 && is(ofKeys(r), FENCED) && (!isMemberLost || answersPoll(r)) && !is(ofKeys(r), CHOSEN(7) | VOTED(7)) ->
        tallyAt(7, FENCED); set(ofKeys(r), (count == N - 1 -> POLLED_EMPTY : 0))

@@ -44,6 +44,9 @@
 #ifndef LOSSES
 #define LOSSES 0 /* 1: a holder loses its disk */
 #endif
+#ifndef COPIES
+#define COPIES 0 /* 1: a holder starts on a copy from before the share, which is not confirmed yet (P30) */
+#endif
 #ifndef GUEST
 #define GUEST 0 /* 1: the only transaction is a call of another node (H3) */
 #endif
@@ -83,6 +86,7 @@ typedef Share {
   byte held;      /* of three replicas: those that have said that they hold it */
   byte closed;    /* those that never will */
   byte lost;      /* those among `held` that have lost their disk */
+  byte onCopy;    /* those among `lost` that do not know it yet */
   byte overtaken; /* the keys whose position has gone to another entry, or that have moved */
   mtype coordinator, inRegister;
   mtype verdict   /* the first final value that anybody has learned */
@@ -180,6 +184,8 @@ hidden byte i, j, n, someKeys, wish, isReady;
 #define hasRefusal true
 #elif defined(SHARE_LOST_DISK_TESTIFIES)
 #define hasRefusal (SHARE.closed + SHARE.lost > 0)
+#elif defined(SHARE_COPY_TESTIFIES)
+#define hasRefusal (SHARE.closed + SHARE.onCopy > 0)
 #else
 #define hasRefusal (SHARE.closed > 0)
 #endif
@@ -327,7 +333,7 @@ inline propose() {
 
 /* J6. The register drops the verdict. A share that was aborted before it was placed may begin again, as a new commit (J8). */
 inline finish() {
-  SHARE.held = 0; SHARE.closed = 0; SHARE.lost = 0; SHARE.overtaken = 0; SHARE.inRegister = 0;
+  SHARE.held = 0; SHARE.closed = 0; SHARE.lost = 0; SHARE.onCopy = 0; SHARE.overtaken = 0; SHARE.inRegister = 0;
   if
 #ifdef SHARE_SENT_TWICE
   :: SHARE.verdict == PLAIN -> SHARE.verdict = 0; SHARE.coordinator = 0
@@ -420,6 +426,10 @@ active proctype world() {
 #endif
 #if LOSSES
        :: SHARE.held > 0 && losses < LOSSES -> SHARE.lost++; losses++
+#endif
+#if COPIES
+       :: SHARE.held > 0 && losses == 0 -> SHARE.lost++; SHARE.onCopy++; losses++
+       :: SHARE.onCopy > 0 -> SHARE.onCopy--
 #endif
        /* G3. A proposal to abort can reach the register late. */
        :: SHARE.coordinator == WORKING && mayPropose && mayBeSure -> proposal = SURE

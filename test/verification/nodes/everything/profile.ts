@@ -10,6 +10,7 @@ import { oneOf } from "../../draw.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
 import { SMALL_STORES } from "../connections/ballast.ts";
+import { COPY_COUNTS } from "../copied-files.ts";
 import { NODE_FAULTS } from "../faults.ts";
 import { drawOutage } from "../joint/outages.ts";
 import type { NodesPlan, Profile, World } from "../profile.ts";
@@ -74,6 +75,7 @@ function plan(random: Random): Partial<NodesPlan> {
       collection: { ...collection, atOnce: oneOf(random, [1, 4, 16]) },
       repair: random.chance(0.5) ? { manyKeys: 0 } : {},
     },
+    putsCopyBack: random.chance(0.5),
   };
 }
 
@@ -99,7 +101,7 @@ export const EVERYTHING: Profile = {
     ...["FLUSHDB", "ASYNC", "FLUSHALL", "MULTI", "backup", "collected key", "DISKFULL"],
     ...["burst of writes", "burst of deletions", "burst of expiring", "imported key", "indexed key"],
     ...["grow", "replace", "shrink", "paused moves", "slow-disk", "kill", "restart-storm"],
-    ...["short life", ...AIMED_COUNTS],
+    ...["short life", ...AIMED_COUNTS, ...COPY_COUNTS],
   ],
   mutants: EVERYTHING_MUTANTS,
 };

@@ -133,6 +133,17 @@ describe("with one node dead", () => {
   });
 });
 
+describe("a learner by order", () => {
+  it("still testifies, because its disk has all that it has held (P30)", () => {
+    inScene((scene) => {
+      scene.stops = /n1>n3 hold|>n1 vote|verdict/;
+      scene.commit("n1");
+      scene.enter(scene.host("n3"), (node) => node.setLearner(true, () => undefined));
+      expect(scene.arrival(/n3>n2 testimony/)).toBe("n3>n2 testimony not-held");
+    });
+  });
+});
+
 describe("a cut between the two peers of the coordinator", () => {
   it("lets all replicas forget its commits (J6)", () => {
     inScene((scene) => {

@@ -236,6 +236,7 @@ const ROWS: readonly (readonly [name: string, rule: string, scenario: () => stri
   ["prunes-unfinished", "J6", scenes.laterVerdict, around(Verdicts, "unfinished", () => [])],
   ["lost-disk-testifies", "J7", scenes.witnessWithoutDisk, around(Recovery, "mayHaveForgotten", () => false)],
   ["copy-testifies", "J4", scenes.witnessOnCopy, around(Recovery, "mayDeny", () => true)],
+  ["copy-recovers", "P30", scenes.holderOnCopy, around(Recovery, "mayPropose", () => true)],
   [
     "learner-holds",
     "J7",
@@ -266,4 +267,6 @@ export const JOINT_MUTANTS: readonly NodesMutant[] = [
   ...ROWS.map(([name, rule, scenario, apply]) => ({ name: `joint-${name}`, rule, scenario, apply })),
   // Aimed crashes have to find this one without a scene.
   { name: "joint-undoes-deletion", rule: "F19", apply: writesWhileFrozen },
+  // So do the copies of copied-files.ts.
+  { name: "joint-copy-testifies-at-random", rule: "P30", apply: around(Recovery, "mayDeny", () => true) },
 ];

@@ -2,6 +2,7 @@
 import type { Random } from "../../../../src/base/random.ts";
 import { oneOf } from "../../draw.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
+import { COPY_COUNTS } from "../copied-files.ts";
 import { ALL_FAULTS, NODE_FAULTS } from "../faults.ts";
 import { HEALTHY, type NodesPlan, type Profile } from "../profile.ts";
 import { ShortLives } from "../short-lives.ts";
@@ -16,7 +17,7 @@ const ACTIONS = ["read", "read", "write", "write", "overwrite", "overwrite", "de
 function plan(random: Random): Partial<NodesPlan> {
   const { commits } = drawCommits(random);
   const rare = ALL_FAULTS.filter((kind) => random.chance(NODE_FAULTS.some((usual) => usual === kind) ? 0.4 : 0.2));
-  return {
+  const drawn = {
     tuning: { commits: { ...commits, largeKeys: 1000, jointCommits: true } },
     ...oneOf<Partial<NodesPlan>>(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
@@ -33,6 +34,7 @@ function plan(random: Random): Partial<NodesPlan> {
     ]),
     fillsStores: random.chance(0.4),
   };
+  return { ...drawn, putsCopyBack: drawn.isHealthy !== true && random.chance(0.5) };
 }
 
 export const JOINT: Profile = {
@@ -45,6 +47,7 @@ export const JOINT: Profile = {
     ...OUTAGE_COUNTS,
     ...JOINT_COUNTS,
     ...AIMED_COUNTS,
+    ...COPY_COUNTS,
     "short life",
     "several keys changed",
     "hot calls",

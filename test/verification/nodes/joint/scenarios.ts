@@ -396,6 +396,29 @@ export const witnessOnCopy = scenario("waited, new", (scene) => {
   return scene.afterWait(scene.read("n2", A));
 });
 
+/** n3 starts on a copy from while it held a commit. That is long finished, and only n1 knows that the copy is old. */
+export const holderOnCopy = scenario(
+  "new",
+  (scene) => {
+    const cut = (a: string, b: string): (() => void)[] => [scene.network.cut([a], [b]), scene.network.cut([b], [a])];
+    const apart = ["n2", "n4", "n5"].flatMap((id) => cut(id, "n3"));
+    scene.stops = />n3 verdict|inquiry/;
+    scene.answerOf(scene.commit("n1"));
+    const startOnCopy = scene.copyFiles("n3");
+    scene.stops = null;
+    scene.restart("n3");
+    scene.run(4 * SETTLED_MS);
+    const unconfirmed = cut("n1", "n3");
+    scene.kill(scene.host("n3"));
+    for (const heal of apart) heal();
+    startOnCopy();
+    scene.run(3 * SETTLED_MS);
+    for (const heal of unconfirmed) heal();
+    return scene.answerOf(scene.read("n2", A));
+  },
+  5,
+);
+
 /** n1 and n3 hold the commit, and n3 loses its disk. n3 must not vote for the keys while n1 may count its vote. */
 function loseHolder(scene: JointScene): Answer {
   scene.stops = /n1>n2 hold|>n1 vote|n1>n. inquiry/;

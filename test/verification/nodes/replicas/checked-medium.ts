@@ -5,6 +5,7 @@ import type { StoreSink } from "../../../../src/storage/store.ts";
 import { replaced } from "../../swarm/mutants/replaced.ts";
 import { type Target, targetOf } from "../aimed-crashes.ts";
 import type { World } from "../profile.ts";
+import { isCopy } from "../copied-files.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { HeldSlots } from "./held-slots.ts";
 import { LiveKeys } from "./live-keys.ts";
@@ -22,7 +23,7 @@ export interface CheckedWorld extends Pick<World, "cluster" | "older" | "report"
 export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
   const checks = new WeakMap<SimulatedDisk, DiskCheck>();
   const live = new LiveKeys();
-  const newCheck = (nodeId: string): DiskCheck =>
+  const newCheck = (nodeId: string, disk: SimulatedDisk): DiskCheck =>
     new DiskCheck({
       slots: new HeldSlots(() => world.cluster.map, nodeId),
       live,
@@ -30,12 +31,12 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
       // An earlier release has known faults of this kind.
       report: (text) => world.older?.has(nodeId) !== true && world.report("replica", `${nodeId}, ${text}`),
       onCopied: () => world.onCopied(world.cluster.host(nodeId)),
-      mayHaveLost: () => world.mayHaveLost(world.cluster.host(nodeId)),
+      mayHaveLost: () => isCopy(disk) || world.mayHaveLost(world.cluster.host(nodeId)),
     });
   return {
     newDisk: (options) => medium.newDisk(options),
     openStore: (disk, host, sink) => {
-      const check = checks.get(disk) ?? newCheck(host.nodeId);
+      const check = checks.get(disk) ?? newCheck(host.nodeId, disk);
       checks.set(disk, check);
       let isDying = false;
       const onDurable: StoreSink["onDurable"] = (token, status) => {
@@ -48,7 +49,9 @@ export function checkedMedium(medium: Medium, world: CheckedWorld): Medium {
       const store = medium.openStore(disk, host, sinkWith(sink, onDurable));
       // A profile may later give the loads of the node a cost in time. Those of the check have none.
       const load: SimulatedStore["load"] | undefined = store?.load.bind(store);
-      if (store !== null) watch(store, check);
+      if (store === null) return null;
+      if (isCopy(disk)) Object.assign(store.facts, { timesCopied: 1 });
+      watch(store, check);
       return store;
     },
   };

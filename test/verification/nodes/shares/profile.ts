@@ -12,6 +12,7 @@ import { around } from "../../swarm/mutants/replaced.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
 import { SMALL_STORES } from "../connections/ballast.ts";
 import { CONNECTIONS } from "../connections/profile.ts";
+import { COPY_COUNTS } from "../copied-files.ts";
 import { EVERYTHING } from "../everything/profile.ts";
 import { JOINT } from "../joint/profile.ts";
 import { GROUP_OUTAGE_COUNTS } from "../joint/outages.ts";
@@ -103,7 +104,7 @@ export const SHARE_PROFILES: readonly Profile[] = [
   {
     ...withShares("shares", JOINT, [
       ...["several shares", "shares with guests", "shares without an answer"].map((kind) => `commits by ${kind}`),
-      ...[...AIMED_COUNTS, ...GROUP_OUTAGE_COUNTS, "restored holds", "testimony lost", "grow"],
+      ...[...AIMED_COUNTS, ...COPY_COUNTS, ...GROUP_OUTAGE_COUNTS, "restored holds", "testimony lost", "grow"],
     ]),
     mutants: SHARE_MUTANTS,
   },

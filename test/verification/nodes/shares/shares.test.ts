@@ -52,6 +52,26 @@ function pipeline(scene: ShareScene, id: string, commands: readonly Words[]): st
   return replies;
 }
 
+it("raises an alarm if a group has aborted its share of a committed transaction", () => {
+  const alarms: string[] = [];
+  const abortShares = around(Shares, "endShares", (endShares, [attempt, ...rest]) => {
+    for (const share of attempt.shares)
+      if (share.outcome?.status === "ok")
+        share.outcome = { ...share.outcome, end: (_isCommitted, done) => done("abort") };
+    endShares(attempt, ...rest);
+  });
+  const play = (scene: ShareScene): void => {
+    pipeline(scene, "n1", [["MSET", "{a}", "1", "{b}", "1"]]);
+    scene.run(100);
+    expect(alarms).toEqual([]);
+    onTestFinished(abortShares());
+    pipeline(scene, "n1", [["MSET", "{a}", "2", "{b}", "2"]]);
+    scene.until("the alarm", () => alarms.length > 0);
+  };
+  withServers(play, 6, { watch: { onAlarm: (_host, text) => alarms.push(text) } });
+  expect(alarms).toEqual([expect.stringMatching(/has committed, but group \d has aborted its part/)]);
+});
+
 describe.each(["n1", "n4"])("at %s", (id) => {
   it.each<[string, Words[], string]>([
     ["MSET", [["MSET", "{a}", "1", "{b}", "1"]], "OK"],
