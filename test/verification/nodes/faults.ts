@@ -72,9 +72,10 @@ export class Faults {
   isBusy = false;
   /** Null: no crash is aimed. */
   readonly aimed: AimedCrashes | null;
-  readonly #copiedFiles: CopiedFiles;
+  /** Null: no copy is put back. */
+  readonly #copiedFiles: CopiedFiles | null;
 
-  constructor({ cluster, plan, clocks, report, count }: World, random: Random, meanFlushUs: number) {
+  constructor({ cluster, plan, clocks, older, report, count }: World, random: Random, meanFlushUs: number) {
     this.#meanFlushUs = meanFlushUs;
     this.#cluster = cluster;
     this.#plan = plan;
@@ -86,7 +87,11 @@ export class Faults {
     const kill = (host: Host): void => (mayKill() ? this.#kill(host) : this.#reboot(host));
     const isAimed = plan.faults.includes("kill") && random.chance(AIMED.share);
     this.aimed = isAimed ? new AimedCrashes({ cluster, random, count, mayKill, kill }) : null;
-    this.#copiedFiles = new CopiedFiles({ cluster, random, count, onLost: (host) => this.#wiped.add(host) });
+    // Other damage, or a change of the members, would add a second loss (P31). Earlier releases have known faults here.
+    const isSound = this.#disks === null && plan.changes.length === 0 && older === undefined;
+    const putsCopyBack = plan.putsCopyBack === true && plan.isHealthy !== true && plan.nodes > 1 && isSound;
+    const onLost = (host: Host): void => void this.#wiped.add(host);
+    this.#copiedFiles = putsCopyBack ? new CopiedFiles({ cluster, random, count, onLost }) : null;
   }
 
   explainsAlarm(host: Host, text: string): boolean {
@@ -128,10 +133,11 @@ export class Faults {
     this.#strikeAgain();
     if (this.aimed !== null) this.#aimAgain(this.aimed);
     if ((this.#plan.slowDiskMs ?? 0) > 0) this.#within(SLOW_DISK_AFTER_US, () => this.#slowDown());
-    // Other damage, or a change of the members, would add a second loss (P31).
-    const { putsCopyBack, nodes, changes, faultyMs } = this.#plan;
-    if (putsCopyBack === true && nodes > 1 && changes.length === 0 && this.#disks === null)
-      this.#within(faultyMs * 500, () => this.#beAlone((done) => this.#copiedFiles.strike(this.#drawHost(), done)));
+    const copiedFiles = this.#copiedFiles;
+    if (copiedFiles !== null)
+      this.#within(this.#plan.faultyMs * 500, () =>
+        this.#beAlone((done) => copiedFiles.strike(this.#drawHost(), done)),
+      );
   }
 
   #strikeAgain(): void {

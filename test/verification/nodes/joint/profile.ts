@@ -17,7 +17,7 @@ const ACTIONS = ["read", "read", "write", "write", "overwrite", "overwrite", "de
 function plan(random: Random): Partial<NodesPlan> {
   const { commits } = drawCommits(random);
   const rare = ALL_FAULTS.filter((kind) => random.chance(NODE_FAULTS.some((usual) => usual === kind) ? 0.4 : 0.2));
-  const drawn = {
+  return {
     tuning: { commits: { ...commits, largeKeys: 1000, jointCommits: true } },
     ...oneOf<Partial<NodesPlan>>(random, [
       { nodes: 3, changes: [], thinkMs: 5 },
@@ -33,8 +33,8 @@ function plan(random: Random): Partial<NodesPlan> {
       { nodes: 3, changes: ["replace"], thinkMs: 30 },
     ]),
     fillsStores: random.chance(0.4),
+    putsCopyBack: random.chance(0.5),
   };
-  return { ...drawn, putsCopyBack: drawn.isHealthy !== true && random.chance(0.5) };
 }
 
 export const JOINT: Profile = {
