@@ -116,16 +116,16 @@ export class Rotation {
   }
 
   get newest(): string | undefined {
-    const entry = present(this.#folder, this.#own).at(-1);
+    const entry = present(this.#folder, this.#own()).at(-1);
     return entry && this.#pathOf(entry);
   }
 
   /** The number of backups that another cluster has made, or an unknown one. */
   get ofOthers(): number {
-    return present(this.#folder, this.#list.backups).length - present(this.#folder, this.#own).length;
+    return present(this.#folder, this.#list.backups).length - present(this.#folder, this.#own()).length;
   }
 
-  get #own(): readonly Entry[] {
+  #own(): readonly Entry[] {
     return this.#list.backups.filter(({ owner }) => owner !== undefined && owner === this.#source.identity);
   }
 
@@ -151,7 +151,7 @@ export class Rotation {
 
   /** Backups of an emptied cluster do not displace the last one with keys. Those that lack keys or are gone do not count. */
   async keepLast(count: number): Promise<void> {
-    const own = this.#own;
+    const own = this.#own();
     const good = present(this.#folder, own).filter(({ isGood }) => isGood === true);
     const [oldest] = good.slice(-count);
     const withKeys = good.findLast((one) => one.hasKeys === true && manifestOf(this.#folder, one) !== null);

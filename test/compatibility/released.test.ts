@@ -159,7 +159,7 @@ describe.each(releases)("data and programs of %s", (name) => {
       await cluster.node(2).ask(["DEL", "shop:bits"]);
       await cluster.node(2).ask(["FUNCTION", "FLUSH"]);
       const restore = await runCommand(
-        ["restore", "--config", "n1.yaml", "--from", join(folder, "backup"), "--replace"],
+        ["restore", "--config", "n1.yaml", "--from", join(folder, "backup"), "--replace", "--keep-extra"],
         cluster.dir,
       );
       expect(restore.exitCode, restore.stderr).toBe(0);
