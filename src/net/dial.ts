@@ -98,16 +98,17 @@ export function dial<Opened>(target: Target, proofs: readonly DialProof[], diall
     const proof = left.shift() ?? null;
     const opened = proof === null ? dialling.plain() : dialling.secure(dialTls(target, proof));
     socket = dialling.socketOf(opened);
-    const onError = (error: NodeJS.ErrnoException): void => {
-      const isUnreached = error.syscall === "connect" || error.syscall === "getaddrinfo" || unasked.has(socket);
-      const lacksKeys = unasked.has(socket) && /^ERR_(?:SSL|TLS|OSSL)_|^EPROTO$/.test(error.code ?? "");
-      firstError ??= lacksKeys ? unproven(NO_PRE_SHARED_KEYS) : error;
-      if (isUnreached) left.length = 0;
+    let isReached = false;
+    const onError = (error: Error): void => {
+      // Node asks for the key as soon as it is connected.
+      firstError ??= isReached && unasked.has(socket) ? unproven(NO_PRE_SHARED_KEYS) : error;
+      if (!isReached) left.length = 0;
     };
     const onClose = (): void => {
       if (left.length > 0) next();
       else dialling.onFailure(firstError ?? new Error("the connection closed"));
     };
+    socket.once("connect", () => (isReached = true));
     socket.on("error", onError).once("close", onClose);
     socket.once(proof === null ? "connect" : "secureConnect", () => {
       socket.off("error", onError).off("close", onClose);
