@@ -55,7 +55,7 @@ it("scheduled backups bring back one deleted key, and the log says who did what"
   await client.must("DEL", "user:1", "user:11");
   await client.must("SET", "user:2", "new");
   await other.must("FLUSHDB");
-  const [dryRun, restore] = linesWith("--dry-run");
+  const [dryRun, restore] = linesWith("--key user:1");
   expect(await run(dryRun)).toMatch(/^would create: "user:1" in database 0\nNothing was written/m);
   expect(await client.must("GET", "user:1")).toBeNull();
   await run(restore);
@@ -73,6 +73,17 @@ it("scheduled backups bring back one deleted key, and the log says who did what"
       "has sent FLUSHALL in a transaction",
       "has run FLUSHDB in a script",
     ]);
+
+  await client.must("MSET", "user:1", "wrong", "user:3", "later", "other", "later");
+  const [lookFirst, exact] = linesWith("--exact").map((line) =>
+    `${line.slice(2)} --user ops --password-file ops.password`
+      .replace("minutes", "plogdb")
+      .replace("orders:", "user:")
+      .replace(/\S+Z/, new Date().toISOString()),
+  );
+  expect(await run(lookFirst)).toContain('would delete: "user:3"');
+  await run(exact);
+  expect(await client.must("MGET", "user:1", "user:2", "user:3", "other")).toEqual(["saved", "old", null, "later"]);
   await cluster.killAll();
   expect((await run(check)).match(/is intact: 6 keys/g)).toHaveLength(2);
 });

@@ -39,10 +39,10 @@ it("keeps the keys of a cluster in use, and refuses if their versions cannot be 
   await saveAndGoOn(saved, directory);
   await node.set("own", "v");
   await Promise.all(Array.from({ length: 20 }, () => node.set("balance", "above the saved version")));
-  await expect(node.restore(directory, { replace: true })).rejects.toMatchObject({ code: "REFUSED" });
+  await expect(node.restore(directory, { replace: true, keepExtra: true })).rejects.toMatchObject({ code: "REFUSED" });
   expect(await node.has("hash")).toBe(false);
-  expect(await saved.restore(directory, { replace: true })).toBe(2);
-  expect(await node.restore(directory, { replace: true, allowOldVersions: true })).toBe(2);
+  expect(await saved.restore(directory, { replace: true, keepExtra: true })).toBe(2);
+  expect(await node.restore(directory, { replace: true, keepExtra: true, allowOldVersions: true })).toBe(2);
   expect(await node.has("own")).toBe(true);
 });
 
