@@ -8,7 +8,7 @@ import { oneOf, shuffled } from "../draw.ts";
 import type { Host, SimulatedNodes, NodeProcess } from "../../../src/sim/nodes.ts";
 import type { WallClocks } from "../group/wall-clocks.ts";
 import { AimedCrashes } from "./aimed-crashes.ts";
-import { CopiedFiles } from "./copied-files.ts";
+import { CopiedFiles } from "./joint/copied-files.ts";
 import { DISK_FAULTS, DiskFaults } from "./disk-faults.ts";
 import { fillAbruptly, HEADROOMS } from "./joint/full-store.ts";
 import type { NodesPlan, World } from "./profile.ts";

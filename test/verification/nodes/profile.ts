@@ -65,7 +65,7 @@ export interface NodesPlan {
   readonly fillsStores?: boolean;
   /** Average time between two faults. */
   readonly faultEveryMs: number;
-  /** Once, a node starts on an old copy of its files, which it recognizes (copied-files.ts). */
+  /** Once, a node starts on an old copy of its files, which it recognizes (joint/copied-files.ts). */
   readonly putsCopyBack?: boolean;
   /** Most faults strike the newest machine, again and again. */
   readonly hasVictim?: boolean;

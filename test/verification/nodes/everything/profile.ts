@@ -10,7 +10,7 @@ import { oneOf } from "../../draw.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
 import { SMALL_STORES } from "../connections/ballast.ts";
-import { COPY_COUNTS } from "../copied-files.ts";
+import { COPY_COUNTS } from "../joint/copied-files.ts";
 import { NODE_FAULTS } from "../faults.ts";
 import { drawOutage } from "../joint/outages.ts";
 import type { NodesPlan, Profile, World } from "../profile.ts";

@@ -2,7 +2,7 @@
 import type { Random } from "../../../../src/base/random.ts";
 import { oneOf } from "../../draw.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
-import { COPY_COUNTS } from "../copied-files.ts";
+import { COPY_COUNTS } from "./copied-files.ts";
 import { ALL_FAULTS, NODE_FAULTS } from "../faults.ts";
 import { HEALTHY, type NodesPlan, type Profile } from "../profile.ts";
 import { ShortLives } from "../short-lives.ts";

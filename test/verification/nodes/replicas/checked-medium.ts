@@ -5,7 +5,7 @@ import type { StoreSink } from "../../../../src/storage/store.ts";
 import { replaced } from "../../swarm/mutants/replaced.ts";
 import { type Target, targetOf } from "../aimed-crashes.ts";
 import type { World } from "../profile.ts";
-import { isCopy } from "../copied-files.ts";
+import { isCopy } from "../joint/copied-files.ts";
 import { DiskCheck } from "./disk-check.ts";
 import { HeldSlots } from "./held-slots.ts";
 import { LiveKeys } from "./live-keys.ts";

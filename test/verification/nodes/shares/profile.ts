@@ -12,7 +12,7 @@ import { around } from "../../swarm/mutants/replaced.ts";
 import { AIMED_COUNTS } from "../aimed-crashes.ts";
 import { SMALL_STORES } from "../connections/ballast.ts";
 import { CONNECTIONS } from "../connections/profile.ts";
-import { COPY_COUNTS } from "../copied-files.ts";
+import { COPY_COUNTS } from "../joint/copied-files.ts";
 import { EVERYTHING } from "../everything/profile.ts";
 import { JOINT } from "../joint/profile.ts";
 import { GROUP_OUTAGE_COUNTS } from "../joint/outages.ts";

@@ -2,9 +2,9 @@
  * An operator stops a node, copies its files, and starts it again. Later the node, or all nodes, lose their power, and the
  * copy is put back. The node recognizes it as one (D47). Only the peers that it has met in between know that it is old (P29).
  */
-import type { Random } from "../../../src/base/random.ts";
-import type { Host, SimulatedNodes } from "../../../src/sim/nodes.ts";
-import { oneOf, shuffled } from "../draw.ts";
+import type { Random } from "../../../../src/base/random.ts";
+import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.ts";
+import { oneOf, shuffled } from "../../draw.ts";
 
 export const COPY_COUNTS = ["recognized copy", "recognized copy after a power failure of all"];
 
