@@ -22,7 +22,7 @@ import { RESOLVED_AT_ONCE } from "../tuning.ts";
 import { isList, isWitness, RAISE_STAMP, witnessOf } from "./hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
 import { Recovery } from "./recovery.ts";
-import { isDecided, mapWindowed, pause, type TransactionHost } from "./host.ts";
+import { hasLongNames, isDecided, mapWindowed, pause, type TransactionHost, windowFor } from "./host.ts";
 
 export type Refused = Extract<ReadOutcome, { readonly status: "refused" }>;
 
@@ -163,7 +163,7 @@ export class Resolver {
       keys,
       (key, end) => this.#host.write(key, operation, (outcome) => end(isDecided(outcome))),
       (all) => done(!all.includes(false)),
-      keys.length <= RESOLVED_AT_ONCE ? RESOLVED_AT_ONCE : undefined,
+      keys.length <= RESOLVED_AT_ONCE && !hasLongNames(keys) ? RESOLVED_AT_ONCE : windowFor(keys),
     );
   }
 

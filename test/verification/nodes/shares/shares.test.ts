@@ -271,6 +271,22 @@ it("a holder gives the answer of no try but the one that has committed (G8)", ()
   });
 });
 
+it("a commit of many long names has only few intents under way, so that their rounds end in time", () => {
+  withServers((scene) => {
+    let [open, most] = [0, 0];
+    const countOpen = around(Coordinator, "place", (place, [attempt, branch, done]) => {
+      most = Math.max(most, ++open);
+      place(attempt, branch, () => (open--, done()));
+    });
+    onTestFinished(countOpen());
+    const keys = Array.from({ length: 60 }, (_, at) => `${at}`.padStart(8000, "k"));
+    expect(pipeline(scene, "n1", [msetOf(...keys)(7)])).toEqual(["OK"]);
+    expect(pipeline(scene, "n4", [["MGET", ...keys]])).toEqual([keys.map(() => 7).join()]);
+    expect(most).toBeGreaterThan(8);
+    expect(most).toBeLessThan(32);
+  });
+});
+
 it.each([6, 9])("overwrites of the same keys progress at all of %i nodes (G7)", (nodes) => {
   withServers((scene) => {
     const keys = Array.from({ length: 12 }, (_, at) => `k${at}`);
