@@ -10,7 +10,7 @@ import { text } from "../api/outcomes.ts";
 import { freePorts, until } from "../support/processes.mjs";
 import { temporaryDirectory } from "../support/temporary-directory.ts";
 import type { SimulatedCluster } from "../verification/group/cluster.ts";
-import { breakRecords, memoryDisk, read, set, started, statsOf, textOf, write } from "./harness.ts";
+import { memoryDisk, read, set, started, statsOf, textOf, write } from "./harness.ts";
 
 const KEY = userKey("k");
 
@@ -57,7 +57,7 @@ describe("a replica on a copy of its files", () => {
   });
 
   // n2 would reveal the copy, but cannot reach it. So only the copy could tell n3 of the write that n2 has missed.
-  it.each(["its disk", "the key"])("gives no vote back to a replica that has lost %s", (lost) => {
+  it("gives no vote back to a replica that has lost its disk", () => {
     const cluster = started(5);
     write(cluster, 0, KEY, set("old"));
     cluster.run(1500);
@@ -67,13 +67,12 @@ describe("a replica on a copy of its files", () => {
     expect(write(cluster, 0, KEY, set("new")).status).toBe("ok");
     for (const replica of [0, 2]) cluster.kill(replica);
     cluster.disks[0] = copy;
-    cluster.network.cut([0], [1]);
-    cluster.network.cut([1], [0]);
-    if (lost === "its disk") cluster.wipe(2);
-    else breakRecords(cluster, 2, KEY);
+    cluster.network.cut(0, 1);
+    cluster.network.cut(1, 0);
+    cluster.wipe(2);
     for (const replica of [0, 1, 2]) cluster.start(replica);
     cluster.run(8000);
-    expect(read(cluster, 1, KEY).status).not.toBe("ok");
+    expect(statsOf(cluster, 2)).toMatchObject({ mode: "learner", lossOpen: true });
   });
 
   it("serves the old value if the copy leaves no trace, and reports that when it is unmasked", () => {

@@ -37,7 +37,7 @@ export function naiveExecutor(
   const alone = {
     hasSeveralGroups: () => false,
     isOfLateNode: () => false,
-    onAlarm: (text) => {
+    onAlarm: (text: string) => {
       throw new Error(text);
     },
     hasSlowDisk: () => false,
