@@ -12,6 +12,21 @@ import type { EnteringCall, Entrance } from "../../services/monitoring/entrance.
 const CALL_BYTES = 2048;
 /** Further calls are rejected with BUSY. */
 const MAX_WAITING_BYTES = getHeapStatistics().heap_size_limit / 2;
+const NOT_BEGUN = "the call was not begun, because those before it fail: ";
+
+/** The calls before a waiting one end with `cause`. None of them has succeeded since `servedTick`. */
+export interface Trouble {
+  readonly cause: PlogError;
+  readonly servedTick: number;
+}
+
+/** Ends the wait of a call outside the queue. */
+export type Resume = (trouble: Trouble | null) => void;
+
+/** True if the calls behind one with this error would probably end the same way. */
+export function isTrouble(error: unknown): error is PlogError {
+  return error instanceof PlogError && (error.retryable || error.code === "UNKNOWN");
+}
 
 interface Waiting {
   readonly call: EnteringCall;
@@ -40,10 +55,7 @@ export class Backlog implements Waiter {
   pass<T>(call: EnteringCall, run: () => Promise<T>): Promise<T> {
     const { admission, clock } = this.#entrance;
     if (this.#first === null && admission.admits(this, call.bytes)) return this.#begin(call, run);
-    if (this.#bytes + sizeOf(call) > this.#maxBytes) {
-      const text = `waiting calls take ${Math.round(this.#bytes / 2 ** 20)} MiB; await some before you make more`;
-      return this.#reject(call, "BUSY", text);
-    }
+    if (!this.hasRoomFor(call)) return this.refuse(call);
     this.#bytes += sizeOf(call);
     return new Promise((resolve) => {
       const waiting: Waiting = { call, run, resolve, sinceTick: clock.tick(), next: null };
@@ -51,6 +63,33 @@ export class Backlog implements Waiter {
       else this.#last.next = waiting;
       this.#last = waiting;
     });
+  }
+
+  hasRoomFor(call: EnteringCall): boolean {
+    return this.#bytes + sizeOf(call) <= this.#maxBytes;
+  }
+
+  /** For a call that has no room. */
+  refuse(call: EnteringCall): Promise<never> {
+    const text = `waiting calls take ${Math.round(this.#bytes / 2 ** 20)} MiB; await some before you make more`;
+    return this.#reject(call, "BUSY", text);
+  }
+
+  /** Lets a call that has room wait in another line, under the same limits of memory and time. */
+  waitIn<T>(line: Resume[], call: EnteringCall, run: () => Promise<T>): Promise<T> {
+    const sinceTick = this.tick();
+    this.#bytes += sizeOf(call);
+    return new Promise((resolve) =>
+      line.push((trouble) => {
+        this.#bytes -= sizeOf(call);
+        const isOverdue = trouble !== null && this.#isOverdue(sinceTick, trouble.servedTick);
+        resolve(isOverdue ? this.#rejectBehind(call, trouble.cause) : Promise.try(run));
+      }),
+    );
+  }
+
+  tick(): number {
+    return this.#entrance.clock.tick();
   }
 
   onAdmitted(): void {
@@ -72,18 +111,24 @@ export class Backlog implements Waiter {
   readonly #onEnded: OnEnded = (failure) => {
     if (this.#first === null) return;
     const error = failure?.error;
-    if (failure === null) this.#servedTick = this.#entrance.clock.tick();
-    else if (error instanceof PlogError && (error.retryable || error.code === "UNKNOWN")) this.#refuseOverdue(error);
+    if (failure === null) this.#servedTick = this.tick();
+    else if (isTrouble(error)) this.#refuseOverdue(error);
   };
 
   /** Without this, a node that serves nobody would spend a time limit on each part of the backlog. */
   #refuseOverdue(cause: PlogError): void {
-    const dueTick = this.#entrance.clock.tick() - this.#requestTicks;
-    const text = `the call was not begun, because those before it fail: ${cause.message}`;
-    while (this.#first !== null && Math.max(this.#first.sinceTick, this.#servedTick) <= dueTick) {
+    while (this.#first !== null && this.#isOverdue(this.#first.sinceTick, this.#servedTick)) {
       const next = this.#remove(this.#first);
-      next.resolve(this.#reject(next.call, cause.retryable ? cause.code : "BUSY", text));
+      next.resolve(this.#rejectBehind(next.call, cause));
     }
+  }
+
+  #isOverdue(sinceTick: number, servedTick: number): boolean {
+    return Math.max(sinceTick, servedTick) <= this.tick() - this.#requestTicks;
+  }
+
+  #rejectBehind(call: EnteringCall, { retryable, code, message }: PlogError): Promise<never> {
+    return this.#reject(call, retryable ? code : "BUSY", message.startsWith(NOT_BEGUN) ? message : NOT_BEGUN + message);
   }
 
   #reject({ access }: EnteringCall, code: PlogError["code"], text: string): Promise<never> {

@@ -66,7 +66,9 @@ export class ExecutorCalls {
     const { admit, enqueue, order } = this.host;
     const inOrder = <T>(run: () => Promise<T>): Promise<T> => {
       const begin = (): Promise<T> => enqueue(call, run);
-      return access === "read" ? order.behind(key, begin) : order.run(key, "turn", () => this.turns.after(key, begin));
+      return access === "read"
+        ? order.behind(key, call, begin)
+        : order.run(key, call, "turn", () => this.turns.after(key, begin));
     };
     return admit(access, () => {
       if (waiting === undefined) return inOrder(() => this.#resultOf(call));
@@ -142,7 +144,7 @@ export class ExecutorCalls {
     const begin = (): Promise<T> => enqueue(call, run);
     if (key === undefined) return admit(call.access, begin);
     return admit(call.access, () =>
-      call.access === "read" ? order.behind(key, begin) : order.run(key, "call", begin),
+      call.access === "read" ? order.behind(key, call, begin) : order.run(key, call, "call", begin),
     );
   }
 

@@ -26,7 +26,7 @@ function heldError({ access }: EnteringCall): PlogError {
 
 export class Lifetime {
   readonly gate: StartGate;
-  readonly order = new WriteOrder();
+  readonly order: WriteOrder;
   readonly #open: OpenNode;
   readonly #node: ServingNode;
   readonly #backlog: Backlog;
@@ -46,6 +46,7 @@ export class Lifetime {
     this.#open = open;
     this.#node = node;
     this.#backlog = new Backlog(node.entrance, node.requestMs);
+    this.order = new WriteOrder(this.#backlog);
     this.gate = open.gate;
     setMaxListeners(0, this.closed);
   }

@@ -77,14 +77,13 @@ export class SingleKeys {
   ): Promise<WriteAnswer> {
     const life = this.#life;
     life.admit("not-applied");
+    const call = { access: "write", keys: [key], bytes } as const;
     const send = (): Promise<WriteAnswer> =>
-      life.enqueue({ access: "write", keys: [key], bytes }, async () =>
-        answerOf(await this.#send(key, typeof given === "function" ? given() : given)),
-      );
+      life.enqueue(call, async () => answerOf(await this.#send(key, typeof given === "function" ? given() : given)));
     const outcome = await life.count(
       typeof given !== "function" && needsString(given)
-        ? life.order.run(key, "part", async () => this.#inPages(key, given, await send()))
-        : life.order.run(key, "operation", send),
+        ? life.order.run(key, call, "part", async () => this.#inPages(key, given, await send()))
+        : life.order.run(key, call, "operation", send),
     );
     const error = outcome.status === "failed" ? failureError(outcome.reason) : null;
     if (error !== null) throw error;
@@ -151,9 +150,9 @@ export class SingleKeys {
       });
     const life = this.#life;
     life.admit();
-    const enter = (): Promise<ReadAnswer> =>
-      life.enqueue({ access: "read", keys: [key] }, () => this.#shortLives.after(key, read));
-    return life.count(life.order.behind(key, enter));
+    const call = { access: "read", keys: [key] } as const;
+    const enter = (): Promise<ReadAnswer> => life.enqueue(call, () => this.#shortLives.after(key, read));
+    return life.count(life.order.behind(key, call, enter));
   }
 }
 

@@ -3,6 +3,8 @@
  * lengths. So a write waits only if earlier ones on its key are under way on another route.
  */
 import type { Key } from "../../base/key.ts";
+import type { EnteringCall } from "../../services/monitoring/entrance.ts";
+import { type Backlog, isTrouble, type Resume } from "./backlog.ts";
 
 /** "part": an operation that goes on as a call if its string lies in pages. "turn": a call that waits for transactions first. */
 export type Route = "operation" | "part" | "call" | "turn";
@@ -11,49 +13,63 @@ export type Route = "operation" | "part" | "call" | "turn";
 interface Stretch {
   readonly route: Route;
   unfinished: number;
+  /** When a write of the key last succeeded while others waited for it. */
+  servedTick: number;
   /** Null: the stretch before has ended. */
-  waiting: (() => void)[] | null;
+  waiting: Resume[] | null;
   next: Stretch | null;
 }
 
 export class WriteOrder {
   /** The last stretch of each key with unfinished writes. */
   readonly #last = new Map<Key, Stretch>();
+  readonly #backlog: Backlog;
 
-  run<T>(key: Key, route: Route, write: () => Promise<T>): Promise<T> {
+  /** The calls that wait here count as a part of `backlog`. */
+  constructor(backlog: Backlog) {
+    this.#backlog = backlog;
+  }
+
+  run<T>(key: Key, call: EnteringCall, route: Route, write: () => Promise<T>): Promise<T> {
     const last = this.#last.get(key);
-    let stretch = last;
-    if (stretch?.route !== route) {
-      stretch = { route, unfinished: 0, waiting: last === undefined ? null : [], next: null };
+    const stretch: Stretch =
+      last?.route === route
+        ? last
+        : { route, unfinished: 0, servedTick: 0, waiting: last === undefined ? null : [], next: null };
+    const { waiting } = stretch;
+    if (waiting !== null && !this.#backlog.hasRoomFor(call)) return this.#backlog.refuse(call);
+    if (stretch !== last) {
       if (last !== undefined) last.next = stretch;
       this.#last.set(key, stretch);
     }
     stretch.unfinished++;
-    const { waiting } = stretch;
-    const result =
-      waiting === null
-        ? Promise.try(write)
-        : new Promise<T>((resolve) => waiting.push(() => resolve(Promise.try(write))));
-    const onEnded = (): void => this.#onEnded(key, stretch);
-    result.then(onEnded, onEnded);
+    const result = waiting === null ? Promise.try(write) : this.#backlog.waitIn(waiting, call, write);
+    result.then(
+      () => this.#onEnded(key, stretch, null),
+      (error: unknown) => this.#onEnded(key, stretch, error),
+    );
     return result;
   }
 
   /** Begins a read when the earlier writes of its key have begun. */
-  behind<T>(key: Key, read: () => Promise<T>): Promise<T> {
+  behind<T>(key: Key, call: EnteringCall, read: () => Promise<T>): Promise<T> {
     const waiting = this.#last.size === 0 ? null : (this.#last.get(key)?.waiting ?? null);
-    return waiting === null ? read() : new Promise((resolve) => waiting.push(() => resolve(Promise.try(read))));
+    if (waiting === null) return read();
+    return this.#backlog.hasRoomFor(call) ? this.#backlog.waitIn(waiting, call, read) : this.#backlog.refuse(call);
   }
 
-  #onEnded(key: Key, stretch: Stretch): void {
-    if (--stretch.unfinished > 0) return;
+  #onEnded(key: Key, stretch: Stretch, error: unknown): void {
     const { next } = stretch;
+    const cause = isTrouble(error) ? error : null;
+    if (next !== null && cause === null) stretch.servedTick = this.#backlog.tick();
+    if (--stretch.unfinished > 0) return;
     if (next === null) {
       this.#last.delete(key);
       return;
     }
-    const waiting = next.waiting ?? [];
+    const [{ servedTick }, waiting] = [stretch, next.waiting ?? []];
+    next.servedTick = servedTick;
     next.waiting = null;
-    for (const begin of waiting) begin();
+    for (const resume of waiting) resume(cause && { cause, servedTick });
   }
 }
