@@ -29,7 +29,7 @@ const SLIPS: readonly (readonly [isSlip: (entry: string) => boolean, problem: st
   ],
   [isPath, "looks like the place of a secret; give the secret itself, or name its file as `secretFile`"],
   [
-    (entry) => /^(?:export )?(?:PLOGDB_)?secret\s*[:=]|^-\s|^#\s|\s#(?:\s|$)/i.test(entry),
+    (entry) => /^(?:export )?(?:\w+_)?secret\s*[:=]|^-\s|^#\s|\s#(?:\s|$)/i.test(entry),
     "has a name, a dash or a comment beside it; give only the secret",
   ],
   [
@@ -80,5 +80,23 @@ export function readSecrets(path: string): Parsed<Secrets> {
   const lines = decoded.text.split(/[\r\n]+/).filter((line) => !/^\s*(?:#\s.*|#)?$/.test(line));
   if (lines.length === 0) return { ok: false, problem: "the file is empty" };
   const parsed = parseSecrets(lines);
-  return parsed.ok ? parsed : { ok: false, problem: `the text in the file ${parsed.problem}` };
+  if (!parsed.ok) return { ok: false, problem: `the text in the file ${parsed.problem}` };
+  const doubt = lines.length > 1 ? doubtAboutLines(lines.map((line) => line.trim())) : null;
+  return doubt === null ? parsed : { ok: false, problem: `the file ${doubt}` };
+}
+
+/** A title, a label, or a secret behind the sign of a comment. */
+const REMARK = /^[#;]|^\/\/[\da-f]+$|^[\w-]+(?::|=[^=])|\s/;
+const QUOTED_OR_LIST = /^(["']).*\1$|^\[.*\]$/;
+/** `openssl` and `base64` break their lines at these lengths. */
+const FULL_LINE = /^(?![\da-f]+$)(?:[A-Za-z\d+/]{64}|[A-Za-z\d+/]{76})$/;
+
+/** Each line would admit whoever knows it, so none may be there for another reason. */
+function doubtAboutLines(lines: readonly string[]): string | null {
+  if (lines.some((line) => REMARK.test(line) && !QUOTED_OR_LIST.test(line)))
+    return 'has a line that looks like a remark; begin a comment with "# ", or put the line in quotes if it is a secret';
+  const [last = "", ...others] = lines.toReversed();
+  if (others.every((line) => FULL_LINE.test(line) && line.length > last.length) && /^[A-Za-z\d+/]+=*$/.test(last))
+    return "looks like one secret that is broken into lines; join them, or put each in quotes if they are several";
+  return null;
 }

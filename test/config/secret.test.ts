@@ -29,7 +29,15 @@ it.each([
     "op://vault/plogdb/a",
   ],
   ...[`[${OLD} ${NEW}]`, `none ${NEW}`, `${OLD};${NEW}`, `${OLD}\n${NEW}`, `[${OLD},${NEW}`, `"${OLD},${NEW}`],
-  ...[`PLOGDB_SECRET=${OLD}`, `secret: ${OLD}`, `${OLD} # since May`, `${OLD}\u200b`, `“${OLD}”`, `${OLD}\\n`],
+  ...[
+    `PLOGDB_SECRET=${OLD}`,
+    `CLUSTER_SECRET=${OLD}`,
+    `secret: ${OLD}`,
+    `${OLD} # since May`,
+    `${OLD}\u200b`,
+    `“${OLD}”`,
+    `${OLD}\\n`,
+  ],
 ])("refuses %j, and does not repeat it", (text) => {
   const parsed = parseSecrets(text);
   expect(parsed.ok).toBe(false);
@@ -62,6 +70,35 @@ it.each([
   ["a list", `"${NEW}, ${OLD}"\n`],
   ["UTF-16", Buffer.from(`\ufeff${NEW}\r\n${OLD}\r\n`, "utf16le")],
 ])("reads a file with %s", (_name, content) => expect(read(content)).toEqual({ ok: true, value: [NEW, OLD] }));
+
+it.each([
+  ["the old secret behind a #", `${NEW}\n#${OLD}\n`],
+  ["the old secret behind //", `${NEW}\n//${OLD}\n`],
+  ["a comment without a blank", `#changed-in-january\n${NEW}\n`],
+  ["a title", `Secret of the cluster\n${NEW}\n`],
+  ["labels", `new: ${NEW}\nold: ${OLD}\n`],
+  ["variables", `NEW=${NEW}\nOLD=${OLD}\n`],
+  ["a key", `-----BEGIN PRIVATE KEY-----\n${NEW}\n-----END PRIVATE KEY-----\n`],
+  ["wrapped base64", hash("sha512", "seed", "base64").replace(/.{64}/, "$&\n")],
+])("takes no line of a file with %s for a secret", (_name, content) => {
+  const parsed = read(content);
+  expect(parsed).toEqual({ ok: false, problem: expect.stringContaining("in quotes") });
+  for (const secret of [OLD, NEW]) expect(JSON.stringify(parsed)).not.toContain(secret);
+});
+
+it("takes any secret from a file if it is alone or in quotes, and any two random ones", async () => {
+  for (const secret of ["correct horse battery staple", `#${OLD}`]) {
+    expect(read(`${secret}\n`)).toEqual({ ok: true, value: [secret] });
+    expect(read(`${NEW}\n"${secret}"\n`)).toEqual({ ok: true, value: [NEW, secret] });
+  }
+  const forms = fc.constantFrom<BufferEncoding>("hex", "base64", "base64url");
+  const random = fc.tuple(fc.nat(), forms).map(([seed, form]) => hash("sha256", String(seed), "buffer").toString(form));
+  await fc.assert(
+    fc.property(random, random, (a, b) => {
+      expect(read(`${a}\n${b}\n`)).toEqual({ ok: true, value: [a, b] });
+    }),
+  );
+});
 
 it("names what is wrong with a file", () => {
   expect([read("\n"), read(Buffer.from([0xc3, 0x28])), read("x".repeat(20_000)), readSecrets(OLD)]).toMatchObject(
