@@ -1,11 +1,13 @@
 // Whoever dials with TLS knows whom it has reached, whatever the environment says.
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
-import type { AddressInfo } from "node:net";
+import { syncBuiltinESMExports } from "node:module";
+import { type AddressInfo, createServer as createPlainServer } from "node:net";
 import { join } from "node:path";
-import { createSecureContext, createServer } from "node:tls";
+import tls, { type ConnectionOptions, createSecureContext, createServer } from "node:tls";
 import { X509Certificate } from "node:crypto";
 import { expect, it, onTestFinished, vi } from "vitest";
+import { connect } from "../../src/index.ts";
 import { dialTls, type Trust } from "../../src/net/dial.ts";
 import { keyOfSecret, type SecretKey } from "../../src/net/secret-tls.ts";
 import { canMakeCertificates, Certificates } from "../support/certificates.mjs";
@@ -54,6 +56,25 @@ it.runIf(canMakeCertificates)(
     expect(await Promise.all(wrong.map(isAccepted))).toEqual(wrong.map(() => false));
   },
 );
+
+it("blames the runtime if it ignores pre-shared keys, and only then", async () => {
+  const server = createPlainServer((socket) => socket.once("data", () => socket.end("no TLS here")));
+  onTestFinished(() => void server.close());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  const nodes = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const attempt = () => connect({ cluster: "demo", nodes, secret: "9b41e07c5ad2f6388c1e74b0d95a26f3" });
+  await expect(attempt()).rejects.toThrow("TLS has failed");
+
+  const { connect: real } = tls;
+  const withoutKey = ({ pskCallback: _ignored, ...others }: ConnectionOptions) => real(others);
+  const spy = vi.spyOn(tls, "connect").mockImplementation(withoutKey as typeof real);
+  syncBuiltinESMExports();
+  onTestFinished(() => {
+    spy.mockRestore();
+    syncBuiltinESMExports();
+  });
+  await expect(attempt()).rejects.toMatchObject({ code: "DENIED", message: expect.stringContaining("Bun and Deno") });
+});
 
 it("is the only file that dials with TLS", () => {
   const source = join(import.meta.dirname, "../../src");
