@@ -310,6 +310,12 @@ export class Coordinator {
     return true;
   }
 
+  /** A share that no majority can place now. Calls on other groups may share its batch, and must not wait for it (C57). */
+  isStranded({ commit, proposal }: Round): boolean {
+    const isUnplaced = commit.intents !== null && proposal.stage === "trying";
+    return isUnplaced && countVotes(this.#members()) < majorityOf(this.#parts.host.context.replicas);
+  }
+
   /** The verdict has not come in time, or will not come here. */
   giveUp({ proposal, share }: Round): void {
     share?.onEnd("unknown");

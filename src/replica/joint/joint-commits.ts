@@ -434,7 +434,7 @@ export class JointCommits {
       this.#proposeFinding(pending);
       if (round === null) continue;
       const { deadlineTick } = round.proposal.request;
-      if (tick >= deadlineTick) this.#coordinator.giveUp(round);
+      if (tick >= deadlineTick || this.#coordinator.isStranded(round)) this.#coordinator.giveUp(round);
       else this.#dueTick = Math.min(this.#dueTick, deadlineTick);
       this.#count(pending, round);
     }
@@ -443,11 +443,12 @@ export class JointCommits {
   /** A peer has gone, returned or stepped aside. The commits that may depend on that wait no longer. True if a turn is needed. */
   onPeers(): boolean {
     const { context } = this.#host;
-    for (const { hold, inquiry } of this.#pending.values()) {
+    for (const { hold, inquiry, round } of this.#pending.values()) {
       const { coordinator } = hold.commit.id;
       const isGone =
         coordinator !== context.self && (!this.#host.isReady(coordinator) || isAside(context, coordinator));
       if (isGone || hold.isRestored || inquiry.count > 0) inquiry.nextTick = this.#dueTick = context.tick;
+      if (round !== null && this.#coordinator.isStranded(round)) this.#dueTick = context.tick;
     }
     return this.wakeTick > 0;
   }

@@ -238,6 +238,23 @@ it.each([1, 2])("calls that see their new stamps, %i on each pair of keys, wait 
   });
 });
 
+it.each([
+  ["n1", "closed"],
+  ["n1", "silent"],
+  ["n4", "silent"],
+] as const)("a call at %s does not wait for another one's share in a group whose majority is %s (C57)", (id, how) => {
+  withServers((scene) => {
+    const both = new Stream(scene, id, msetOf("{a}", "{b}"));
+    const single = new Stream(scene, id, msetOf("{a}1", "{a}2"));
+    scene.run(20);
+    for (const dead of ["n2", "n3"]) scene.kill(scene.host(dead), how);
+    const before = [both, single].map(({ replies }) => replies.length);
+    scene.until("the call on one group goes on", () => single.replies.length > Math.max(...before) + 10);
+    expect(single.errors).toEqual([]);
+    expect(single.longestMs, "it takes as long as a silent node needs to be suspected").toBeLessThan(150);
+  });
+});
+
 it("a holder gives the answer of no try but the one that has committed (G8)", () => {
   withServers((scene) => {
     const tries: Round[] = [];
