@@ -235,7 +235,7 @@ export class Shares {
       status: "ok",
       states: request.branches.map((branch) => states.get(branch) ?? branch.base),
       seen: [...shares, deciding].flatMap(({ outcome }) => (outcome?.status === "ok" ? outcome.seen : [])),
-      hasStaleLooks: !isAnswered && isAnySeen(deciding),
+      staleKeys: isAnswered ? [] : keysOf(deciding.branches.filter(isSeen)),
     });
   }
 

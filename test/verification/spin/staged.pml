@@ -28,6 +28,8 @@ mtype outcome[2 * KEYS] = silent;
 /* False: the call is not confirmed, or its condition has changed before it began. */
 bool mayCommit = true;
 bool hasBegun[2];
+/* Key 2 has changed while the first transaction still lacked an intent, so certainly before that took effect. */
+bool isLookStale;
 
 /* The second transaction builds on the first. */
 #define BASE(t, k) (k == 2 -> 0 : t)
@@ -120,7 +122,13 @@ next:
      reply[t] = aborted
 #else
      revoke(t, found);
-     reply[t] = (found == over -> silent : found)
+     reply[t] = (found == over -> silent : found);
+     /* Another node has committed it. What was looked at goes into the reply if it passes its check now. */
+#ifdef LOOK_STAYS_UNCHECKED
+     assert(found != committed || CONDITION || !isLookStale)
+#else
+     assert(found != committed || CONDITION || stamp[2] != 0 || !isLookStale)
+#endif
 #endif
   fi
 }
@@ -189,7 +197,7 @@ end:
   atomic {
     if
     :: if :: k = 0 :: k = 1 :: k = 2 fi;
-       if :: intent[k] == NONE && (k == 2 || TRANSACTIONS == 1) -> stamp[k]++; mayCommit = mayCommit && !(CONDITION && k == 2 && !applied[0] && intent[0] == NONE) :: else fi
+       if :: intent[k] == NONE && (k == 2 || TRANSACTIONS == 1) -> stamp[k]++; isLookStale = k == 2 && !ALL_PLACED(0); mayCommit = mayCommit && !(CONDITION && k == 2 && !applied[0] && intent[0] == NONE) :: else fi
     :: barrier[0] = barrier[0] | 1
     fi;
     k = 0

@@ -217,6 +217,27 @@ it.each([
   });
 });
 
+it("a value that is lost with the answer of a decision fails no GET of another call in that commit (C57)", () => {
+  withServers((scene, counts) => {
+    expect(pipeline(scene, "n4", [["MSET", "{a}read", "old", "{b}read", "old"]])).toEqual(["OK"]);
+    scene.run(50);
+    scene.stopsCall = "joint-outcome";
+    const replies = ["{a}read", "{b}read"].map((key, at) => {
+      const own: string[] = [];
+      const line = scene.server("n1").connect((reply) => own.push(textOf(reply)));
+      line.sendAtOnce([
+        ["SET", `{a}${at}`, "new"],
+        ["GET", key],
+        ["SET", `{b}${at}`, "new"],
+      ]);
+      return own;
+    });
+    scene.until("both are answered", () => replies.flat().length === 6);
+    expect(counts.byShares, "they have shared a commit").toBe(2);
+    expect(replies.map(([, value]) => value)).toEqual([expect.stringMatching(/^BUSY/), "old"]);
+  });
+});
+
 it.each([1, 2])("calls that see their new stamps, %i on each pair of keys, wait for no other pair (C57)", (rivals) => {
   inShareScene((scene) => {
     const timeOf = (pairs: number): number => {

@@ -138,6 +138,28 @@ const failedCheck = scenario("lost absent,absent", (scene) => {
   return `${scene.outcomes[0]?.status} ${scene.valuesAt("n2")}`;
 });
 
+/** The answer about the intent at b is lost. A reader commits the transaction before its coordinator has checked c. */
+function committedUnchecked(isChanged: boolean): (scene: StagingScene) => string {
+  return (scene) => {
+    const node = scene.node("n1");
+    const write = node.write.bind(node);
+    const answers: (() => void)[] = [];
+    node.write = (key, operation, sink, tag) => {
+      const onWrite = (): void =>
+        void answers.push(() => sink.onWrite(tag, { status: "unknown", message: "its member has died" }));
+      write(key, operation, key === B && operation.kind === "stage" ? { ...IGNORE_REPLIES, onWrite } : sink, tag);
+    };
+    scene.begin([A, B], [{ key: C, base: UNWRITTEN, next: "unchanged", role: "late-look" }]);
+    scene.until("the intent is placed", () => answers.length > 0);
+    if (isChanged) scene.set("n2", C, "changed");
+    const values = scene.valuesAt("n2");
+    for (const answer of answers) answer();
+    scene.until("the commit ends", () => scene.outcomes.length > 0);
+    const [outcome] = scene.outcomes;
+    return `${values} ${outcome?.status === "ok" && outcome.staleKeys?.includes(C) === true ? "stale" : outcome?.status}`;
+  };
+}
+
 /** The changes depend on c, which has changed. The coordinator falls silent before it can give up. */
 const changedCondition = scenario("absent,absent", (scene) => {
   scene.set("n2", C, "changed");
@@ -255,6 +277,16 @@ const BY_NAME: Record<string, readonly [rule: string, apply: NodesMutant["apply"
     "T25",
     around(Coordinator, "revoke", (_revoke, [attempt, outcome], self) => self.rollBack(attempt, outcome)),
     failedCheck,
+  ],
+  "late-check-passes-change": [
+    "T25",
+    around(Coordinator, "check", (_check, [, , done]) => done()),
+    scenario("new,new stale", committedUnchecked(true)),
+  ],
+  "late-check-left-out": [
+    "T25",
+    around(Coordinator, "check", (_check, [{ lost }, { key }, done]) => (lost.push(key), done())),
+    scenario("new,new ok", committedUnchecked(false)),
   ],
   "full-store-prevents-nothing": [
     "T25",
