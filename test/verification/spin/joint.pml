@@ -200,6 +200,14 @@ hidden int i, j, spare, count, inFirst, inSecond;
 #else
 #define mayPrune THIS.isFinished
 #endif
+/* A write of the register fills its gaps with the commits that this replica knows as committed. */
+#if defined(JOINT_FILLS_UNDECIDED)
+#define mayFill (THIS.verdict != ABORT)
+#elif defined(JOINT_FILLS_ABORTED)
+#define mayFill (THIS.verdict != 0)
+#else
+#define mayFill (THIS.verdict == COMMIT)
+#endif
 #ifdef JOINT_DROPS_WITHOUT_MARK
 #define FORGOTTEN (HAS_RECORD | CLOSED)
 #else
@@ -418,6 +426,7 @@ active proctype world() {
     :: FORGETS && exists(c) && !is(OWN, UNSETTLED) -> set(OWN, CLOSED | SETTLED)
     :: FORGETS && r == 0 && !THIS.isFinished -> tally(SETTLED, NO_MEMBER); THIS.isFinished = haveAllSettled
     :: THIS.isFinished && is(OWN, SETTLED) -> clear(OWN, FORGOTTEN)
+    :: is(OWN, HAS_RECORD) && THIS.inRegister == 0 && mayFill -> propose(COMMIT)
     :: r == 0 && mayPrune -> THIS.inRegister = 0
     /* Paxos on a key: the plain write, catch-up, and a strong read that begins after its entry was chosen. */
     :: c == 0 && is(placesAt(r), PLAIN) && hasBase(PLAIN, decided) && votes(r) && answersWrite(r) &&
