@@ -4,7 +4,7 @@ import { PlogError } from "../base/plog-error.ts";
 import type { NameSpan } from "../replica/group-names.ts";
 import type { ClientArrival, ClientRights, LogIn } from "../services/hosted-node.ts";
 import { spanOfPrefix } from "../services/keys/ranges.ts";
-import { type AccessRefusal, logIn } from "./state/access/logins.ts";
+import { type AccessRefusal, logIn, RECOVERING } from "./state/access/logins.ts";
 import { standingOf } from "./state/access/peer-guard.ts";
 import { RequestClient } from "./state/access/request-client.ts";
 import type { ServerContext } from "./state/server-context.ts";
@@ -56,7 +56,8 @@ async function loginOf(
   const given = credentials && ([bytesOf(credentials.user), bytesOf(credentials.password)] as const);
   const login = await logIn(given, client, context);
   if ("code" in login) throw errorOf(login);
-  if (given !== null && given[0] !== login.user.name) throw new PlogError("DENIED", "the cluster has no such user");
+  if (given !== null && given[0] !== login.user.name)
+    throw context.users.areKnown ? new PlogError("DENIED", "the cluster has no such user") : errorOf(RECOVERING);
   if (standing === "needs a user" && login.user === context.users.initial)
     throw new PlogError(
       "DENIED",
