@@ -53,6 +53,8 @@ it("checks the rights to prefixes when they change, and a refused one disturbs n
   const [kept, lost] = [db.watch({ prefix: "a/0/" }), db.watch({ prefix: "b/" })];
   const idle = Array.from({ length: 100 }, (_, at) => db.watch({ prefix: `a/${at + 1}/` }));
   await Promise.all([kept, lost, ...idle].map(({ ready }) => ready));
+  // A prefix that was followed late is listed once more, which needs rights too.
+  await Promise.all(idle.flatMap((watch, at) => [watch.next(), db.set(`a/${at + 1}/k`, "v")]));
   const [checks, gaps] = [vi.spyOn(Rights.prototype, "denial"), vi.spyOn(PrefixWatch.prototype, "onGap")];
   onTestFinished(() => [checks, gaps].forEach((spy) => spy.mockRestore()));
   await Promise.all([kept.next(), run(admin, "SET a/0/k v")]);

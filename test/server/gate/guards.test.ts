@@ -123,9 +123,9 @@ const GUARDS: Readonly<Record<string, Guard>> = {
       onTestFinished(() => asked.mockRestore());
       await run(admin, "EXISTS shop:1");
       const hold = asked.mock.contexts[0] as RestoreHold;
-      expect(await hold.set(true)).toBeNull();
+      expect(await hold.begin({})).toBeNull();
       expect([await shop.get("shop:1"), await shop.set("shop:1", "v")]).toEqual(["LOADING", "LOADING"]);
-      expect([await hold.set(false), await run(admin, "EXISTS shop:1")]).toEqual([null, 0]);
+      expect([await hold.end({}), await run(admin, "EXISTS shop:1")]).toEqual([null, 0]);
     },
   },
   "a write that may be older than its time limit is refused, and a read is not": {
