@@ -269,7 +269,12 @@ export class Connection implements WireSink, FrameReceiver {
   #greet(): void {
     this.#isGreeted = true;
     this.#parser.setMaxPayload(MOST_REPLY_BYTES);
-    this.#askState("hello", [this.#owner.hello]);
+    this.#askState("hello", [{ ...this.#owner.hello, patienceMs: this.#patienceMs() }]);
+  }
+
+  /** The node is given up after so long a silence. */
+  #patienceMs(): number {
+    return Math.max(this.#owner.requestMs, (SUSPECT_BEATS + 1) * BEAT_MS);
   }
 
   #askState(name: "hello" | "ping", values: readonly unknown[]): void {
@@ -349,8 +354,7 @@ export class Connection implements WireSink, FrameReceiver {
       this.state?.isReady !== true ||
       this.state.lineage === null;
     const silentMs = this.#silentBeats * BEAT_MS;
-    if (silentMs > Math.max(this.#owner.requestMs, (SUSPECT_BEATS + 1) * BEAT_MS))
-      this.onBroken(`no answer within ${silentMs} ms`);
+    if (silentMs > this.#patienceMs()) this.onBroken(`no answer within ${silentMs} ms`);
     else if (this.#silentBeats >= SUSPECT_BEATS && this.state !== null) this.#owner.onSuspect(this);
     else if (isAwaited || this.#beatsSincePing >= IDLE_BEATS) this.ping();
   }

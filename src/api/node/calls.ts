@@ -5,7 +5,7 @@ import { PlogError } from "../../base/plog-error.ts";
 import type { Call, CallHandle, CallOutcome } from "../../executor/call.ts";
 import type { Reach, ReachedParts } from "../../executor/reach.ts";
 import type { Found } from "../../executor/transactions/commits.ts";
-import type { UsedKeys } from "../../services/backup/restore-hold.ts";
+import type { KeyHold, UsedKeys } from "../../services/backup/restore-hold.ts";
 import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import { callError } from "../errors.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
@@ -16,6 +16,7 @@ import { abortedBy } from "../calls/watch.ts";
 
 const DOWN = { status: "not-applied", code: "LOADING", message: "the node does not serve" } as const;
 const DIED = { status: "unknown", message: "the node died before it answered" } as const;
+const UNSURE = new Error("the node asks whether a restore has begun");
 
 export interface CallsHost {
   readonly reach: Reach;
@@ -25,6 +26,7 @@ export interface CallsHost {
   readonly admit: <T>(access: Call["access"], run: () => Promise<T>) => Promise<T>;
   /** Calls `run` behind all earlier calls. See `Backlog.pass`. */
   readonly enqueue: <T>(call: EnteringCall & UsedKeys, run: () => Promise<T>) => Promise<T>;
+  readonly hold: Pick<KeyHold, "isAsking" | "confirm">;
   /** Throws a PlogError if a restore keeps the call from its keys. */
   readonly checkHold: (call: EnteringCall) => void;
   readonly maxValueBytes: () => number;
@@ -86,11 +88,14 @@ export class ExecutorCalls {
   async #awaited<Result>(call: Call<Result>, { timeoutMs, signal, until }: Waiting<Result>): Promise<Result> {
     const ended = abortedBy(this.host.closed, signal);
     ended.signal.throwIfAborted();
+    const { clock, hold } = this.host;
+    const untilTick = clock.tick() + timeoutMs;
     const wait = { timeoutMs: timeoutMs === Infinity ? 0 : Math.ceil(timeoutMs), until };
     let handle: CallHandle | undefined;
     ended.signal.addEventListener("abort", () => handle?.cancel());
     // A restore may have begun meanwhile, and the wait would take its elements.
     const run: typeof call.run = (keyspace) => {
+      if (hold.isAsking) throw UNSURE;
       this.host.checkHold(call);
       return call.run(keyspace);
     };
@@ -99,6 +104,10 @@ export class ExecutorCalls {
         handle = begun;
         if (ended.signal.aborted) begun.cancel();
       });
+      if (outcome.status === "thrown" && outcome.error === UNSURE) {
+        await hold.confirm();
+        return await this.#awaited(call, { timeoutMs: Math.max(1, untilTick - clock.tick()), signal, until });
+      }
       if (outcome.status !== "ok") throw callError(outcome, call.access);
       if (!until(outcome.result)) ended.signal.throwIfAborted();
       return outcome.result;

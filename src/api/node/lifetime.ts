@@ -27,6 +27,8 @@ function heldError({ access }: EnteringCall): PlogError {
 export class Lifetime {
   readonly gate: StartGate;
   readonly order: WriteOrder;
+  /** Asked when a write has its turn. Its caller may have given it up meanwhile. */
+  refusalOfWrite: () => PlogError | null = () => null;
   readonly #open: OpenNode;
   readonly #node: ServingNode;
   readonly #backlog: Backlog;
@@ -84,7 +86,7 @@ export class Lifetime {
    */
   entranceOf(
     users: "calls" | "transactions" | "reservations",
-  ): Pick<CallsHost, "closed" | "order" | "admit" | "enqueue" | "checkHold"> {
+  ): Pick<CallsHost, "closed" | "order" | "admit" | "enqueue" | "checkHold" | "hold"> {
     return {
       closed: this.closed,
       order: this.order,
@@ -93,9 +95,8 @@ export class Lifetime {
         return this.count(run());
       },
       enqueue: (call, run) =>
-        users === "reservations"
-          ? this.#node.entrance.begin(call, this.#unlessHeld(call, run))
-          : this.enqueue(call, run),
+        users === "reservations" ? this.#node.entrance.begin(call, this.#guarded(call, run)) : this.enqueue(call, run),
+      hold: this.#node.restoreHold,
       checkHold: (call) => {
         if (this.#node.restoreHold.stops(call)) throw heldError(call);
       },
@@ -161,18 +162,22 @@ export class Lifetime {
     });
   }
 
-  #unlessHeld<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): () => Promise<T> {
+  #guarded<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): () => Promise<T> {
     const { restoreHold } = this.#node;
-    return () => {
+    const begin = (): Promise<T> => {
       if (restoreHold.stops(call)) return Promise.reject(heldError(call));
-      if (call.access === "write") restoreHold.onOtherWrite();
+      if (call.access === "read") return run();
+      const refusal = this.refusalOfWrite();
+      if (refusal !== null) return Promise.reject(refusal);
+      restoreHold.onOtherWrite();
       return run();
     };
+    // The gate can close while a call waits in the backlog.
+    return () => (this.gate.isOpen ? begin() : this.gate.pass(begin));
   }
 
   /** Runs an admitted call behind all earlier ones. */
   enqueue<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): Promise<T> {
-    const begin = this.#unlessHeld(call, run);
-    return this.#backlog.pass(call, this.gate.isOpen ? begin : () => this.gate.pass(begin));
+    return this.#backlog.pass(call, this.#guarded(call, run));
   }
 }

@@ -70,6 +70,7 @@ export class ManyKeys {
   async readForWatch(keys: readonly Key[], mayHaveExpired: boolean): Promise<readonly Loaded[]> {
     const { restoreHold } = this.#node;
     const first = await this.#load(keys, mayHaveExpired);
+    if (restoreHold.isAsking) await restoreHold.confirm();
     return first.map((loaded, at) => (restoreHold.stops({ keys: keys.slice(at, at + 1) }) ? HELD : loaded));
   }
 

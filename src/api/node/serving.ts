@@ -42,7 +42,7 @@ export interface ClientHost {
   serve(sessions: { readonly accept: (wire: Wire, port: ClientPort) => void; dropAll(): void }): void;
   readonly logIn: LogIn;
   /** See KeyService. */
-  refusalOfInput(): Refusal | null;
+  refusalOfInput(patienceTicks: number): Refusal | null;
 }
 
 const ALL_RIGHTS: ClientRights = {
@@ -128,7 +128,7 @@ export function serveHosted(hosted: HostedNode): ServingNode {
       layout: () => layout,
       serve: ({ accept }) => hosted.serveClients(accept),
       logIn: hosted.logIn ?? NO_USERS,
-      refusalOfInput: () => service.refusalOfInput(),
+      refusalOfInput: (patienceTicks) => service.refusalOfInput(patienceTicks),
     },
     random: vitals.platform.random,
     reach: (begin, done) => begin(services, done),

@@ -82,7 +82,7 @@ export class SimulatedNode implements ServingNode {
       layout: () => this.#services?.layout ?? null,
       serve: (sessions) => (this.#sessions = sessions),
       logIn: NO_USERS,
-      refusalOfInput: () => this.#services?.service.refusalOfInput() ?? null,
+      refusalOfInput: (patienceTicks) => this.#services?.service.refusalOfInput(patienceTicks) ?? null,
     };
     this.feed.attach(this.service, this.clock);
   }

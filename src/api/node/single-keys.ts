@@ -113,7 +113,8 @@ export class SingleKeys {
     const { waits } = this.#node.feed;
     if (waits === null) throw closedError();
     // What a restore writes is reported when it has ended.
-    const isHeld = (): boolean => this.#node.restoreHold.stops({ keys: [key] });
+    const { restoreHold } = this.#node;
+    const isHeld = (): boolean => restoreHold.isAsking || restoreHold.stops({ keys: [key] });
     for (;;) {
       life.admit();
       if (signal?.aborted === true)
@@ -127,9 +128,10 @@ export class SingleKeys {
       if (outcome === null) continue;
       if (outcome.status === "refused") throw readError(outcome);
       const bytes = outcome.found && outcome.kind === "paged" ? Infinity : outcome.value.length;
-      if (!isHeld() && bytes <= mostBytes) return this.#versionedOf(key, outcome);
+      const wasHeld = isHeld();
+      if (!wasHeld && bytes <= mostBytes) return this.#versionedOf(key, outcome);
       endLoan(outcome);
-      if (!isHeld()) throw new PlogError("TOO_LARGE", "the key has changed; read its value with `get`");
+      if (!wasHeld) throw new PlogError("TOO_LARGE", "the key has changed; read its value with `get`");
       await life.until(() => !isHeld() || signal?.aborted === true, HOLD_POLL_MS);
     }
   }

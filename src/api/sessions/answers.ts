@@ -2,7 +2,6 @@
 import { z } from "zod";
 import { PlogError } from "../../base/plog-error.ts";
 import type { ClientRights } from "../../services/hosted-node.ts";
-import type { Refusal } from "../../replica/loop/requests.ts";
 import type { KeyRequests } from "../calls/backend.ts";
 import { keyShape, keysOf, operationOf, type RequestName, RULES, ruleOf } from "../calls/rules.ts";
 import { structureCall } from "../calls/structures.ts";
@@ -70,7 +69,7 @@ export class ClientAnswers {
     name: string,
     values: readonly unknown[],
     bytes: number,
-    tooOld: Refusal | null,
+    tooOld: PlogError | null,
   ): Promise<unknown> | undefined {
     if (isRequest(name)) return this.#ask(name, values, tooOld);
     if (name === "follow") this.#prefixes.add(...checked(SHAPES.prefix, values));
@@ -92,9 +91,9 @@ export class ClientAnswers {
     this.#rights.count(operationOf(name, values), () => keysOf(name, values));
   }
 
-  #ask(name: RequestName, values: readonly unknown[], tooOld: Refusal | null): Promise<unknown> {
+  #ask(name: RequestName, values: readonly unknown[], tooOld: PlogError | null): Promise<unknown> {
     this.#permit(name, values);
-    if (tooOld !== null && ruleOf(name).writes(values)) throw tooOldError(tooOld);
+    if (tooOld !== null && ruleOf(name).writes(values)) throw tooOld;
     this.#count(name, values);
     const answer = Reflect.apply(this.#backend.ask, undefined, [name, ...values]) as Promise<unknown>; // they have its shape
     return ruleOf(name).waits?.(values) === true ? this.#afterWait(name, values, answer) : answer;
@@ -108,7 +107,7 @@ export class ClientAnswers {
     if (writes && doubts === this.#doubts && rights.doubt() === null) return result;
     await rights.confirm();
     const refusal = refusalOf(() => this.#permit(name, values));
-    if (refusal === null || (writes && refusal.code !== "DENIED" && rights.doubt() === null)) return result;
+    if (refusal === null || (writes && refusal.code !== "DENIED" && rights.areRulesCertain())) return result;
     throw writes ? new PlogError("UNKNOWN", `the result is kept back: ${refusal.message}`, "unknown") : refusal;
   }
 
@@ -152,7 +151,7 @@ export class ClientAnswers {
     return transaction.ask(name, values, bytes);
   }
 
-  async #end(id: number, commits: boolean, tooOld: Refusal | null): Promise<unknown> {
+  async #end(id: number, commits: boolean, tooOld: PlogError | null): Promise<unknown> {
     const transaction = this.#transactionOf(id);
     let goesOn = false;
     try {
@@ -161,7 +160,7 @@ export class ClientAnswers {
         this.#rights.permit("multi", null);
         for (const [command, on] of commits ? transaction.needs() : []) this.#rights.permit(command, on);
       }
-      if (commits && tooOld !== null) throw tooOldError(tooOld);
+      if (commits && tooOld !== null) throw tooOld;
       const end = await transaction.end(commits);
       goesOn = end === "again";
       return end;
@@ -175,8 +174,4 @@ export class ClientAnswers {
     for (const transaction of this.#transactions.values()) transaction.abandon();
     this.#prefixes.clear();
   }
-}
-
-function tooOldError({ message }: Refusal): PlogError {
-  return new PlogError("BUSY", message, "not-applied");
 }

@@ -10,7 +10,6 @@ import { isOptions } from "../../config/known-options.ts";
 import { FrameQueue } from "../../net/frame-queue.ts";
 import { FRAME_CLIENT, FRAME_DATA, FrameParser, type FrameReceiver } from "../../net/framing.ts";
 import type { Wire, WireSink } from "../../net/sockets.ts";
-import type { Refusal } from "../../replica/loop/requests.ts";
 import type { ClientLine, ClientPort, ClientRights } from "../../services/hosted-node.ts";
 import { ruleOf } from "../calls/rules.ts";
 import {
@@ -34,6 +33,7 @@ import type { OpenNode } from "../node/open-node.ts";
 import { checked, ClientAnswers, isRequest } from "./answers.ts";
 import { SessionChanges } from "./changes.ts";
 import { NodeStates } from "./node-state.ts";
+import { OldInput } from "./old-input.ts";
 
 const MOST_HELLO_BYTES = 4096;
 /** In beats of a second. A client asks for the state of its node at least that often. */
@@ -53,7 +53,13 @@ const LINGER_MS = 500;
 const PROGRESS_BYTES = 64 << 10;
 
 const helloShape = z.tuple([
-  z.object({ protocol: z.int(), cluster: z.string(), user: z.string().optional(), password: z.string().optional() }),
+  z.object({
+    protocol: z.int(),
+    cluster: z.string(),
+    user: z.string().optional(),
+    password: z.string().optional(),
+    patienceMs: z.number().min(1).optional(),
+  }),
 ]);
 
 export interface SessionOwner {
@@ -109,8 +115,7 @@ export class Session implements WireSink, FrameReceiver {
   #onClosed = (): void => undefined;
   #leaving: Promise<void> | null = null;
   #frameCount = 0;
-  /** The frames up to this number may have waited while the node stood still (P12). */
-  #old: { readonly lastFrame: number; readonly refusal: Refusal } | null = null;
+  readonly #old: OldInput;
 
   constructor(wire: Wire, port: ClientPort, owner: SessionOwner) {
     const { clock } = owner.open.node;
@@ -118,6 +123,7 @@ export class Session implements WireSink, FrameReceiver {
     this.#port = port;
     this.#owner = owner;
     this.#clock = clock;
+    this.#old = new OldInput(owner.open.node.clients);
     this.#states = new NodeStates(owner.open.node, port);
     this.#frames = new FrameQueue(wire, (run) => clock.defer(run));
     this.changes = new SessionChanges({
@@ -138,9 +144,9 @@ export class Session implements WireSink, FrameReceiver {
     if (this.#state === "ended") return;
     if (this.#state === "open") this.#silentBeats = 0;
     this.#bytesSinceFrame += piece.length;
-    const isOld = this.#noteStall(Infinity);
+    const isOld = this.#old.noteStall(Infinity);
     const problem = this.#parser.push(piece);
-    if (isOld && this.#old !== null) this.#old = { ...this.#old, lastFrame: this.#lastBegunFrame() };
+    if (isOld) this.#old.endAt(this.#lastBegunFrame());
     if (problem !== null) this.cut();
     else if (this.#bytesSinceFrame >= PROGRESS_BYTES) {
       this.#bytesSinceFrame = 0;
@@ -152,11 +158,8 @@ export class Session implements WireSink, FrameReceiver {
     return this.#frameCount + (this.#parser.isInFrame ? 1 : 0);
   }
 
-  /** True if the node has just stood still for longer than a client waits. */
-  #noteStall(lastFrame: number): boolean {
-    const refusal = this.#owner.open.node.clients.refusalOfInput();
-    if (refusal !== null) this.#old = { lastFrame: Math.max(lastFrame, this.#old?.lastFrame ?? 0), refusal };
-    return refusal !== null;
+  #noteStall(): void {
+    this.#old.noteStall(this.#lastBegunFrame());
   }
 
   onBroken(): void {
@@ -174,7 +177,7 @@ export class Session implements WireSink, FrameReceiver {
 
   beat(): void {
     if (++this.#silentBeats > (this.#state === "open" ? SILENT_BEATS : LOGIN_BEATS)) this.cut();
-    this.#noteStall(this.#lastBegunFrame());
+    this.#noteStall();
     if (this.#client?.rights.areRulesCertain() === false) this.#checkWaits();
   }
 
@@ -203,7 +206,8 @@ export class Session implements WireSink, FrameReceiver {
     const { clients } = open.node;
     this.#state = "logging-in";
     try {
-      const [{ protocol, cluster, user, password = "" }] = checked(helloShape, values);
+      const [{ protocol, cluster, user, password = "", patienceMs = Infinity }] = checked(helloShape, values);
+      this.#old.patienceMs = patienceMs;
       if (protocol !== CLIENT_PROTOCOL)
         throw new PlogError("FOREIGN", `the node speaks version ${CLIENT_PROTOCOL} to clients, not ${protocol}`);
       if (cluster !== clients.clusterId)
@@ -219,6 +223,10 @@ export class Session implements WireSink, FrameReceiver {
         return;
       }
       const backend = new NodeBackend(open, { address: line.remoteAddress, user: rights.user }, MOST_WAIT_BYTES);
+      backend.life.refusalOfWrite = () => {
+        this.#noteStall();
+        return this.#old.refusalInQueue();
+      };
       const answers = new ClientAnswers(backend, rights, {
         follow: (prefix) => this.#owner.follow(this, prefix),
         unfollow: (prefix, isLast) => this.#owner.unfollow(this, prefix, isLast),
@@ -292,7 +300,7 @@ export class Session implements WireSink, FrameReceiver {
     if (!mustWait || this.#state === "ended") return false;
     this.#congestion ??= this.#clock.after(CONGESTED_MS * (1 + this.#silentBeats * 100), () => {
       this.#congestion = null;
-      this.#noteStall(this.#lastBegunFrame());
+      this.#noteStall();
       for (const window of Object.values(this.#windows)) this.#run(window);
       this.changes.flush();
     });
@@ -308,7 +316,7 @@ export class Session implements WireSink, FrameReceiver {
   }
 
   #begin(request: Request, window: Window): void {
-    const { id, name, abort } = request;
+    const { id, number, name, values, abort } = request;
     const elementWaits = abort !== undefined && name === "structure" ? 1 : 0;
     const end = (reply: Reply): void => {
       window.running--;
@@ -316,19 +324,21 @@ export class Session implements WireSink, FrameReceiver {
       window.bytes -= request.bytes;
       this.#elementWaits -= elementWaits;
       if (abort !== undefined) this.#waits.delete(id);
+      this.#old.onEnded(number);
       const bytes = this.#send(id, reply);
       if (request.flow !== "free")
         this.#mostRunning = Math.max(
           2,
           Math.min(WINDOW.requests, this.#mostRunning + 1, Math.floor(WINDOW.bytes / bytes)),
         );
-      if (window.waiting.length > 0) this.#noteStall(this.#lastBegunFrame());
+      if (window.waiting.length > 0) this.#noteStall();
       this.#run(window);
       if (this.#onIdle !== null && Object.values(this.#windows).every(({ running }) => running === 0)) this.#onIdle();
     };
     window.running++;
     this.#elementWaits += elementWaits;
     if (abort !== undefined) this.#waits.set(id, request);
+    else if (name === "tx.end" || (isRequest(name) && ruleOf(name).writes(values))) this.#old.onBegun(number);
     this.#answer(request).then(
       (result) => end([false, result]),
       (error: unknown) =>
@@ -342,8 +352,7 @@ export class Session implements WireSink, FrameReceiver {
   async #answer({ number, name, values, bytes }: Request): Promise<unknown> {
     if (name === "cancel") return this.#waits.get(Number(values[0]))?.abort?.abort();
     if (name === "ping") return this.#states.next(values[0], this.#owner.isReady());
-    const tooOld = this.#old !== null && number <= this.#old.lastFrame ? this.#old.refusal : null;
-    return await this.#client?.answers.answer(name, values, bytes, tooOld);
+    return await this.#client?.answers.answer(name, values, bytes, this.#old.refusalOf(number));
   }
 
   /** Returns the length of the message. */
@@ -394,6 +403,7 @@ export class Session implements WireSink, FrameReceiver {
   /** Requests that have begun go on, apart from waits. */
   #forget(): void {
     this.#state = "ended";
+    this.#noteStall();
     this.#congestion?.cancel();
     this.#client?.rights.leave();
     for (const { waiting } of Object.values(this.#windows)) waiting.takeAll();

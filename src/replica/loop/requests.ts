@@ -124,17 +124,17 @@ export class Requests {
   }
 
   /** See KeyService. */
-  refusalOfInput(): Refusal | null {
+  refusalOfInput(patienceTicks = Infinity): Refusal | null {
     const { stall, clock } = this.#parts;
-    return this.#tooLate(stall.at(clock.tick()));
+    return this.#tooLate(stall.at(clock.tick()), patienceTicks);
   }
 
   /**
    * Refuses a write that may be older than its time limit (P12). The write may just as well be new, so the refusal
    * explains the reason.
    */
-  #tooLate(ageTicks: number): Refusal | null {
-    if (ageTicks < this.#parts.requestTicks) return null;
+  #tooLate(ageTicks: number, patienceTicks = Infinity): Refusal | null {
+    if (ageTicks < Math.min(patienceTicks, this.#parts.requestTicks)) return null;
     const message =
       `the event loop of this node was blocked for ${String(ageTicks)} ms; ` +
       "the write may be that old and was not started";
