@@ -27,8 +27,10 @@ import {
   type Identity,
   type KnownMembers,
   numberTotalLoss,
+  isUnconfirmedCopy,
   nextIdentity,
   recordRecoveredWatermark,
+  trustVolumes,
   recordLostPlaces,
   storedMembers,
 } from "./peers/identity.ts";
@@ -290,7 +292,8 @@ function identityOf(
   }
   const identity = nextIdentity(own, found.record);
   recordRecoveredWatermark(identity, facts.recoveredWatermark);
-  if (nodeIds.length === 1 || options.acceptsLoss === true) identity.timesCopied = facts.timesCopied;
+  if (!isUnconfirmedCopy(identity, facts) || nodeIds.length === 1 || options.acceptsLoss === true)
+    trustVolumes(identity, facts);
   if (recordLostPlaces(identity, facts)) {
     const reason = `${String(facts.unknownLosses)} places on the disk have lost records of unknown keys`;
     if (nodeIds.length === 1 && options.acceptsLoss !== true)

@@ -63,7 +63,7 @@ export async function openWithPorts(
   }
   const services = connectNode(context, replica, log);
   // Without such a proof, clients of the library come in at the port of the peers.
-  const demandsProof = config.secret !== undefined || config.peerTls !== null;
+  const demandsProof = (config.secret ?? config.secretFile) !== undefined || config.peerTls !== null;
   if (address === null && (demandsProof || replica.port === undefined)) services.backups.needsLogin = null;
   // Servers of the cluster can have stored users, whose rules hold at this port too.
   await Promise.all([users, pause, restoreHold].map((part) => part.open({ ...services, notes: replica.notes })));

@@ -83,12 +83,47 @@ describe("a replica on a copy of its files", () => {
     expect(cluster.alarms.join()).toContain("may have voted with old data");
   });
 
-  it("votes without a repair if the copy is current, and needs no confirmation at later starts", () => {
+  // Only n1 and n3 have the write, and the power fails before n3 has noted how far n1 had come.
+  it.each([1, 2, 3])("loses no write that its running node made just after the copy (seed %i)", (seed) => {
+    const cluster = started(seed);
+    write(cluster, 0, KEY, set("old"));
+    cluster.run(3500);
+    cluster.kill(1);
+    const copy = Object.assign(memoryDisk(cluster, 0).copy(), { timesCopied: 1 });
+    expect(write(cluster, 0, KEY, set("new")).status).toBe("ok");
+    for (const replica of [0, 2]) cluster.kill(replica, "silent");
+    cluster.disks[0] = copy;
+    for (const replica of [0, 1, 2]) cluster.start(replica);
+    cluster.run(8000);
+    expect(statsOf(cluster, 0)).toMatchObject({ mode: "voter", loss: 1 });
+    cluster.kill(2);
+    expect(textOf(read(cluster, 0, KEY))).toBe("new");
+  });
+
+  it.each([[[0, 1]], [[0, 1, 2]]])("needs no operator after a crash if the replicas %j are copies", (copies) => {
+    const cluster = started(6);
+    write(cluster, 0, KEY, set("value"));
+    for (const replica of [0, 1, 2]) cluster.kill(replica);
+    for (const replica of copies) memoryDisk(cluster, replica).timesCopied++;
+    for (const replica of [0, 1, 2]) {
+      cluster.start(replica);
+      cluster.run(300);
+    }
+    for (const replica of [0, 1, 2]) expect(statsOf(cluster, replica)).toMatchObject({ mode: "voter", loss: 0 });
+    expect(textOf(read(cluster, 0, KEY))).toBe("value");
+  });
+
+  it("votes without a repair if its node was closed, and needs no confirmation at later starts", () => {
     const cluster = started(4);
     write(cluster, 0, KEY, set("value"));
-    cluster.kill(0);
+    cluster.close(0, () => undefined);
+    cluster.run(500);
     memoryDisk(cluster, 0).timesCopied++;
+    cluster.kill(2);
     cluster.start(0);
+    cluster.run(500);
+    startAgain(cluster, 0); // before n3 has judged the copy
+    cluster.start(2);
     cluster.run(500);
     cluster.kill(2);
     startAgain(cluster, 0);

@@ -1,6 +1,6 @@
 /**
- * An operator stops a node, copies its files, and starts it again. Later the node, or all nodes, lose their power, and the
- * copy is put back. The node recognizes it as one (D47). Only the peers that it has met in between know that it is old (P29).
+ * An operator copies the files of a node, which runs or is stopped for that. Later the node, or all nodes, lose their power,
+ * and the copy is put back. The node recognizes it as one (D47). At most the peers that it has met in between know that it is old (P29).
  */
 import type { Random } from "../../../../src/base/random.ts";
 import type { Host, SimulatedNodes } from "../../../../src/sim/nodes.ts";
@@ -46,9 +46,10 @@ export class CopiedFiles {
     const others = [...new Set(peers.map(({ nodeId }) => nodeId))].filter((id) => id !== host.id);
     const unaware = shuffled(random, others).slice(0, random.chance(0.8) ? 1 : 0);
     const heal = [cluster.network.cut([host.id], unaware), cluster.network.cut(unaware, [host.id])];
-    cluster.kill(host);
+    const isStopped = random.chance(0.6);
+    if (isStopped) cluster.kill(host);
     const copy = host.disk.copy();
-    cluster.start(host);
+    if (isStopped) cluster.start(host);
     const putBack = (): void => {
       const isTotal = random.chance(0.7);
       const stopped = isTotal ? cluster.hosts : [host];
