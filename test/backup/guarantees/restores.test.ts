@@ -8,12 +8,13 @@ import { Corrections } from "../../../src/backup/cluster/corrections.ts";
 import { encodeManifest, type Manifest, readManifest } from "../../../src/backup/manifest.ts";
 import { backupsIn } from "../../../src/backup/backup-list.ts";
 import { KeyClient } from "../../../src/tools/transfer/backup/key-client.ts";
-import { connect, loadConfig, openServer, type PlogClient } from "../../../src/index.ts";
+import { connect, loadConfig, openNode, openServer, type PlogClient } from "../../../src/index.ts";
 import { openCluster, PATIENT, STORAGE } from "../../api/real-nodes.ts";
 import { openClient } from "../../server/harness.ts";
 import { temporaryDirectory } from "../../support/temporary-directory.ts";
 import { backup, restore } from "../commands.ts";
 import { TestCluster } from "../nodes.ts";
+import { freePort } from "../../support/processes.mjs";
 
 const newPath = (): string => join(temporaryDirectory(), "backup");
 const textOf = (bytes: Uint8Array | null): string | null => bytes && Buffer.from(bytes).toString();
@@ -267,5 +268,21 @@ describe("the library", { tags: "slow" }, () => {
     await expect(node.restore(from, { allowMissing: true })).rejects.toThrow("would let anyone in");
     expect(await node.has("secret")).toBe(false);
     expect(await node.restore(from, { allowMissing: true, allowOpen: true })).toBe(1);
+  });
+
+  it("does not record a node as open whose secret is in a file", async () => {
+    const [secretFile, from] = [newPath(), newPath()];
+    writeFileSync(secretFile, `${"5f3a9c".repeat(8)}\n`);
+    const nodes = { n1: `127.0.0.1:${await freePort()}` };
+    await using node = await openNode({
+      cluster: "c",
+      node: "n1",
+      nodes,
+      data: newPath(),
+      storage: { size: "64MiB" },
+      secretFile,
+    });
+    await node.backup(from);
+    expect(readFileSync(join(from, "manifest.json"), "utf8")).not.toContain('"needsLogin": false');
   });
 });
