@@ -46,8 +46,9 @@ interface RestoreFlags extends CommonFlags {
   readonly dryRun?: boolean;
 }
 
-/** Otherwise the last one would count, without a word. */
+/** Otherwise the last one would count, without a word. An unset variable leaves an empty one. */
 function once(value: string, earlier?: string): string {
+  if (value === "") throw new InvalidArgumentError("It is empty.");
   if (earlier !== undefined) throw new InvalidArgumentError("The option may be given only once.");
   return value;
 }
