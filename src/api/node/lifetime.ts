@@ -1,7 +1,8 @@
 /** Which calls a node takes from one caller, between their start and their end. It counts them, so that `close` can wait for their answers. */
 import { setMaxListeners } from "node:events";
 import { PlogError } from "../../base/plog-error.ts";
-import type { UsedKeys } from "../../services/backup/restore-hold.ts";
+import { CUT_OFF } from "../../replica/loop/requests.ts";
+import type { KeyHold, UsedKeys } from "../../services/backup/restore-hold.ts";
 import { sleep, waitUntil } from "../../services/common/timers.ts";
 import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import type { Services } from "../../services/services.ts";
@@ -20,8 +21,12 @@ type Doubt = "not-applied" | undefined;
 export const RESTORING =
   "a restore of these keys has not ended; `node.endRestore()` or `plogdb restore --end` lets calls in without it";
 
-function heldError({ access }: EnteringCall): PlogError {
-  return new PlogError("LOADING", RESTORING, access === "write" ? "not-applied" : undefined);
+/** Null: no restore keeps the call out, not even one that the node has missed. */
+function heldError(hold: KeyHold, call: EnteringCall & UsedKeys): PlogError | null {
+  const outcome = call.access === "write" ? "not-applied" : undefined;
+  if (hold.stops(call)) return new PlogError("LOADING", RESTORING, outcome);
+  const usesKeys = call.keys.length > 0 || call.span !== undefined;
+  return usesKeys && hold.isUnconfirmed ? new PlogError("NOQUORUM", CUT_OFF.message, outcome) : null;
 }
 
 export class Lifetime {
@@ -98,7 +103,8 @@ export class Lifetime {
         users === "reservations" ? this.#node.entrance.begin(call, this.#guarded(call, run)) : this.enqueue(call, run),
       hold: this.#node.restoreHold,
       checkHold: (call) => {
-        if (this.#node.restoreHold.stops(call)) throw heldError(call);
+        const error = heldError(this.#node.restoreHold, call);
+        if (error !== null) throw error;
       },
     };
   }
@@ -165,7 +171,8 @@ export class Lifetime {
   #guarded<T>(call: EnteringCall & UsedKeys, run: () => Promise<T>): () => Promise<T> {
     const { restoreHold } = this.#node;
     const begin = (): Promise<T> => {
-      if (restoreHold.stops(call)) return Promise.reject(heldError(call));
+      const error = heldError(restoreHold, call);
+      if (error !== null) return Promise.reject(error);
       if (call.access === "read") return run();
       const refusal = this.refusalOfWrite();
       if (refusal !== null) return Promise.reject(refusal);

@@ -11,6 +11,7 @@ import { type KeyPage, patternOfPrefix } from "../../values/key-lists.ts";
 import type { Keyspace } from "../../values/keyspace.ts";
 import { problemError } from "../errors.ts";
 import type { ExecutorCalls } from "./calls.ts";
+import { CUT_OFF } from "../../replica/loop/requests.ts";
 import { RESTORING } from "./lifetime.ts";
 import type { ServingNode } from "./serving.ts";
 import { READY_POLL_MS, type StartGate } from "./start-gate.ts";
@@ -19,6 +20,7 @@ import { type Versioned, versionedIn, versionedOf } from "./versioned.ts";
 const KEYS_PER_PAGE = 1000;
 const DOWN = { status: "refused", code: "LOADING", message: "the node does not serve" } as const;
 const HELD = { ...DOWN, message: RESTORING } as const;
+const UNCONFIRMED = { ...DOWN, code: "NOQUORUM", message: CUT_OFF.message } as const;
 const NOT_ADDED: ListProblem = { code: "LOADING", message: "this node has not been added to its cluster yet" };
 
 type Work<Page> = (services: Services) => Task<Page | ListProblem>;
@@ -63,6 +65,7 @@ export class ManyKeys {
   async listForWatch(query: PageQuery): Promise<RangePage> {
     while (!this.#closed.aborted && !this.#gate.isOpen) await sleep(this.#node.clock, READY_POLL_MS);
     if (this.#node.restoreHold.stops({ keys: [], span: query.span })) return this.#unlessRefused<RangePage>(HELD);
+    if (this.#node.restoreHold.isUnconfirmed) return this.#unlessRefused<RangePage>(UNCONFIRMED);
     return this.#unlessRefused(this.#closed.aborted ? DOWN : await this.#run((services) => readRange(services, query)));
   }
 
@@ -71,6 +74,7 @@ export class ManyKeys {
     const { restoreHold } = this.#node;
     const first = await this.#load(keys, mayHaveExpired);
     if (restoreHold.isAsking) await restoreHold.confirm();
+    if (restoreHold.isUnconfirmed) return first.map(() => UNCONFIRMED);
     return first.map((loaded, at) => (restoreHold.stops({ keys: keys.slice(at, at + 1) }) ? HELD : loaded));
   }
 

@@ -113,8 +113,8 @@ export class SingleKeys {
     const { waits } = this.#node.feed;
     if (waits === null) throw closedError();
     // What a restore writes is reported when it has ended.
-    const { restoreHold } = this.#node;
-    const isHeld = (): boolean => restoreHold.isAsking || restoreHold.stops({ keys: [key] });
+    const { restoreHold: hold } = this.#node;
+    const isHeld = (): boolean => hold.stops({ keys: [key] }) || hold.isAsking || hold.isUnconfirmed;
     for (;;) {
       life.admit();
       if (signal?.aborted === true)

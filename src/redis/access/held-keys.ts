@@ -12,6 +12,10 @@ const LISTS: readonly string[] = ["listed", "database", "unstated"];
 /** They can use the same names in another database. */
 const CROSS_DATABASES: readonly string[] = ["move", "copy"];
 
+export function mayUseKeys({ name, keys, reach }: CommandRule): boolean {
+  return keys.length > 0 || name === "exec" || reach === "databases" || reach === "filtered" || LISTS.includes(reach);
+}
+
 /** `database` is null if it is not certain. */
 export function mayUse(held: Selection, rule: CommandRule, args: Arguments, database: number | null): boolean {
   if (rule.reach === "databases") return true;

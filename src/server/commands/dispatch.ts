@@ -20,6 +20,7 @@ import { failWatch, queue, runsInTransaction, type TransactionOwner } from "./tr
 import { MISSING_COMMANDS } from "../../redis/commands/missing-commands.ts";
 import { isOpenQuestion, OF_SENTINEL_PORT } from "./sentinel.ts";
 import type { RefusalReason } from "../state/command-gate.ts";
+import { CUT_OFF } from "../../replica/loop/requests.ts";
 import { HELD } from "../state/restore-hold.ts";
 import { UNCONFIRMED } from "../state/users.ts";
 
@@ -31,6 +32,7 @@ const GATE_ERRORS: Readonly<Record<RefusalReason, (context: ServerContext) => Er
   "users unknown": usersUnknown,
   recovering: () => LOADING,
   "no groups": () => NO_GROUPS,
+  "cut off": () => failure(`${CUT_OFF.code} ${CUT_OFF.message}`),
   restoring: () => failure(`LOADING ${HELD}`),
 };
 const NO_AUTH = error("NOAUTH Authentication required.");

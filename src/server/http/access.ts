@@ -82,7 +82,6 @@ export async function accessOf(context: ServerContext, request: IncomingMessage)
   const [client, oldAtArrival] = [clientOf(context, request), context.service?.refusalOfInput()];
   const login = await loginOf(context, request);
   if (context.node === null) throw recovering();
-  await context.restoreHold.confirm();
   return {
     user: login.user,
     permit: (words, database) => {

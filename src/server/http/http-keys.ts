@@ -59,6 +59,7 @@ export class HttpKeys {
       checkHost(this.#context, target);
       const key = keyOf(target, this.#context.limits.maxKeyBytes);
       const access = await accessOf(this.#context, request);
+      await this.#context.restoreHold.confirm();
       switch (request.method) {
         case "GET":
         case "HEAD":

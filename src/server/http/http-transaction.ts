@@ -79,6 +79,7 @@ export async function respondTransaction(
     const type = request.headers["content-type"] ?? "";
     if (!isJson(type) || type.includes(",")) throw new HttpError(415, "ERR", `send Content-Type: ${JSON_TYPE}`);
     const { permit, begin } = await accessOf(context, request);
+    await context.restoreHold.confirm();
     const given = parse(await readJson(context, request, response, MAX_BYTES));
     const steps = given.success.concat(given.failure);
     const access = steps.every(({ op }) => op === "get") ? "read" : "write";

@@ -12,6 +12,7 @@
  * | users unknown | refuse | the stored users might forbid the command                       |
  * | recovering    | refuse | the node reads its disk                                         |
  * | no groups     | refuse | a node that has joined lacks the cluster map                    |
+ * | cut off       | refuse | no group tells the node whether a restore has begun             |
  * | restoring     | refuse | clients are kept out for a restore                              |
  * | paused        | wait   | CLIENT PAUSE applies                                            |
  */
@@ -31,7 +32,7 @@ const START_CHECK_MS = 10;
 const SHARED_MS = 50;
 
 export type WaitReason = "starting" | "handover" | "stopping" | "asking" | "paused";
-export type RefusalReason = "unconfirmed" | "users unknown" | "recovering" | "no groups" | "restoring";
+export type RefusalReason = "unconfirmed" | "users unknown" | "recovering" | "no groups" | "cut off" | "restoring";
 /** The reasons that hold at each entrance. */
 export type Obstacle = RefusalReason | "asking" | "paused";
 export type Verdict =
@@ -121,7 +122,8 @@ export class CommandGate {
     if (command.runsDuringRecovery) return null;
     if (service === null) return "recovering";
     if (layout.groups.length === 0) return "no groups";
-    if (restoreHold.asksBefore(command, client.name)) return "asking";
+    const doubt = restoreHold.doubtAbout(command, client.name);
+    if (doubt !== null) return doubt;
     return restoreHold.refuses(command, args, client.name, database) ? "restoring" : null;
   }
 

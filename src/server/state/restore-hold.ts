@@ -5,7 +5,7 @@
 import { IMPORT_CLIENT, RESTORE_CLIENT, type StoredSelection } from "../../backup/cluster/restore-calls.ts";
 import { clientBytes, databaseOf } from "../../base/key.ts";
 import type { ServerConfig } from "../../config/index.ts";
-import { mayUse, namesHeldKey } from "../../redis/access/held-keys.ts";
+import { mayUse, mayUseKeys, namesHeldKey } from "../../redis/access/held-keys.ts";
 import type { Command } from "../../redis/plans/command-table.ts";
 import type { Arguments } from "../../redis/resp/stored-arguments.ts";
 import { KeyHold } from "../../services/backup/restore-hold.ts";
@@ -14,8 +14,8 @@ import type { Client } from "./client.ts";
 export { HELD } from "../../redis/access/held-keys.ts";
 
 export class RestoreHold extends KeyHold {
-  constructor({ awaitRestore = false }: Pick<ServerConfig, "awaitRestore">, clients: Iterable<Client>) {
-    super(awaitRestore);
+  constructor(config: Pick<ServerConfig, "awaitRestore" | "timeouts">, clients: Iterable<Client>) {
+    super(config.awaitRestore, config.timeouts.requestMs);
     // Their commands were accepted earlier, and would take or change restored keys.
     this.onChange = () => {
       for (const client of this.keys === null ? [] : clients) if (this.#isInTheWay(client)) client.destroy();
@@ -29,9 +29,10 @@ export class RestoreHold extends KeyHold {
     );
   }
 
-  /** True if the command must wait until the node knows whether a restore has begun. */
-  asksBefore(command: Command, clientName: string): boolean {
-    return this.isAsking && isConcerned(command, clientName);
+  /** Null unless the command can use keys, and the node does not know whether a restore has begun. */
+  doubtAbout(command: Command, clientName: string): "asking" | "cut off" | null {
+    if (this.isConfirmed || !isConcerned(command, clientName) || !mayUseKeys(command.rule)) return null;
+    return this.isAsking ? "asking" : this.isUnconfirmed ? "cut off" : null;
   }
 
   /** `database` is null if it is not certain. */

@@ -8,9 +8,9 @@ import { z } from "zod";
 import { type RestoreRequest, selectionShape } from "../../backup/cluster/restore-calls.ts";
 import { Selection } from "../../backup/restore/selection.ts";
 import { assert } from "../../base/assert.ts";
-import type { Clock } from "../../base/clock.ts";
 import { clientBytes, type Key, rawKey } from "../../base/key.ts";
 import { runTask } from "../../base/task.ts";
+import type { KnownMap } from "../../node/index.ts";
 import { type Lease, LEASE_MS } from "../common/lease.ts";
 import { readSetting, type SettingHost, SharedSetting } from "../common/shared-setting.ts";
 import { sleep } from "../common/timers.ts";
@@ -48,6 +48,25 @@ function heldKeysOf(state: State | undefined): Selection | null {
   return state?.isHeld === true ? Selection.of(state.only ?? { prefix: "" }) : null;
 }
 
+export interface HoldHost extends SettingHost {
+  readonly config: { readonly nodeId: string };
+  readonly layout: Pick<KnownMap, "groups" | "ranges" | "membersOf" | "holdsAllKeys">;
+}
+
+/** For each group with keys, whether these nodes are a majority of it. This node counts if it `knows` the state. */
+function majoritiesOf({ config, layout }: HoldHost, knows: boolean, others: ReadonlySet<string>): boolean[] {
+  const counts = (node: string): boolean => (node === config.nodeId ? knows : others.has(node));
+  return [...new Set(layout.ranges.map(({ group }) => group))]
+    .map((group) => layout.membersOf(group))
+    .map((members) => 2 * members.filter(counts).length > members.length);
+}
+
+/** True if the node passes no key on to others, and refuses each one at once. */
+function refusesAllKeys({ config, layout, service }: HoldHost): boolean {
+  if (layout.groups.length === 0) return true;
+  return layout.holdsAllKeys(config.nodeId) && (service.isCutOff || (layout.groups.length === 1 && !service.isJoined));
+}
+
 export interface UsedKeys {
   readonly keys: readonly Key[];
   /** The bounds of a listing, which names no keys. */
@@ -65,8 +84,9 @@ export class KeyHold {
   /** Called when `isAsking` may have become false. */
   onAnswer: () => void = () => undefined;
   /** Null unless it is open. */
-  #clock: Clock | null = null;
+  #host: HoldHost | null = null;
   readonly #awaitsRestore: boolean;
+  readonly #patienceMs: number;
   #isStored = false;
   #importing: string | undefined;
   #isUnmarking = false;
@@ -74,42 +94,55 @@ export class KeyHold {
   #setting: SharedSetting<State> | null = null;
 
   /** `awaitsRestore`: the configuration keeps clients out of a new cluster before its restore has begun. */
-  constructor(awaitsRestore = false) {
+  constructor(awaitsRestore = false, requestMs = 0) {
+    this.#patienceMs = Math.max(LEASE_MS, requestMs);
     this.#awaitsRestore = awaitsRestore;
   }
 
-  async open(host: SettingHost): Promise<void> {
-    this.#clock = host.clock;
-    this.#setting = new SharedSetting(SETTING, stateShape, host, (state) => {
+  async open(host: HoldHost): Promise<void> {
+    this.#host = host;
+    const setting = new SharedSetting(SETTING, stateShape, host, (state) => {
       this.#importing = state.importing;
       this.keys = heldKeysOf(state);
       this.admitsScripts = state.admitsScripts === true;
       this.#isStored = true;
       this.onChange();
     });
-    this.opening = this.#setting.open();
+    this.#setting = setting;
+    this.opening = setting.open();
     await this.opening;
     this.opening = null;
-    if (this.#clock === null) return;
-    this.#lease = this.#setting.newLease(LEASE_MS, () => this.onAnswer());
+    if (this.#host === null) return;
+    // Any group is enough, so the loss of one does not stop the keys of the others.
+    this.#lease = setting.newLease(this.#patienceMs, () => this.onAnswer(), {
+      areEnough: (answered) => majoritiesOf(host, setting.isKnown, answered).includes(true),
+      areAway: () => host.service.isCutOff || !host.service.isJoined,
+    });
     this.#lease.keep(true);
   }
 
-  /**
-   * True while the node may have missed a hold, and asks for it (C53). Calls on keys must wait then. If no answer comes, its
-   * copy counts: each peer updates that on contact, and the loss of one group must not stop the keys of the others.
-   */
+  /** True if the node knows of each hold. */
+  get isConfirmed(): boolean {
+    return this.#lease?.isValid() !== false;
+  }
+
+  /** True while the node may have missed a hold, and asks for it (C53). Calls on keys must wait then. */
   get isAsking(): boolean {
     return this.#lease?.doubt === "asking";
   }
 
+  /** True if it has got no answer. Calls on keys must be refused then, unless its replicas do that, with their own reason. */
+  get isUnconfirmed(): boolean {
+    return this.#lease?.doubt === "refused" && this.#host !== null && !refusesAllKeys(this.#host);
+  }
+
   /** Waits while `isAsking`. */
   async confirm(): Promise<void> {
-    while (this.#clock !== null && this.isAsking) await sleep(this.#clock, ASK_POLL_MS);
+    while (this.#host !== null && this.isAsking) await sleep(this.#host.clock, ASK_POLL_MS);
   }
 
   close(): void {
-    this.#clock = null;
+    this.#host = null;
     this.#lease?.keep(false);
     this.#lease = null;
     this.#setting?.close();
@@ -149,23 +182,28 @@ export class KeyHold {
   }
 
   async #unmark(): Promise<void> {
-    while (this.#clock !== null && this.#importing !== undefined && (await this.mark(undefined)) !== null)
-      if (this.#clock !== null) await sleep(this.#clock, RETRY_MS);
+    while (this.#host !== null && this.#importing !== undefined && (await this.mark(undefined)) !== null)
+      if (this.#host !== null) await sleep(this.#host.clock, RETRY_MS);
     this.#isUnmarking = false;
   }
 
   /** Without `only`, it concerns all keys. Resolves when no node lets a client in unasked, with null, or with an error. */
   async begin({ only, admitsScripts }: Pick<RestoreRequest, "only" | "admitsScripts">): Promise<string | null> {
-    const [setting, clock] = [this.#setting, this.#clock];
+    const [setting, host] = [this.#setting, this.#host];
     assert(setting !== null, "only an open node keeps clients out");
     const problem = await setting.update((state) =>
       isOfOtherKeys(state, only)
         ? "ERR a restore of other keys has begun meanwhile"
         : { isHeld: true, only, admitsScripts },
     );
-    if (problem === null && clock !== null)
-      await new Promise((resolve) => runTask(clock, setting.outlastLeases(), resolve));
-    return problem;
+    if (problem !== null || host === null) return problem;
+    // From then on, whichever group a node asks for its lease tells it of the hold.
+    const isInAllGroups = await new Promise((resolve) =>
+      setting.compare((answered) => !majoritiesOf(host, setting.isKnown, answered).includes(false), resolve),
+    );
+    if (!isInAllGroups) return "NOQUORUM a restore needs a majority of each group";
+    await new Promise((resolve) => runTask(host.clock, setting.outlastLeases(), resolve));
+    return null;
   }
 
   /** With `only`, a hold of other keys stays. Resolves with null or an error. */

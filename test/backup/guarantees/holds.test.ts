@@ -1,12 +1,13 @@
 // Goal: a restore holds its own keys at every node, also against scripts, and disturbs no user of other keys.
 // Method: real nodes in this process, whose restore stops before its first write; and one node on virtual time.
 import { join } from "node:path";
+import { setImmediate } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { connect, loadConfig, openServer } from "../../../src/index.ts";
-import { KeyHold } from "../../../src/services/backup/restore-hold.ts";
+import { type HoldHost, KeyHold } from "../../../src/services/backup/restore-hold.ts";
 import { encodeMessage } from "../../../src/services/common/node-message.ts";
-import type { SettingHost } from "../../../src/services/common/shared-setting.ts";
+import type { Answers } from "../../../src/services/common/node-calls.ts";
 import { VirtualClock, VirtualTime } from "../../../src/sim/virtual-time.ts";
 import { PortsTarget } from "../../../src/tools/transfer/backup/ports-target.ts";
 import type { ReplySink } from "../../../src/values/keys.ts";
@@ -34,7 +35,7 @@ async function start() {
   await server.node.set("a:key", "saved");
   await backup(cluster, from);
   await openClient(port).must("MSET", "a:key", "wrong", "a:later", "wrong");
-  return { cluster, from, port };
+  return { cluster, server, from, port };
 }
 
 it("lets BullMQ and a lock run through the restore of another prefix", { tags: "slow" }, async () => {
@@ -94,25 +95,40 @@ it("keeps scripts, lists, waits and transactions from the held keys only", { tag
   expect(await client.must("GET", "a:key")).toBe("saved");
 });
 
-/** A node of three, whose peers pass nothing on, and whose strong reads the test answers. */
+const GROUPS = [
+  ["n1", "n2", "n3"],
+  ["n4", "n5", "n6"],
+];
+
+/** The node n4, to which its peers pass nothing on. The test answers its strong reads, and `peers` its questions. */
 async function lonelyNode() {
   const time = new VirtualTime();
   const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
   const reads: ReplySink[] = [];
+  const peers = new Map<string, Uint8Array>();
   const service = {
     isCutOff: false,
+    isJoined: true,
     stats: () => ({ state: "serving", mode: "voter" }),
-    isReachable: () => false,
+    isReachable: () => true,
     read: (_key: string, sink: ReplySink) => reads.push(sink),
+    write: (_key: string, _set: unknown, sink: ReplySink) => sink.onWrite(0, { status: "ok" } as never),
   };
   const calls = {
     serveTask: () => undefined,
-    ask: (...all: unknown[]) =>
-      clock.defer(() => (all.at(-1) as (got: Map<string, never>) => void)(new Map<string, never>())),
+    ask: (...all: unknown[]) => clock.defer(() => (all.at(-1) as (got: Answers) => void)(peers)),
+  };
+  const layout = {
+    groups: GROUPS,
+    ranges: [{ group: 0 }, { group: 1 }],
+    membersOf: (group: number) => GROUPS[group],
+    holdsAllKeys: () => false,
   };
   const hold = new KeyHold();
   const pass = (ms: number): void => time.runUntil(time.nowUs + 1000 * ms);
-  const opening = hold.open({ clock, service, calls, others: () => ["n1", "n2"] } as unknown as SettingHost);
+  const others = (): string[] => GROUPS.flat().filter((node) => node !== "n4");
+  const host = { clock, service, calls, layout, others, config: { nodeId: "n4" } };
+  const opening = hold.open(host as unknown as HoldHost);
   pass(1);
   await opening;
   const answer = (value: Uint8Array): void => {
@@ -120,9 +136,10 @@ async function lonelyNode() {
   };
   answer(new Uint8Array(0));
   const fail = (): void => reads.shift()?.onRead(0, { status: "not-applied" } as never);
-  return { hold, service, pass, answer, fail };
+  return { hold, service, peers, pass, answer, fail };
 }
 
+const NONE = encodeMessage({ generation: 0 });
 const HELD = encodeMessage({ generation: 1, value: { isHeld: true } });
 
 it("asks for the hold after a time without answers, and takes no old answer for a new one", async () => {
@@ -146,4 +163,56 @@ it("stops asking while it is cut off, and asks again when it has found its peers
   expect(hold.isAsking).toBe(false);
   service.isCutOff = false;
   expect(hold.isAsking).toBe(true);
+});
+
+it("serves no key while it reaches no majority of any group, however long that takes", async () => {
+  const { hold, peers, pass } = await lonelyNode();
+  peers.set("n1", NONE).set("n5", encodeMessage({ generation: 0, isBlank: true }));
+  pass(3000);
+  expect(hold.isAsking).toBe(true);
+  pass(10_000);
+  expect([hold.isAsking, hold.isUnconfirmed]).toEqual([false, true]);
+  peers.set("n6", HELD);
+  pass(500);
+  expect([hold.isAsking, hold.isUnconfirmed, hold.isHeld]).toEqual([false, false, true]);
+});
+
+it("serves without a pause when the group of the hold is lost, as long as another one answers", async () => {
+  const { hold, peers, pass, fail } = await lonelyNode();
+  peers.set("n5", NONE);
+  for (let ms = 0; ms < 10_000; ms += 100) {
+    pass(100);
+    if (ms > 5000) fail();
+    expect([hold.isAsking, hold.isUnconfirmed]).toEqual([false, false]);
+  }
+});
+
+it.each([
+  [["n1", "n2", "n3"], "NOQUORUM a restore needs a majority of each group"],
+  [["n1", "n5", "n6"], "NOQUORUM a restore needs a majority of each group"],
+  [["n1", "n2", "n5"], null],
+])("begins a restore only when a majority of each group has its hold: %j", async (nodes, problem) => {
+  const { hold, peers, pass, answer } = await lonelyNode();
+  let result: string | null | undefined;
+  void hold.begin({}).then((one) => (result = one));
+  for (const node of nodes) peers.set(node, encodeMessage({ generation: 1 }));
+  for (let steps = 0; steps < 100 && result === undefined; steps++) {
+    answer(new Uint8Array(0));
+    pass(100);
+    await setImmediate();
+  }
+  expect(result).toBe(problem);
+});
+
+it("refuses keys at each entrance of a node that cannot know of a hold", { tags: "slow" }, async () => {
+  const { server, port } = await start();
+  const client = openClient(port);
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(KeyHold.prototype, "isConfirmed", "get").mockReturnValue(false);
+  vi.spyOn(KeyHold.prototype, "isUnconfirmed", "get").mockReturnValue(true);
+  for (const line of ["GET a:key", "KEYS *", "SCAN 0", "DBSIZE", "FLUSHALL", "EVAL return 0", "FCALL any 0"])
+    await expect(client.must(...line.split(" ")), line).rejects.toThrow("NOQUORUM");
+  for (const line of ["PING", "TIME", "SCRIPT LOAD return", "INFO server"]) await client.must(...line.split(" "));
+  await expect(server.node.set("a:key", "new")).rejects.toMatchObject({ code: "NOQUORUM", outcome: "not-applied" });
+  await expect(server.node.get("a:key")).rejects.toMatchObject({ code: "NOQUORUM" });
 });

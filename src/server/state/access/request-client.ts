@@ -7,6 +7,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Denial } from "../../../redis/access/rights.ts";
 import type { Command } from "../../../redis/plans/command-table.ts";
 import { TextArguments } from "../../../redis/resp/stored-arguments.ts";
+import { CUT_OFF } from "../../../replica/loop/requests.ts";
 import type { ClientLine } from "../../../services/hosted-node.ts";
 import type { AnyClient } from "../client.ts";
 import type { Obstacle } from "../command-gate.ts";
@@ -21,6 +22,7 @@ const REFUSALS: Readonly<Record<Obstacle, AccessRefusal>> = {
   "users unknown": RECOVERING,
   recovering: RECOVERING,
   "no groups": { code: "LOADING", message: "the node has not got the map of its cluster yet; try again later" },
+  "cut off": { code: "NOQUORUM", message: CUT_OFF.message },
   restoring: RESTORING,
   paused: { code: "BUSY", message: "an operator has paused the clients (CLIENT PAUSE); try again later" },
 };
