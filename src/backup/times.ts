@@ -3,7 +3,7 @@
 const MONTHS = ["jan", "feb", "mar", "apr", "may", "jun", "jul", "aug", "sep", "oct", "nov", "dec"];
 const WEEKDAY = "(?:(?:mon|tue|wed|thu|fri|sat|sun),? +)?";
 const MONTH = `(?<month>${MONTHS.join("|")})`;
-const TIME = String.raw`(?<time>\d\d:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)`;
+const TIME = String.raw`(?<hour>\d\d)(?<rest>:\d\d(?::\d\d(?:[.,]\d{1,9})?)?)(?: (?<half>AM|PM))?`;
 /** Abbreviations such as CST stand for several zones, so they count only as a comment behind an offset. */
 const OFFSET = String.raw`(?:UTC|GMT)?(?<sign>[+-])(?<hours>\d\d|\d(?!\d))(?::?(?<minutes>\d\d))?(?: [a-z]{3,5})?`;
 const ZONE = String.raw`(?:Z|UTC|GMT|${OFFSET})(?<region>\[[\w/+-]+\])?`;
@@ -13,8 +13,9 @@ const FORMS = [
   String.raw`${WEEKDAY}(?<year>\d{4})[-/](?<month>\d\d)[-/](?<day>\d\d)[T ]${TIME} ?${ZONE}`,
   // HTTP, mail, the logs of Redis and of web servers
   String.raw`${WEEKDAY}(?<day>\d\d?)[ /]${MONTH}[ /](?<year>\d{4})[ :]${TIME} ?${ZONE}`,
-  // date(1)
+  // date(1), in American and in British English
   String.raw`${WEEKDAY}${MONTH} +(?<day>\d\d?) ${TIME} ${ZONE} (?<year>\d{4})`,
+  String.raw`${WEEKDAY}(?<day>\d\d?) ${MONTH} ${TIME} ${ZONE} (?<year>\d{4})`,
   // git, Date.prototype.toString
   String.raw`${WEEKDAY}${MONTH} +(?<day>\d\d?) (?:${TIME} (?<year>\d{4})|(?<year>\d{4}) ${TIME}) ${ZONE}(?: \([^()]*\))?`,
 ].map((form) => new RegExp(`^${form}$`, "i"));
@@ -30,15 +31,17 @@ export type Before = number | { readonly name: string };
 
 /** Null: no valid time. One without a zone is none, because a machine in another zone than its operator would take another backup. */
 export function parseBefore(given: string): Before | null {
-  const text = given.trim();
+  const text = given.trim().replace(/^\[(.*)\]$/, "$1"); // web servers put brackets around it
   const name = NAME.exec(text)?.[1];
   if (name !== undefined) return { name };
   const parts = FORMS.map((form) => form.exec(text)?.groups).find((groups) => groups !== undefined);
   if (parts === undefined) return null;
-  const { year, month = "", day = "", time, sign, hours = "", minutes = "00", region = "" } = parts;
+  const { year, month = "", day = "", hour, rest, half, sign, hours = "", minutes = "00", region = "" } = parts;
   const two = (digits: string): string => digits.padStart(2, "0");
   const date = `${year}-${two(month.length === 2 ? month : String(MONTHS.indexOf(month.toLowerCase()) + 1))}-${two(day)}`;
-  const iso = `${date}T${time}${sign === undefined ? "Z" : `${sign}${two(hours)}:${minutes}`}`;
+  if (half !== undefined && (Number(hour) < 1 || Number(hour) > 12)) return null;
+  const ofDay = half === undefined ? hour : two(String((Number(hour) % 12) + (/pm/i.test(half) ? 12 : 0)));
+  const iso = `${date}T${ofDay}${rest}${sign === undefined ? "Z" : `${sign}${two(hours)}:${minutes}`}`;
   try {
     return (region === "" ? Temporal.Instant.from(iso) : Temporal.ZonedDateTime.from(iso + region)).epochMilliseconds;
   } catch (error) {

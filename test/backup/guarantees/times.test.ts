@@ -13,6 +13,7 @@ function printed(second: number, minutes: number): string[] {
   const [weekday, date, month, year] = local.toUTCString().replace(",", "").split(" ");
   const hours = `${minutes < 0 ? "-" : "+"}${two(Math.floor(Math.abs(minutes) / 60))}`;
   const rest = two(Math.abs(minutes) % 60);
+  const half = `${two(local.getUTCHours() % 12 || 12)}${time.slice(2)} ${local.getUTCHours() < 12 ? "AM" : "PM"}`;
   const utc = new Date(1000 * second);
   return [
     `${day}T${time}${hours}:${rest}`,
@@ -24,6 +25,10 @@ function printed(second: number, minutes: number): string[] {
     `${weekday} ${month} ${Number(date)} ${time} ${year} ${hours}${rest}`,
     `${weekday} ${month}  ${Number(date)} ${time} ${hours}${rest} ${year}`,
     `${weekday} ${month} ${date} ${year} ${time} GMT${hours}${rest} (Some Time)`,
+    `${weekday} ${month} ${date} ${half} ${hours}${rest} ${year}`,
+    `${weekday} ${date} ${month} ${year} ${half} ${hours}${rest}`,
+    `${weekday} ${date} ${month} ${time} ${hours}${rest} ${year}`,
+    `[${date}/${month}/${year}:${time} ${hours}${rest}]`,
     ` ${utc.toISOString().toLowerCase()}\r\n`,
     `${utc.toISOString().slice(0, 19).replace("T", " ")} GMT`,
     utc.toUTCString(),
@@ -58,6 +63,8 @@ it("gives a time or null for any damaged text", async () => {
 it.each([
   "",
   "2027-01-31",
+  "Sun Jan 31 14:05:30 PM UTC 2027",
+  "2027-01-31 02:05:30 +01 PM",
   "2027-01-31 14:05",
   "2027-01-31 14:05 CST",
   "2027-02-30T14:05Z",
