@@ -53,12 +53,21 @@ export interface HoldHost extends SettingHost {
   readonly layout: Pick<KnownMap, "groups" | "ranges" | "membersOf" | "holdsAllKeys">;
 }
 
+/** The members of each group with keys. */
+function groupsOf(layout: HoldHost["layout"]): (readonly string[])[] {
+  return Array.from(new Set(layout.ranges.map(({ group }) => group)), (group) => layout.membersOf(group));
+}
+
 /** For each group with keys, whether these nodes are a majority of it. This node counts if it `knows` the state. */
 function majoritiesOf({ config, layout }: HoldHost, knows: boolean, others: ReadonlySet<string>): boolean[] {
   const counts = (node: string): boolean => (node === config.nodeId ? knows : others.has(node));
-  return [...new Set(layout.ranges.map(({ group }) => group))]
-    .map((group) => layout.membersOf(group))
-    .map((members) => 2 * members.filter(counts).length > members.length);
+  return groupsOf(layout).map((members) => 2 * members.filter(counts).length > members.length);
+}
+
+/** The other members of one group with keys: of this node's, if it has any. */
+function usualWitnesses({ config: { nodeId }, layout }: HoldHost): readonly string[] {
+  const groups = groupsOf(layout);
+  return (groups.find((members) => members.includes(nodeId)) ?? groups[0] ?? []).filter((node) => node !== nodeId);
 }
 
 /** True if the node passes no key on to others, and refuses each one at once. */
@@ -115,6 +124,7 @@ export class KeyHold {
     if (this.#host === null) return;
     // Any group is enough, so the loss of one does not stop the keys of the others.
     this.#lease = setting.newLease(this.#patienceMs, () => this.onAnswer(), {
+      usual: () => usualWitnesses(host),
       areEnough: (answered) => majoritiesOf(host, setting.isKnown, answered).includes(true),
       areAway: () => host.service.isCutOff || !host.service.isJoined,
     });
@@ -199,7 +209,11 @@ export class KeyHold {
     if (problem !== null || host === null) return problem;
     // From then on, whichever group a node asks for its lease tells it of the hold.
     const isInAllGroups = await new Promise((resolve) =>
-      setting.compare((answered) => !majoritiesOf(host, setting.isKnown, answered).includes(false), resolve),
+      setting.compare(
+        host.others(),
+        (answered) => !majoritiesOf(host, setting.isKnown, answered).includes(false),
+        resolve,
+      ),
     );
     if (!isInAllGroups) return "NOQUORUM a restore needs a majority of each group";
     await new Promise((resolve) => runTask(host.clock, setting.outlastLeases(), resolve));

@@ -134,9 +134,10 @@ async function lonelyNode() {
   const answer = (value: Uint8Array): void => {
     for (const sink of reads.splice(0)) sink.onRead(0, { status: "ok", value } as ReadOutcome);
   };
+  pass(1);
   answer(new Uint8Array(0));
   const fail = (): void => reads.shift()?.onRead(0, { status: "not-applied" } as never);
-  return { hold, service, peers, pass, answer, fail };
+  return { hold, service, reads, peers, pass, answer, fail };
 }
 
 const NONE = encodeMessage({ generation: 0 });
@@ -177,12 +178,18 @@ it("serves no key while it reaches no majority of any group, however long that t
   expect([hold.isAsking, hold.isUnconfirmed, hold.isHeld]).toEqual([false, false, true]);
 });
 
-it("serves without a pause when the group of the hold is lost, as long as another one answers", async () => {
-  const { hold, peers, pass, fail } = await lonelyNode();
+it("keeps its lease without reads, so that idle disks rest", async () => {
+  const { hold, reads, peers, pass } = await lonelyNode();
   peers.set("n5", NONE);
+  pass(10_000);
+  expect([hold.isAsking, hold.isUnconfirmed, reads.length]).toEqual([false, false, 0]);
+});
+
+it("serves without a pause when its own group is lost, as long as another one answers", async () => {
+  const { hold, peers, pass } = await lonelyNode();
+  peers.set("n1", NONE).set("n2", NONE);
   for (let ms = 0; ms < 10_000; ms += 100) {
     pass(100);
-    if (ms > 5000) fail();
     expect([hold.isAsking, hold.isUnconfirmed]).toEqual([false, false]);
   }
 });
