@@ -12,15 +12,11 @@ import { KINDS } from "../values/content.ts";
 import { NO_FIELDS, readFields, writeFields } from "../values/transaction-fields.ts";
 import { isPurpose } from "../values/purpose.ts";
 
-/**
- * The outcome repeats the `number` of its operation. "read-past" is a "read-entry" for any state that the key once had (C7).
- * Only a node of 0.9.0 sends "read", until it knows its level. "read-outcome" lacks the kind, the stamp and the fields of
- * transactions.
- */
+/** The outcome repeats the `number` of its operation. "read-past" is a "read-entry" for any state that the key once had (C7). */
 export type KeyCall =
-  | { readonly type: "read" | "read-entry" | "read-past"; readonly number: number; readonly key: Key }
+  | { readonly type: "read-entry" | "read-past"; readonly number: number; readonly key: Key }
   | { readonly type: "write"; readonly number: number; readonly key: Key; readonly operation: AnyOperation }
-  | { readonly type: "read-outcome" | "entry-outcome"; readonly number: number; readonly outcome: ReadOutcome }
+  | { readonly type: "entry-outcome"; readonly number: number; readonly outcome: ReadOutcome }
   | { readonly type: "write-outcome"; readonly number: number; readonly outcome: WriteOutcome }
   | LevelCall;
 
@@ -32,16 +28,16 @@ export interface LevelCall {
 
 /** Part of the wire format: append only. */
 const TYPES = [
-  "read",
+  "retired",
   "write",
-  "read-outcome",
+  "retired",
   "write-outcome",
   "read-entry",
   "entry-outcome",
   "supports",
   "has-level",
   "read-past",
-] as const satisfies readonly KeyCall["type"][];
+] as const satisfies readonly (KeyCall["type"] | "retired")[];
 
 /** The purpose of a write travels before it, as "supports" with a number that is below all levels. */
 export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
@@ -50,7 +46,6 @@ export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
   writeChoice(out, TYPES, call.type);
   out.varint(call.number);
   switch (call.type) {
-    case "read":
     case "read-entry":
     case "read-past":
       out.latin1(call.key);
@@ -58,9 +53,6 @@ export function encodeKeyCall(out: ByteWriter, call: KeyCall): void {
     case "write":
       out.latin1(call.key);
       writeWithoutPurpose(out, call.operation);
-      return;
-    case "read-outcome":
-      writeRead(out, call.outcome);
       return;
     case "entry-outcome":
       writeRead(out, call.outcome);
@@ -85,6 +77,7 @@ export function decodeKeyCalls(reader: ByteReader): readonly KeyCall[] {
   const calls: KeyCall[] = [];
   while (reader.remaining > 0 && !reader.failed) {
     const type = readChoice(reader, TYPES);
+    if (type === "retired") return [];
     const [call, last] = [decodeFields(reader, type, reader.varint()), calls.at(-1)];
     if (call.type === "write" && last?.type === "supports" && last.number > 0 && isPurpose(last.number))
       calls[calls.length - 1] = { ...call, operation: { ...call.operation, purpose: last.number } };
@@ -95,7 +88,6 @@ export function decodeKeyCalls(reader: ByteReader): readonly KeyCall[] {
 
 function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number): KeyCall {
   switch (type) {
-    case "read":
     case "read-entry":
     case "read-past":
       return { type, number, key: readDataKey(reader) };
@@ -103,8 +95,6 @@ function decodeFields(reader: ByteReader, type: KeyCall["type"], number: number)
       const key = readDataKey(reader);
       return { type, number, key, operation: readOperation(reader) };
     }
-    case "read-outcome":
-      return { type, number, outcome: readRead(reader) };
     case "entry-outcome":
       return { type, number, outcome: readEntryOutcome(reader) };
     case "supports":

@@ -25,17 +25,10 @@ export interface KeyHostParts {
 interface Caller {
   readonly node: string;
   readonly number: number;
-  readonly type: KeyRequest["type"];
 }
 
 /** Interval for trying again to send outcomes that no connection could take. */
 const REPEAT_TICKS = 10;
-
-const BELOW_LEVEL: ReadOutcome = {
-  status: "refused",
-  code: "LOADING",
-  message: "this node has not learned yet that the cluster was upgraded; repeat the read",
-};
 
 export class KeyHost implements ReplySink {
   readonly isRemote = true;
@@ -58,18 +51,15 @@ export class KeyHost implements ReplySink {
 
   serve(node: string, request: KeyRequest): void {
     const tag = this.#freeTags.pop() ?? this.#callers.length;
-    this.#callers[tag] = { node, number: request.number, type: request.type };
+    this.#callers[tag] = { node, number: request.number };
     if (request.type !== "write")
       this.#parts.keys.read(request.key, this, tag, request.type === "read-past" ? "past" : "strong");
     else this.#parts.keys.write(request.key, request.operation, this, tag);
   }
 
   onRead(tag: number, outcome: ReadOutcome): void {
-    const { node, number, type } = this.#take(tag);
-    const needsEntry =
-      outcome.status === "ok" && (outcome.kind !== "string" || outcome.transactions.intents.length > 0);
-    if (type !== "read") this.#answer(node, { type: "entry-outcome", number, outcome });
-    else this.#answer(node, { type: "read-outcome", number, outcome: needsEntry ? BELOW_LEVEL : outcome });
+    const { node, number } = this.#take(tag);
+    this.#answer(node, { type: "entry-outcome", number, outcome });
   }
 
   onWrite(tag: number, outcome: WriteOutcome): void {

@@ -24,9 +24,9 @@ const found = fc
   })
   .map(plainRead);
 const anyCall: fc.Arbitrary<KeyCall> = fc.oneof(
-  fc.record({ type: fc.constant("read" as const), number, key }),
+  fc.record({ type: fc.constantFrom("read-entry" as const, "read-past" as const), number, key }),
   fc.record({ type: fc.constant("write" as const), number, key, operation }),
-  fc.record({ type: fc.constant("read-outcome" as const), number, outcome: fc.oneof(found, refused) }),
+  fc.record({ type: fc.constant("entry-outcome" as const), number, outcome: fc.oneof(found, refused) }),
   fc.record({ type: fc.constant("write-outcome" as const), number, outcome }),
 );
 

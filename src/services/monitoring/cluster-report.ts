@@ -207,9 +207,6 @@ export interface DiskReport {
 
 /** One node's own answer. */
 export interface NodeReport extends NodeCondition {
-  /** A node of 0.9.0 takes no order to replace a machine, or to move slots, unless all nodes report these. */
-  readonly followsMap: true;
-  readonly movesSlots: true;
   readonly uptimeMs: number;
   /** Processor time per second in the last second: 1 = one whole processor. */
   readonly processorLoad: number;

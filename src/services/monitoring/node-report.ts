@@ -10,8 +10,6 @@ export function nodeReport(node: ReportedNode): NodeReport {
   const stats = service.stats();
   return {
     ...replicaStatus(node),
-    followsMap: true,
-    movesSlots: true,
     uptimeMs: vitals.uptimeMs,
     processorLoad: vitals.load.processorLoad,
     ...vitals.countClients(),
