@@ -404,6 +404,7 @@ export const holderOnCopy = scenario(
     const apart = ["n2", "n4", "n5"].flatMap((id) => cut(id, "n3"));
     scene.stops = />n3 verdict|inquiry/;
     scene.answerOf(scene.commit("n1"));
+    scene.stop("n3");
     const startOnCopy = scene.copyFiles("n3");
     scene.stops = null;
     scene.restart("n3");

@@ -199,6 +199,15 @@ export class JointScene extends NodesScene {
     this.#reopen(id);
   }
 
+  /** Closes the node in good order, and ends its process. */
+  stop(id: string): void {
+    const host = this.host(id);
+    let isClosed = false;
+    this.enter(host, (node) => node.close(() => (isClosed = true)));
+    this.until(`${id} is closed`, () => isClosed);
+    this.kill(host);
+  }
+
   /** Copies the files of a node. Returns a function that starts the node on that copy, which it recognizes as one. */
   copyFiles(id: string): () => void {
     const host = this.host(id);
