@@ -133,17 +133,17 @@ export class KeyHold {
 
   /** True if the node knows of each hold. */
   get isConfirmed(): boolean {
-    return this.#lease?.isValid() !== false;
+    return this.#lease?.isValid() !== false || this.#setting?.isOnlyCopy === true;
   }
 
   /** True while the node may have missed a hold, and asks for it (C53). Calls on keys must wait then. */
   get isAsking(): boolean {
-    return this.#lease?.doubt === "asking";
+    return !this.isConfirmed && this.#lease?.doubt === "asking";
   }
 
   /** True if it has got no answer. Calls on keys must be refused then, unless its replicas do that, with their own reason. */
   get isUnconfirmed(): boolean {
-    return this.#lease?.doubt === "refused" && this.#host !== null && !refusesAllKeys(this.#host);
+    return !this.isConfirmed && this.#lease?.doubt === "refused" && this.#host !== null && !refusesAllKeys(this.#host);
   }
 
   /** Waits while `isAsking`. */

@@ -154,6 +154,19 @@ it("asks for the hold after a time without answers, and takes no old answer for 
   expect([hold.isAsking, hold.isHeld]).toEqual([false, true]);
 });
 
+it("lets no command wait at a single node, neither at its start nor after a stall", async () => {
+  const time = new VirtualTime();
+  const clock = new VirtualClock(time, { enter: (run) => run() }, { wallOffsetMs: 0 });
+  const service = { stats: () => ({ state: "serving", mode: "voter" }) };
+  const hold = new KeyHold();
+  const opening = hold.open({ clock, service, calls: { serveTask: vi.fn() }, others: () => [] } as unknown as HoldHost);
+  time.runUntil(time.nowUs + 1000);
+  await opening;
+  expect(hold.isAsking).toBe(false);
+  vi.spyOn(clock, "wallMs").mockReturnValue(clock.wallMs() + 60_000);
+  expect([hold.isAsking, hold.isUnconfirmed]).toEqual([false, false]);
+});
+
 it("stops asking while it is cut off, and asks again when it has found its peers", async () => {
   const { hold, service, pass, fail } = await lonelyNode();
   pass(3000);
