@@ -1,7 +1,8 @@
 /**
  * Goal: in steady state, writes cause no changes of file system metadata (D1). No file is opened, created, resized,
- * renamed or removed, and no directory is flushed. Method: strace records the system calls of a process that puts,
- * between two words that it writes to stderr. Without strace the tests are skipped, and their name says so.
+ * renamed or removed, and no directory is flushed. Only the mark of D47 is, by a thread that writes nothing. Method: strace
+ * records the system calls of a process that puts, between two words that it writes to stderr. Without strace the tests are
+ * skipped, and their name says so.
  */
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
@@ -25,9 +26,9 @@ const note = traces ? "" : " (skipped: strace is missing or not permitted)";
 const directory = directoryOfFile();
 
 /** The system calls between the two words, each with its line of the trace. */
-function traceSteadyPuts(): readonly { readonly name: string; readonly line: string }[] {
+function traceSteadyPuts(): readonly { readonly thread: string; readonly name: string; readonly line: string }[] {
   const log = join(directory, "trace");
-  const tracer = ["-f", "-qq", "-s", "100", "-o", log, "-e", "signal=none", "-e", `trace=${METADATA},${DATA}`];
+  const tracer = ["-f", "-y", "-qq", "-s", "100", "-o", log, "-e", "signal=none", "-e", `trace=${METADATA},${DATA}`];
   const ended = spawnSync("strace", [...tracer, process.execPath, CHILD, "steady puts", join(directory, "data")]);
   expect(ended.stderr.toString()).toBe("steady begins\nsteady ends\n");
   expect(ended.status).toBe(0);
@@ -37,8 +38,8 @@ function traceSteadyPuts(): readonly { readonly name: string; readonly line: str
   expect(begin).toBeGreaterThan(0);
   expect(end).toBeGreaterThan(begin);
   return lines.slice(begin + 1, end).flatMap((line) => {
-    const name = /^\d+\s+(\w+)\(/.exec(line)?.[1];
-    return name === undefined ? [] : [{ name, line }];
+    const [, thread, name] = /^(\d+)\s+(\w+)\(/.exec(line) ?? [];
+    return thread === undefined || name === undefined ? [] : [{ thread, name, line }];
   });
 }
 
@@ -46,7 +47,11 @@ describe.skipIf(!traces)(`system calls of the write path${note}`, () => {
   it("are only writes and flushes, about one of each per put", () => {
     const calls = traceSteadyPuts();
     const metadata = METADATA.split(",");
-    expect(calls.filter((call) => metadata.includes(call.name)).map((call) => call.line)).toEqual([]);
+    const writers = new Set(calls.filter((call) => !metadata.includes(call.name)).map((call) => call.thread));
+    const changes = calls.filter(
+      ({ thread, line }) => writers.has(thread) || !/ (renameat2?|fsync)\(\d+<[^>]*\.mark>/.test(line),
+    );
+    expect(changes.filter((call) => metadata.includes(call.name)).map((call) => call.line)).toEqual([]);
     const count = (names: readonly string[]): number => calls.filter((call) => names.includes(call.name)).length;
     const writes = count(["pwrite64", "pwritev", "pwritev2"]);
     const flushes = count(["fdatasync"]);
