@@ -39,6 +39,7 @@ function traceSteadyPuts(): readonly { readonly thread: string; readonly name: s
   expect(end).toBeGreaterThan(begin);
   return lines.slice(begin + 1, end).flatMap((line) => {
     const [, thread, name] = /^(\d+)\s+(\w+)\(/.exec(line) ?? [];
+    if (line.includes('"/sys/devices/system/cpu/')) return []; // V8 reads this when its threads first meet at a lock
     return thread === undefined || name === undefined ? [] : [{ thread, name, line }];
   });
 }
