@@ -67,17 +67,23 @@ export function isSmallOfCluster(key: Key, bytes: number): boolean {
 
 /** A promise writes the accepted entry again, and the chosen entry too if that is not on the disk yet. */
 export function hasSpaceToPromise(context: Context, instance: KeyInstance): boolean {
-  const { acceptedEntry, chosen } = instance.plog;
+  return hasSpaceToAccept(context, instance, instance.plog.acceptedEntry);
+}
+
+export function hasSpaceToAccept(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
   return (
-    hasSpaceFor(context, instance, acceptedEntry) && (!instance.baseUnsaved || hasSpaceFor(context, instance, chosen))
+    hasSpaceInVote(context, instance, entry) &&
+    (!instance.baseUnsaved || hasSpaceInVote(context, instance, instance.plog.chosen))
   );
 }
 
-export function hasSpaceToAccept(context: Context, instance: KeyInstance, entry: Entry): boolean {
-  return (
-    hasSpaceFor(context, instance, entry) &&
-    (!instance.baseUnsaved || hasSpaceFor(context, instance, instance.plog.chosen))
-  );
+/**
+ * If a needed replica refused a value that was under way when the stores filled, nobody could read or delete its key. So a
+ * small one counts like a promise there. Proposers begin no new ones while their group is full.
+ */
+function hasSpaceInVote(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
+  const isLikePromise = entry !== null && context.space.isNeeded && sizeOf(entry) <= MAX_SMALL_BYTES;
+  return hasSpaceFor(context, instance, isLikePromise ? null : entry);
 }
 
 /** Writes the state of the undecided position. The record proves that the entry below was chosen (P4, P13). */

@@ -3,8 +3,12 @@ import { describe, expect, it } from "vitest";
 import { RETRY_TIMEOUT, RECOVER_TICKS, set, Scenario, WALL_MS } from "../verification/model/scenario.ts";
 import { PURPOSE } from "../../src/values/purpose.ts";
 import type { Context } from "../../src/paxos/context.ts";
+import { MAX_SMALL_BYTES } from "../../src/paxos/learner.ts";
 import type { SpaceLevel } from "../../src/paxos/space/state.ts";
 import { ENOUGH, FULL, LOW, setSpace } from "../verification/model/space.ts";
+
+/** The reserve of a needed replica would take a smaller value. */
+const LARGE = "a".repeat(MAX_SMALL_BYTES);
 
 function needLackingPeer(context: Context, group: SpaceLevel): void {
   setSpace(context, { group, need: "needs-lacking-peer" });
@@ -62,7 +66,7 @@ describe("a replica", () => {
     const scenario = new Scenario();
     const { context } = scenario.replica(2);
     setSpace(context, FULL);
-    scenario.invoke(0, set("a"));
+    scenario.invoke(0, set(LARGE));
     scenario.run();
     const roomy = scenario.replica(0).context;
     needLackingPeer(roomy, "full");
@@ -110,7 +114,7 @@ describe("a replica", () => {
       const scenario = new Scenario();
       const [roomy, full] = [scenario.replica(0).context, scenario.replica(2).context];
       setSpace(full, FULL);
-      scenario.invoke(0, set("a", { expiryMs: WALL_MS + 5 }));
+      scenario.invoke(0, set(LARGE, { expiryMs: WALL_MS + 5 }));
       scenario.run();
       needLackingPeer(roomy, "full");
       setSpace(full, { ...FULL, need: "needs-this" });

@@ -22,7 +22,7 @@ export type SpaceLevel = "enough" | "low" | "full" | "no-memory";
  * - "open": it takes values at once, so that those under way can be decided.
  * - "saved": the peers decide without it. Promises and new keys would use the reserve up before anyone needs it, so they
  *   wait for a repeated Prepare.
- * - "used-up": it is needed, but takes no value any more.
+ * - "used-up": it is needed, but takes only the small values that its votes need.
  */
 export type Reserve = "untouched" | "open" | "saved" | "used-up";
 

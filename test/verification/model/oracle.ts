@@ -8,6 +8,7 @@ import { hashKey } from "../../../src/base/hash.ts";
 import { type Ballot, compareBallots, isBallot, isFastBallot, NO_BALLOT } from "../../../src/paxos/ballot.ts";
 import type { Effects, Envelope } from "../../../src/paxos/effects.ts";
 import { type Entry, GENESIS, type RequestId, requestsOf } from "../../../src/paxos/entry.ts";
+import { MAX_SMALL_BYTES } from "../../../src/paxos/learner.ts";
 import type { KeyInstance } from "../../../src/paxos/key-instance.ts";
 import type { Operation, ReadOutcome, WriteOutcome } from "../../../src/values/operation.ts";
 import { countVotes, majorityOf } from "../../../src/paxos/quorum.ts";
@@ -150,7 +151,9 @@ export class Oracle implements Observer {
       this.#checked.set(name, chosen.position);
     }
     for (const write of effects.persist) {
-      if (!replica.context.space.hasEnough && write.entry !== null && !write.entry.tombstone) {
+      const { hasEnough, isNeeded } = replica.context.space;
+      if (hasEnough || write.entry === null || write.entry.tombstone) continue;
+      if (!isNeeded || write.entry.bytes.length > MAX_SMALL_BYTES) {
         this.#fail(`D12: ${where} writes a value at position ${write.position} while the disk is full`);
       }
     }

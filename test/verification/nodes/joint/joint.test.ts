@@ -16,6 +16,7 @@ import { visitLoaded } from "../../../../src/storage/loaded-key.ts";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { Words } from "../connections/server.ts";
+import { fillAbruptly } from "./full-store.ts";
 import { A, AMPLE_MS, B, C, inScene, JointScene, overwrites, textOf, writes } from "./scene.ts";
 import { msetOf, Stream } from "./stream.ts";
 
@@ -175,6 +176,25 @@ describe("while a member cannot report what it has settled", () => {
       3,
       { capacityBytes: 16 << 20 },
     );
+  });
+});
+
+describe("a full replica that lacks the small value of a key", () => {
+  it.each([0, AMPLE_MS])("votes on that key when a member dies %i ms after its write (D12)", (ms) => {
+    withServers((scene) => {
+      scene.set("n1", A, "old");
+      scene.run(2 * AMPLE_MS);
+      fillAbruptly(scene.host("n2"), 0);
+      scene.run(AMPLE_MS);
+      scene.set("n1", A, "new");
+      scene.run(ms);
+      fillAbruptly(scene.host("n3"), 0);
+      scene.kill(scene.host("n1"));
+      scene.run(2 * AMPLE_MS);
+      expect(scene.get("n2", A)).toBe("new");
+      expect(scene.answerOf(scene.command("n3", "DEL", "a"))).toBe("1");
+      expect(scene.get("n2", A)).toBe("absent");
+    });
   });
 });
 
