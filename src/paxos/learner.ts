@@ -67,23 +67,33 @@ export function isSmallOfCluster(key: Key, bytes: number): boolean {
 
 /** A promise writes the accepted entry again, and the chosen entry too if that is not on the disk yet. */
 export function hasSpaceToPromise(context: Context, instance: KeyInstance): boolean {
-  return hasSpaceToAccept(context, instance, instance.plog.acceptedEntry);
+  return hasSpaceToVote(context, instance, instance.plog.acceptedEntry, context.space.isNeeded);
 }
 
-export function hasSpaceToAccept(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
-  return (
-    hasSpaceInVote(context, instance, entry) &&
-    (!instance.baseUnsaved || hasSpaceInVote(context, instance, instance.plog.chosen))
+export function hasSpaceToAccept(context: Context, instance: KeyInstance, entry: Entry): boolean {
+  const { promised } = instance.plog;
+  return hasSpaceToVote(
+    context,
+    instance,
+    entry,
+    context.space.isNeeded && isBallot(promised) && !isFastBallot(promised),
   );
 }
 
 /**
- * If a needed replica refused a value that was under way when the stores filled, nobody could read or delete its key. So a
- * small one counts like a promise there. Proposers begin no new ones while their group is full.
+ * `isRecovery`: a round of two phases needs this replica. If it refused a value that was under way when the stores filled,
+ * nobody could read or delete its key. So a small one counts like a promise then. Ordinary writes take the fast ballot.
  */
-function hasSpaceInVote(context: Context, instance: KeyInstance, entry: Entry | null): boolean {
-  const isLikePromise = entry !== null && context.space.isNeeded && sizeOf(entry) <= MAX_SMALL_BYTES;
-  return hasSpaceFor(context, instance, isLikePromise ? null : entry);
+function hasSpaceToVote(context: Context, instance: KeyInstance, entry: Entry | null, isRecovery: boolean): boolean {
+  return (
+    hasSpaceFor(context, instance, isRecovery ? unlessSmall(entry) : entry) &&
+    (!instance.baseUnsaved ||
+      hasSpaceFor(context, instance, isRecovery ? unlessSmall(instance.plog.chosen) : instance.plog.chosen))
+  );
+}
+
+function unlessSmall(entry: Entry | null): Entry | null {
+  return entry !== null && sizeOf(entry) > MAX_SMALL_BYTES ? entry : null;
 }
 
 /** Writes the state of the undecided position. The record proves that the entry below was chosen (P4, P13). */
