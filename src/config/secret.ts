@@ -91,7 +91,7 @@ const QUOTED_OR_LIST = /^(["']).*\1$|^\[.*\]$/;
 /** `openssl` and `base64` break their lines at these lengths. */
 const FULL_LINE = /^(?![\da-f]+$)(?:[A-Za-z\d+/]{64}|[A-Za-z\d+/]{76})$/;
 
-/** Each line would admit whoever knows it, so none may be there for another reason. */
+/** Each line is accepted as a secret, so none may be there for another reason. */
 function doubtAboutLines(lines: readonly string[]): string | null {
   if (lines.some((line) => REMARK.test(line) && !QUOTED_OR_LIST.test(line)))
     return 'has a line that looks like a remark; begin a comment with "# ", or put the line in quotes if it is a secret';

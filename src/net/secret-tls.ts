@@ -21,7 +21,7 @@ const MOST_KEPT_KEYS = 8;
 const keptKeys = new Map<string, SecretKey>();
 const identities = new WeakMap<Socket, string>();
 
-/** Deriving is slow on purpose, because whoever records a handshake can test guesses of the secret. So the last keys are kept. */
+/** Deriving is slow on purpose, because a recorded handshake lets an attacker test guesses of the secret. So the last keys are kept. */
 export function keyOfSecret(secret: string, clusterId: string): SecretKey {
   const key = keptKeys.getOrInsertComputed(`${clusterId} ${secret}`, () => {
     const psk = scryptSync(secret, `plogdb ${clusterId}`, KEY_BYTES);

@@ -160,7 +160,7 @@ export class TcpSockets implements Sockets {
     });
   }
 
-  /** Ends the connections that have proved none of these secrets. Whoever has one of them connects again. */
+  /** Ends the connections that have proved none of these secrets. A caller with one of them connects again. */
   renewSecrets(secrets: PeerSecrets): void {
     assert(this.#proved !== null, "a node gets its first secret at a start");
     this.#proof = secrets;

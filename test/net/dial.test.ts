@@ -1,4 +1,4 @@
-// Whoever dials with TLS knows whom it has reached, whatever the environment says.
+// Each dial with TLS checks which server it has reached, whatever the environment says.
 import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
 import { syncBuiltinESMExports } from "node:module";

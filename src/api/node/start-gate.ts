@@ -1,6 +1,6 @@
 /**
  * Holds the calls of a node that has just opened, until it has met the others, and those of one that asks whether a restore
- * has begun. The calls keep their order. One that has waited for its time limit goes on, and gets the node's own refusal.
+ * has begun. The calls keep their order. One that has waited for its time limit begins, and gets the node's own refusal.
  */
 import type { TimerHandle } from "../../base/clock.ts";
 import type { ServingNode } from "./serving.ts";

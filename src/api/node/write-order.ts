@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import type { EnteringCall } from "../../services/monitoring/entrance.ts";
 import { type Backlog, isTrouble, type Resume } from "./backlog.ts";
 
-/** "part": an operation that goes on as a call if its string lies in pages. "turn": a call that waits for transactions first. */
+/** "part": an operation that continues as a call if its string lies in pages. "turn": a call that waits for transactions first. */
 export type Route = "operation" | "part" | "call" | "turn";
 
 /** Writes that follow each other on one route. */

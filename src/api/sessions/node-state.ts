@@ -1,4 +1,4 @@
-/** What a node tells one client about itself and its cluster, in answer to "hello" and "ping". */
+/** What a node reports to one client about itself and its cluster, in answer to "hello" and "ping". */
 import { PROTOCOL_19 } from "../../base/levels.ts";
 import type { KnownMap } from "../../node/index.ts";
 import type { ClientPort } from "../../services/hosted-node.ts";

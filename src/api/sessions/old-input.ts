@@ -1,4 +1,4 @@
-/** Which writes of a client must not begin, because its node has stood still for so long that the client may have given them up (P12). */
+/** Which writes of a client must not begin, because the event loop has stalled for so long that the client may have given them up (P12). */
 import { PlogError } from "../../base/plog-error.ts";
 import type { ClientHost } from "../node/serving.ts";
 
@@ -6,7 +6,7 @@ export class OldInput {
   /** After so long a silence, the client gives up. Those of 0.10.0 do not tell it, so only the node's own limit counts. */
   patienceMs = Infinity;
   readonly #node: Pick<ClientHost, "refusalOfInput">;
-  /** The frames up to this number may have waited while the node stood still. */
+  /** The frames up to this number may have waited during a stall. */
   #lastFrame = 0;
   #message = "";
   /** The frames of the writes that were passed to the node, and have no answer. */
@@ -17,7 +17,7 @@ export class OldInput {
     this.#node = node;
   }
 
-  /** If the node has just stood still for too long, the frames up to `lastFrame` are old, and it returns true. */
+  /** If the event loop has just stalled for too long, the frames up to `lastFrame` are old, and it returns true. */
   noteStall(lastFrame: number): boolean {
     const refusal = this.#node.refusalOfInput(this.patienceMs);
     if (refusal === null) return false;

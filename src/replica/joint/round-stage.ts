@@ -4,7 +4,7 @@ import { assert } from "../../base/assert.ts";
 /**
  * - queued: it waits for its keys. No try of it can commit
  * - trying: one try is under way
- * - answered: its outcome has left. If that is "unknown", the try goes on
+ * - answered: its outcome has left. If that is "unknown", the try continues
  */
 export type ProposalStage = "queued" | "trying" | "answered";
 

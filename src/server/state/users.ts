@@ -120,7 +120,7 @@ export class Users {
     return this.#setting?.isKnown === true;
   }
 
-  /** False for "default" who has come in without a password, while the stored users might have other rules for it. */
+  /** False for a client that is "default" without a password, while the stored users might have other rules for it. */
   knowsRulesOf(user: User | null): boolean {
     return user?.entry !== null || this.areKnown;
   }

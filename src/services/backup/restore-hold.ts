@@ -207,7 +207,7 @@ export class KeyHold {
         : { isHeld: true, only, admitsScripts },
     );
     if (problem !== null || host === null) return problem;
-    // From then on, whichever group a node asks for its lease tells it of the hold.
+    // From then on, each group reports the hold to a node that renews its lease there.
     const isInAllGroups = await new Promise((resolve) =>
       setting.compare(
         host.others(),
