@@ -14,7 +14,7 @@ import {
 import type { CallFailure, Meter } from "./call.ts";
 import type { Steps } from "./deadlines.ts";
 import { type Commits, HAS_INTENT, type IfIntent, type Loaded, type LoadKind } from "./transactions/commits.ts";
-import { STILL_LOCKED } from "./transactions/resolver.ts";
+import { STILL_LOCKED } from "./transactions/intents/resolver.ts";
 import { LOAD_PORTION } from "./tuning.ts";
 import { isOutOfSpace } from "../values/operation.ts";
 import type { Purpose } from "../values/purpose.ts";

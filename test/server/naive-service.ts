@@ -11,7 +11,7 @@ import type { GroupStats, KeyService, NodeStats, Now, PLogView } from "../../src
 import { NO_BALLOT, ordinaryBallot } from "../../src/paxos/ballot.ts";
 import type { Executor } from "../../src/executor/executor.ts";
 import type { PageStore } from "../../src/executor/loads.ts";
-import { CompletedRead } from "../../src/executor/transactions/reads.ts";
+import { CompletedRead } from "../../src/executor/transactions/intents/reads.ts";
 import type { Transactions } from "../../src/executor/transactions/transactions.ts";
 import { STRUCTURE } from "../../src/replica/loop/change-details.ts";
 import { Draft } from "../../src/values/draft.ts";

@@ -7,8 +7,8 @@ import type { TransactionFigures } from "../../replica/common/transaction-figure
 import { isOutOfSpace, type ReadOutcome } from "../../values/operation.ts";
 import { mustYield, PLAIN_WRITES, type Writer } from "../../values/transaction-fields.ts";
 import { mapWindowed, type TransactionHost } from "./host.ts";
-import type { LargeAttempts } from "./large-attempts.ts";
-import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.ts";
+import type { LargeAttempts } from "./intents/large-attempts.ts";
+import { type Refused, type Resolver, STILL_LOCKED } from "./intents/resolver.ts";
 
 /** A claim lasts this much longer than its writer has asked, because the writer first waits for intents. */
 const EXTRA_RETRY_TIMEOUTS = 4;

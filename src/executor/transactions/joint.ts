@@ -12,11 +12,11 @@ import { NO_EXPIRY } from "../../values/operation.ts";
 import type { NewPage } from "../../values/structures/tree.ts";
 import { packKeys } from "../../values/transaction-fields.ts";
 import { type Branch, DECLINED, WITHDRAWN } from "./commits.ts";
-import { issueReceipt, type Request } from "./coordinator.ts";
+import { issueReceipt, type Request } from "./intents/coordinator.ts";
 import type { FinishedRecords } from "./finished-records.ts";
 import { witnessOf } from "./hidden-keys.ts";
 import type { TransactionHost } from "./host.ts";
-import type { Resolutions } from "./resolutions.ts";
+import type { Resolutions } from "./intents/resolutions.ts";
 
 export class JointRequests {
   readonly #host: TransactionHost;

@@ -1,7 +1,7 @@
 /** Goal: commits keep the rules of docs/internals/transactions.md. Method: scripted scenarios on simulated nodes. */
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../src/base/key.ts";
-import { Sweep } from "../../../src/executor/transactions/sweep.ts";
+import { Sweep } from "../../../src/executor/transactions/intents/sweep.ts";
 import { MAX_INSTANCE_OPERATIONS } from "../../../src/paxos/key-instance.ts";
 import { wallMsAt } from "../../../src/sim/virtual-time.ts";
 import type { KeyState } from "../../../src/values/content.ts";

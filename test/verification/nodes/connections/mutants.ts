@@ -24,8 +24,8 @@ import { whenShed } from "./probes.ts";
 import { messageDuringPartition, pipelineOfLeavingClient, readsBesideTransactions } from "./scenarios.ts";
 import { PendingReply } from "../../../../src/server/connection/pending-reply.ts";
 import { Pipeline } from "../../../../src/server/connection/pipeline.ts";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
-import { IntentReads } from "../../../../src/executor/transactions/reads.ts";
+import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { INTENTS } from "../transactions/tuning.ts";
 

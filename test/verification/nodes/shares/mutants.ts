@@ -1,7 +1,7 @@
 /** Each mutant breaks one rule of docs/internals/shares.md in the real code, and a scene catches it. */
 import { WITHDRAWN } from "../../../../src/executor/transactions/commits.ts";
 import { isChange } from "../../../../src/executor/transactions/limits.ts";
-import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { countVotes } from "../../../../src/paxos/quorum.ts";
 import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";

@@ -3,7 +3,7 @@
  * checks strict serializability, "shared-pipelines" the order of connections, and "shared-work" flushes, backups and full stores.
  */
 import type { Random } from "../../../../src/base/random.ts";
-import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
 import { Coordinator } from "../../../../src/replica/joint/coordinator.ts";
 import { CommitHost } from "../../../../src/router/commit-host.ts";
 import { RemoteCommits } from "../../../../src/router/remote-commits.ts";

@@ -1,7 +1,7 @@
 /** Scenes of commits by shares, each with the result that the rules demand. */
 import { type Key, userKey } from "../../../../src/base/key.ts";
 import { Random } from "../../../../src/base/random.ts";
-import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
 import { REQUEST_MS } from "../../../../src/sim/nodes.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import { fillAbruptly } from "../joint/full-store.ts";

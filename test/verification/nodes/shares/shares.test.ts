@@ -3,9 +3,9 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { userKey } from "../../../../src/base/key.ts";
 import { OverwriteCommit } from "../../../../src/executor/overwrites.ts";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
-import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
-import { Shares } from "../../../../src/executor/transactions/shares.ts";
+import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
+import { Shares } from "../../../../src/executor/transactions/shares/shares.ts";
 import { Coordinator as JointCoordinator, type Round } from "../../../../src/replica/joint/coordinator.ts";
 import type { NodesOptions } from "../../../../src/sim/nodes.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";

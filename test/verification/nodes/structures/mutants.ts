@@ -4,7 +4,7 @@ import { Job } from "../../../../src/executor/job.ts";
 import { Orphans } from "../../../../src/executor/pages/orphans.ts";
 import { Parking } from "../../../../src/executor/parking.ts";
 import type { Branch, CommitOutcome, Loaded } from "../../../../src/executor/transactions/commits.ts";
-import { IntentReads } from "../../../../src/executor/transactions/reads.ts";
+import { IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
 import type { Node } from "../../../../src/node/node.ts";
 import { absentEntry } from "../../../../src/paxos/entry.ts";
 import type { KeyState } from "../../../../src/values/content.ts";

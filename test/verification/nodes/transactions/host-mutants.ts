@@ -2,8 +2,8 @@
 import { AttemptCommit } from "../../../../src/executor/attempt-commit.ts";
 import { Guest, Offers } from "../../../../src/executor/hosts/guest.ts";
 import { Trip, Trips } from "../../../../src/executor/hosts/trips.ts";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
-import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { NodesMutant } from "../profile.ts";
 import { COUNTER, HostScene } from "./host-scene.ts";

@@ -1,11 +1,11 @@
 /** Each mutant breaks one rule of docs/internals/transactions.md in the real code. */
 import type { Key } from "../../../../src/base/key.ts";
 import type { Loaded } from "../../../../src/executor/transactions/commits.ts";
-import { Coordinator, stateAfter } from "../../../../src/executor/transactions/coordinator.ts";
-import { type IfHeld, IntentReads } from "../../../../src/executor/transactions/reads.ts";
-import { Resolutions } from "../../../../src/executor/transactions/resolutions.ts";
-import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
-import { Sweep } from "../../../../src/executor/transactions/sweep.ts";
+import { Coordinator, stateAfter } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { type IfHeld, IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
+import { Resolutions } from "../../../../src/executor/transactions/intents/resolutions.ts";
+import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
+import { Sweep } from "../../../../src/executor/transactions/intents/sweep.ts";
 import { Transactions } from "../../../../src/executor/transactions/transactions.ts";
 import { Draft } from "../../../../src/values/draft.ts";
 import type { AnyOperation } from "../../../../src/values/operation.ts";

@@ -1,6 +1,6 @@
 /** Schedules for mutants that a random search seldom catches. Each returns a violation, or null. */
 import { userKey } from "../../../../src/base/key.ts";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
+import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
 import { around } from "../../swarm/mutants/replaced.ts";
 import type { Keyspace } from "../../../../src/values/keyspace.ts";
 import { NodesScene } from "../scene.ts";

@@ -1,11 +1,11 @@
 /** Each mutant breaks one rule of staged transactions (T23 to T25). In its scenario, n1 changes the keys a and b. */
 import { type Key, userKey } from "../../../../src/base/key.ts";
 import { type Branch, type CommitOutcome, NO_TERMS } from "../../../../src/executor/transactions/commits.ts";
-import { Coordinator } from "../../../../src/executor/transactions/coordinator.ts";
-import { IntentReads } from "../../../../src/executor/transactions/reads.ts";
-import { Recovery } from "../../../../src/executor/transactions/recovery.ts";
-import { Resolutions } from "../../../../src/executor/transactions/resolutions.ts";
-import { Resolver } from "../../../../src/executor/transactions/resolver.ts";
+import { Coordinator } from "../../../../src/executor/transactions/intents/coordinator.ts";
+import { IntentReads } from "../../../../src/executor/transactions/intents/reads.ts";
+import { Recovery } from "../../../../src/executor/transactions/intents/recovery.ts";
+import { Resolutions } from "../../../../src/executor/transactions/intents/resolutions.ts";
+import { Resolver } from "../../../../src/executor/transactions/intents/resolver.ts";
 import { Draft } from "../../../../src/values/draft.ts";
 import { IGNORE_REPLIES } from "../../../../src/values/keys.ts";
 import type { AnyOperation } from "../../../../src/values/operation.ts";

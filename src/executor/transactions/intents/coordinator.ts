@@ -3,11 +3,11 @@
  * A staged transaction has an intent at its primary key too, and replies before its decision (T23).
  * An attempt waits for others only briefly (T22), so intents cause no deadlock. All state here may be lost at any time.
  */
-import { assert } from "../../base/assert.ts";
-import type { Key } from "../../base/key.ts";
-import type { KeyState } from "../../values/content.ts";
-import { UNKNOWN_COMMIT as UNKNOWN } from "../../values/joint-request.ts";
-import type { ChangeOperation, Purposed, ReadOutcome, WriteOutcome } from "../../values/operation.ts";
+import { assert } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import type { KeyState } from "../../../values/content.ts";
+import { UNKNOWN_COMMIT as UNKNOWN } from "../../../values/joint-request.ts";
+import type { ChangeOperation, Purposed, ReadOutcome, WriteOutcome } from "../../../values/operation.ts";
 import {
   HOLDING,
   packKeys,
@@ -17,7 +17,7 @@ import {
   type Transaction,
   type Verdict,
   type Writer,
-} from "../../values/transaction-fields.ts";
+} from "../../../values/transaction-fields.ts";
 import {
   CHECKED_AT_ONCE,
   GRACE,
@@ -25,14 +25,14 @@ import {
   MAX_CHECK_ROUNDS,
   RESOLVED_AT_ONCE,
   SHARE_FOR_WRITE,
-} from "../tuning.ts";
-import { type Branch, type CommitOutcome, type Terms, WITHDRAWN } from "./commits.ts";
-import type { FinishedRecords } from "./finished-records.ts";
-import { isList, type KeyList, listsOf, witnessOf } from "./hidden-keys.ts";
+} from "../../tuning.ts";
+import { type Branch, type CommitOutcome, type Terms, WITHDRAWN } from "../commits.ts";
+import type { FinishedRecords } from "../finished-records.ts";
+import { isList, type KeyList, listsOf, witnessOf } from "../hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
 import { Ending, type Resolutions } from "./resolutions.ts";
-import { hasLongNames, mapWindowed, type TransactionHost, windowFor } from "./host.ts";
-import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, STAGING, sumOf } from "./limits.ts";
+import { hasLongNames, mapWindowed, type TransactionHost, windowFor } from "../host.ts";
+import { type Change, type Checks, chooseChecks, intentBytesOf, isChange, STAGING, sumOf } from "../limits.ts";
 import { hasIntent, type IntentReads } from "./reads.ts";
 import { type Resolver, STILL_LOCKED } from "./resolver.ts";
 

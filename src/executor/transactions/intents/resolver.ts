@@ -2,11 +2,11 @@
  * Ends the intents and records of transactions, whichever node began them (T5 to T7). Any number of nodes may do this
  * at once, while the coordinator runs or after its death.
  */
-import { assert } from "../../base/assert.ts";
-import { Generations } from "../../base/generations.ts";
-import type { Key } from "../../base/key.ts";
-import type { TransactionFigures } from "../../replica/common/transaction-figures.ts";
-import type { ReadOutcome } from "../../values/operation.ts";
+import { assert } from "../../../base/assert.ts";
+import { Generations } from "../../../base/generations.ts";
+import type { Key } from "../../../base/key.ts";
+import type { TransactionFigures } from "../../../replica/common/transaction-figures.ts";
+import type { ReadOutcome } from "../../../values/operation.ts";
 import {
   intendedOf,
   isCrowded,
@@ -17,12 +17,12 @@ import {
   unpackKeys,
   type Verdict,
   verdictOf,
-} from "../../values/transaction-fields.ts";
-import { RESOLVED_AT_ONCE } from "../tuning.ts";
-import { isList, isWitness, RAISE_STAMP, witnessOf } from "./hidden-keys.ts";
+} from "../../../values/transaction-fields.ts";
+import { RESOLVED_AT_ONCE } from "../../tuning.ts";
+import { isList, isWitness, RAISE_STAMP, witnessOf } from "../hidden-keys.ts";
 import type { LargeAttempts } from "./large-attempts.ts";
 import { Recovery } from "./recovery.ts";
-import { hasLongNames, isDecided, mapWindowed, pause, type TransactionHost, windowFor } from "./host.ts";
+import { hasLongNames, isDecided, mapWindowed, pause, type TransactionHost, windowFor } from "../host.ts";
 
 export type Refused = Extract<ReadOutcome, { readonly status: "refused" }>;
 

@@ -2,17 +2,17 @@
  * Reads of keys that have an intent (T9). They write nothing and wait for nobody, unless the value has expired (T10), or
  * the transaction holds its keys (T17, T18, T23).
  */
-import { assert } from "../../base/assert.ts";
-import type { Key } from "../../base/key.ts";
-import type { TransactionFigures } from "../../replica/common/transaction-figures.ts";
-import type { Content } from "../../values/content.ts";
-import type { ReplySink } from "../../values/keys.ts";
-import { NO_EXPIRY, type ReadOutcome } from "../../values/operation.ts";
-import { isList } from "./hidden-keys.ts";
-import type { Found } from "./commits.ts";
-import { pause, type TransactionHost } from "./host.ts";
+import { assert } from "../../../base/assert.ts";
+import type { Key } from "../../../base/key.ts";
+import type { TransactionFigures } from "../../../replica/common/transaction-figures.ts";
+import type { Content } from "../../../values/content.ts";
+import type { ReplySink } from "../../../values/keys.ts";
+import { NO_EXPIRY, type ReadOutcome } from "../../../values/operation.ts";
+import { isList } from "../hidden-keys.ts";
+import type { Found } from "../commits.ts";
+import { pause, type TransactionHost } from "../host.ts";
 import { type Refused, type Resolver, STILL_LOCKED } from "./resolver.ts";
-import { HOLDING, type Transaction, type Verdict } from "../../values/transaction-fields.ts";
+import { HOLDING, type Transaction, type Verdict } from "../../../values/transaction-fields.ts";
 
 const ABSENT: Content = { kind: "string", value: new Uint8Array(0), expiryMs: NO_EXPIRY };
 

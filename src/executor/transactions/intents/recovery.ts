@@ -2,9 +2,9 @@
  * Decides a staged transaction without its coordinator (T25). The transaction is committed if each key of its roster has
  * its intent. Otherwise a missing intent is prevented permanently, and only then is the transaction aborted.
  */
-import type { WriteOutcome } from "../../values/operation.ts";
-import { partsOf, type Transaction } from "../../values/transaction-fields.ts";
-import { mapWindowed, type TransactionHost } from "./host.ts";
+import type { WriteOutcome } from "../../../values/operation.ts";
+import { partsOf, type Transaction } from "../../../values/transaction-fields.ts";
+import { mapWindowed, type TransactionHost } from "../host.ts";
 
 /** "committed": the key has a record of the transaction. "unknown": it has not answered. */
 type Finding = "present" | "committed" | "prevented" | "unknown";

@@ -2,10 +2,10 @@
  * Ends the transactions that their coordinators have left behind, on keys that nobody uses (T15). Once a second it lists
  * the pinned keys of this node, and looks at those that were pinned the last time too.
  */
-import type { TimerHandle } from "../../base/clock.ts";
-import type { Key } from "../../base/key.ts";
-import type { TransactionFigures } from "../../replica/common/transaction-figures.ts";
-import { mapWindowed, type TransactionHost } from "./host.ts";
+import type { TimerHandle } from "../../../base/clock.ts";
+import type { Key } from "../../../base/key.ts";
+import type { TransactionFigures } from "../../../replica/common/transaction-figures.ts";
+import { mapWindowed, type TransactionHost } from "../host.ts";
 import type { Resolver } from "./resolver.ts";
 
 export interface PinnedKey {

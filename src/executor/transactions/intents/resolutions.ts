@@ -6,12 +6,12 @@
  * The resolution of a staged transaction's primary key is its decision. The other keys are *held* until that is chosen,
  * unless this node writes them again (T24).
  */
-import type { TimerHandle } from "../../base/clock.ts";
-import type { Key } from "../../base/key.ts";
-import type { ChangeOperation, Purposed, WriteOutcome } from "../../values/operation.ts";
-import { RESOLUTION_WAIT_TICKS } from "../tuning.ts";
-import type { FinishedRecords } from "./finished-records.ts";
-import { isDecided, type TransactionHost } from "./host.ts";
+import type { TimerHandle } from "../../../base/clock.ts";
+import type { Key } from "../../../base/key.ts";
+import type { ChangeOperation, Purposed, WriteOutcome } from "../../../values/operation.ts";
+import { RESOLUTION_WAIT_TICKS } from "../../tuning.ts";
+import type { FinishedRecords } from "../finished-records.ts";
+import { isDecided, type TransactionHost } from "../host.ts";
 
 /** A committed transaction that has intents left. */
 export class Ending {

@@ -2,8 +2,8 @@
  * The large attempts of the whole cluster (T21). Their nodes announce them repeatedly. Meanwhile no node aborts them, and
  * collections and sweeps pause, which would only disturb them. Safety depends on none of this.
  */
-import type { Key } from "../../base/key.ts";
-import type { TransactionHost } from "./host.ts";
+import type { Key } from "../../../base/key.ts";
+import type { TransactionHost } from "../host.ts";
 
 const BEAT_TICKS = 250;
 /** Background work pauses for at most this time in a row, and for half of the time in the long run. */
